@@ -158,7 +158,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '/msgpackr[.](cjs|d[.]cts)$' },
+    exclude: { path: '/(msgpackr|gallery-page)[.](cjs|d[.]cts)$' },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {

@@ -13,11 +13,9 @@ const DRAWINGS = 'dist/drawings';
 const MAIN_CHARTS = ['raft', 'task', 'shard'];
 const TOOLS = `
   export { chartModel } from './src/runtime/chart-model/extract.js';
-  export { layoutChart } from './src/tools/charts/layout.js';
   export { overviewOf } from './src/tools/charts/overview.js';
   export { layoutOverview } from './src/tools/charts/overview-layout.js';
   export { overviewSvg } from './src/tools/charts/overview-svg.js';
-  export { toSvg } from './src/tools/charts/svg.js';
   export { layoutOptionsOf } from './src/tools/viz/page/badge-layout.js';
 `;
 
@@ -36,17 +34,13 @@ async function load(contents, plugins) {
 }
 
 async function draw(tools, model) {
-  const { layoutChart, layoutOptionsOf, layoutOverview, overviewOf, overviewSvg, toSvg } = tools;
+  const { layoutOptionsOf, layoutOverview, overviewOf, overviewSvg } = tools;
   const overviews = [];
   for (const isNarrow of MAIN_CHARTS.includes(model.name) ? [false, true] : [false]) {
     const layout = await layoutOverview(overviewOf(model), layoutOptionsOf(model.name, isNarrow));
     overviews.push(overviewSvg(layout, { embedded: true }));
   }
-  const full = toSvg(await layoutChart(model))
-    .replace(/<style>.*<\/style>/s, '')
-    .replace(/<title.*<\/desc>/s, '')
-    .replace('aria-labelledby="title desc"', `aria-label="${model.name}"`);
-  return full + overviews.join('');
+  return overviews.join('');
 }
 
 /** Single quotes keep the attribute small, because JSON has many double quotes. */

@@ -1,4 +1,4 @@
-/** Builds the visualizer as one self-contained HTML file that opens from disk. */
+/** Builds the visualizer and the chart gallery, each as one self-contained HTML page. */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -64,9 +64,9 @@ async function bundle(entry) {
   return code.replaceAll('</script', '<\\/script');
 }
 
-/** Concatenates the visualizer's style sheets, sorted by name. */
-function styles() {
-  const names = readdirSync(PAGE).filter((name) => name.endsWith('.css'));
+/** Concatenates the style sheets whose names match, sorted by name. */
+function styles(pattern) {
+  const names = readdirSync(PAGE).filter((name) => name.endsWith('.css') && pattern.test(name));
   return names
     .sort()
     .map((name) => readFileSync(new URL(name, PAGE), 'utf8'))
@@ -82,16 +82,19 @@ export async function makePage(version) {
   const [script, drawings] = await Promise.all([bundled, charts]);
   const reloader = isDraft ? await bundle('reloader.ts') : '';
   const attributes = `type="module" id="reloader" data-version="${version}"`;
-  const text = (name) => readFileSync(new URL(name, PAGE), 'utf8');
   const parts = {
     CSP: policy([script, ELK, reloader].filter(Boolean)),
     ELK: COMPRESSED_ELK,
     RELOADER: isDraft ? `<script ${attributes}>${reloader}</script>` : '',
-    STYLE: styles(),
+    STYLE: styles(/^(?!gallery)/),
     CHARTS: drawings,
     SCRIPT: script,
   };
-  return text('index.html').replaceAll(
+  return fill('index.html', parts);
+}
+
+function fill(template, parts) {
+  return readFileSync(new URL(template, PAGE), 'utf8').replaceAll(
     /(?:\/\*|<!--)?@([A-Z]+)@(?:\*\/|-->)?/g,
     (whole, name) => parts[name] ?? whole,
   );
@@ -100,4 +103,9 @@ export async function makePage(version) {
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   mkdirSync(OUT, { recursive: true });
   writeFileSync(new URL('index.html', OUT), await makePage());
+  const STYLE = styles(/^(base|gallery|view-charts)/);
+  const gallery = fill('gallery.html', { STYLE, SCRIPT: await bundle('gallery.ts') });
+  const file = new URL('dist/src/tools/charts/gallery-page.cjs', ROOT);
+  mkdirSync(new URL('.', file), { recursive: true });
+  writeFileSync(file, `module.exports = ${JSON.stringify(gallery)};\n`);
 }

@@ -5,8 +5,10 @@ import { CHARTS } from '../../../machines/charts.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { drawModel } from '../charts/draw.js';
+import { extendGallery, toGallery } from '../charts/gallery.js';
 import { exportNotes } from '../charts/index.js';
 import { distinctNames } from '../charts/names.js';
+import { playgroundLink } from '../live/page-file.js';
 import { chartsNamed, isPath, type NamedChart } from './chart-sources.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
@@ -38,7 +40,7 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
   const charts = await chartsNamed(names, signal);
   if (values.list) return list(charts, output);
   const draw = ({ name, model, isBuiltIn }: NamedChart): Promise<string> => {
-    if (format === 'html') return drawOnThread([model], 'gallery', signal);
+    if (format === 'html') return toGallery([model]);
     if (format === 'svg') return drawOnThread([model], view ?? 'overview', signal);
     if (!isBuiltIn) {
       const notes = exportNotes(model, format);
@@ -60,7 +62,8 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
     output.note('Drawing the gallery. Open this file in a browser:');
     const models = ordered.map(({ model }) => model);
-    writeDrawing(file, await drawOnThread(models, 'gallery', signal), format);
+    const playground = playgroundLink(file);
+    writeDrawing(file, extendGallery(await toGallery(models), { playground }), format);
     output.print(file);
     output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
     return 0;

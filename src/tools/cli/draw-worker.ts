@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { drawOverview } from '../charts/draw.js';
-import { galleryOf } from '../charts/gallery.js';
+import { toGallery } from '../charts/gallery.js';
 import { layoutChart, layoutChartInRows, suitsElk } from '../charts/layout.js';
 import type { ChartLayout } from '../charts/placed.js';
 import { toSvg } from '../charts/svg.js';
@@ -23,7 +23,7 @@ async function layoutFull(model: ChartModel): Promise<ChartLayout> {
 }
 
 async function draw(models: readonly [ChartModel, ...ChartModel[]]): Promise<string> {
-  if (view === 'gallery') return galleryOf(models, layoutFull);
+  if (view === 'gallery') return toGallery(models);
   if (view === 'full') return toSvg(await layoutFull(models[0]));
   return drawOverview(models[0], view === 'expanded');
 }

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { chartModel } from '../../runtime/chart-model/extract.js';
+import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { codeOf, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
 import { leavesOf } from '../../services/durable/definition.js';
@@ -12,8 +13,6 @@ import { replaced } from '../../services/durable/values.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { checkDrawable } from '../charts/limits.js';
 import { overviewOf } from '../charts/overview.js';
-import { layoutOverview } from '../charts/overview-layout.js';
-import { overviewSvg } from '../charts/overview-svg.js';
 import {
   countOf,
   FAILED_FILTER,
@@ -61,12 +60,9 @@ const ERROR_CHARS_MAX = 1_000;
 const TIMERS_MAX = 100;
 const STEPS_MAX = 200;
 const EVENT_CHARS_MAX = 4 * 1024;
-const COUNT_BADGE = { width: 72, height: 18 };
-const WIDE = { width: 760, height: 520 };
-const NARROW = { width: 360, height: 480 };
 
-interface Drawing {
-  readonly svg: string;
+interface InspectedChart {
+  readonly model: ChartModel;
   readonly arrows: StepArrows;
 }
 
@@ -77,7 +73,7 @@ interface CachedList {
 
 export class Inspector {
   readonly #durable: Inspected;
-  readonly #charts = new Map<string, Promise<Drawing>>();
+  readonly #charts = new Map<string, Promise<InspectedChart>>();
   /** Listing a rare state scans all instances, so the browsers share the results. */
   readonly #lists = new Map<string, CachedList>();
 
@@ -87,12 +83,12 @@ export class Inspector {
 
   /** Rejects with `USAGE` if the query is malformed. */
   async answer(query: unknown): Promise<unknown> {
-    const { type, machine, state, id, isNarrow } = Object(query) as Record<string, unknown>;
+    const { type, machine, state, id } = Object(query) as Record<string, unknown>;
     const names = Object.keys(this.#durable.machines);
     if (type === 'machines') return names;
     const name = names.find((it) => it === machine);
     if (name === undefined) throw usage(`unknown machine; the machines are: ${names.join(', ')}`);
-    if (type === 'chart') return (await this.#chart(name, isNarrow === true)).svg;
+    if (type === 'chart') return (await this.#chart(name)).model;
     if (type === 'count') return this.#durable.count(name, TIMEOUT);
     if (type === 'suspended') return this.#cached(name, () => this.#readSuspendedStates(name));
     if (type === 'list' && typeof state === 'string') {
@@ -103,11 +99,10 @@ export class Inspector {
     throw usage('the query is malformed; reload the visualizer');
   }
 
-  #chart(name: string, isNarrow: boolean): Promise<Drawing> {
-    const key = `${name}/${isNarrow}`;
+  #chart(name: string): Promise<InspectedChart> {
     const machine = this.#durable.machines[name] as AnyStateMachine;
-    const chart = this.#charts.get(key) ?? draw(name, machine, isNarrow);
-    this.#charts.set(key, chart);
+    const chart = this.#charts.get(name) ?? chartOf(name, machine);
+    this.#charts.set(name, chart);
     return chart;
   }
 
@@ -179,7 +174,7 @@ export class Inspector {
   async #history(machine: string, id: string): Promise<ShownHistory> {
     const ref = this.#durable.get(machine, id);
     // A machine that is too large to draw still has a history.
-    const drawing = await this.#chart(machine, false).catch(() => undefined);
+    const chart = await this.#chart(machine).catch(() => undefined);
     try {
       const [{ createdAt, updatedAt }, steps] = await Promise.all([
         ref.times(TIMEOUT),
@@ -189,7 +184,7 @@ export class Inspector {
       return {
         createdMs: createdAt?.getTime(),
         updatedMs: updatedAt.getTime(),
-        steps: steps.slice(-STEPS_MAX).map((step) => shownStep(step, drawing?.arrows)),
+        steps: steps.slice(-STEPS_MAX).map((step) => shownStep(step, chart?.arrows)),
         note:
           steps.length === 0 ? "No steps are recorded. The option 'history' records them." : more,
       };
@@ -252,13 +247,10 @@ function summaryOf(instance: StoredInstance): ListedInstance {
   }
 }
 
-async function draw(name: string, machine: AnyStateMachine, isNarrow: boolean): Promise<Drawing> {
+async function chartOf(name: string, machine: AnyStateMachine): Promise<InspectedChart> {
   const model = chartModel({ name, machine });
   checkDrawable(model);
-  const overview = overviewOf(model, { expand: true });
-  const size = isNarrow ? NARROW : WIDE;
-  const layout = await layoutOverview(overview, { badges: COUNT_BADGE, size });
-  return { svg: overviewSvg(layout, { embedded: true }), arrows: new StepArrows(model, overview) };
+  return { model, arrows: new StepArrows(model, overviewOf(model, { expand: true })) };
 }
 
 /** Prefers JSON. Actors and constants appear as their names, and not as their internals. */

@@ -1,9 +1,19 @@
 /** Reads the built visualizer, which is a single self-contained HTML file. */
 import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Content } from './page-server.js';
 
 export const PAGE = new URL('../../../playground/index.html', import.meta.url);
+
+/** Returns the visualizer's address for a link in this file. It survives moving the project. */
+export function playgroundLink(file: string): string {
+  const { pathname } = new URL('.', pathToFileURL(file));
+  // A relative address cannot lead to another Windows drive.
+  const hasSameRoot = pathname.split('/')[1] === PAGE.pathname.split('/')[1];
+  return hasSameRoot ? posix.relative(pathname, PAGE.pathname) : PAGE.href;
+}
 
 /** Throws `INPUT` if the visualizer has not been built. */
 export function readPage(): Content {

@@ -9,7 +9,6 @@ import {
 import { activePaths, isWithin } from '../../runtime/chart-model/paths.js';
 import type { HistoryStep } from '../../services/durable/history.js';
 import type { Overview, OverviewArrow } from '../charts/overview.js';
-import { sharedIdOf } from '../charts/shared.js';
 import type { ShownStep } from '../viz/live/durable-protocol.js';
 
 export class StepArrows {
@@ -35,7 +34,7 @@ export class StepArrows {
       });
       active = active.filter((it) => !taken.some((arrow) => isWithin(it, arrow.from)));
       active.push(...transition.targets.flatMap((it) => this.#entered(it)));
-      return taken.map((arrow) => ({ id: arrow.id, sharedId: sharedIdOf(arrow) }));
+      return taken;
     });
   }
 
@@ -50,15 +49,16 @@ export class StepArrows {
     event,
     index,
     targets,
-  }: HistoryStep['transitions'][number]): OverviewArrow[] {
+  }: HistoryStep['transitions'][number]): ShownStep['arrows'] {
     const declared = this.#states.get(state)?.transitions ?? [];
     const transition = declared.filter((it) => (it.event ?? '') === event)[index];
     if (!transition || targetsOf(transition).join() !== targets.join()) return [];
     const line = transitionLabel(transition);
-    return this.#arrows.filter(({ to, transitions }) => {
+    const arrows = this.#arrows.filter(({ to, transitions }) => {
       const isDrawn = transitions.some((it) => it.source === state && it.line === line);
       return isDrawn && targets.some((target) => isWithin(to, target));
     });
+    return arrows.map(({ from, to }) => ({ from, to, source: state, line }));
   }
 
   /** The paths of a state and of its initial descendants. */

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
 
-const STYLE = new URL('../../../../src/tools/viz/page/style.css', import.meta.url);
+const STYLE = new URL('../../../../src/tools/viz/page/base.css', import.meta.url);
 const THEMES = [':root[data-theme="light"]', ':root[data-theme="dark"]'];
 /** Text colors and background colors. */
 const INKS = ['ink', 'soft', 'accent', 'good', 'bad'];

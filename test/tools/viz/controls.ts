@@ -23,3 +23,12 @@ export const advanceUntil = (page: Page, name: string, state: string) =>
     player.advance(30_000_000, undefined, isThere);
     conclave.changed();
   }`);
+
+/** True if the whole element is in the visible part of the chart. */
+export async function isInView(page: Page, selector: string): Promise<boolean> {
+  const part = await page.locator(selector).boundingBox();
+  const pane = await page.locator('.chart-sheet').boundingBox();
+  if (part === null || pane === null) return false;
+  const [x, y] = [part.x - pane.x, part.y - pane.y];
+  return x > -1 && y > -1 && x + part.width < pane.width + 1 && y + part.height < pane.height + 1;
+}

@@ -3,6 +3,7 @@
  * of a live system: a query is the JSON line of a `command`, and its result is the JSON text of the
  * `answer`. No query changes an instance.
  */
+import type { ChartModel } from '../../../runtime/chart-model/model.js';
 
 /** The most instances that the visualizer lists. Any other instance can be opened by its id. */
 export const LISTED_MAX = 50;
@@ -12,11 +13,7 @@ export const SUSPENDED_FILTER = '#suspended';
 
 interface DurableQueries {
   readonly machines: { readonly query: object; readonly result: readonly string[] };
-  /** The result is the overview as SVG. */
-  readonly chart: {
-    readonly query: { readonly machine: string; readonly isNarrow: boolean };
-    readonly result: string;
-  };
+  readonly chart: { readonly query: { readonly machine: string }; readonly result: ChartModel };
   readonly count: { readonly query: { readonly machine: string }; readonly result: StateCounts };
   readonly suspended: {
     readonly query: { readonly machine: string };
@@ -109,6 +106,6 @@ export interface ShownStep {
   readonly to: readonly string[];
   readonly error: string;
   readonly isRolledBack: boolean;
-  /** The chart uses `sharedId` if it has merged the arrow with those of other states. */
-  readonly arrows: readonly { readonly id: string; readonly sharedId: string }[];
+  /** The ends of each arrow taken, and the declaring state and label of its transition. */
+  readonly arrows: readonly Readonly<Record<'from' | 'to' | 'source' | 'line', string>>[];
 }

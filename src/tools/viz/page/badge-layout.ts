@@ -24,7 +24,7 @@ const NARROW: Size = { width: 350, height: 400 };
 
 /** Returns the options for laying out a chart's overview, with space for badges in each state. */
 export function layoutOptionsOf(chart: string, isNarrow: boolean): OverviewLayoutOptions {
-  if (!isNarrow) return { badges: badgeAreaOf(chart) };
+  if (!isNarrow) return { badges: badgeAreaOf(chart), size: { width: 640, height: 380 } };
   return { badges: { width: 84, height: chart === 'shard' ? 16 : 34 }, size: NARROW };
 }
 

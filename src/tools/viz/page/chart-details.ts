@@ -1,8 +1,7 @@
 /** The card that lists the events, guards and actions of a clicked state or arrow. */
-import type { Overview } from '../../charts/overview.js';
 import type { Excerpt } from '../model/chart-code.js';
 import { sourceLink } from './chart-code-view.js';
-import type { Drawing } from './chart-drawings.js';
+import type { Drawing, Label } from './chart-drawings.js';
 import { button, h } from './dom.js';
 
 interface Line {
@@ -20,9 +19,9 @@ export interface Details {
   readonly source?: readonly Excerpt[];
 }
 
-export function detailsOfState({ overview, code }: Drawing, path: string): Details | undefined {
-  const state = overview.states.find((it) => it.path === path);
-  if (state === undefined) return undefined;
+export function detailsOfState({ overview, code }: Drawing, path: string): Details {
+  const root = { ...overview, key: overview.name };
+  const state = overview.states.find((it) => it.path === path) ?? root;
   const lines = state.details.map((text) => ({
     text,
     note: '',
@@ -31,24 +30,19 @@ export function detailsOfState({ overview, code }: Drawing, path: string): Detai
   return { title: state.key, description: state.description, lines, source: code.ofState(path) };
 }
 
-/** Lists the transitions of arrows that are drawn as one. */
-export function detailsOfArrows(
-  { overview: { states }, code }: Drawing,
-  arrows: Overview['arrows'],
-): Details | undefined {
-  const [first] = arrows;
-  if (first === undefined) return undefined;
-  const keyOf = (path: string) => states.find((it) => it.path === path)?.key ?? path;
-  const all = arrows.flatMap(({ transitions }) => transitions);
+export function detailsOfLabel({ overview, code }: Drawing, label: Label): Details {
+  const keyOf = (path = '') => overview.states.find((it) => it.path === path)?.key ?? overview.name;
+  const all = label.transitions;
   const byLine = new Map(all.map((it) => [it.line, it]));
   const lines = [...byLine].map(([text, transition]) => ({
     text,
     note: transition.phrase === text ? '' : transition.phrase,
     source: code.ofTransitions(all.filter(({ line }) => line === text)),
   }));
-  const sources = new Set(arrows.map(({ from }) => from)).size;
-  const from = sources === 1 ? keyOf(first.from) : `${sources} states`;
-  return { title: `${from} → ${keyOf(first.to)}`, description: '', lines };
+  const sources = new Set(label.from).size;
+  const from = sources > 1 ? `${sources} states` : keyOf(label.from[0]);
+  const { to } = label.element.dataset;
+  return { title: to === undefined ? from : `${from} → ${keyOf(to)}`, description: '', lines };
 }
 
 export class DetailsCard {
@@ -57,10 +51,10 @@ export class DetailsCard {
     'aria-label': 'Transitions',
     hidden: true,
   });
-  #marked: Element | undefined;
+  #marked: SVGElement | undefined;
 
   /** Shows the card below the chart, and marks the clicked element. */
-  show(details: Details, clicked: Element, action?: HTMLElement): void {
+  show(details: Details, clicked: SVGElement, action?: HTMLElement): void {
     const { title, description, lines } = details;
     this.hide();
     this.#marked = clicked;
@@ -83,7 +77,13 @@ export class DetailsCard {
     this.element.hidden = false;
   }
 
+  /** Moves the keyboard focus to the card's action, if the card is open. `hide` moves it back. */
+  focus(): void {
+    this.element.querySelector<HTMLElement>('.head > p + button')?.focus();
+  }
+
   hide(): void {
+    if (this.element.querySelector(':focus-visible') !== null) this.#marked?.focus();
     this.element.hidden = true;
     this.#marked?.classList.remove('inspected');
   }

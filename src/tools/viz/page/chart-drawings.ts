@@ -1,58 +1,102 @@
-/**
- * Provides the drawings of statecharts. The build lays out the built-in charts (`build/page.mjs`).
- * The browser lays out a user's charts, a chart that was just edited, and any chart in which the
- * user opens a collapsed state.
- */
+/** Draws a statechart in the browser, and maps the drawing's elements to states and transitions. */
 
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
 import { layoutChart } from '../../charts/layout.js';
 import { checkDrawable } from '../../charts/limits.js';
-import { type Overview, overviewOf } from '../../charts/overview.js';
-import { layoutOverview } from '../../charts/overview-layout.js';
+import {
+  type Overview,
+  type OverviewArrow,
+  type OverviewTransition,
+  overviewOf,
+} from '../../charts/overview.js';
+import { layoutOverview, type OverviewLayoutOptions } from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
-import { toSvg } from '../../charts/svg.js';
-import { CodeIndex } from '../model/chart-code.js';
-import type { ChartSource } from '../model/recording.js';
-import { layoutOptionsOf } from './badge-layout.js';
+import { sharedIdOf } from '../../charts/shared.js';
+import { drawFullView } from '../../charts/svg.js';
+import { type ChartCode, CodeIndex } from '../model/chart-code.js';
 
-/** The full view, or the overview with these collapsed states opened. */
-export type Detail = 'full' | readonly string[];
+const WIDE = { width: 760, height: 520 };
+const NARROW = { width: 360, height: 520 };
+
+export interface Chart {
+  readonly model: ChartModel;
+  readonly code?: ChartCode | undefined;
+  /** The wide and the narrow default overview, if the build has drawn them. */
+  readonly prebuilt?: HTMLCollection | undefined;
+  readonly layoutOptions?: (isNarrow: boolean) => OverviewLayoutOptions;
+}
+
+/** How much of a chart is drawn. The lists are the `OverviewOptions` of the same names. */
+export interface Detail {
+  readonly isFull: boolean;
+  readonly expand: true | readonly string[];
+  readonly collapse: readonly string[];
+  readonly unfold: readonly string[];
+}
+
+export const DEFAULT_DETAIL: Detail = { isFull: false, expand: [], collapse: [], unfold: [] };
+
+/** An arrow, or an event that is listed inside a state. */
+export interface Label {
+  readonly element: SVGElement;
+  /** The paths of the drawn states at which the transitions start. */
+  readonly from: readonly string[];
+  /** Empty for an event inside a state. */
+  readonly arrows: readonly OverviewArrow[];
+  readonly transitions: readonly OverviewTransition[];
+}
 
 export interface Drawing {
   readonly svg: SVGSVGElement;
   /** The states and arrows. For the full view, all states are open. */
   readonly overview: Overview;
   readonly code: CodeIndex;
+  /** By path. */
+  readonly states: ReadonlyMap<string, SVGElement>;
+  readonly labels: readonly Label[];
 }
 
 /** Rejects if the chart is too large, or malformed, which is possible in a trace file. */
-export async function drawingOf(
-  source: ChartSource,
-  detail: Detail,
-  isNarrow: boolean,
-): Promise<Drawing> {
-  const templates = [...document.querySelectorAll<HTMLTemplateElement>('template[data-chart]')];
-  const built = templates.find(({ dataset }) => {
-    return dataset['chart'] === source.id && (source.text ?? dataset['model']) === dataset['model'];
-  });
-  const model = JSON.parse(source.text ?? built?.dataset['model'] ?? '') as ChartModel;
+export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean): Promise<Drawing> {
+  const { model, prebuilt, layoutOptions } = chart;
   checkDrawable(model);
-  const code = new CodeIndex(model, built && JSON.parse(built.dataset['code'] ?? ''));
-  const isFull = detail === 'full';
-  const overview = overviewOf(model, { expand: isFull || detail });
-  const [full, wide, narrow] = built?.content.children ?? [];
-  const prebuilt = isNarrow ? narrow : wide;
-  const ready = isFull ? full : detail.length === 0 ? prebuilt : undefined;
-  if (ready !== undefined) return { svg: ready.cloneNode(true) as SVGSVGElement, overview, code };
-  // A layout blocks the thread, so let the browser paint first.
-  await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
-  const options = layoutOptionsOf(source.id, isNarrow);
-  const text = isFull
-    ? toSvg(await layoutChart(model))
-    : overviewSvg(await layoutOverview(overview, options), { embedded: true });
+  const overview = overviewOf(model, detail.isFull ? { expand: true } : detail);
+  const isDefault = JSON.stringify(detail) === JSON.stringify(DEFAULT_DETAIL);
+  let text = isDefault ? prebuilt?.[isNarrow ? 1 : 0]?.outerHTML : undefined;
+  if (text === undefined) {
+    // A layout blocks the thread, so let the browser paint first.
+    await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+    const options = { size: isNarrow ? NARROW : WIDE, ...layoutOptions?.(isNarrow) };
+    text = detail.isFull
+      ? drawFullView(await layoutChart(model), true)
+      : overviewSvg(await layoutOverview(overview, options), { embedded: true });
+  }
   const holder = document.createElement('template');
   holder.innerHTML = text;
   const svg = holder.content.firstElementChild as SVGSVGElement;
-  for (const unused of svg.querySelectorAll(':scope > :is(style, title, desc)')) unused.remove();
-  return { svg, overview, code };
+  const groups = [...svg.querySelectorAll<SVGElement>('g.state')];
+  const states = new Map(groups.map((it) => [it.dataset['state'] ?? '', it]));
+  const code = new CodeIndex(model, chart.code);
+  return { svg, overview, code, states, labels: labelsOf(svg, overview) };
+}
+
+function labelsOf(svg: SVGSVGElement, overview: Overview): Label[] {
+  const byKey = new Map<string, OverviewArrow[]>();
+  for (const arrow of overview.arrows) {
+    // An edge of the full view has no id, and starts at the state that declares the transition.
+    const edges = arrow.transitions.map(({ source }) => `${source}>${arrow.to}`);
+    const shared = arrow.from === arrow.to ? [] : [sharedIdOf(arrow)];
+    for (const key of new Set([arrow.id, ...shared, ...edges])) {
+      getOrAdd(byKey, key, () => []).push(arrow);
+    }
+  }
+  return [...svg.querySelectorAll<SVGElement>('[data-from]')].map((element) => {
+    const { arrow: id, from, to, sources } = element.dataset;
+    const owners: string[] = sources === undefined ? [from] : JSON.parse(sources);
+    const keys = id === undefined ? owners.map((it) => `${it}>${to}`) : [id];
+    const arrows = keys.flatMap((it) => byKey.get(it) ?? []);
+    const transitions = arrows.flatMap((it) => it.transitions);
+    return { element, from: arrows.map((it) => it.from), arrows, transitions };
+  });
 }

@@ -23,6 +23,7 @@ export class ChartView implements View {
   }
 
   reset(): void {
+    document.querySelector<HTMLDialogElement>('dialog.chart-code')?.close();
     this.#sheet.reset();
     for (const sheet of this.#pinned.keys()) this.#unpin(sheet);
   }

@@ -1,90 +1,90 @@
 /** The chart of a durable machine, with the number of instances in each state. */
+import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
+import { isWithin } from '../../../runtime/chart-model/paths.js';
 import {
   isActiveIn,
   type ShownStep,
   type StateCounts,
   type SuspendedState,
 } from '../live/durable-protocol.js';
-import { h, s, set, setText } from './dom.js';
+import type { Drawing } from './chart-drawings.js';
+import { ChartViewer } from './chart-viewer.js';
+import { s, set, setText } from './dom.js';
 
-/** A chart that does not fit at this scale scrolls, so that its text stays readable. */
-const SCALE_MIN = 0.75;
-const SCALE_MAX = 1.35;
+const COUNT_BADGE = { width: 72, height: 18 };
+
+interface DurableScene {
+  readonly counts: StateCounts;
+  readonly suspended: readonly SuspendedState[];
+  /** The state that filters the list. */
+  readonly chosen: string;
+  /** The active states of the open instance, or those after the selected step. */
+  readonly leaves: readonly string[];
+  readonly taken: ShownStep['arrows'];
+}
 
 export class DurableChart {
-  readonly element = h('div', { class: 'durable-chart' });
-  #states: { readonly path: string; readonly group: Element; readonly count: Element }[] = [];
-  #marked = '';
+  readonly viewer = new ChartViewer();
+  readonly #choose: (path: string) => void;
+  #paths: readonly string[] = [];
 
   /** `choose` receives the path of a state that the user has selected. */
   constructor(choose: (path: string) => void) {
-    const chooseAt = ({ target }: Event): void => {
-      const path = (target as Element).closest('[data-state]')?.getAttribute('data-state');
-      if (typeof path === 'string') choose(path);
-    };
-    this.element.addEventListener('click', chooseAt);
-    this.element.addEventListener('keydown', (event) => {
-      if (event.key === 'Enter' || event.key === ' ') chooseAt(event);
+    this.#choose = choose;
+    this.viewer.element.classList.add('durable-chart');
+  }
+
+  draw(model: ChartModel): void {
+    this.#paths = statesOf(model.root).map(({ path }) => path);
+    const layoutOptions = () => ({ badges: COUNT_BADGE });
+    void this.viewer.show({ model, layoutOptions }, { detail: { expand: true } });
+  }
+
+  show(scene: DurableScene): void {
+    this.viewer.mark({
+      active: this.#paths.filter((path) => isActiveIn(scene.leaves, path)),
+      decorate: (drawing) => showCounts(drawing, scene),
+      isTaken: ({ arrows, transitions }) =>
+        scene.taken.some(
+          ({ from, to, source, line }) =>
+            arrows.some((it) => isWithin(from, it.from) && isWithin(to, it.to)) &&
+            transitions.some((it) => it.source === source && it.line === line),
+        ),
+      selectState: this.#choose,
     });
   }
+}
 
-  /** Shows a drawing of `overviewSvg`, which has escaped the names in the machine. */
-  draw(text: string): void {
-    const parsed = new DOMParser().parseFromString(text, 'text/html');
-    const svg = parsed.querySelector('svg') as SVGSVGElement;
-    this.element.replaceChildren(svg);
-    this.#marked = '';
-    const width = Number(svg.getAttribute('width'));
-    const height = Number(svg.getAttribute('height'));
-    svg.style.minWidth = `${SCALE_MIN * width}px`;
-    svg.style.minHeight = `${SCALE_MIN * height}px`;
-    svg.style.maxWidth = `${SCALE_MAX * width}px`;
-    for (const arrow of svg.querySelectorAll('.arrow')) arrow.removeAttribute('tabindex');
-    this.#states = [...svg.querySelectorAll('.state:not(.history)')].map((group) => {
-      const count = s('text', { class: 'instances', ...placeOfCount(group) });
-      group.append(count);
-      return { path: group.getAttribute('data-state') ?? '', group, count };
-    });
+function showCounts({ states }: Drawing, { counts, chosen, suspended }: DurableScene): void {
+  const byPath = new Map([...Object.entries(counts.states), ['', counts.total]]);
+  for (const [path, group] of states) {
+    if (group.matches('.history')) continue;
+    const instances = byPath.get(path) ?? 0;
+    const count =
+      group.querySelector('.instances') ??
+      group.appendChild(s('text', { class: 'instances', ...placeOfCount(group) }));
+    setText(count, instances.toLocaleString('en-US'));
+    set(group, 'aria-label', `${path || 'all states'}: ${instances}`);
+    set(group, 'aria-pressed', String(path === chosen && path !== ''));
+    group.classList.toggle('occupied', instances > 0);
+    const isCollapsed = group.matches('.collapsed');
+    const found = suspended.filter((it) =>
+      isCollapsed ? isWithin(it.path, path) : it.path === path,
+    );
+    markSuspended(group, found);
   }
+}
 
-  /** `chosen` is the state that filters the list, and `leaves` are those of the open instance. */
-  show({ total, states }: StateCounts, chosen: string, leaves: readonly string[]): void {
-    const counts = new Map([...Object.entries(states), ['', total]]);
-    for (const { path, group, count } of this.#states) {
-      const instances = counts.get(path) ?? 0;
-      setText(count, instances.toLocaleString('en-US'));
-      set(group, 'aria-label', `${path || 'all states'}: ${instances}`);
-      set(group, 'aria-pressed', String(path === chosen && path !== ''));
-      group.classList.toggle('occupied', instances > 0);
-      group.classList.toggle('active', isActiveIn(leaves, path));
-    }
-  }
-
-  markArrows(arrows: ShownStep['arrows']): void {
-    const drawn = [...this.element.querySelectorAll<SVGElement>('.arrow')];
-    const find = (id: string) => drawn.find(({ dataset }) => dataset['arrow'] === id);
-    const taken = new Set(arrows.map(({ id, sharedId }) => find(id) ?? find(sharedId)));
-    for (const arrow of drawn) arrow.classList.toggle('taken', taken.has(arrow));
-  }
-
-  scrollToStep(): void {
-    for (const selector of ['.active[data-badges]', '.taken .label']) {
-      this.element.querySelector(selector)?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
-    }
-  }
-
-  /** Labels each state that has suspended instances. The label's tooltip has one of the errors. */
-  markSuspended(states: readonly SuspendedState[]): void {
-    const marked = JSON.stringify(states);
-    if (marked === this.#marked) return;
-    this.#marked = marked;
-    for (const { path, group } of this.#states) {
-      const found = states.find((it) => it.path === path);
-      group.querySelector(':scope > .suspension')?.remove();
-      group.classList.toggle('suspended', found !== undefined);
-      if (found !== undefined) group.append(suspensionLabel(group, found));
-    }
-  }
+/** Labels a state that has suspended instances. The label's tooltip has one of the errors. */
+function markSuspended(group: Element, [first, ...others]: readonly SuspendedState[]): void {
+  const isPartial = first?.isPartial === true || others.length > 0;
+  const label = first && suspensionLabel(group, { ...first, isPartial });
+  const old = group.querySelector('.suspension');
+  // Replacing the label would close its tooltip.
+  if (label?.isEqualNode(old)) return;
+  old?.remove();
+  group.classList.toggle('suspended', label !== undefined);
+  if (label !== undefined) group.append(label);
 }
 
 /** The label sits on the bottom edge of the state. */

@@ -58,11 +58,9 @@ class Poller {
 
 export class DurableView {
   readonly #connection: DurableConnection;
-  readonly #narrow = matchMedia('(max-width: 760px)');
   readonly #chart = new DurableChart((path) => this.#filter(path === this.#state ? '' : path));
   readonly #timeline = new DurableTimeline(() => {
     this.#markChart();
-    this.#chart.scrollToStep();
   });
   readonly #alert = h('p', { class: 'durable-alert', role: 'alert' });
   readonly #chartTitle = h('h2');
@@ -134,7 +132,11 @@ export class DurableView {
       h(
         'div',
         { class: 'durable-column' },
-        pane('Statechart', [this.#chartTitle], this.#chart.element),
+        pane(
+          'Statechart',
+          [this.#chartTitle, this.#chart.viewer.tools],
+          this.#chart.viewer.element,
+        ),
         this.#timeline.element,
       ),
       pane('Instances', [this.#listTitle, tools], this.#list, this.#listNote),
@@ -181,7 +183,7 @@ export class DurableView {
         byId('topics').append(...names.map((name) => button(name, () => this.#choose(name))));
         this.#choose(names[0] as string);
       }
-      const [machine, isNarrow] = [this.#machine, this.#narrow.matches];
+      const machine = this.#machine;
       const counts = await this.#connection.ask('count', { machine });
       if (machine !== this.#machine) return;
       this.#counts = counts;
@@ -194,16 +196,15 @@ export class DurableView {
       const hasSuspended = counts.suspended > 0;
       this.#suspended = hasSuspended ? await this.#connection.ask('suspended', { machine }) : [];
       // The chart comes last, because a machine can be too large to draw.
-      if (this.#drawn !== `${machine}/${isNarrow}`) {
+      if (this.#drawn !== machine) {
         this.#drawn = '';
-        this.#chart.element.replaceChildren();
-        this.#chart.draw(await this.#connection.ask('chart', { machine, isNarrow }));
-        this.#drawn = `${machine}/${isNarrow}`;
+        this.#chart.viewer.showMessage('');
+        this.#chart.draw(await this.#connection.ask('chart', { machine }));
+        this.#drawn = machine;
       }
       setText(this.#alert, '');
       if (machine !== this.#machine) return;
       this.#markChart();
-      this.#chart.markSuspended(this.#suspended);
     } catch (error) {
       setText(this.#alert, messageOf(error));
     }
@@ -271,8 +272,13 @@ export class DurableView {
   /** A selected step replaces the current state of the instance with the state after that step. */
   #markChart(): void {
     const step = this.#timeline.selected;
-    this.#chart.show(this.#counts, this.#state, step?.to ?? this.#leaves);
-    this.#chart.markArrows(step?.arrows ?? []);
+    this.#chart.show({
+      counts: this.#counts,
+      suspended: this.#suspended,
+      chosen: this.#state,
+      leaves: step?.to ?? this.#leaves,
+      taken: step?.arrows ?? [],
+    });
   }
 
   #showInstance(instance: ShownInstance | undefined, note: string): void {
