@@ -1,6 +1,7 @@
 /** Uses every command, port and entry point, in each form in which users get Conclave. */
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -66,7 +67,7 @@ test('a tarball works', { timeout: 0 }, async (t) => {
   if (HAS_REPEATS) await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
-test('every form has the bundles of the tested build, and the package has no sources', async (t) => {
+test('every form has the bundles of the tested build, and the package has no src/', async (t) => {
   const installed = join(tarball, 'node_modules/conclave');
   const paths = readdirSync(installed, { recursive: true }) as string[];
   const files = paths.filter((path) => statSync(join(installed, path)).isFile());
@@ -82,6 +83,23 @@ test('every form has the bundles of the tested build, and the package has no sou
   for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
     t.same(bundles(other), bundles(ROOT), other);
   }
+});
+
+test('the package has every file that its documents link to', async (t) => {
+  const installed = join(tarball, 'node_modules/conclave');
+  const paths = readdirSync(installed, { recursive: true }) as string[];
+  const targets = paths
+    .filter((path) => path.endsWith('.md') && !path.includes('node_modules'))
+    .flatMap((path) => {
+      const text = readFileSync(join(installed, path), 'utf8');
+      const links = text.match(/(?<=\]\(|^\[.+\]: )[\w./-]+(?=[#)\n])/gm) ?? [];
+      return links.map((link) => join(path, '..', link));
+    });
+  t.ok(targets.includes(join('machines/raft/append.ts')));
+  t.same(
+    targets.filter((it) => !existsSync(join(installed, it))),
+    [],
+  );
 });
 
 test('every subpath of the package has types', async (t) => {
