@@ -19,6 +19,11 @@ test('messages: a vote is drawn as granted only if its payload says so', async (
   t.match(replies.map(textOf), [{ family: 'yes' }, { family: 'other' }]);
 });
 
+test('messages: a reply is drawn as an ack only if its payload says so', async (t) => {
+  const replies = ofKind('raftAppendResult').flatMap((it) => [it, { ...it, payload: undefined }]);
+  t.match(replies.map(textOf), [{ family: 'ack' }, { family: 'reply' }]);
+});
+
 test('messages: an addition and its reply show their numbers', async (t) => {
   const ledger = new Player({ scenario: 'exactly-once', seed: '1', nodes: 3, isCalm: true });
   ledger.advance(1_000_000);

@@ -8,7 +8,7 @@ import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';
-import { familyOf, textOf } from './message-text.js';
+import { familyOf, ROUTINE, textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import type { Recording } from './recording.js';
 import { listText } from './words.js';
@@ -139,7 +139,7 @@ function isHeartbeatTraffic(recording: Recording, event: TraceEvent, at: number)
   const flight = recording.flights.find(event.message, at + 1);
   if (flight === undefined) return false;
   const family = familyOf(flight);
-  return family === 'heartbeat' || (family === 'ack' && isHeartbeatReply(recording, flight));
+  return family === 'heartbeat' || (ROUTINE.has(family) && isHeartbeatReply(recording, flight));
 }
 
 function isHeartbeatReply({ flights }: Recording, answer: Flight): boolean {

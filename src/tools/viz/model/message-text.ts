@@ -28,6 +28,8 @@ export type Family =
   | 'append'
   | 'heartbeat'
   | 'ack'
+  /** An ack or a refusal whose payload was not recorded. */
+  | 'reply'
   /** A follower's check that its leader is alive, or the answer. */
   | 'probe'
   | 'snapshot'
@@ -35,6 +37,9 @@ export type Family =
   /** Shard migration traffic between the groups of a sharded store. */
   | 'move'
   | 'other';
+
+/** The families that flow even while a group is idle. */
+export const ROUTINE: ReadonlySet<Family> = new Set<Family>(['heartbeat', 'ack', 'reply']);
 
 export interface MessageText {
   readonly family: Family;
@@ -86,7 +91,7 @@ const RAFT_FAMILIES: Readonly<Partial<Record<Flight['kind'], Family>>> = {
   raftVoteResult: 'other',
   raftPreVoteResult: 'other',
   raftSleep: 'heartbeat',
-  raftAppendResult: 'ack',
+  raftAppendResult: 'reply',
   raftSnapshotResult: 'ack',
   raftSnapshot: 'snapshot',
 };
@@ -126,7 +131,7 @@ function raftText(message: RaftMessage, usual: Family): MessageText {
 /** Returns the family if it depends on the message's content, and not only on its kind. */
 function raftFamily(message: RaftMessage): Family | undefined {
   if (message.type === 'appendEntries') return message.count > 0 ? 'append' : 'heartbeat';
-  if (message.type === 'appendResult' && !message.isSuccess) return 'no';
+  if (message.type === 'appendResult') return message.isSuccess ? 'ack' : 'no';
   if ('isGranted' in message) return message.isGranted ? 'yes' : 'no';
   return undefined;
 }

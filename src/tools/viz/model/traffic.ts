@@ -5,7 +5,7 @@
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { isLost } from './flights.js';
-import { familyOf } from './message-text.js';
+import { familyOf, ROUTINE } from './message-text.js';
 import { type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Moment } from './reach.js';
 
@@ -39,7 +39,8 @@ export function trafficAt(
     position: recording.positionAt(Math.max(since, recording.timeOf(1))),
   };
   const flights = recording.flights.between(since, time, position).filter((flight) => {
-    return flight.sentAt >= since && !['heartbeat', 'ack', 'probe'].includes(familyOf(flight));
+    const family = familyOf(flight);
+    return flight.sentAt >= since && !ROUTINE.has(family) && family !== 'probe';
   });
   const unreported = recording.events
     .slice(before.position, position)

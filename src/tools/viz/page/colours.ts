@@ -9,7 +9,7 @@ export function termColour(term: number): string {
 }
 
 export function familyColour(family: Family): string {
-  return `var(--msg-${family})`;
+  return `var(--msg-${family === 'reply' ? 'other' : family})`;
 }
 
 export const FAMILIES: readonly (readonly [Family, string])[] = [
@@ -33,6 +33,7 @@ export const SHAPES: Readonly<Record<Family, string>> = {
   append: 'M-7 -5H7V5H-7z',
   heartbeat: 'M-3.5 0A3.5 3.5 0 1 1 3.5 0A3.5 3.5 0 1 1 -3.5 0z',
   ack: 'M-4.5 0A4.5 4.5 0 1 1 4.5 0A4.5 4.5 0 1 1 -4.5 0z',
+  reply: 'M-4 -4H4V4H-4z',
   probe: 'M0 -5L5 0L0 5L-5 0z',
   snapshot: 'M-7 -7H7V7H-7z',
   client: 'M0 -7L7 6H-7z',
@@ -44,4 +45,4 @@ export const SHAPES: Readonly<Record<Family, string>> = {
 export const LOST_SHAPE = 'M-6 -6L6 6M6 -6L-6 6';
 
 /** The families that are drawn as outlines. */
-export const HOLLOW: ReadonlySet<Family> = new Set<Family>(['ack', 'no', 'probe']);
+export const HOLLOW: ReadonlySet<Family> = new Set<Family>(['ack', 'reply', 'no', 'probe']);

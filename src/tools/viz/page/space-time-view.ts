@@ -6,7 +6,7 @@ import type { Micros } from '../../../../actors/ports.js';
 import type { ActorState } from '../model/actor-state.js';
 import { type Flight, isLost } from '../model/flights.js';
 import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
-import { familyOf } from '../model/message-text.js';
+import { familyOf, ROUTINE } from '../model/message-text.js';
 import { rowLabels } from '../model/row-labels.js';
 import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
@@ -217,9 +217,7 @@ export class SpaceTimeView implements View {
       .filter(({ from, to }) => rows.has(from) && rows.has(to))
       .map((flight) => ({ flight, family: familyOf(flight) }));
     const isCalm = !this.#heartbeats.checked || all.length > ARROWS_MAX;
-    const chosen = isCalm
-      ? all.filter(({ family }) => family !== 'heartbeat' && family !== 'ack')
-      : all;
+    const chosen = isCalm ? all.filter(({ family }) => !ROUTINE.has(family)) : all;
     return chosen.slice(-ARROWS_MAX);
   }
 
@@ -246,7 +244,7 @@ export class SpaceTimeView implements View {
     const isOther =
       selection.type === 'actor' && ![arrow.flight.from, arrow.flight.to].includes(selection.actor);
     const colour = ends.isLost ? '--bad' : `--msg-${arrow.family}`;
-    const isQuiet = arrow.family === 'heartbeat' || arrow.family === 'ack';
+    const isQuiet = ROUTINE.has(arrow.family);
     pen.context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
     pen.arrow(colour, isSelected ? 2.5 : 1.2, ends);
     pen.context.globalAlpha = 1;
