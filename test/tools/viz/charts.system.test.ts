@@ -7,7 +7,7 @@ import { type ChartModel, chartModel } from '../../../src/tools/charts/index.js'
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
-import { advance, advanceUntil, caption, click } from './controls.js';
+import { advance, advanceUntil, caption, click, isInView } from './controls.js';
 
 const TEXT_PIXELS_MIN = 11;
 
@@ -117,6 +117,37 @@ test('a click shows transitions, opens a region, or shows the full view', inChro
     .locator('.chart:not(.overview) .label', { hasText: '[isNewerTerm]' })
     .first()
     .waitFor();
+});
+
+test('the full view opens on the active state, and follows it', inChromium, async (t) => {
+  const page = await open(t);
+  const isShown = async (role: string): Promise<boolean> => {
+    const selector = `.chart:not(.overview) .active[data-state="role.${role}"]`;
+    await page.locator(selector).waitFor();
+    return await isInView(page, selector);
+  };
+  await page.keyboard.press('e');
+  await badge(page, 'role.leader').click();
+  await click(page, 'full view');
+  t.ok(await isShown('leader.serving'));
+  await page.evaluate('conclave.seek(1000)');
+  t.ok(await isShown('follower'));
+  await click(page, 'find, zoom');
+  await click(page, 'follow');
+  await page.keyboard.press('e');
+  t.notOk(await isShown('leader.serving'));
+  await page.press('.chart-sheet', 'f');
+  t.ok(await isShown('leader.serving'));
+});
+
+test('another run closes the code, and a story hides empty logs', inChromium, async (t) => {
+  const page = await open(t);
+  await page.locator('.label', { hasText: 'wins majority' }).click();
+  await page.locator('.source-link').click();
+  await page.evaluate("location.hash = 'story=exactly-once'");
+  await page.locator('.chart-code').waitFor({ state: 'detached' });
+  await page.locator('#logs').waitFor({ state: 'hidden' });
+  t.ok(await page.isVisible('#space-time'));
 });
 
 test('the overviews are readable on a phone and next to a story', inChromium, async (t) => {

@@ -53,8 +53,12 @@ export class ChartViewport {
     if (svg === null || pane.width === 0) return;
     const { width, height } = svg.viewBox.baseVal;
     const whole = Math.min((pane.width - 2) / width, (pane.height - 2) / height, AUTO_SCALE.max);
-    if (typeof zoom === 'number') this.#scale = clamp(zoom, whole / 2, ZOOM_MAX);
-    else this.#scale = zoom === 'whole' || whole >= AUTO_SCALE.min ? whole : AUTO_SCALE.overflowing;
+    // The parent includes the details card. Opening the card must not enlarge the drawing.
+    const frameHeight = (this.element.parentElement as HTMLElement).clientHeight;
+    const fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
+    const auto = fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
+    this.#scale =
+      typeof zoom === 'number' ? clamp(zoom, whole / 2, ZOOM_MAX) : { auto, whole }[zoom];
     svg.style.width = `${width * this.#scale}px`;
     svg.style.height = `${height * this.#scale}px`;
   }

@@ -90,6 +90,7 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['H', 'heal all: restore links, resume and restart nodes'],
   ['U', 'undo the last action taken in the past'],
   ['S', 'copy a link to this moment'],
+  ['/ + − 0 F', 'in the focused chart: find, zoom in, zoom out, fit, follow'],
   ['Esc', 'clear the selection'],
   ['?', 'show this list'],
 ];

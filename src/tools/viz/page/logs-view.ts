@@ -82,6 +82,7 @@ export class LogsView implements View {
     this.#empty.hidden = hasLogs;
     const logs = this.#scroller.parentElement as HTMLElement;
     logs.hidden = !hasLogs;
+    logs.parentElement?.classList.toggle('no-raft', rows.length === 0);
     // On a phone, a story gives the logs only the height that their rows need.
     set(logs, 'style', `--rows: ${rows.length}`);
     if (!hasLogs) return;
