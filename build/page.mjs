@@ -1,28 +1,13 @@
 /** Builds the visualizer and the chart gallery, each as one self-contained HTML page. */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { gzipSync } from 'node:zlib';
 import { bundleText } from './bundler.mjs';
 import { chartTemplates } from './chart-templates.mjs';
 
 const ROOT = new URL('../', import.meta.url);
 const PAGE = new URL('src/tools/viz/page/', ROOT);
 const OUT = new URL('dist/playground/', ROOT);
-
-const ELK = readFileSync(createRequire(import.meta.url).resolve('elkjs/lib/elk.bundled.js'));
-const COMPRESSED_ELK = gzipSync(ELK).toString('base64');
-
-/** Makes `src/tools/charts` use the compressed copy of ELK that the HTML file contains. */
-const compressedElk = {
-  name: 'compressed-elk',
-  setup({ onResolve }) {
-    onResolve({ filter: /^\.\/elk\.js$/ }, () => ({
-      path: fileURLToPath(new URL('elk.ts', PAGE)),
-    }));
-  },
-};
 
 /** The sources have only the types of this file. */
 const copiedMsgpackr = {
@@ -58,7 +43,7 @@ async function bundle(entry) {
     platform: 'browser',
     target: 'es2022',
     legalComments: 'inline',
-    plugins: [compressedElk, copiedMsgpackr],
+    plugins: [copiedMsgpackr],
   });
   // A literal `</script` would close the script element.
   return code.replaceAll('</script', '<\\/script');
@@ -83,8 +68,7 @@ export async function makePage(version) {
   const reloader = isDraft ? await bundle('reloader.ts') : '';
   const attributes = `type="module" id="reloader" data-version="${version}"`;
   const parts = {
-    CSP: policy([script, ELK, reloader].filter(Boolean)),
-    ELK: COMPRESSED_ELK,
+    CSP: policy([script, reloader].filter(Boolean)),
     RELOADER: isDraft ? `<script ${attributes}>${reloader}</script>` : '',
     STYLE: styles(/^(?!gallery)/),
     CHARTS: drawings,

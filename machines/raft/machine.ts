@@ -65,6 +65,7 @@ export const raftMachine = setup({
         electionTimer: [
           {
             description: 'election timeout',
+            meta: { from: ['follower', 'preCandidate', 'candidate'] },
             guard: 'isPreVoteDue',
             target: '.preCandidate',
             reenter: true,

@@ -88,6 +88,7 @@ export const moverMachine = setup({
         steppedDown: { description: 'steps down', target: 'standby' },
         shardsMoving: {
           description: 'shards must move',
+          meta: { from: ['waiting', 'querying', 'proposing'] },
           target: '.migrating',
           actions: 'advanceMoves',
         },

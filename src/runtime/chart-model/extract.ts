@@ -23,6 +23,7 @@ type Fields = Readonly<Record<string, unknown>>;
 export const ANONYMOUS_ID = '(machine)';
 /** Deeper data is treated as code. The limit also ends the search in cyclic data. */
 const DATA_DEPTH_MAX = 12;
+const EXPRESSION_LENGTH_MAX = 48;
 
 /**
  * Extracts the model of an XState 5 machine, or of one of Conclave's `CHARTS`. Throws a `TypeError`
@@ -181,7 +182,10 @@ function triggerOf(node: AnyStateNode, transition: AnyTransitionDefinition): Tri
 }
 
 function guardOf(machine: AnyStateMachine, guard: unknown): Condition {
-  if (typeof guard !== 'function' || !('check' in guard)) return { type: 'call', ...callOf(guard) };
+  if (typeof guard !== 'function' || !('check' in guard)) {
+    const expression = expressionOf(guard);
+    return { type: 'call', ...callOf(guard), ...(expression && { expression }) };
+  }
   const { guards, stateValue } = guard as unknown as Fields;
   if (Array.isArray(guards)) {
     const operands = guards.map((it) => guardOf(machine, it));
@@ -193,6 +197,20 @@ function guardOf(machine: AnyStateMachine, guard: unknown): Condition {
   }
   const paths = activePaths(stateValue);
   return { type: 'in', paths: paths.filter((path) => !paths.some((it) => isInside(it, path))) };
+}
+
+/** Returns the source text of an anonymous guard that only returns an expression. */
+function expressionOf(guard: unknown): string | undefined {
+  if (typeof guard !== 'function' || !['', 'guard'].includes(guard.name)) return undefined;
+  const source = String(guard)
+    .replaceAll(/^\s*\/\/.*/gm, '')
+    .replaceAll(/\s+/g, ' ');
+  const body = /^(?:[\w ]*\([^()]*\)|[\w$]+) ?(?:=> ?|(?=\{))(.*)/.exec(source)?.[1] ?? '';
+  const returned = body.startsWith('{') ? /^\{ ?return\b ?(.*?);? ?\}$/.exec(body)?.[1] : body;
+  // A compiler turns the call of an imported function into `(0, _module.name)(…)`.
+  const text = [...(returned ?? '').replaceAll(/\(0, ?[\w$]+\.([\w$]+)\)\(/g, '$1(')];
+  const cut = text.length > EXPRESSION_LENGTH_MAX ? '…' : '';
+  return text.slice(0, EXPRESSION_LENGTH_MAX).join('') + cut;
 }
 
 interface Combinator {

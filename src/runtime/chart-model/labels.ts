@@ -46,7 +46,7 @@ function durationText(millis: number): string {
 
 /** Formats a guard, such as `isPaid and not (isBlocked or in(shop.closed))`. */
 export function conditionText(condition: Condition): string {
-  if (condition.type === 'call') return callText(condition);
+  if (condition.type === 'call') return condition.expression ?? callText(condition);
   if (condition.type === 'in') return `in(${condition.paths.join(', ')})`;
   const operands = condition.operands.map((it) => {
     return it.type === 'and' || it.type === 'or' ? `(${conditionText(it)})` : conditionText(it);

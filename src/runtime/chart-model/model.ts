@@ -26,6 +26,8 @@ export interface Call {
   readonly hasComputedParams?: true;
   /** True if the machine has the implementation inline instead of naming it in `setup()`. */
   readonly isInline?: true;
+  /** For an anonymous guard: the expression that it returns, cut off if it is long. */
+  readonly expression?: string;
 }
 
 /** The structure of a guard. An `in` condition holds if all its paths are active. */

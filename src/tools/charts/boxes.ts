@@ -2,13 +2,8 @@
  * Measures the boxes and labels of a chart. All text uses a monospaced font, so its width can be
  * computed from the character count and nothing overlaps, whichever font is installed.
  */
-import {
-  behaviourLines,
-  internalLines,
-  transitionLabel,
-  wrap,
-} from '../../runtime/chart-model/labels.js';
-import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
+import { behaviourLines, internalLines, wrap } from '../../runtime/chart-model/labels.js';
+import type { StateModel } from '../../runtime/chart-model/model.js';
 import { columnsOf, withShortWords } from './text-width.js';
 
 /** A character's width as a fraction of the font size, slightly above that of common fonts. */
@@ -22,7 +17,7 @@ export const BOX_PADDING = 10;
 /** The height of the divider between a state's description and its actions. */
 const RULE_HEIGHT = 9;
 const STATE_COLUMNS = 44;
-export const ANY_STATE = { width: 70, height: 20 };
+const ACTION_COLUMNS = 72;
 
 /** The text in a state's box, and the size in pixels that it needs. */
 export interface Box {
@@ -39,12 +34,9 @@ export interface Label {
   readonly height: number;
 }
 
-/** Wraps the lines of actions that are longer than `columns`. */
-export function boxOf(state: StateModel, columns: number = Infinity): Box {
+export function boxOf(state: StateModel): Box {
   const description = wrap(withShortWords(state.description), STATE_COLUMNS);
-  const lines = [...behaviourLines(state), ...internalLines(state)].flatMap((it) =>
-    hanging(it, columns),
-  );
+  const lines = [...behaviourLines(state), ...internalLines(state)].flatMap((it) => hanging(it));
   const tags = state.tags.length === 0 ? '' : `  #${state.tags.join(' #')}`;
   const title = `${state.key}${tags}`;
   const width = Math.max(
@@ -62,19 +54,14 @@ export function boxOf(state: StateModel, columns: number = Infinity): Box {
   };
 }
 
-/** Builds an edge's label. The transitions between two states share an edge, one per line. */
-export function labelOf(transitions: readonly TransitionModel[]): Label {
-  return measured(transitions.map(transitionLabel));
-}
-
 export function wrappedLabel(text: string, columns: number): Label {
   return measured(text.split('\n').flatMap((line) => hanging(line, columns)));
 }
 
-/** Wraps a line, and indents the continuation lines. */
-function hanging(line: string, columns: number): string[] {
+/** Wraps a line, and indents the continuation lines with spaces that HTML does not collapse. */
+export function hanging(line: string, columns: number = ACTION_COLUMNS): string[] {
   if (line.length <= columns) return [line];
-  return wrap(withShortWords(line), columns).map((it, at) => (at === 0 ? it : `  ${it}`));
+  return wrap(withShortWords(line), columns).map((it, at) => (at === 0 ? it : `\u00a0\u00a0${it}`));
 }
 
 function measured(lines: readonly string[]): Label {

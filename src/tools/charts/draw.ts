@@ -23,7 +23,7 @@ import { toSvg } from './svg.js';
 export interface DrawOptions {
   /** The default is `svg`. `html` is a page with all views. */
   readonly format?: 'svg' | 'html' | 'mermaid' | 'scxml' | 'json' | 'dot';
-  /** The view for `svg`. The default is `overview`. `expanded` has no collapsed states. */
+  /** The view for `svg`. The default is `overview`. `expanded` collapses and folds nothing. */
   readonly view?: 'overview' | 'expanded' | 'full';
   /** The title. The default is the machine's id. */
   readonly name?: string;
@@ -33,7 +33,7 @@ type Drawer = (model: ChartModel) => string | Promise<string>;
 
 export async function drawOverview(model: ChartModel, expand: boolean): Promise<string> {
   checkDrawable(model);
-  return overviewSvg(await layoutOverview(overviewOf(model, { expand })));
+  return overviewSvg(await layoutOverview(overviewOf(model, { expand, unfold: expand })));
 }
 
 const VIEWS: Readonly<Record<string, Drawer>> = {

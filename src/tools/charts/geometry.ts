@@ -27,6 +27,10 @@ export function distance(a: Point, b: Point): number {
   return Math.sqrt((a.x - b.x) * (a.x - b.x) + (a.y - b.y) * (a.y - b.y));
 }
 
+export function lengthOf(points: readonly Point[]): number {
+  return points.reduce((sum, point, at) => sum + distance(points[at - 1] ?? point, point), 0);
+}
+
 export function between(a: Point, b: Point, share: number): Point {
   return { x: a.x + (b.x - a.x) * share, y: a.y + (b.y - a.y) * share };
 }

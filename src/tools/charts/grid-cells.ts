@@ -36,7 +36,7 @@ const COST = {
   throughState: 4,
   brokenFrame: 40,
   backwards: 0.2,
-  lateStart: 0.7,
+  lateStart: 5,
   nextState: 1.6,
 };
 
@@ -51,7 +51,10 @@ export function searchCells(
   const found = new Map<string, Assignment>();
   for (const grid of gridsFor(graph.leavesCount, isPortrait)) {
     for (let restart = 0; restart < RESTARTS; restart++) {
-      const cells = compacted(anneal(graph, grid, random));
+      // Single swaps rarely turn a whole drawing over to bring its initial state to the top left.
+      const cells = mirrorsOf(anneal(graph, grid, random)).reduce((best, it) => {
+        return graph.costOf(it) < graph.costOf(best) ? it : best;
+      });
       if (graph.frameCost(graph.rectsOf(cells)) >= COST.brokenFrame) continue;
       found.set(JSON.stringify(cells), { cells, cost: graph.costOf(cells) });
     }
@@ -91,6 +94,12 @@ function anneal(graph: Graph, grid: Point, random: () => number): Cells {
   return best.cells;
 }
 
+function mirrorsOf(cells: Cells): Cells[] {
+  return [1, -1].flatMap((dx) =>
+    [1, -1].map((dy) => compacted(cells.map(({ x, y }) => ({ x: dx * x, y: dy * y })))),
+  );
+}
+
 /** Removes empty columns and rows. */
 function compacted(cells: Cells): Cells {
   const [xs, ys] = [[...new Set(cells.map(({ x }) => x))], [...new Set(cells.map(({ y }) => y))]];
@@ -109,7 +118,8 @@ class Graph {
   readonly #pairs: readonly (readonly [number, number])[];
   /** Each frame with each of its siblings. */
   readonly #apart: readonly (readonly [number, number])[];
-  readonly #initials: readonly number[];
+  /** Each initial state with its frame, which is -1 at the top level. */
+  readonly #initials: readonly (readonly [number, number])[];
 
   constructor(nodes: readonly Node[], arrows: readonly OverviewArrow[]) {
     const leaves = nodes.filter(({ isFrame }) => !isFrame);
@@ -130,7 +140,9 @@ class Graph {
         return frame.isFrame && isSibling ? [[a, b] as const] : [];
       }),
     );
-    this.#initials = nodes.flatMap(({ state }, at) => (state.isInitial ? [at] : []));
+    this.#initials = nodes.flatMap(({ state }, at) =>
+      state.isInitial ? [[at, indexOf(state.parent)] as const] : [],
+    );
   }
 
   rectsOf(cells: Cells): Rect[] {
@@ -152,9 +164,10 @@ class Graph {
   costOf(cells: Cells): number {
     const rects = this.rectsOf(cells);
     let cost = this.frameCost(rects);
-    for (const [rank, at] of this.#initials.entries()) {
+    for (const [at, frame] of this.#initials) {
       const { x, y } = rects[at] as Rect;
-      cost += (COST.lateStart * (2 * x + y)) / (1 + 2 * rank);
+      const corner = rects[frame] ?? boundsOf(rects);
+      cost += COST.lateStart * (x - corner.x + y - corner.y);
     }
     const lines: Point[][] = [];
     for (const [a, b] of this.#pairs) {

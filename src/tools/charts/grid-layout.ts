@@ -15,10 +15,11 @@ import {
   type PlacedNode,
   phraseOf,
 } from './overview-boxes.js';
+import type { Merged } from './shared.js';
 
 /** The search is too slow for larger overviews, and rarely finds a drawing without defects. */
 const STATES_MAX = 16;
-const FRAMES_MAX = 6;
+const FRAMES_MAX = 3;
 const ARROWS_MAX = 26;
 /** The number of arrows beyond one for each state. More arrows cross too often. */
 const EXTRA_ARROWS_MAX = 13;
@@ -31,16 +32,17 @@ const RETRIES_PER_ARROW = 4;
 /** Rerouting is slow, and rarely repairs a drawing with more defects. */
 const REPAIRABLE_COST = 6 * DEFECT;
 /** The smallest and largest useful gaps between columns and between rows. */
-const GAP = { xMin: 96, xMax: 270, yMin: 62, yMax: 150 };
+const GAP = { xMin: 84, xMax: 270, yMin: 62, yMax: 150 };
 /** If text is hidden, the gaps grow by these factors. */
 const SPREADS = [1, 1.35, 1.8];
 
 /** Returns the best drawing for a pane, or undefined if the search finds no good one. */
 export function layoutOnGrid(
   nodes: readonly Node[],
-  arrows: readonly OverviewArrow[],
+  arrows: readonly Merged<OverviewArrow>[],
   pane: Size,
 ): Drawing | undefined {
+  if (needsRows(nodes, arrows)) return undefined;
   const leaves = nodes.filter(({ isFrame }) => !isFrame);
   if (leaves.length > STATES_MAX || arrows.length > ARROWS_MAX) return undefined;
   if (nodes.length - leaves.length > FRAMES_MAX) return undefined;
@@ -77,6 +79,17 @@ export function layoutOnGrid(
     if (best?.drawing) return isTooWide(extentOf(best.drawing)) ? undefined : best.drawing;
   }
   return undefined;
+}
+
+/** Only rows can draw inward or shared arrows, and make two regions look alike. */
+function needsRows(nodes: readonly Node[], arrows: readonly Merged<OverviewArrow>[]): boolean {
+  const regionSizes = nodes
+    .filter(({ state, isFrame }) => state.isRegion && isFrame)
+    .map((region) => nodes.filter(({ state }) => isInside(state.path, region.state.path)).length);
+  return (
+    new Set(regionSizes).size < regionSizes.length ||
+    arrows.some(({ from, to, shared }) => shared !== undefined || isInside(to, from))
+  );
 }
 
 /** Returns the rectangle around everything in a drawing. */

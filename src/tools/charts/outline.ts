@@ -4,9 +4,15 @@
  */
 import type { Chart } from '../../../machines/chart.js';
 import { chartModel } from '../../runtime/chart-model/extract.js';
-import type { StateModel, TransitionModel } from '../../runtime/chart-model/model.js';
+import {
+  allTargets,
+  type StateModel,
+  statesOf,
+  type TransitionModel,
+} from '../../runtime/chart-model/model.js';
+import { isInside } from '../../runtime/chart-model/paths.js';
 import { groupsOf } from './groups.js';
-import { hasIndependentRegions, layoutChart, layoutChartInRows, suitsElk } from './layout.js';
+import { layoutChart } from './layout.js';
 import { checkDrawable } from './limits.js';
 import type { ChartLayout } from './placed.js';
 
@@ -24,11 +30,16 @@ export async function layoutOutline(chart: Chart): Promise<readonly ChartLayout[
   const { name, root } = chartModel(chart);
   checkDrawable({ name, root });
   const outline = outlineOf(root);
-  // The root's own transitions are not drawn, so they do not join its regions.
-  const isApart = hasIndependentRegions({ ...outline, transitions: [] });
-  const roots = isApart ? outline.states : [outline];
-  const layout = suitsElk(outline) ? layoutChart : layoutChartInRows;
-  return Promise.all(roots.map((part) => layout({ name, root: part })));
+  const roots = hasIndependentRegions(outline) ? outline.states : [outline];
+  return Promise.all(roots.map((part) => layoutChart({ name, root: part })));
+}
+
+/** The root's own transitions are not drawn, so they do not join its regions. */
+function hasIndependentRegions({ type, states }: StateModel): boolean {
+  if (type !== 'parallel') return false;
+  return states.every((region) =>
+    allTargets(statesOf(region)).every((target) => isInside(target, region.path)),
+  );
 }
 
 function outlineOf(state: StateModel): StateModel {

@@ -1,7 +1,6 @@
 /** The parts of an overview's drawing, and their sizes in pixels. */
 import type { Point, Rect, Size } from './geometry.js';
-import type { Overview, OverviewState } from './overview.js';
-import type { SourceMarker } from './shared.js';
+import type { Overview, OverviewState, OverviewTransition } from './overview.js';
 import { sansWidth, wrapSans } from './text-width.js';
 
 export const NAME_SIZE = 14;
@@ -13,15 +12,23 @@ export const BADGES: Size = { width: 112, height: 16 };
 export const FRAME_PADDING = 14;
 /** Bold text is about this much wider than regular text. */
 export const BOLD = 1.09;
-const MARKER_WIDTH = 200;
 
 /** A state with its size. A frame's size is that of its heading, because it grows to fit. */
 export interface Node extends Size {
   readonly state: OverviewState;
   /** True if the state is drawn around its children. */
   readonly isFrame: boolean;
-  /** True for the marker of a shared transition. The state's key is then the marker's text. */
-  readonly isMarker?: true;
+  readonly events: readonly EventRow[];
+  /** Stands for a list of events that is folded completely. */
+  readonly counter?: EventRow;
+}
+
+/** An event that is listed in a state, or the toggle that folds and unfolds the list. */
+export interface EventRow extends Phrase {
+  readonly path: string;
+  readonly transitions: readonly OverviewTransition[];
+  /** Present for a toggle, such as `12 events`. */
+  readonly summary?: string;
 }
 
 export interface PlacedNode extends Rect {
@@ -37,7 +44,7 @@ export interface Phrase extends Size {
 
 export interface PlacedArrow {
   readonly id: string;
-  /** Present if many states share the arrow: the text of the marker at which it starts. */
+  /** Present if many states share the arrow: a description of those states. */
   readonly sharedBy?: string;
   /** SVG path data. */
   readonly path: string;
@@ -63,29 +70,26 @@ export function headingOf({ key, isCollapsed }: OverviewState): string {
   return isCollapsed ? `${key} [+]` : key;
 }
 
-export function nodeOf(state: OverviewState, isFrame: boolean, badges: Size | undefined): Node {
-  const notes = state.notes.map((note) => sansWidth(note, PHRASE_SIZE));
-  const text = Math.max(sansWidth(headingOf(state), NAME_SIZE) * BOLD, ...notes);
-  const notesHeight = notes.length * PHRASE_HEIGHT;
-  if (isFrame) return { state, isFrame, width: Math.ceil(text) + 20, height: 26 + notesHeight };
+/** Returns the height of a state's name and notes. Its events are listed below them. */
+export function headingHeightOf({ notes }: OverviewState): number {
+  return 24 + notes.length * PHRASE_HEIGHT;
+}
+
+export function nodeOf(content: Omit<Node, keyof Size>, badges: Size | undefined): Node {
+  const { state, isFrame, events, counter } = content;
+  const text = Math.max(
+    sansWidth(headingOf(state), NAME_SIZE) * BOLD + (counter ? counter.width - 14 : 0),
+    ...state.notes.map((note) => sansWidth(note, PHRASE_SIZE)),
+    ...events.map(({ width }) => width - 8),
+  );
+  const height = events.reduce((sum, row) => sum + row.height, headingHeightOf(state));
+  if (isFrame) return { ...content, width: Math.ceil(text) + 20, height: height + 2 };
   const width = Math.ceil(Math.max(text + 22, badges === undefined ? 96 : badges.width + 10));
   return {
-    state,
-    isFrame,
+    ...content,
     width,
-    height: (badges === undefined ? 42 : badges.height + 32) + notesHeight,
+    height: height + 8 + (badges?.height ?? (events.length > 0 ? 0 : 10)),
   };
-}
-
-/** Returns a node for a marker, which layouts place like a state. */
-export function markerNodeOf({ path, parent, text }: SourceMarker): Node {
-  const { width, height } = markerPhraseOf(text);
-  const state = { ...loneRootOf({ name: text, description: '', details: [] }), path, parent };
-  return { state, isFrame: false, isMarker: true, width: width + 16, height: height + 12 };
-}
-
-export function markerPhraseOf(text: string): Phrase {
-  return phraseOf(text, MARKER_WIDTH);
 }
 
 /** Measures a phrase that is wrapped to a width. */
@@ -95,12 +99,8 @@ export function phraseOf(text: string, width: number): Phrase {
   return { lines, width: Math.ceil(widest) + 8, height: lines.length * PHRASE_HEIGHT + 4 };
 }
 
-/** Returns the state that stands for the root of a machine without states. */
-export function loneRootOf({
-  name: key,
-  description,
-  details,
-}: Pick<Overview, 'name' | 'description' | 'details'>): OverviewState {
+/** Returns the state that stands for the root. Its parent is a path that no state can have. */
+export function rootOf({ name: key, states, arrows, ...own }: Overview): OverviewState {
   const flags = { isCollapsed: false, isInitial: false, isRegion: false };
-  return { path: '', key, parent: '', type: 'atomic', description, details, notes: [], ...flags };
+  return { ...own, path: '', key, parent: '\\', type: 'atomic', notes: [], ...flags };
 }

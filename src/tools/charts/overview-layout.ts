@@ -1,20 +1,22 @@
 /** Computes the positions of everything in an overview. */
-import type { Point, Rect, Size } from './geometry.js';
+
+import { eventListOf, FOLDING, placeEvents } from './event-list.js';
+import { boundsOf, type Point, type Rect, type Size } from './geometry.js';
 import { extentOf, layoutOnGrid } from './grid-layout.js';
 import { groupsOf } from './groups.js';
 import { checkStateCount } from './limits.js';
-import type { Overview, OverviewArrow, OverviewState } from './overview.js';
+import type { Overview, OverviewArrow } from './overview.js';
 import {
   BADGES,
   type Drawing,
+  type EventRow,
   headingOf,
-  loneRootOf,
-  markerNodeOf,
-  markerPhraseOf,
+  type Node,
   nodeOf,
   type Phrase,
   type PlacedNode,
   phraseOf,
+  rootOf,
 } from './overview-boxes.js';
 import { overviewInRows } from './overview-rows.js';
 import { mergeShared, sharedIdOf } from './shared.js';
@@ -32,12 +34,17 @@ export interface OverviewLayout extends Drawing, Size {
   readonly origin: Point;
   /** The collapsed regions of the root, which are drawn in a row under the other states. */
   readonly chips: readonly PlacedNode[];
-  /** The markers at which the arrows of shared transitions start. */
+  /** The rows of all event lists. */
+  readonly events?: readonly (EventRow & Point)[];
+  /** @deprecated Always empty: the label of a shared arrow names its sources. */
   readonly markers?: readonly (Phrase & Point)[];
 }
 
 export interface OverviewLayoutOptions {
-  /** Reserves space in each state for badges: this size, or enough for seven if true. */
+  /**
+   * Reserves space in each state for badges: this size, or enough for seven if true. To make that
+   * space, even short event lists are folded.
+   */
   readonly badges?: boolean | Size;
   /** The size that the drawing should fit. Default: 640×380. */
   readonly size?: Size;
@@ -48,6 +55,8 @@ const PANE: Size = { width: 640, height: 380 };
 const MARGIN = 10;
 const CHIP_HEIGHT = 22;
 const CHIP_GAP = 10;
+/** The footer wraps at this width, unless the drawing is wider. */
+const FOOTER_WIDTH = 392;
 
 /**
  * Computes the layout of an overview, which `overviewSvg` can then draw. Rejects with `INPUT` if
@@ -62,36 +71,31 @@ export async function layoutOverview(
   { badges = false, size = PANE }: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
   checkStateCount(overview.name, overview.states.length);
-  const { drawn, chips } = partsOf(overview);
   const space = badges === true ? BADGES : badges || undefined;
-  const nodes = drawn.map((state) => {
-    const isFrame = drawn.some(({ parent }) => parent === state.path && parent !== '');
-    return nodeOf(state, isFrame, space);
-  });
-  const chipsHeight = chips.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
-  const pane = { width: size.width - 2 * MARGIN, height: size.height - 2 * MARGIN - chipsHeight };
   const names = new StateNames(overview.name, overview.states);
-  const { markers, arrows: merged } = mergeShared(overview.arrows, names);
-  const sharedBy = new Map<string, { readonly sharedBy: string }>();
-  const arrows = merged.map((arrow) => {
-    const marker = markers.get(arrow.from);
-    if (marker === undefined) return arrow;
-    sharedBy.set(sharedIdOf(arrow), { sharedBy: marker.text });
-    return { ...arrow, id: sharedIdOf(arrow) };
+  const arrows = mergeShared(overview.arrows, names).map((it) => {
+    return it.shared || it.inheritedFrom !== undefined ? { ...it, id: sharedIdOf(it) } : it;
   });
-  nodes.push(...[...markers.values()].map(markerNodeOf));
-  const drawing = layoutOnGrid(nodes, arrows, pane) ?? overviewInRows(nodes, arrows, pane, names);
-  const extent = extentOf(drawing);
-  const placedChips = placeChips(chips, extent);
-  const all = extentOf({ ...drawing, states: [...drawing.states, ...placedChips] });
+  const parents = new Set(overview.states.map(({ parent }) => parent));
+  const nodes = [rootOf(overview), ...overview.states].map((state) => {
+    const list = eventListOf(state, space ? FOLDING.compact : FOLDING.normal);
+    return nodeOf({ state, isFrame: parents.has(state.path), ...list }, space);
+  });
+  const { drawn, chips, folds } = partsOf(nodes, arrows);
+  const footerHeight = chips.length + folds.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
+  const pane = { width: size.width - 2 * MARGIN, height: size.height - 2 * MARGIN - footerHeight };
+  const drawing = layoutOnGrid(drawn, arrows, pane) ?? overviewInRows(drawn, arrows, pane, names);
+  const place = footerUnder(extentOf(drawing));
+  const placedChips = chips.map(place);
+  const events = drawn.flatMap((node, at) => placeEvents(node, drawing.states[at] as Rect));
+  events.push(...folds.map(place));
+  const all = boundsOf([extentOf(drawing), ...placedChips, ...events]);
   return {
     overview,
     ...drawing,
-    states: drawing.states.slice(0, drawn.length).map((node) => withBadges(node, space)),
-    arrows: drawing.arrows.map((it) => ({ ...it, ...sharedBy.get(it.id) })),
-    markers: drawing.states.slice(drawn.length).map(({ path, x, y, width, height }) => {
-      return { ...markerPhraseOf(markers.get(path)?.text ?? ''), x, y, width, height };
-    }),
+    states: drawing.states.map((node) => withBadges(node, space)),
+    events,
+    markers: [],
     chips: placedChips,
     origin: { x: Math.floor(all.x) - MARGIN, y: Math.floor(all.y) - MARGIN },
     width: Math.ceil(all.width) + 2 * MARGIN,
@@ -109,33 +113,51 @@ export function arrowsDrawn({
   return arrows.map(({ id }) => groups.get(id) as [OverviewArrow]);
 }
 
-/** Separates the collapsed regions from the rest. A single remaining region needs no frame. */
-function partsOf(overview: Overview): Record<'drawn' | 'chips', readonly OverviewState[]> {
-  const { states, arrows } = overview;
-  if (states.length === 0) return { drawn: [loneRootOf(overview)], chips: [] };
-  const regions = states.filter(({ parent, isRegion }) => parent === '' && isRegion);
-  const ends = new Set(arrows.map(({ from }) => from).concat(arrows.map(({ to }) => to)));
-  const unlinked = regions.filter(({ path }) => !ends.has(path));
-  const chips = unlinked.filter(({ isCollapsed }) => isCollapsed);
-  if (chips.length === regions.length) return { drawn: states, chips: [] };
+/**
+ * Separates the root's collapsed regions from the rest. The root and a single remaining region get
+ * a frame only if it has arrows or text. Without a frame, their count of events goes in the footer.
+ */
+function partsOf(
+  nodes: readonly Node[],
+  arrows: readonly OverviewArrow[],
+): { readonly drawn: Node[]; readonly chips: Chip[]; readonly folds: EventRow[] } {
+  const ends = new Set(arrows.flatMap(({ from, to }) => [from, to]));
+  const regions = nodes.filter(({ state }) => state.parent === '' && state.isRegion);
+  const collapsed = regions.filter(({ state }) => state.isCollapsed && !ends.has(state.path));
+  const chips = collapsed.length === regions.length ? [] : collapsed;
   const isAlone = chips.length > 0 && regions.length === chips.length + 1;
-  const bare = unlinked.filter(({ path, notes }) => {
-    return isAlone && notes.length === 0 && states.some(({ parent }) => parent === path);
+  const bare = [nodes[0] as Node, ...(isAlone ? regions : [])].filter((it) => {
+    const hasText = it.state.notes.length > 0 || it.events.length > 0;
+    return it.isFrame && !hasText && !ends.has(it.state.path);
   });
-  return { drawn: states.filter((it) => !chips.includes(it) && !bare.includes(it)), chips };
+  const folds = bare.flatMap(({ state, counter }) => {
+    return counter ? { ...counter, ...phraseOf(`${state.key} ${counter.lines[0]}`, Infinity) } : [];
+  });
+  return {
+    drawn: nodes.filter((it) => !chips.includes(it) && !bare.includes(it)),
+    chips: chips.map(chipOf),
+    folds,
+  };
 }
 
-function placeChips(chips: readonly OverviewState[], above: Rect): PlacedNode[] {
+type Chip = Omit<PlacedNode, keyof Point>;
+
+function chipOf({ state }: Node): Chip {
+  const width = phraseOf(headingOf(state), Infinity).width + 4;
+  return { path: state.path, isFrame: false, width, height: CHIP_HEIGHT };
+}
+
+/** Returns a function that places one item after another, in rows under a drawing. */
+function footerUnder(above: Rect): <T extends Size>(item: T) => T & Point {
   let [x, y] = [above.x, above.y + above.height + CHIP_GAP];
-  return chips.map((state) => {
-    const width = phraseOf(headingOf(state), Infinity).width + 8;
-    if (x > above.x && x + width > above.x + Math.max(above.width, PANE.width / 2)) {
-      [x, y] = [above.x, y + CHIP_HEIGHT + CHIP_GAP];
+  return (item) => {
+    if (x > above.x && x + item.width > above.x + Math.max(above.width, FOOTER_WIDTH)) {
+      [x, y] = [above.x, y + CHIP_HEIGHT + CHIP_GAP / 2];
     }
-    const chip = { path: state.path, isFrame: false, x, y, width, height: CHIP_HEIGHT };
-    x += width + CHIP_GAP / 2;
-    return chip;
-  });
+    const placed = { ...item, x, y: y + (CHIP_HEIGHT - item.height) / 2 };
+    x += item.width + CHIP_GAP / 2;
+    return placed;
+  };
 }
 
 function withBadges(node: PlacedNode, space: Size | undefined): PlacedNode {

@@ -4,24 +4,32 @@ import { startOf } from './grid-arrows.js';
 import type { OverviewArrow } from './overview.js';
 import { type Drawing, type Node, type Phrase, phraseOf } from './overview-boxes.js';
 import { layoutInRows } from './rows/row-layout.js';
+import type { Merged } from './shared.js';
 import type { StateNames } from './state-names.js';
 
 const LABEL_WIDTH = 130;
 /** The width for connectors, and for labels that would have more than three lines. */
 const WIDE_LABEL_WIDTH = 230;
+const LINE_LENGTH_MAX = 850;
 
 export function overviewInRows(
   nodes: readonly Node[],
-  arrows: readonly OverviewArrow[],
+  arrows: readonly Merged<OverviewArrow>[],
   pane: Size,
   names: StateNames,
 ): Drawing {
   const graph = {
-    nodes: nodes.map(({ state: { path, key, parent, isInitial }, isMarker, ...box }) => {
-      return { ...box, id: path, parent, isInitial, name: isMarker ? key : names.nameOf(path) };
+    nodes: nodes.map(({ state: { path, parent, isInitial }, ...box }) => {
+      return { ...box, id: path, parent, isInitial, name: names.nameOf(path) };
     }),
-    edges: arrows.map(({ from, to, phrase }) => ({ from, to, text: phrase })),
+    edges: arrows.map(({ from, to, phrase, shared }) => ({
+      from,
+      to,
+      text: phrase,
+      sharedBy: shared?.text,
+    })),
     measure,
+    lineLengthMax: LINE_LENGTH_MAX,
   };
   const { rects, routes } = layoutInRows(graph, pane);
   const states = nodes.map(({ state: { path }, isFrame }) => {
@@ -29,10 +37,18 @@ export function overviewInRows(
   });
   return {
     states,
-    arrows: arrows.flatMap(({ id }, at) => {
+    arrows: arrows.flatMap(({ id, shared }, at) => {
       const { points, label } = routes.get(at) ?? {};
       return points
-        ? [{ id, path: roundedPath(points), points, label: label as Phrase & Point }]
+        ? [
+            {
+              id,
+              path: roundedPath(points),
+              points,
+              label: label as Phrase & Point,
+              ...(shared && { sharedBy: shared.text }),
+            },
+          ]
         : [];
     }),
     starts: states.filter((_, at) => nodes[at]?.state.isInitial).map(startOf),

@@ -1,23 +1,27 @@
 /**
  * Renders an overview as SVG. States carry `data-state` and arrows carry `data-arrow`, so that the
- * gallery and the visualizer can highlight them and show their details.
+ * gallery and the visualizer can highlight them and show their details. Each event's label has
+ * `data-transitions`, a JSON list of source paths and indexes. A list's toggle has `data-fold`.
  */
+import { isInside } from '../../runtime/chart-model/paths.js';
 import { n, type Point, pair, type Rect } from './geometry.js';
 import type { OverviewArrow, OverviewState } from './overview.js';
 import {
   BOLD,
+  type EventRow,
   headingOf,
-  loneRootOf,
   NAME_SIZE,
   PHRASE_HEIGHT,
   PHRASE_SIZE,
+  type Phrase,
   type PlacedArrow,
   type PlacedNode,
+  rootOf,
   type Start,
 } from './overview-boxes.js';
 import { arrowsDrawn, type OverviewLayout } from './overview-layout.js';
 import { look } from './styles.js';
-import { buttonAttributes, drawMarker, drawTip, headOf } from './svg-parts.js';
+import { buttonAttributes, drawTip, headOf, transitionsAttribute } from './svg-parts.js';
 import { SANS_FONTS, sansWidth } from './text-width.js';
 import { escapeXml } from './xml.js';
 
@@ -37,9 +41,15 @@ export interface SvgOptions {
  */
 export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOptions = {}): string {
   const { overview, origin, width, height } = layout;
-  const states = new Map(overview.states.map((state) => [state.path, state]));
+  const states = new Map(
+    [rootOf(overview), ...overview.states].map((state) => [state.path, state]),
+  );
   const keyOf = (path: string): string => states.get(path)?.key ?? overview.name;
-  const arrows = arrowsDrawn(layout).map(([first]) => first);
+  const arrows = arrowsDrawn(layout).map((group): OverviewArrow => {
+    const [first] = group;
+    const transitions = group.flatMap((it) => it.transitions);
+    return { ...first, from: first.inheritedFrom ?? first.from, transitions };
+  });
   const sentence = ({ from, to, phrase }: OverviewArrow, at: number): string => {
     return `${layout.arrows[at]?.sharedBy ?? keyOf(from)} to ${keyOf(to)}: ${phrase}`;
   };
@@ -52,13 +62,20 @@ export function overviewSvg(layout: OverviewLayout, { embedded = false }: SvgOpt
     ...head,
     `<rect class="page"${look('page')}${box({ ...origin, width, height })} rx="8"/>`,
     ...layout.states.map((node) => {
-      const state = states.get(node.path) ?? loneRootOf(overview);
+      const state = states.get(node.path) as OverviewState;
       return drawState(node, state, button(state.key));
     }),
     ...layout.chips.map((node) => {
       return drawChip(node, states.get(node.path) as OverviewState, button(keyOf(node.path)));
     }),
-    ...(layout.markers ?? []).map((it) => drawMarker(it, it.lines, PHRASE_HEIGHT)),
+    ...(layout.events ?? []).map((row) => {
+      const state = states.get(row.path) as OverviewState;
+      return drawEventRow(
+        row,
+        state,
+        button(`${state.key}: ${row.summary ?? row.lines.join(' ')}`),
+      );
+    }),
     ...layout.starts.map(drawStart),
     ...layout.arrows.map((placed, at) => {
       const arrow = arrows[at] as OverviewArrow;
@@ -75,8 +92,9 @@ function drawState(node: PlacedNode, state: OverviewState, attributes: string): 
   const classes = ['state', kind, ...(state.isCollapsed ? ['collapsed'] : [])].join(' ');
   const space = badges && [badges.x, badges.y, badges.width, badges.height].map(n).join(' ');
   const centred = (height - state.notes.length * PHRASE_HEIGHT) / 2 + 5;
-  const baseline = y + (isFrame || badges !== undefined ? 19 : centred);
-  const place = isFrame ? `x="${n(x + 10)}"` : `x="${n(x + width / 2)}" text-anchor="middle"`;
+  const isHeading = isFrame || badges !== undefined || Boolean(state.events?.length);
+  const baseline = y + (isHeading ? 19 : centred);
+  const place = isHeading ? `x="${n(x + 10)}"` : `x="${n(x + width / 2)}" text-anchor="middle"`;
   const inner = { x: x + 3, y: y + 3, width: width - 6, height: height - 6 };
   return [
     `<g class="${classes}" data-state="${escapeXml(node.path)}"`,
@@ -108,7 +126,8 @@ function drawChip(node: PlacedNode, state: OverviewState, attributes: string): s
   return (
     `<g class="state region collapsed" data-state="${escapeXml(node.path)}"${attributes}>` +
     `<rect${look('region')}${box(node)} rx="6"/>` +
-    `<text class="about"${look('about')} ${place}>${escapeXml(headingOf(state))}</text></g>`
+    `<text class="about"${look('about')}${fitted(headingOf(state))} ${place}>` +
+    `${escapeXml(headingOf(state))}</text></g>`
   );
 }
 
@@ -122,19 +141,40 @@ function drawStart({ from, to }: Start): string {
 
 function drawArrow(placed: PlacedArrow, arrow: OverviewArrow, attributes: string): string {
   const { path, points, label } = placed;
-  const texts = label.lines.map((line, at) => {
-    const place = `x="${n(label.x + label.width / 2)}" y="${n(label.y + 13 + at * PHRASE_HEIGHT)}"`;
-    const style = `${look('labelText')} text-anchor="middle"${fitted(line)}`;
-    return `<text${style} ${place}>${escapeXml(line)}</text>`;
-  });
+  // A dot distinguishes a line that starts at a border from one that crosses it.
+  const isFromBorder = isInside(arrow.to, arrow.from);
+  const { x, y } = points[0] as Point;
   return [
     `<g class="arrow" data-arrow="${escapeXml(placed.id)}" data-from="${escapeXml(arrow.from)}"`,
     ` data-to="${escapeXml(arrow.to)}"${attributes}>`,
     `<path class="hit" fill="none" stroke-width="12" pointer-events="stroke" d="${path}"/>`,
     `<path class="edge"${look('edge')} d="${path}"/>`,
+    isFromBorder ? `<circle class="dot"${look('dot')} cx="${n(x)}" cy="${n(y)}" r="2.5"/>` : '',
     drawTip(points.at(-2) as Point, points.at(-1) as Point),
-    `<g class="label"><rect${look('label')}${box(label)} rx="4"/>${texts.join(' ')}</g></g>`,
+    `<g class="label"${transitionsAttribute(arrow.transitions)}>`,
+    `<rect${look('label')}${box(label)} rx="4"/>`,
+    drawLines(label, label.width / 2, `${look('labelText')} text-anchor="middle"`),
+    '</g></g>',
   ].join('');
+}
+
+function drawEventRow(row: EventRow & Point, state: OverviewState, attributes: string): string {
+  const path = escapeXml(row.path);
+  const isToggle = row.summary !== undefined;
+  const identity = isToggle
+    ? `class="fold" data-fold="${path}" aria-expanded="${state.isUnfolded === true}"`
+    : `class="label event" data-owner="${path}"${transitionsAttribute(row.transitions)}`;
+  const text = drawLines(row, 4, isToggle ? ` class="about"${look('about')}` : look('labelText'));
+  const tip = isToggle ? `<title>${row.summary} without a change of state</title>` : '';
+  return `<g ${identity}${attributes}>${tip}<rect${look('event')}${box(row)} rx="4"/>${text}</g>`;
+}
+
+function drawLines({ lines, x, y }: Phrase & Point, indent: number, style: string): string {
+  const texts = lines.map((line, at) => {
+    const place = `x="${n(x + indent)}" y="${n(y + 13 + at * PHRASE_HEIGHT)}"`;
+    return `<text${style}${fitted(line)} ${place}>${escapeXml(line)}</text>`;
+  });
+  return texts.join(' ');
 }
 
 /** Keeps text at its measured width, even if the viewer substitutes a wider font. */

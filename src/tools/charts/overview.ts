@@ -1,6 +1,6 @@
 /**
- * Reduces a chart to its overview: the states, and one arrow for each reason to change state. The
- * result is plain data without positions.
+ * Reduces a chart to its overview: the states, one arrow for each reason to change state, and the
+ * events that change no state. The result is plain data without positions.
  *
  * A machine controls its overview with metadata:
  * - `collapsed: true` on a state hides the state's children.
@@ -30,7 +30,7 @@ import { isInside } from '../../runtime/chart-model/paths.js';
  * const overview: Overview = overviewOf(model);
  * for (const { from, to, phrase } of overview.arrows) console.log(from, to, phrase);
  */
-export interface Overview {
+export interface Overview extends EventList {
   readonly name: string;
   readonly description: string;
   /** The root's behaviour and transitions, one per line. */
@@ -39,7 +39,14 @@ export interface Overview {
   readonly arrows: readonly OverviewArrow[];
 }
 
-export interface OverviewState {
+/** The transitions of a state, or of the root, that change no state and so have no arrow. */
+interface EventList {
+  readonly events?: readonly OverviewTransition[];
+  /** True if the drawing lists all the events, however many there are. */
+  readonly isUnfolded?: boolean;
+}
+
+export interface OverviewState extends EventList {
   readonly path: string;
   readonly key: string;
   /** The path of the parent. It is '' for a child of the root. */
@@ -63,6 +70,8 @@ export interface OverviewArrow {
   readonly from: string;
   readonly to: string;
   readonly phrase: string;
+  /** The ancestor of `from` that declares the transitions, if the line starts at its border. */
+  readonly inheritedFrom?: string;
   /** Empty for the arrow from a history state to its default target. */
   readonly transitions: readonly OverviewTransition[];
 }
@@ -70,6 +79,8 @@ export interface OverviewArrow {
 export interface OverviewTransition {
   /** The path of the state that declares the transition. */
   readonly source: string;
+  /** The position in the source state's `transitions`. */
+  readonly index?: number;
   /** The event type. Undefined for an eventless transition. */
   readonly event: string | undefined;
   readonly guard: string | undefined;
@@ -83,6 +94,10 @@ export interface OverviewTransition {
 export interface OverviewOptions {
   /** The paths of collapsed states to expand, or true for all of them. */
   readonly expand?: boolean | readonly string[];
+  /** The paths of states whose children are hidden, even if `expand` includes them. */
+  readonly collapse?: readonly string[];
+  /** The paths of states whose events are all listed, or true for all states. The root is ''. */
+  readonly unfold?: boolean | readonly string[];
 }
 
 /** One transition between two visible states. */
@@ -101,9 +116,14 @@ interface Link {
  * console.log(overview.states.map(({ path }) => path));
  */
 export function overviewOf({ name, root }: ChartModel, options: OverviewOptions = {}): Overview {
-  const tree = new VisibleTree(root, options.expand ?? false);
+  const tree = new VisibleTree(root, options);
   const links = statesOf(root).flatMap((owner) => {
     return owner.transitions.flatMap((transition) => tree.linksOf(owner, transition));
+  });
+  const linked = new Set(links.map(({ transition }) => transition));
+  const eventsOf = (state: StateModel): EventList => ({
+    events: state.transitions.filter((it) => !linked.has(it)).map((it) => summaryOf(state, it)),
+    isUnfolded: selects(options.unfold, state.path),
   });
   const defaults = tree.visible.flatMap(({ path: from, history }) =>
     (history?.targets ?? []).map((target): OverviewArrow => {
@@ -115,6 +135,7 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
     name,
     description: root.description,
     details: ownLines(root),
+    ...eventsOf(root),
     states: tree.visible.map((state) => {
       const parent = tree.parentOf(state) as StateModel;
       const isCollapsed = state.states.length > 0 && !tree.isOpen(state);
@@ -129,6 +150,7 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
         isInitial: parent.initial === state.key,
         isRegion: parent.type === 'parallel' && state.type !== 'history',
         notes: noteLines(state),
+        ...eventsOf(state),
         details: [
           ...ownLines(state),
           ...tree.inheritedLines(state),
@@ -138,6 +160,18 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
     }),
     arrows: [...arrowsOf(links), ...defaults],
   };
+}
+
+function selects(paths: OverviewOptions['expand'], path: string): boolean {
+  return typeof paths === 'object' ? paths.includes(path) : paths === true;
+}
+
+function summaryOf(owner: StateModel, transition: TransitionModel): OverviewTransition {
+  const { event, guard, actions, description } = transition;
+  const index = owner.transitions.indexOf(transition);
+  const phrase = description ?? causeText(transition);
+  const line = transitionLabel(transition);
+  return { source: owner.path, index, event, guard, actions, phrase, line };
 }
 
 export function ownLines(state: StateModel): string[] {
@@ -172,15 +206,15 @@ interface Place {
 class VisibleTree {
   readonly visible: readonly StateModel[];
   readonly #root: StateModel;
-  readonly #expand: boolean | readonly string[];
+  readonly #options: OverviewOptions;
   readonly #places = new Map<StateModel, Place>();
   readonly #shown = new Map<string, StateModel>();
   /** The coverage of each transition of a state with children. */
   readonly #coverages = new Map<TransitionModel, Coverage>();
 
-  constructor(root: StateModel, expand: boolean | readonly string[]) {
+  constructor(root: StateModel, options: OverviewOptions) {
     this.#root = root;
-    this.#expand = expand;
+    this.#options = options;
     this.#index(root, undefined, root);
     this.visible = [...new Set(this.#shown.values())].slice(1);
   }
@@ -196,8 +230,9 @@ class VisibleTree {
 
   isOpen({ path, states, meta }: StateModel): boolean {
     if (states.length === 0) return false;
-    if (path === '' || meta?.['collapsed'] !== true) return true;
-    return typeof this.#expand === 'boolean' ? this.#expand : this.#expand.includes(path);
+    if (path === '') return true;
+    if (selects(this.#options.collapse, path)) return false;
+    return meta?.['collapsed'] !== true || selects(this.#options.expand, path);
   }
 
   /** Returns the state at a path, or the collapsed state that hides it. */
@@ -340,20 +375,27 @@ function arrowsOf(links: readonly Link[]): OverviewArrow[] {
   const hasSecondary = links.some(isSecondary);
   /** The first arrow between each pair of states. */
   const firsts: typeof arrows = new Map();
+  /** The ancestor that declares all transitions of an arrow, if there is one. */
+  const parents = new Map<OverviewArrow, string>();
   for (const link of [...links.filter((it) => !isSecondary(it)), ...links.filter(isSecondary)]) {
     const { from, to, owner, transition } = link;
-    const phrase = transition.description ?? causeText(transition);
+    const summary = summaryOf(owner, transition);
+    const { phrase, source, index } = summary;
     const id = `${from}>${to}:${phrase}`;
     const ends = hasSecondary ? `${from}>${to}` : '';
     const shared = arrows.get(id) ?? (isSecondary(link) ? firsts.get(ends) : undefined);
     const arrow = shared ?? { id, from, to, phrase, transitions: [] };
-    const { event, guard, actions } = transition;
-    const line = transitionLabel(transition);
     arrows.set(arrow.id, arrow);
     if (!firsts.has(ends)) firsts.set(ends, arrow);
     // A transition with several hidden targets gives the same link more than once.
-    if (arrow.transitions.some((it) => it.source === owner.path && it.line === line)) continue;
-    arrow.transitions.push({ source: owner.path, event, guard, actions, phrase, line });
+    if (arrow.transitions.some((it) => it.source === source && it.index === index)) continue;
+    arrow.transitions.push(summary);
+    const isInherited = isInside(from, source) && transition.meta?.['from'] === undefined;
+    if (isInherited && shared === undefined) parents.set(arrow, source);
+    else if (parents.get(arrow) !== source) parents.delete(arrow);
   }
-  return [...arrows.values()];
+  return [...arrows.values()].map((arrow) => {
+    const inheritedFrom = parents.get(arrow);
+    return inheritedFrom === undefined ? arrow : { ...arrow, inheritedFrom };
+  });
 }

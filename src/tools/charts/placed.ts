@@ -7,7 +7,7 @@ import type { Point, Size } from './geometry.js';
 export interface PlacedState extends Point, Size {
   readonly state: StateModel;
   readonly box: Box;
-  /** The offset of the state's text from its top border. */
+  /** @deprecated Always 0: the text is at the top of the state. */
   readonly wordsY: number;
 }
 
@@ -36,11 +36,6 @@ export interface ChartLayout extends Size {
   readonly edges: readonly PlacedEdge[];
   /** The dots from which the arrows to initial states start. */
   readonly dots: readonly Point[];
-  /**
-   * The "any state" markers. Their edges apply in every child of the enclosing state, or in the
-   * states that `lines` describes.
-   */
+  /** @deprecated Always empty: a transition of a parent starts at its border. */
   readonly anyStates: readonly (Point & Size & { readonly lines?: readonly string[] })[];
 }
-
-export type Placed = Omit<ChartLayout, 'name'>;

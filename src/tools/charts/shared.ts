@@ -1,65 +1,46 @@
 /**
- * Finds the transitions that many states share. Each is drawn once, from a marker that lists its
- * sources. The overview's data keeps one arrow for each source.
+ * Merges the arrows that are drawn as one: those that children inherit from a parent, and those
+ * that many states declare alike. The overview's data keeps one arrow for each source.
  */
 import { groupsOf } from './groups.js';
 import type { StateNames } from './state-names.js';
 
 /** Separate arrows are clearer for fewer sources. */
 const SOURCES_MIN = 5;
-/** If more transitions are shared, those with the fewest sources keep their separate arrows. */
-const SHARED_MAX = 1000;
 
 interface Arrow {
   readonly from: string;
   readonly to: string;
   readonly phrase: string;
+  readonly inheritedFrom?: string;
 }
 
-/** The marker at which shared transitions start. It is a sibling of their target. */
-export interface SourceMarker {
-  readonly path: string;
-  readonly parent: string;
-  readonly text: string;
-  readonly sources: readonly string[];
+/** An arrow as it is drawn. `shared` lists and describes its sources, if it has many. */
+export type Merged<A> = A & {
+  readonly shared?: { readonly sources: readonly string[]; readonly text: string };
+};
+
+/** Returns the id of the drawn arrow that stands for this one, if it is merged with others. */
+export function sharedIdOf({ to, phrase, inheritedFrom }: Arrow): string {
+  return `>${to}:${phrase}${inheritedFrom === undefined ? '' : `<${inheritedFrom}`}`;
 }
 
-/** Returns the id of the drawn arrow that stands for this one, if its transition is shared. */
-export function sharedIdOf({ to, phrase }: Arrow): string {
-  return `>${to}:${phrase}`;
-}
-
-/** Replaces the arrows of each shared transition with one that starts at a marker's path. */
-export function mergeShared<A extends Arrow>(
-  arrows: readonly A[],
-  names: StateNames,
-): { readonly arrows: A[]; readonly markers: ReadonlyMap<string, SourceMarker> } {
-  const candidates = arrows.filter(({ from, to }) => from !== to && from !== '');
-  const groups = [...groupsOf(candidates, ({ to }) => to).values()]
-    .flatMap((group) => [...groupsOf(group, ({ phrase }) => phrase).values()])
-    .filter(({ length }) => length >= SOURCES_MIN)
-    .map((group) => ({ group, sources: [...new Set(group.map(({ from }) => from))] }))
-    .filter(({ sources }) => sources.length >= SOURCES_MIN)
-    .sort((a, b) => b.sources.length - a.sources.length)
-    .slice(0, SHARED_MAX);
-  const markers = new Map<string, SourceMarker>();
-  const merged = groups.map(({ group, sources }, at): A => {
-    const first = group[0] as A;
-    const twin = groups.findIndex(
-      (it) => it.group[0]?.to === first.to && isSame(it.sources, sources),
-    );
-    // In a state's path, a backslash precedes only a dot or a backslash, so this path is unique.
-    const path = `${first.to}\\${twin}`;
-    if (twin === at) {
-      const text = names.describe(sources, first.to);
-      markers.set(path, { path, parent: names.parentOf(first.to), text, sources });
-    }
-    return { ...first, from: path };
+/** An inherited arrow starts at the parent. A shared arrow keeps its first source as `from`. */
+export function mergeShared<A extends Arrow>(arrows: readonly A[], names: StateNames): Merged<A>[] {
+  const candidates = arrows.filter(({ from, to, inheritedFrom }) => {
+    return inheritedFrom !== undefined || (from !== to && from !== '');
   });
-  const replaced = new Set(groups.flatMap(({ group }) => group));
-  return { arrows: [...arrows.filter((it) => !replaced.has(it)), ...merged], markers };
-}
-
-function isSame(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((it, at) => it === b[at]);
+  const replacements = new Map<A, Merged<A>[]>();
+  for (const group of groupsOf(candidates, sharedIdOf).values()) {
+    const first = group[0] as A;
+    const { inheritedFrom, to } = first;
+    const sources = [...new Set(group.map(({ from }) => from))];
+    if (inheritedFrom === undefined && sources.length < SOURCES_MIN) continue;
+    const start =
+      inheritedFrom === undefined
+        ? { shared: { sources, text: names.describe(sources, to) } }
+        : { from: inheritedFrom };
+    for (const it of group) replacements.set(it, it === first ? [{ ...first, ...start }] : []);
+  }
+  return arrows.flatMap((it) => replacements.get(it) ?? [it]);
 }

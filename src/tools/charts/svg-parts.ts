@@ -1,5 +1,5 @@
 /** SVG fragments that the overview and the full view share. */
-import { between, distance, n, type Point, pair, type Rect } from './geometry.js';
+import { between, distance, type Point, pair } from './geometry.js';
 import { DARK_STYLE, look } from './styles.js';
 import { escapeXml } from './xml.js';
 
@@ -14,23 +14,6 @@ export function drawTip(from: Point, to: Point): string {
   return `<path class="tip"${look('tip')} d="M${pair(to)}L${corners.join('L')}z"/>`;
 }
 
-/** Draws the dashed box that stands for several source states. */
-export function drawMarker(
-  { x, y, width, height }: Rect,
-  lines: readonly string[],
-  lineHeight: number,
-): string {
-  const texts = lines.map((line, at) => {
-    const baseline = height / 2 + 4 + (at - (lines.length - 1) / 2) * lineHeight;
-    const place = `x="${n(width / 2)}" y="${n(baseline)}"`;
-    return `<text${look('anyText')} ${place}>${escapeXml(line.trim())}</text>`;
-  });
-  return (
-    `<g class="any" transform="translate(${n(x)} ${n(y)})">` +
-    `<rect${look('any')} width="${n(width)}" height="${n(height)}" rx="10"/>${texts.join(' ')}</g>`
-  );
-}
-
 /** Returns the attributes that let the keyboard select an element, with a leading space. */
 export function buttonAttributes(label: string): string {
   return ` tabindex="0" role="button" aria-label="${escapeXml(label)}"`;
@@ -43,4 +26,12 @@ export function headOf(name: string, description: string, isEmbedded: boolean): 
   const desc = `<desc id="desc">${escapeXml(description)}</desc>`;
   const head = [`<title id="title">${title}</title>`, desc, DARK_STYLE];
   return ['role="img" aria-labelledby="title desc"', head];
+}
+
+/** Returns `data-transitions`: the source path and index of each transition that a label names. */
+export function transitionsAttribute(
+  transitions: readonly { readonly source: string; readonly index?: number }[],
+): string {
+  const distinct = new Set(transitions.map(({ source, index }) => JSON.stringify([source, index])));
+  return ` data-transitions="${escapeXml(`[${[...distinct].join()}]`)}"`;
 }

@@ -2,14 +2,16 @@
  * Renders the full view of a chart as SVG with selectable text and light and dark themes. Elements
  * carry their state's path (`data-state`) or their edge's ends (`data-from`, `data-to`), so that
  * a web page can highlight them. The edge of a shared transition also has `data-sources`.
+ * Labels and listed events have `data-transitions`, as in the overview.
  */
 
-import type { StateModel } from '../../runtime/chart-model/model.js';
-import { BOX_PADDING, baselines, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
+import { behaviourLines, transitionLabel } from '../../runtime/chart-model/labels.js';
+import { type StateModel, targetsOf } from '../../runtime/chart-model/model.js';
+import { BOX_PADDING, baselines, hanging, LINE_HEIGHT, TEXT_SIZE } from './boxes.js';
 import { n, type Point, roundedPath } from './geometry.js';
 import type { ChartLayout, PlacedEdge, PlacedState } from './placed.js';
 import { look } from './styles.js';
-import { buttonAttributes, drawMarker, drawTip, headOf } from './svg-parts.js';
+import { buttonAttributes, drawTip, headOf, transitionsAttribute } from './svg-parts.js';
 import { escapeXml } from './xml.js';
 
 const RADIUS = 8;
@@ -28,9 +30,10 @@ export function toSvg(layout: ChartLayout): string {
 export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
   const { name, width, height } = layout;
   const [role, head] = headOf(name, describe(layout), isEmbedded);
-  // The root is invisible, unless an arrow ends at it.
-  const isFramed = layout.edges.some(({ to }) => to === '');
+  // The root is invisible, unless an arrow starts or ends at it.
+  const isFramed = layout.edges.some(({ from, to }) => from === '' || to === '');
   const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
+  const states = new Map(layout.states.map(({ state }) => [state.path, state]));
   const lines = [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
     `  height="${height}" ${role} class="chart"`,
@@ -40,9 +43,11 @@ export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
     ...layout.states.map((it) => drawState(it, isFramed, button(it.state.key))),
     ...layout.edges.map(drawEdge),
     ...layout.states.map(drawWords),
-    ...layout.anyStates.map(drawAnyState),
+    ...layout.states.flatMap((it) => drawEvents(it, button)),
     ...layout.dots.map(drawDot),
-    ...layout.edges.map((it) => drawLabel(it, button(`${it.from || name} to ${it.to || name}`))),
+    ...layout.edges.map((it) =>
+      drawLabel(it, transitionsOf(it, states) + button(`${it.from || name} to ${it.to || name}`)),
+    ),
     '</svg>',
   ];
   return `${lines.filter((line) => line !== '').join('\n')}\n`;
@@ -79,32 +84,56 @@ function kindOf(state: StateModel): 'root' | 'group' | 'atomic' | 'final' | 'his
   return state.type === 'final' || state.type === 'history' ? state.type : 'atomic';
 }
 
-/** Draws a state's text. A parent's text gets a background, so that edges pass behind it. */
-function drawWords({ state, box, x, y, width, wordsY }: PlacedState): string {
+/** Draws a state's text. */
+function drawWords({ state, box, x, y, width }: PlacedState): string {
   const at = baselines(box);
-  const isPlated = state.states.length > 0;
-  const colour = look(state.path === '' ? 'rootPlate' : 'plate');
-  const size = `width="${n(box.width - 4)}" height="${n(box.height - 4)}"`;
-  const plate = isPlated ? `<rect${colour} x="2" y="2" ${size} rx="6"/>` : '';
   const rule =
     box.lines.length === 0
       ? ''
       : `<path class="rule"${look('rule')} d="M0 ${n(at.rule)}H${n(width)}"/>`;
   return [
-    `<g class="words in-${kindOf(state)}" transform="translate(${n(x)} ${n(y + wordsY)})">` +
-      `${plate}${rule}`,
+    `<g class="words in-${kindOf(state)}" transform="translate(${n(x)} ${n(y)})">${rule}`,
     textAt('title', at.title, box.title),
     ...box.description.map((line, i) => textAt('about', at.description[i] as number, line)),
-    ...box.lines.map((line, i) => textAt('does', at.lines[i] as number, line)),
+    ...behaviourLines(state)
+      .flatMap((it) => hanging(it))
+      .map((line, i) => textAt('does', at.lines[i] as number, line)),
     '</g>',
   ].join('');
 }
 
-function drawAnyState({
-  lines = ['any state'],
-  ...rect
-}: ChartLayout['anyStates'][number]): string {
-  return drawMarker(rect, lines, LINE_HEIGHT);
+/** Draws a state's targetless transitions, which are the last lines of its box. */
+function drawEvents(
+  { state, box, x, y }: PlacedState,
+  button: (label: string) => string,
+): string[] {
+  const free = baselines(box).lines.slice(
+    behaviourLines(state).flatMap((it) => hanging(it)).length,
+  );
+  return state.transitions.flatMap((transition, index) => {
+    if (transition.target !== undefined) return [];
+    const label = transitionLabel(transition);
+    const top = (free[0] as number) - TEXT_SIZE;
+    const texts = hanging(label).map((line) => textAt('does', free.shift() as number, line));
+    return (
+      `<g class="label event" data-owner="${escapeXml(state.path)}"${button(label)}` +
+      transitionsAttribute([{ source: state.path, index }]) +
+      ` transform="translate(${n(x)} ${n(y)})"><rect${look('event')} x="6" y="${top}" rx="3"` +
+      ` width="${box.width - 12}" height="${texts.length * LINE_HEIGHT}"/>${texts.join('')}</g>`
+    );
+  });
+}
+
+/** A shared edge stands for the equal transitions of all its sources. */
+function transitionsOf(edge: PlacedEdge, states: ReadonlyMap<string, StateModel>): string {
+  const labels = edge.transitions.map(transitionLabel);
+  const drawn = (edge.sources ?? [edge.from ?? '']).flatMap((source) =>
+    (states.get(source)?.transitions ?? []).flatMap((it, index) => {
+      const isDrawn = targetsOf(it).includes(edge.to) && labels.includes(transitionLabel(it));
+      return isDrawn ? { source, index } : [];
+    }),
+  );
+  return transitionsAttribute(drawn);
 }
 
 function drawDot({ x, y }: Point): string {

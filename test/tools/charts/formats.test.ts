@@ -62,7 +62,7 @@ test('charts: a machine with unnamed guards can be drawn', async (t) => {
     states: { a: { on: { GO: { target: 'b', guard: () => true } } }, b: { type: 'final' } },
   });
   const model = chartModel({ name: 'odd', machine, ignored: {} });
-  t.match(toMermaid(model), 'GO [guard]');
+  t.match(toMermaid(model), 'GO [true]');
 });
 
 /** How many transitions lead somewhere, with one for each beginning and each end. */

@@ -80,16 +80,18 @@ function misleadingIn(layout: OverviewLayout): string[] {
   const keys = new Map(layout.overview.states.map(({ path, key }) => [path, key]));
   let missing = layout.overview.arrows.length - groups.flat().length;
   const wrong = layout.arrows.filter(({ points, label, sharedBy }, at) => {
-    const { from = '', to = '' } = groups[at]?.[0] ?? {};
+    const { from = '', to = '', inheritedFrom } = groups[at]?.[0] ?? {};
     const text = label.lines.join('').replaceAll(' ', '');
     const omitted = /^…and(\d+)more$/.exec(text);
     if (omitted !== null) missing -= Number(omitted[1]) - 1;
     const shows = (path: string, end: Point): boolean => {
       const box = layout.states.find((it) => it.path === path) as Rect;
       const isOnBorder = contains(inflated(box, 3), end) && !contains(inflated(box, -3), end);
-      return isOnBorder || text.includes(`${keys.get(path)}`.replaceAll(' ', ''));
+      return (
+        isOnBorder || text.includes((keys.get(path) ?? layout.overview.name).replaceAll(' ', ''))
+      );
     };
-    const hasSource = sharedBy !== undefined || shows(from, points[0] as Point);
+    const hasSource = sharedBy !== undefined || shows(inheritedFrom ?? from, points[0] as Point);
     return !hasSource || (omitted === null && !shows(to, points.at(-1) as Point));
   });
   return [

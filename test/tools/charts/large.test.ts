@@ -11,23 +11,27 @@ test('charts: both views draw a transition that many states share once', async (
   for (const view of ['overview', 'full'] as const) {
     const texts = textsOf(await drawMachine(machineOf('wizard', SHAPES.wizard(75)), { view }));
     const count = (text: string): number => texts.filter((it) => it === text).length;
-    t.same(['CANCEL', 'any other state', 'NEXT', 'BACK'].map(count), [1, 1, 73, 72], view);
+    t.same(
+      ['CANCEL', 'CANCEL (from any other state)', 'NEXT', 'BACK'].map(count),
+      [0, 1, 73, 72],
+      view,
+    );
   }
 });
 
 test('charts: a shared transition names exactly the states that have it', async (t) => {
-  const markerOf = async (sharing: string, others: string): Promise<string> => {
+  const sourcesOf = async (sharing: string, others: string): Promise<string> => {
     const states = Object.fromEntries([
       ...sharing.split(' ').map((key) => [key, { on: { STOP: 'end' } }]),
       ...others.split(' ').map((key) => [key, { on: { STOP: { guard: key, target: 'end' } } }]),
       ['end', {}],
     ]);
     const svg = await drawMachine(machineOf('m', { initial: 'end', states }), { view: 'full' });
-    return textsOf(/<g class="any".*/.exec(svg)?.[0] ?? '').join(' ');
+    return /STOP \(from (.*)\)</.exec(svg)?.[1] ?? '';
   };
-  t.equal(await markerOf('a b c d e', 'f'), 'any other state (except f)');
-  t.equal(await markerOf('a b c d e', 'f g h'), 'a, b, c, d, e');
-  t.equal(await markerOf('s8 s9 s10 s11 s13', 's12'), 's8 … s11, s13');
+  t.equal(await sourcesOf('a b c d e', 'f'), 'any other state (except f)');
+  t.equal(await sourcesOf('a b c d e', 'f g h'), 'a, b, c, d, e');
+  t.equal(await sourcesOf('s8 s9 s10 s11 s13', 's12'), 's8 … s11, s13');
 });
 
 test('charts: a machine of 501 states is not drawn, but can be exported', async (t) => {
@@ -48,6 +52,6 @@ test('charts: a short arrow from a parent names the parent', async (t) => {
   };
   const machine = machineOf('m', { initial: 'off', states: { off: {}, menu } });
   const texts = textsOf(await drawMachine(machine, { view: 'full' }));
-  t.ok(texts.includes('S9 (from any state in menu)'));
-  t.notMatch(texts.join(), '(from any state)');
+  t.ok(texts.includes('S9 (from menu)'));
+  t.notMatch(texts.join(), 'any state');
 });

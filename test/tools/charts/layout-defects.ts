@@ -14,7 +14,6 @@ import type { ChartLayout, OverviewLayout } from '../../../src/tools/charts/inde
 interface Picture {
   readonly area: Rect;
   readonly states: readonly (Rect & { readonly path: string; readonly isFrame: boolean })[];
-  readonly markers: readonly Rect[];
   readonly lines: readonly {
     readonly id: string;
     readonly points: readonly Point[];
@@ -23,18 +22,25 @@ interface Picture {
 }
 
 export function hiddenIn(layout: OverviewLayout): string[] {
-  const { states, chips, arrows, markers = [], origin, width, height } = layout;
+  const { states, chips, arrows, events = [], origin, width, height } = layout;
   const area = { ...origin, width, height };
-  return defectsOf({ area, states: [...states, ...chips], markers, lines: arrows });
+  const unreadable = events.filter((row) => {
+    const owner = states.find(({ path }) => path === row.path) ?? area;
+    return (
+      !encloses(owner, row) ||
+      states.some((it) => isInside(it.path, row.path) && overlaps(it, row)) ||
+      arrows.some(
+        ({ points, label }) => overlaps(label, row) || passesThrough(points, inflated(row, -2)),
+      )
+    );
+  });
+  return [
+    ...defectsOf({ area, states: [...states, ...chips], lines: arrows }),
+    ...unreadable.map(({ path, lines }) => `${lines[0]} in ${path}`),
+  ];
 }
 
-export function hiddenInFullView({
-  states,
-  edges,
-  anyStates,
-  width,
-  height,
-}: ChartLayout): string[] {
+export function hiddenInFullView({ states, edges, width, height }: ChartLayout): string[] {
   return defectsOf({
     area: { x: 0, y: 0, width, height },
     states: states.map((it) => ({
@@ -42,15 +48,13 @@ export function hiddenInFullView({
       path: it.state.path,
       isFrame: it.state.states.length > 0,
     })),
-    markers: anyStates,
     lines: edges.map((it, at) => ({ ...it, id: `edge ${at} (${it.from} → ${it.to})` })),
   });
 }
 
-function defectsOf({ area, states, markers, lines }: Picture): string[] {
+function defectsOf({ area, states, lines }: Picture): string[] {
   const boxes = [
     ...states.filter((it) => !it.isFrame).map((box) => ({ id: box.path, box })),
-    ...markers.map((box, at) => ({ id: `marker ${at}`, box })),
     ...lines.flatMap(({ id, label }) => (label === undefined ? [] : [{ id, box: label }])),
   ].map(({ id, box }) => ({ id, box: inflated(box, -0.25) }));
   const bounded = lines.map(({ id, points }) => ({

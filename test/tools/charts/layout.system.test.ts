@@ -49,7 +49,10 @@ for (const model of [...CHARTS, ...SAMPLES].map((it) => chartModel(it))) {
     );
     t.same(hiddenInFullView(layout), []);
     if (CHARTS.some(({ name }) => name === model.name)) t.same(crossed(layout), []);
-    const drawn = layout.edges.flatMap(({ label }) => label?.lines ?? []);
+    const drawn = layout.edges.flatMap(({ label }) => {
+      // An indented line continues the line above it.
+      return label?.lines.join('\n').replaceAll('\n\u00a0\u00a0', ' ').split('\n') ?? [];
+    });
     const leaving = statesOf(model.root).flatMap(({ transitions }) =>
       transitions.flatMap((it) => targetsOf(it).map(() => transitionLabel(it))),
     );
@@ -124,9 +127,9 @@ function crossed({ states, edges }: ChartLayout): string[] {
       return { x, y, width: Math.abs(from.x - to.x) + 1, height: Math.abs(from.y - to.y) + 1 };
     }),
   );
-  return groups.flatMap(({ state, box, x, y, wordsY }) => {
+  return groups.flatMap(({ state, box, x, y }) => {
     // An edge may begin or end at the rim.
-    const words = { x: x + 2, y: y + wordsY + 2, width: box.width - 4, height: box.height - 4 };
+    const words = { x: x + 2, y: y + 2, width: box.width - 4, height: box.height - 4 };
     return lines.some((line) => overlap(line, words)) ? [state.path] : [];
   });
 }

@@ -166,7 +166,6 @@ test('the overviews are readable on a phone and next to a story', inChromium, as
     await page.locator(`g.state[data-state="${state}"]`).waitFor();
     await waitUntilReadable(page);
   }
-  t.equal(await page.evaluate('typeof ELK'), 'undefined', 'the overviews do not load ELK');
 });
 
 test('a version 1 trace opens, with markup as text and any chart', inChromium, async (t) => {
@@ -210,16 +209,16 @@ test('a shared transition is highlighted in both views', inChromium, async (t) =
   };
   await show(chartModel(machineOf('wizard', SHAPES.wizard(60))), ['step40', 'cancelled']);
   await caption(page, 'step40 → cancelled (CANCEL)');
-  t.same(await page.locator('.chart .arrow.taken').allTextContents(), ['CANCEL']);
+  t.same(await page.locator('.chart .arrow.taken').allTextContents(), [
+    'CANCEL (from any other state)',
+  ]);
   await page.locator('.chart .arrow.taken .label').click();
   t.equal(await page.locator('.chart-details h3').textContent(), '58 states → cancelled');
   await click(page, 'full view');
-  t.equal(await page.locator('.chart .label.taken').textContent(), 'CANCEL');
+  t.equal(await page.locator('.chart .label.taken').textContent(), 'CANCEL (from any other state)');
 
-  // The browser loads ELK for the full view of a small chart.
   await show(chartModel(player), ['off']);
   await page.locator('.chart:not(.overview) .state.active[data-state="off"]').waitFor();
-  t.equal(await page.evaluate('typeof ELK'), 'function');
 });
 
 async function openTrace(page: Page, lines: readonly object[]): Promise<void> {

@@ -1,8 +1,9 @@
 /**
  * Chooses the rows of a level. It tries the reading order wrapped at several widths, and layers.
- * It then improves a small level by moving single blocks, with a fixed seed.
+ * It then improves a small level by moving single blocks, with a fixed seed. The initial state
+ * is always the first block of the first row.
  */
-import { distance, type Point } from '../geometry.js';
+import { lengthOf } from '../geometry.js';
 import { seededRandom } from '../grid-cells.js';
 import { type Block, BORDER, type Level, type PlacedLevel, type Rows } from './level.js';
 import { placeLevel } from './place.js';
@@ -13,8 +14,21 @@ import { TYPICAL_GAP } from './wiring.js';
 const WIDTHS = [0, 0.4, 0.55, 0.7, 0.8, 0.9, 1, 1.15, 1.35, 1.7, 2.4];
 const CROSSINGS_PER_LINE_MAX = 0.7;
 const IMPROVED_BLOCKS_MAX = 40;
+/** Each pixel of a line beyond this length costs extra. */
+const LONG_LINE = 500;
 /** The unit is one pixel of an edge's length. */
-const COST = { bend: 25, crossing: 400, connector: 2200, size: 0.9, excess: 6, lateStart: 1.2 };
+const COST = {
+  bend: 25,
+  long: 2,
+  crossing: 400,
+  connector: 2200,
+  size: 1,
+  area: 8,
+  excess: 6,
+  lateStart: 2,
+  upward: 250,
+  leftward: 120,
+};
 
 export interface Goal {
   /** The best ratio of width to height. */
@@ -37,6 +51,7 @@ function search(level: Level, goal: Goal): PlacedLevel {
   const costs = new Map<string, number>();
   let best: { rows: Rows; placed?: PlacedLevel; cost: number } = { rows: [], cost: Infinity };
   const attempt = (rows: Rows): number => {
+    if (rows[0]?.[0] !== 0) return Infinity;
     const key = rows.join(';');
     if (!costs.has(key)) {
       const placed = placeLevel(level, rows);
@@ -58,7 +73,6 @@ function search(level: Level, goal: Goal): PlacedLevel {
   if (layers && blocks.length <= IMPROVED_BLOCKS_MAX) {
     const moves = Math.min(goal.moves / 2, 12 * blocks.length * blocks.length);
     for (const start of [best.rows, layers]) improve(start, moves, attempt);
-    attempt(best.rows.map((row) => row.toReversed()));
   }
   return best.placed as PlacedLevel;
 }
@@ -134,15 +148,24 @@ function changed(old: Rows, random: () => number): Rows {
 function costOf({ blocks, links }: Level, placed: PlacedLevel, goal: Goal): number {
   const { width, height, routes, rects, crossings, replaced } = placed;
   let cost = COST.crossing * crossings + COST.connector * replaced;
-  for (const { points } of routes.values()) {
-    cost += COST.bend * (points.length - 2);
-    for (let at = 1; at < points.length; at++) {
-      cost += distance(points[at - 1] as Point, points[at] as Point);
-    }
+  for (const { points, label } of routes.values()) {
+    const length = lengthOf(points);
+    cost += COST.bend * (points.length - 2) + length + COST.long * Math.max(0, length - LONG_LINE);
+    // Counting the part under its label would favour columns over rows.
+    if (points.length === 2 && points[0]?.y === points[1]?.y) cost -= label?.width ?? 0;
+  }
+  for (const { from, to } of links) {
+    const [a, b] = [rects[from.block], rects[to.block]];
+    if (a === undefined || b === undefined || to.block <= from.block) continue;
+    if (b.y + b.height < a.y) cost += COST.upward;
+    else if (b.x + b.width < a.x) cost += COST.leftward;
   }
   const initial = rects[blocks.findIndex(({ isInitial }) => isInitial)];
-  if (initial !== undefined) cost += COST.lateStart * (initial.x / 2 + 2 * initial.y);
-  const tooWide = Math.max(0, width - Math.max(goal.width, 1.15 * goal.aspect * height));
+  if (initial !== undefined) cost += COST.lateStart * (initial.x + initial.y);
+  // Blocks without links, such as parallel regions, look best in full rows, even in wide ones.
+  if (links.length === 0) cost += COST.area * Math.sqrt(width * height);
+  const unwrapped = links.length === 0 ? 2 * goal.width : goal.width;
+  const tooWide = Math.max(0, width - Math.max(unwrapped, 1.15 * goal.aspect * height));
   const tooHigh = Math.max(0, height - Math.max(goal.width, (2.5 * width) / goal.aspect));
   const size = COST.size * (width / goal.aspect + height) + COST.excess * (tooWide + tooHigh);
   // The sides grow with the square root of the number of links, and the other costs linearly.

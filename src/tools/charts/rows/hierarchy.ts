@@ -16,7 +16,7 @@ const PARALLEL_MAX = 2;
 /** In a graph with more edges, the states with the most edges omit some and give their count. */
 const EDGES_MAX = 6000;
 
-/** A state or a marker. The size of a frame is that of its heading. */
+/** A state. The size of a frame is that of its heading. */
 export interface RowNode extends Block {
   readonly id: string;
   /** A node whose parent is not in the graph is at the top level. */
@@ -29,6 +29,8 @@ export interface RowEdge {
   readonly from: string;
   readonly to: string;
   readonly text: string;
+  /** Describes the sources of an edge that has many. The edge is a connector at its target. */
+  readonly sharedBy: string | undefined;
 }
 
 export interface Tree {
@@ -47,9 +49,8 @@ export interface Tree {
 }
 
 /** The way of an edge through the tree. */
-export interface Course {
+export interface Course extends Pick<RowEdge, 'text' | 'sharedBy'> {
   readonly edge: number;
-  readonly text: string;
   readonly source: Tree;
   readonly target: Tree;
   /** The innermost state that contains the whole edge. */
@@ -62,45 +63,72 @@ export interface Course {
   isLine: boolean;
 }
 
-/** Returns the top level. Parents must come before their children in `nodes`. */
-export function hierarchyOf(nodes: readonly RowNode[], edges: readonly RowEdge[]): Tree {
+/**
+ * Returns the top level. The edges with an index in `detours` become connectors, except for the
+ * first line that leads forward to a state, without which the state would look unreachable.
+ */
+export function hierarchyOf(
+  nodes: readonly RowNode[],
+  edges: readonly RowEdge[],
+  detours: ReadonlySet<number>,
+): Tree {
   const top = treeOf(undefined, undefined);
   const trees = new Map<string | undefined, Tree>();
   for (const node of nodes) trees.set(node.id, treeOf(node, trees.get(node.parent) ?? top));
   const courses = drawnEdges(edges).map(({ edge, omitted }): Course => {
-    const { from, to, text } = edges[edge] as RowEdge;
+    const { from, to, ...label } = edges[edge] as RowEdge;
     const [source, target] = [trees.get(from), trees.get(to)] as [Tree, Tree];
     source.degree++;
     target.degree++;
-    return { edge, text, source, target, omitted, isLine: false, ...pathBetween(source, target) };
+    return {
+      edge,
+      ...label,
+      source,
+      target,
+      omitted,
+      isLine: false,
+      ...pathBetween(source, target),
+    };
   });
-  const byLevel = groupsOf(courses, ({ common }) => common);
+  const byLevel = groupsOf(
+    courses.filter(({ sharedBy }) => !sharedBy),
+    ({ common }) => common,
+  );
   for (const tree of [top, ...trees.values()]) sortChildren(tree, byLevel.get(tree) ?? []);
+  const entered = new Set<Tree>();
   for (const course of courses) {
-    course.isLine = canBeLine(course);
-    if (!course.isLine) {
-      connectorOf(course).end.parent?.courses.push(course);
-      continue;
+    if (canBeLine(course)) {
+      // A detour counts too, or another long line would take its place.
+      for (const frame of crossedBy(course)) frame.borderLines++;
+      const isEntry = isForward(course) && !entered.has(course.target);
+      if (isEntry) entered.add(course.target);
+      course.isLine = isEntry || !detours.has(course.edge);
     }
-    course.common.courses.push(course);
-    for (const frame of crossedBy(course)) {
-      frame.borderLines++;
-      frame.courses.push(course);
-    }
+    const levels = course.isLine
+      ? [course.common, ...crossedBy(course)]
+      : [connectorOf(course).end.parent];
+    for (const level of levels) level?.courses.push(course);
   }
   return top;
 }
 
-/** A connector is drawn at the edge's source, unless the source has far more edges. */
-export function connectorOf({ source, target, text, omitted }: Course): {
+/** True if an edge follows the reading order. */
+export function isForward({ up, down }: Course): boolean {
+  return (up.at(-1)?.index ?? -1) < (down.at(-1)?.index ?? Infinity);
+}
+
+/** A connector is at the edge's source, unless the source is a parent or has far more edges. */
+export function connectorOf({ source, target, common, text, sharedBy, omitted }: Course): {
   readonly end: Tree;
   readonly text: string;
 } {
   if (omitted > 0) return { end: source, text: `… and ${omitted} more` };
-  if (source.degree > Math.max(DEGREE_MAX, 3 * target.degree)) {
-    return { end: target, text: `${text} (from ${source.node?.name})` };
+  // The other end belongs to all lines of the label, not only to the last.
+  const start = text + (text.includes('\n') ? '\n' : ' ');
+  if (sharedBy || source === common || source.degree > Math.max(DEGREE_MAX, 3 * target.degree)) {
+    return { end: target, text: `${start}(from ${sharedBy ?? source.node?.name})` };
   }
-  return { end: source, text: `${text} → ${target.node?.name}` };
+  return { end: source, text: `${start}→ ${target.node?.name}` };
 }
 
 function treeOf(node: RowNode | undefined, parent: Tree | undefined): Tree {
@@ -147,6 +175,8 @@ function sortChildren(tree: Tree, courses: readonly Course[]): void {
     return from && to && from !== to ? [[from.index, to.index] as const] : [];
   });
   const initial = children.findIndex(({ node }) => node?.isInitial);
+  // Parallel regions keep their declared order.
+  if (initial < 0) return;
   tree.children = readingOrder(children.length, initial, pairs).map((at) => children[at] as Tree);
   for (const [at, child] of tree.children.entries()) child.index = at;
 }
@@ -158,7 +188,7 @@ function crossedBy({ up, down }: Course): Tree[] {
 function canBeLine(course: Course): boolean {
   const { source, target, common, omitted } = course;
   const crossed = crossedBy(course);
-  if (omitted > 0 || crossed.length > BORDERS_MAX) return false;
+  if (omitted > 0 || course.sharedBy || crossed.length > BORDERS_MAX) return false;
   if (crossed.some(({ borderLines }) => borderLines >= BORDER_LINES_MAX)) return false;
   if (Math.max(source.degree, target.degree) <= DEGREE_MAX) return true;
   if (source.parent !== target.parent || Math.abs(source.index - target.index) > 1) return false;

@@ -62,6 +62,8 @@ export interface Route {
 }
 
 export interface PlacedLevel extends Size {
+  readonly rows: Rows;
+  readonly isTangled: boolean;
   readonly rects: readonly Rect[];
   /** The key is the index of the edge. */
   readonly routes: ReadonlyMap<number, Route>;

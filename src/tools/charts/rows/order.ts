@@ -3,7 +3,7 @@
 /**
  * Searches depth first from the initial state. States are usually declared in the order of the
  * normal path, so the search prefers the successor that is declared next. A state that no edge
- * enters goes directly before its successor.
+ * enters goes directly before its successor, but not before the initial state.
  */
 export function readingOrder(
   count: number,
@@ -23,13 +23,14 @@ export function readingOrder(
   const order = new Set<number>();
   const visit = (at: number): void => {
     if (order.has(at)) return;
+    if (at === initial) order.add(at);
     for (const source of predecessors[at]?.filter(isSource) ?? []) order.add(source);
     order.add(at);
     // A dead end goes first, because the rest of the path would separate it from this state.
     const rank = (next: number): number => (isDeadEnd(next) ? 0 : (next - at + count) % count);
     for (const next of successors[at]?.sort((a, b) => rank(a) - rank(b)) ?? []) visit(next);
   };
-  if (initial >= 0) visit(initial);
+  visit(initial);
   for (let at = 0; at < count; at++) visit(at);
   return [...order];
 }

@@ -36,6 +36,8 @@ export function placeLevel(level: Level, rows: Rows): PlacedLevel {
   return {
     width,
     height,
+    rows,
+    isTangled: level.isTangled === true,
     rects: wiring.cells,
     routes,
     crossings,

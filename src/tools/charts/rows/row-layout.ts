@@ -3,13 +3,14 @@
  * on their own, innermost first. Every label and line gets reserved space, so the layout cannot
  * fail, and a fixed budget bounds its search.
  */
-import { isTooWide, type Point, type Rect, type Size } from '../geometry.js';
+import { isTooWide, lengthOf, type Point, type Rect, type Size } from '../geometry.js';
 import { FRAME_PADDING, type Phrase } from '../overview-boxes.js';
 import { arrange, type Goal } from './arrange.js';
 import {
   type Course,
   connectorOf,
   hierarchyOf,
+  isForward,
   type RowEdge,
   type RowNode,
   type Tree,
@@ -26,18 +27,24 @@ import {
   type Side,
   TOP,
 } from './level.js';
-import { SIMILAR } from './place.js';
+import { placeLevel, SIMILAR } from './place.js';
 
 /** The number of moves that the search tries, times the number of nodes and edges. */
 const BUDGET = 40_000;
 /** Up to this many unconnected frames, such as parallel regions, are drawn as stacked bands. */
 const BANDS_MAX = 4;
 const HEADING_GAP = 6;
+/** Each bend counts as this much length. */
+const BEND_LENGTH = 70;
+/** Replacing lines changes the layout, which can make other lines too long. */
+const PASSES_MAX = 3;
 
 export interface RowGraph {
   /** Parents come before their children. */
   readonly nodes: readonly RowNode[];
   readonly edges: readonly RowEdge[];
+  /** A longer line is hard to follow, so it becomes a connector. */
+  readonly lineLengthMax: number;
   /** Wraps and measures the label of a line or of a connector. */
   readonly measure: (text: string, isConnector: boolean) => Phrase;
 }
@@ -49,8 +56,27 @@ export interface RowDrawing {
 }
 
 /** The drawing gets roughly the proportions of `pane`. */
-export function layoutInRows({ nodes, edges, measure }: RowGraph, pane: Size): RowDrawing {
-  const top = hierarchyOf(nodes, edges);
+export function layoutInRows(graph: RowGraph, pane: Size): RowDrawing {
+  const detours = new Set<number>();
+  for (let pass = 1; ; pass++) {
+    const drawing = layoutOnce(graph, pane, detours);
+    const known = detours.size;
+    for (const [edge, { points }] of drawing.routes) {
+      // A connector or a straight line has at most one bend.
+      const bends = points.length - 2;
+      if (bends > 1 && lengthOf(points) + bends * BEND_LENGTH > graph.lineLengthMax)
+        detours.add(edge);
+    }
+    if (detours.size === known || pass === PASSES_MAX) return drawing;
+  }
+}
+
+function layoutOnce(
+  { nodes, edges, measure }: RowGraph,
+  pane: Size,
+  detours: ReadonlySet<number>,
+): RowDrawing {
+  const top = hierarchyOf(nodes, edges, detours);
   const layout = new RowLayout(measure);
   const moves = Math.floor(BUDGET / (nodes.length + edges.length));
   const aspect = Math.min(1.6, pane.width / pane.height);
@@ -69,6 +95,8 @@ export function layoutInRows({ nodes, edges, measure }: RowGraph, pane: Size): R
 class RowLayout {
   readonly #measure: RowGraph['measure'];
   readonly #levels = new Map<Tree, PlacedLevel>();
+  /** The first layout of each shape of level. Equal levels reuse its rows. */
+  readonly #byShape = new Map<string, PlacedLevel>();
 
   constructor(measure: RowGraph['measure']) {
     this.#measure = measure;
@@ -97,7 +125,14 @@ class RowLayout {
       connectors: courses.filter(({ isLine }) => !isLine).map((it) => this.#connector(it)),
       headingWidth: node?.width ?? 0,
     };
-    const placed = arrange(level, goal);
+    const ends = level.links.map(({ from, to }) => [from.block, from.side, to.block, to.side]);
+    const inner = children.map((it) => [it.node?.isInitial, this.#levels.get(it)?.rows]);
+    const shape = JSON.stringify([goal, tree.depth, ends.sort(), inner]);
+    const twin = this.#byShape.get(shape);
+    const placed = twin
+      ? placeLevel({ ...level, isTangled: twin.isTangled }, twin.rows)
+      : arrange(level, goal);
+    this.#byShape.set(shape, twin ?? placed);
     this.#levels.set(tree, placed);
     return placed;
   }
@@ -135,6 +170,7 @@ class RowLayout {
     const [exit, entry] = sidesOf(course);
     const endOf = (path: readonly Tree[], side: Side, border: Side): End => {
       const child = path.find(({ parent }) => parent === tree);
+      if (path.length === 0 && course.common === tree) return { block: BORDER };
       if (child === undefined) return { block: BORDER, side: border };
       if (child === path[0]) return { block: child.index };
       const inner = this.#levels.get(child)?.routes.get(edge) as Route;
@@ -158,9 +194,8 @@ class RowLayout {
 }
 
 /** Returns the sides at which an edge leaves its source's frames and enters its target's. */
-function sidesOf({ up, down }: Course): readonly [exit: Side, entry: Side] {
-  const isForward = (up.at(-1)?.index ?? -1) < (down.at(-1)?.index ?? Infinity);
-  return isForward ? [BOTTOM, TOP] : [TOP, BOTTOM];
+function sidesOf(course: Course): readonly [exit: Side, entry: Side] {
+  return isForward(course) ? [BOTTOM, TOP] : [TOP, BOTTOM];
 }
 
 /** Joins the part of an edge inside a frame to the part outside, or ends it at the border. */
@@ -174,9 +209,13 @@ function extended(
     return [...first.slice(0, -1), ...second.slice(1)];
   }
   if (!course.isLine) return inner;
-  const [start, end] = [inner[0], inner.at(-1)] as [Point, Point];
-  if (course.source === tree) return inner.with(0, { x: start.x, y: frame.y });
-  return course.target === tree ? inner.with(-1, { x: end.x, y: frame.y + frame.height }) : inner;
+  const toBorder = (at: number, neighbour: number): Point[] => {
+    const { x, y } = inner.at(at) as Point;
+    const isTop = y < (inner.at(neighbour) as Point).y;
+    return inner.with(at, { x, y: isTop ? frame.y : frame.y + frame.height });
+  };
+  if (course.source === tree) return toBorder(0, 1);
+  return course.target === tree ? toBorder(-1, -2) : inner;
 }
 
 /** Widens the blocks that are almost as wide as the widest of their kind, so that they line up. */

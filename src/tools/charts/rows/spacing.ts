@@ -30,7 +30,8 @@ export function spaceOut({ rows, borders }: Wiring, headingWidth: number): numbe
     for (let step = 0; step < rows.length; step++) {
       const at = sweep % 2 === 0 ? step : rows.length - 1 - step;
       const [row, distances] = [rows[at] as Cell[], gaps[at] as number[]];
-      const wanted = row.map((cell) => alignedX(cell, sweep === 0, borders));
+      // The first row ignores the rows below it, which keeps the initial state at the left.
+      const wanted = row.map((cell) => alignedX(cell, sweep === 0 || at === 0, borders));
       const xs = spread(wanted, distances, width + OVERHANG - (tails[at] as number));
       for (const [column, cell] of row.entries()) cell.x = xs[column] as number;
     }

@@ -86,7 +86,7 @@ export function wiringOf(level: Level, indexes: Rows): Wiring {
   const wiring: Wiring = { cells, rows, borders, wires: [], replaced: [] };
   estimatePositions(level, wiring);
   for (const link of level.links) {
-    const [from, to] = [cellAt(wiring, link.from), cellAt(wiring, link.to)];
+    const [from, to] = [cellAt(wiring, link.from, link.to), cellAt(wiring, link.to, link.from)];
     const left = from.x < to.x ? from : to;
     const apart = Math.abs((columns[link.from.block] ?? 0) - (columns[link.to.block] ?? 0));
     const isStraight = from.row === to.row && apart === 1 && left.straight.length < STRAIGHT_MAX;
@@ -136,8 +136,11 @@ function cellOf(block: Block | undefined, row: number): Cell {
   };
 }
 
-function cellAt({ cells, borders }: Wiring, { block, side }: End): Cell {
-  return block === BORDER ? borders[side as Side] : (cells[block] as Cell);
+/** An edge of the enclosing state itself uses the border that is nearer to its other end. */
+function cellAt({ cells, rows, borders }: Wiring, { block, side }: End, other: End): Cell {
+  if (block !== BORDER) return cells[block] as Cell;
+  const isLow = 2 * (cells[other.block] as Cell).row + 1 >= rows.length;
+  return borders[side ?? other.side ?? (isLow ? BOTTOM : TOP)];
 }
 
 function addPort(cell: Cell, side: Side, offset?: number): Port {
@@ -179,7 +182,7 @@ function estimatePositions({ links }: Level, { cells, rows }: Wiring): void {
 }
 
 function addWire(wiring: Wiring, { edge, from, to, label }: Link): void {
-  const [source, target] = [cellAt(wiring, from), cellAt(wiring, to)];
+  const [source, target] = [cellAt(wiring, from, to), cellAt(wiring, to, from)];
   const sideInRow = from.side ?? to.side ?? (source.x < target.x ? BOTTOM : TOP);
   const portOf = (end: End, cell: Cell, other: Cell): Port => {
     if (end.offset !== undefined) return addPort(cell, end.side as Side, end.offset);
@@ -189,8 +192,8 @@ function addWire(wiring: Wiring, { edge, from, to, label }: Link): void {
   const [first, last] = [portOf(from, source, target), portOf(to, target, source)];
   if (from.block === BORDER) first.offset = xOf(last) + 1;
   if (to.block === BORDER) last.offset = xOf(first) + 1;
-  const isCrowded = to.side === undefined && labelsWidth(first) > labelsWidth(last);
-  (from.side !== undefined || isCrowded ? last : first).label = label;
+  const isCrowded = isFree(to) && labelsWidth(first) > labelsWidth(last);
+  (!isFree(from) || isCrowded ? last : first).label = label;
   const [start, end] = [source.row + first.side, target.row + last.side];
   // This keeps parallel wires in the same order at both ends.
   const tieBreak = wiring.wires.length / 10_000;
@@ -211,6 +214,11 @@ function addWire(wiring: Wiring, { edge, from, to, label }: Link): void {
       port.side === port.peer.side ? Math.sign(dx) * (FAR - tieBreak) - dx : dx + tieBreak;
   }
   wiring.wires.push({ edge, ports });
+}
+
+/** True if the edge ends at a block of this level, so that its port can take the label. */
+function isFree({ block, side }: End): boolean {
+  return block !== BORDER && side === undefined;
 }
 
 function labelsWidth({ cell, side }: Port): number {
