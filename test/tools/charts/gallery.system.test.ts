@@ -40,8 +40,13 @@ test('gallery: the mouse inspects, expands, zooms, pans and fits', inChromium, a
   const page = await open(t);
   await page.locator('.label', { hasText: 'wins majority' }).click();
   t.same(await details(page), ['always [hasVotes]']);
+  await page.click('[data-fold="role.follower"]');
+  await page.locator('.event', { hasText: 'isLeaderDead' }).click();
+  t.same(await details(page), ['leaderDown [isLeaderDead] / replaceLeader']);
   await click(page, 'expand all');
-  await page.locator(state('membership.joint')).waitFor();
+  await page.click(`${state('membership.joint')} .title`);
+  await click(page, 'collapse membership');
+  await page.locator(`${state('membership')}.collapsed`).waitFor();
   await click(page, 'full view');
   const whole = await boxOf(page, FULL_VIEW);
   t.ok(await isInView(page, state('role.follower')), 'the full view opens on the initial state');

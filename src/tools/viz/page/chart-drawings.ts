@@ -86,17 +86,27 @@ function labelsOf(svg: SVGSVGElement, overview: Overview): Label[] {
   for (const arrow of overview.arrows) {
     // An edge of the full view has no id, and starts at the state that declares the transition.
     const edges = arrow.transitions.map(({ source }) => `${source}>${arrow.to}`);
-    const shared = arrow.from === arrow.to ? [] : [sharedIdOf(arrow)];
+    const shared =
+      arrow.from === arrow.to && arrow.inheritedFrom === undefined ? [] : [sharedIdOf(arrow)];
     for (const key of new Set([arrow.id, ...shared, ...edges])) {
       getOrAdd(byKey, key, () => []).push(arrow);
     }
   }
-  return [...svg.querySelectorAll<SVGElement>('[data-from]')].map((element) => {
-    const { arrow: id, from, to, sources } = element.dataset;
-    const owners: string[] = sources === undefined ? [from] : JSON.parse(sources);
+  const all = [
+    ...overview.arrows.flatMap((it) => it.transitions),
+    ...[overview, ...overview.states].flatMap((it) => it.events ?? []),
+  ];
+  const byPlace = new Map(all.map((it) => [[it.source, it.index].join(), it]));
+  return [...svg.querySelectorAll<SVGElement>('[data-from], .event')].map((element) => {
+    const { arrow: id, from, owner, to, sources, transitions: places } = element.dataset;
+    const owners: string[] = sources === undefined ? [from ?? owner] : JSON.parse(sources);
     const keys = id === undefined ? owners.map((it) => `${it}>${to}`) : [id];
-    const arrows = keys.flatMap((it) => byKey.get(it) ?? []);
-    const transitions = arrows.flatMap((it) => it.transitions);
-    return { element, from: arrows.map((it) => it.from), arrows, transitions };
+    const arrows = to === undefined ? [] : keys.flatMap((it) => byKey.get(it) ?? []);
+    const transitions =
+      places === undefined
+        ? arrows.flatMap((it) => it.transitions)
+        : (JSON.parse(places) as unknown[][]).flatMap((it) => byPlace.get(it.join()) ?? []);
+    const starts = arrows.length === 0 ? owners : arrows.map((it) => it.from);
+    return { element, from: starts, arrows, transitions };
   });
 }

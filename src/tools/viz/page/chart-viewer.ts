@@ -275,12 +275,7 @@ export class ChartViewer {
     const parent = isParent ? state : states.find((it) => it.path === state.parent);
     if (parent === undefined) return undefined;
     const collapse = [...this.#detail.collapse, parent.path];
-    const { expand: old } = this.#detail;
-    const expand = old === true || old.filter((it) => it !== parent.path);
-    return button(
-      `collapse ${parent.key}`,
-      () => void this.#changeAt(parent.path, { collapse, expand }),
-    );
+    return button(`collapse ${parent.key}`, () => void this.#changeAt(parent.path, { collapse }));
   }
 
   #opening(paths: readonly string[]): Partial<Detail> {
