@@ -46,6 +46,8 @@ export interface OverviewLayoutOptions {
    * space, even short event lists are folded.
    */
   readonly badges?: boolean | Size;
+  /** Folds even short event lists. The default is true with `badges`. */
+  readonly foldEvents?: boolean;
   /** The size that the drawing should fit. Default: 640×380. */
   readonly size?: Size;
 }
@@ -68,7 +70,7 @@ const FOOTER_WIDTH = 392;
  */
 export async function layoutOverview(
   overview: Overview,
-  { badges = false, size = PANE }: OverviewLayoutOptions = {},
+  { badges = false, foldEvents = badges !== false, size = PANE }: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
   checkStateCount(overview.name, overview.states.length);
   const space = badges === true ? BADGES : badges || undefined;
@@ -78,7 +80,7 @@ export async function layoutOverview(
   });
   const parents = new Set(overview.states.map(({ parent }) => parent));
   const nodes = [rootOf(overview), ...overview.states].map((state) => {
-    const list = eventListOf(state, space ? FOLDING.compact : FOLDING.normal);
+    const list = eventListOf(state, foldEvents ? FOLDING.compact : FOLDING.normal);
     return nodeOf({ state, isFrame: parents.has(state.path), ...list }, space);
   });
   const { drawn, chips, folds } = partsOf(nodes, arrows);

@@ -40,9 +40,9 @@ test('gallery: the mouse inspects, expands, zooms, pans and fits', inChromium, a
   const page = await open(t);
   await page.locator('.label', { hasText: 'wins majority' }).click();
   t.same(await details(page), ['always [hasVotes]']);
-  await page.click('[data-fold="role.follower"]');
-  await page.locator('.event', { hasText: 'isLeaderDead' }).click();
-  t.same(await details(page), ['leaderDown [isLeaderDead] / replaceLeader']);
+  await page.click('[data-fold="role"]');
+  await page.locator('.event', { hasText: 'votersSurveyed' }).click();
+  t.same(await details(page), ['votersSurveyed / adoptSurvey']);
   await click(page, 'expand all');
   await page.click(`${state('membership.joint')} .title`);
   await click(page, 'collapse membership');

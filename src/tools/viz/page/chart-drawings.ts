@@ -10,7 +10,11 @@ import {
   type OverviewTransition,
   overviewOf,
 } from '../../charts/overview.js';
-import { layoutOverview, type OverviewLayoutOptions } from '../../charts/overview-layout.js';
+import {
+  layoutOverview,
+  type OverviewLayout,
+  type OverviewLayoutOptions,
+} from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
 import { sharedIdOf } from '../../charts/shared.js';
 import { drawFullView } from '../../charts/svg.js';
@@ -18,6 +22,8 @@ import { type ChartCode, CodeIndex } from '../model/chart-code.js';
 
 const WIDE = { width: 760, height: 520 };
 const NARROW = { width: 360, height: 520 };
+/** A wider drawing has text of less than 11 pixels on a phone. */
+const NARROW_WIDTH_MAX = 410;
 
 export interface Chart {
   readonly model: ChartModel;
@@ -70,7 +76,7 @@ export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean)
     const options = { size: isNarrow ? NARROW : WIDE, ...layoutOptions?.(isNarrow) };
     text = detail.isFull
       ? drawFullView(await layoutChart(model), true)
-      : overviewSvg(await layoutOverview(overview, options), { embedded: true });
+      : overviewSvg(await layoutToFit(overview, options), { embedded: true });
   }
   const holder = document.createElement('template');
   holder.innerHTML = text;
@@ -79,6 +85,16 @@ export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean)
   const states = new Map(groups.map((it) => [it.dataset['state'] ?? '', it]));
   const code = new CodeIndex(model, chart.code);
   return { svg, overview, code, states, labels: labelsOf(svg, overview) };
+}
+
+/** On a phone, folds the event lists of a chart that is too wide with them. */
+async function layoutToFit(
+  overview: Overview,
+  options: OverviewLayoutOptions,
+): Promise<OverviewLayout> {
+  const layout = await layoutOverview(overview, options);
+  const isTooWide = options.size === NARROW && !options.badges && layout.width > NARROW_WIDTH_MAX;
+  return isTooWide ? layoutOverview(overview, { ...options, foldEvents: true }) : layout;
 }
 
 function labelsOf(svg: SVGSVGElement, overview: Overview): Label[] {
