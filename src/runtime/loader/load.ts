@@ -1,11 +1,7 @@
 /** Loads the JavaScript or TypeScript module of `charts`, `sim` or `mapreduce` in this thread. */
 import { fileURLToPath } from 'node:url';
 import { getOrAdd } from '../../../actors/get-or-add.js';
-import { codeOf } from '../support/errors.js';
 import { TYPESCRIPT_FILE, UserModule } from '../support/user-module.js';
-
-/** Node.js throws these errors for an imported TypeScript file. */
-const NEEDS_COMPILER = ['ERR_UNKNOWN_FILE_EXTENSION', 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX'];
 
 const loaded = new Map<string, Promise<UserModule>>();
 
@@ -20,7 +16,8 @@ async function load(url: string): Promise<UserModule> {
     try {
       return await UserModule.load(url);
     } catch (error) {
-      if (!NEEDS_COMPILER.includes(codeOf(error) ?? '')) throw error;
+      const { needsCompiler } = await import('./sources.js');
+      if (!needsCompiler(path, error)) throw error;
     }
   }
   const { jitiFor } = await import('./typescript.js');

@@ -4,11 +4,16 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Jiti } from 'jiti';
+import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
-import { jitiFor } from './typescript.js';
+import { ASSET, jitiFor } from './typescript.js';
 
 // The inner URL keeps bundlers from resolving the folder as a module.
 const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));
+
+/** Node.js throws these errors for a file that only the compiler can load. */
+const UNSUPPORTED_FILE = /^ERR_(UNKNOWN_FILE_EXTENSION|UNSUPPORTED_.*TYPE|IMPORT_A\w+_MISSING)/;
+const UNRESOLVED_IMPORT = /^ERR_(MODULE_NOT_FOUND|UNSUPPORTED_DIR_IMPORT)$/;
 
 export interface SourceFile {
   readonly path: string;
@@ -17,6 +22,7 @@ export interface SourceFile {
   /** The imports that cannot be resolved, each with a function that tries again. */
   readonly unresolved: { readonly line: number; resolve(): string | undefined }[];
   syntaxErrorLine?: number;
+  importsAsset?: true;
 }
 
 /** The parts of Babel's syntax tree that this file reads. */
@@ -26,6 +32,7 @@ interface SyntaxNode {
   readonly value?: unknown;
   readonly importKind?: string;
   readonly source?: SyntaxNode | null;
+  readonly meta?: SyntaxNode;
   readonly callee?: SyntaxNode;
   readonly expression?: SyntaxNode;
   readonly arguments?: readonly SyntaxNode[];
@@ -33,8 +40,9 @@ interface SyntaxNode {
   body?: unknown;
 }
 
-interface SyntaxPath {
+export interface SyntaxPath {
   readonly node: SyntaxNode;
+  replaceWith(node: { type: string; name: string }): void;
   getFunctionParent(): SyntaxPath | null;
   traverse(visitor: { enter(path: SyntaxPath): void }): void;
 }
@@ -51,11 +59,15 @@ export function sourcesOf(entry: string, onPath: (path: string) => void = () => 
   const files: SourceFile[] = [];
   for (const path of paths) {
     onPath(path);
-    if (!MODULE_FILE.test(path)) continue;
+    if (!MODULE_FILE.test(path) && !path.endsWith('.jsx')) continue;
     const file: SourceFile = { path, awaitLines: [], unresolved: [] };
     files.push(file);
     parse(jiti, file, (specifier, line) => {
       if (isBuiltin(specifier)) return;
+      if (ASSET.test(specifier)) {
+        file.importsAsset = true;
+        return;
+      }
       const options = { parentURL: pathToFileURL(realpathSync(path)), try: true } as const;
       const resolve = (): string | undefined => {
         const found = localPath(jiti.esmResolve(specifier, options) ?? '');
@@ -69,6 +81,20 @@ export function sourcesOf(entry: string, onPath: (path: string) => void = () => 
     });
   }
   return files;
+}
+
+/**
+ * Whether a JavaScript module that Node.js failed to load is written for a compiler or a bundler.
+ * The error alone does not show this, because each version of Node.js fails in a different way.
+ */
+export function needsCompiler(entry: string, error: unknown): boolean {
+  const code = codeOf(error) ?? '';
+  if (UNSUPPORTED_FILE.test(code)) return true;
+  const files = sourcesOf(entry);
+  if (UNRESOLVED_IMPORT.test(code) && files.every((it) => it.unresolved.length === 0)) return true;
+  return files.some(({ path, importsAsset }) => {
+    return importsAsset || TYPESCRIPT_FILE.test(path) || /import\.meta\.env/.test(sourceText(path));
+  });
 }
 
 function parse(
