@@ -15,6 +15,7 @@ const PURE = [
   '^src/store/backup/(consistent-cut|restored-group)[.]',
   '^src/services/redis/(store|lua)/',
   '^src/tools/(sim|labs|checker|viz)/',
+  '^src/tools/replicated-sim/(fake-globals|time-zone)[.]',
 ].join('|');
 const NOT_PURE = [
   '^src/tools/checker/public[.]',

@@ -11,6 +11,7 @@ import { order } from '../services/durable/machines.js';
 import { Fleet, ServerProcess } from '../store/bootstrap/fleet.js';
 import { openBrowser, openPage, PAGE } from '../tools/viz/chromium.js';
 import { advance, advanceUntil, caption, click } from '../tools/viz/controls.js';
+import { exportPlayer, openPlayer, press, submit } from '../tools/viz/play/controls.js';
 import { ROOT } from './documents.js';
 
 tap.setTimeout(0);
@@ -68,6 +69,19 @@ screenshot('story', async (t) => {
     await page.locator('#story-next').click();
   }
   await page.locator('.strip .violation').first().waitFor({ state: 'attached' });
+  return page;
+});
+
+screenshot('player', async (t) => {
+  const { address } = await exportPlayer(t, ROOT, ['examples/order.ts']);
+  const page = await openPlayer(t, browser, address);
+  await page.setViewportSize({ width: 1280, height: 640 });
+  await press(page, 'add');
+  await press(page, 'pay');
+  await submit(page, 'Payload of reject charge', { message: 'card declined' });
+  await press(page, 'pay');
+  await page.getByLabel('Payload of resolve charge').fill('"receipt-7"');
+  await page.locator('.active[data-state="paying"]').waitFor();
   return page;
 });
 

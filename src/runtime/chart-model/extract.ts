@@ -16,6 +16,7 @@ import type {
   Trigger,
 } from './model.js';
 import { activePaths, isInside, pathOf } from './paths.js';
+import { unsupportedVersionOf } from './xstate-version.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -39,9 +40,8 @@ export function chartModel(
   chart: AnyStateMachine | Chart | Pick<Chart, 'name' | 'machine'>,
 ): ChartModel {
   const given: unknown = isMachine(chart) ? chart : (chart as Partial<Chart> | null)?.machine;
-  if (isXState4Machine(given)) {
-    throw new TypeError('cannot draw an XState 4 machine; migrate the machine to XState 5');
-  }
+  const unsupported = unsupportedVersionOf(given);
+  if (unsupported !== undefined) throw new TypeError(`cannot draw ${unsupported}`);
   if (!isMachine(given)) {
     throw new TypeError('cannot draw this value; pass the result of createMachine() from XState 5');
   }
@@ -53,10 +53,6 @@ export function chartModel(
 export function isMachine(value: unknown): value is AnyStateMachine {
   const { root, getInitialSnapshot } = (value ?? {}) as Partial<AnyStateMachine>;
   return typeof getInitialSnapshot === 'function' && root?.transitions instanceof Map;
-}
-
-export function isXState4Machine(value: unknown): boolean {
-  return (value as Fields | null | undefined)?.['__xstatenode'] === true && !isMachine(value);
 }
 
 function stateModel(node: AnyStateNode, key: string): StateModel {

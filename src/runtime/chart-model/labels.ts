@@ -38,7 +38,7 @@ function eventText({ event, trigger }: TransitionModel): string {
   return millis === undefined ? `after ${delay}` : `after ${delay} (${durationText(millis)})`;
 }
 
-function durationText(millis: number): string {
+export function durationText(millis: number): string {
   if (millis >= 3_600_000 && millis % 3_600_000 === 0) return `${millis / 3_600_000}h`;
   if (millis >= 60_000 && millis % 60_000 === 0) return `${millis / 60_000}min`;
   return millis >= 1000 ? `${millis / 1000}s` : `${millis}ms`;
@@ -55,7 +55,7 @@ export function conditionText(condition: Condition): string {
 }
 
 /** Formats an action or guard with its parameters, such as `notify(to: "owner")`. */
-function callText({ name, params, hasComputedParams }: Call): string {
+export function callText({ name, params, hasComputedParams }: Call): string {
   if (hasComputedParams) return `${name}(…)`;
   if (params === undefined) return name;
   const isRecord = typeof params === 'object' && params !== null && !Array.isArray(params);

@@ -1,6 +1,7 @@
 /** The options of durable statecharts, and the validation of options and arguments. */
 import type { AnyActorLogic, AnyEventObject, AnyStateMachine } from 'xstate';
 import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/durable/protocol.js';
+import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
@@ -95,6 +96,8 @@ export function settingsOf(options: MachineOptions): HostSettings {
   }
   for (const [name, machine] of entries) {
     checkMachineName(name);
+    const unsupported = unsupportedVersionOf(machine);
+    if (unsupported !== undefined) throw usage(`machines.${name} is ${unsupported}`);
     if (!isMachine(machine)) {
       throw usage(`machines.${name} is not an XState 5 machine; pass the result of createMachine`);
     }

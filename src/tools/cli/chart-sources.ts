@@ -8,13 +8,15 @@ import { ANONYMOUS_ID, chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { inspectModule } from '../../runtime/loader/inspect.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { browserGlobals } from '../viz/play/browser-globals.js';
+import type { FoundChart } from '../viz/play/exports.js';
 import { machineFromJson } from './chart-json.js';
 import { readInputText } from './input-text.js';
 
-export interface NamedChart {
+export interface NamedChart extends FoundChart {
   readonly name: string;
-  readonly model: ChartModel;
   readonly isBuiltIn: boolean;
+  readonly operand: string;
 }
 
 /** The name of a built-in chart has no dot or slash. */
@@ -30,9 +32,11 @@ export async function chartsNamed(
   const found: NamedChart[] = [];
   for (const operand of operands) {
     const isBuiltIn = !isPath(operand);
-    for (const model of isBuiltIn ? [builtIn(operand)] : await modelsIn(operand, signal)) {
+    const charts = isBuiltIn ? [{ model: builtIn(operand) }] : await chartsIn(operand, signal);
+    for (const chart of charts) {
+      const { model } = chart;
       if (found.some((it) => isDeepStrictEqual(it.model, model))) continue;
-      found.push({ name: model.name, model, isBuiltIn });
+      found.push({ ...chart, name: model.name, isBuiltIn, operand });
     }
   }
   return found;
@@ -54,15 +58,22 @@ export function requireFile(file: string): void {
   }
 }
 
-async function modelsIn(file: string, signal: AbortSignal): Promise<ChartModel[]> {
+async function chartsIn(file: string, signal: AbortSignal): Promise<FoundChart[]> {
   requireFile(file);
-  if (/\.json$/i.test(file)) return [modelInJson(file)];
-  return await inspectModule(pathToFileURL(file).href, {
-    inspector: new URL('./chart-module.js', import.meta.url),
-    prefix: `cannot draw '${file}'`,
-    code: () => 'INPUT',
-    signal,
-  });
+  if (/\.json$/i.test(file)) return [{ model: modelInJson(file) }];
+  const inspectWith = (inspector: URL): Promise<FoundChart[]> => {
+    const prefix = `cannot draw '${file}'`;
+    const url = pathToFileURL(file).href;
+    return inspectModule(url, { inspector, prefix, code: () => 'INPUT', signal });
+  };
+  try {
+    return await inspectWith(new URL('./chart-module.js', import.meta.url));
+  } catch (error) {
+    // Only a module that needs the globals gets them, because they make libraries assume a browser.
+    const names = Object.keys(browserGlobals()).join('|');
+    if (!new RegExp(`failed to load.*\\b(${names})\\b`, 's').test(messageOf(error))) throw error;
+    return await inspectWith(new URL('./chart-front-end.js', import.meta.url));
+  }
 }
 
 function modelInJson(file: string): ChartModel {

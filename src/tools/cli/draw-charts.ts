@@ -27,7 +27,7 @@ const FILE_NAME_LENGTH_MAX = 60;
 
 export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode> {
   const { operands, values, given, output, signal } = invocation;
-  if (values.watch) return await (await import('./watch/run-watch.js')).runWatch(invocation);
+  if (values.watch) return await (await import('./player/run-watch.js')).runWatch(invocation);
   if (given.has('port') || values.open !== undefined) {
     throw usage('--port and --open apply only to the page of --watch; add --watch');
   }
@@ -60,10 +60,12 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     const file = resolve(directory, GALLERY_FILE);
     const rank = ({ name }: NamedChart): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
     const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
-    output.note('Drawing the gallery. Open this file in a browser:');
     const models = ordered.map(({ model }) => model);
-    const playground = playgroundLink(file);
-    writeDrawing(file, extendGallery(await toGallery(models), { playground }), format);
+    const page = operands.some(isPath)
+      ? await (await import('./player/player-page.js')).playerPage(ordered, output)
+      : extendGallery(await toGallery(models), { playground: playgroundLink(file) });
+    writeDrawing(file, page, format);
+    output.note('Open this file in a browser:');
     output.print(file);
     output.report({ format, files: charts.map(({ name }) => ({ name, file })) });
     return 0;

@@ -1,15 +1,16 @@
-import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { renameSync, rmSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { inChromium, openBrowser } from '../viz/chromium.js';
+import { press } from '../viz/play/controls.js';
 import { conclave, type Ended } from './child.js';
 import { runHere } from './in-process.js';
 import { moduleWith, projectWith } from './user-project.js';
 
 const wordIs = (word: string): string => `export const word: string = '${word.padEnd(70, '_')}';`;
-const POSITION = "[scrollY, document.querySelector('.view[data-view=full]').scrollLeft]";
 
-test('charts --watch: redraws after each save, and shows errors', inChromium, async (t) => {
+test('viz FILE: replays the run after each save, and shows errors', inChromium, async (t) => {
   const cwd = projectWith(t, {
     'order.ts': moduleWith("import { word } from './lib/word.js';", 'word'),
     'lib/word.ts': 'export const = 1;',
@@ -21,7 +22,7 @@ test('charts --watch: redraws after each save, and shows errors', inChromium, as
   let stop = (): void => {};
   let ended: Promise<Ended> | undefined;
   const address = await new Promise<string>((resolve) => {
-    ended = conclave(['charts', 'order.ts', '--watch', '--no-open'], {
+    ended = conclave(['viz', 'order.ts', '--port', '0', '--no-open'], {
       cwd,
       env: { CONCLAVE_LOAD_SECONDS: '1000' },
       onStdout: (text, kill) => {
@@ -33,38 +34,59 @@ test('charts --watch: redraws after each save, and shows errors', inChromium, as
   t.teardown(stop);
   t.match(address, /^http:\/\/127\.0\.0\.1:\d+\/\w{32}\/$/);
   t.equal((await fetch(new URL('/', address))).status, 404);
-  const page = await (await openBrowser(t)).newPage({ viewport: { width: 375, height: 250 } });
+  const page = await (await openBrowser(t)).newPage();
   page.on('pageerror', (error) => t.fail(error.message));
   const shows = (selector: string, hasText: string): Promise<void> => {
     return page.locator(selector, { hasText }).waitFor();
   };
   await page.goto(address);
-  await shows('#watch-status', 'at lib/word.ts:1');
+  await shows('.build-error', 'at lib/word.ts:1');
   save(wordIs('paid'));
-  await page.getByRole('button', { name: 'full' }).click();
-  await page.evaluate(
-    "scrollTo(0, 60); document.querySelector('.view:not([hidden])').scrollTo(40, 0)",
-  );
+  await press(page, 'after 100ms');
+  await page.getByRole('button', { name: 'full view' }).click();
 
   save("throw new Error('<b>markup</b>');");
-  await shows('#watch-status', 'failed to load: <b>markup</b>');
+  await shows('.build-error', 'failed to load: <b>markup</b>');
   await shows('main', 'paid');
-  save('for (;;) {}');
-  await shows('#watch-status', 'Drawing');
+  const looping = watch(join(cwd, 'in.txt'));
+  save("require('node:fs').writeFileSync('in.txt', 'looping'); for (;;) {}");
+  await once(looping, 'change');
+  looping.close();
   save("export * from './later';");
-  await shows('#watch-status', "Cannot find module './later'");
+  await shows('.build-error', "Cannot find module './later'");
   save(wordIs('shipped'), 'lib/later.ts');
   await shows('main', 'shipped');
   rmSync(join(cwd, 'order.ts'));
-  await shows('#watch-status', 'there is no file');
+  await shows('.build-error', 'there is no file');
   save(moduleWith(wordIs('returned'), 'word'), 'order.ts');
-  await shows('main', 'returned');
-  await shows('#watch-status', 'Watching order.ts');
-  t.same(await page.evaluate(POSITION), [60, 40]);
+  await shows('.player-state', 'Done in returned');
+  await shows('[aria-pressed=true]', 'full view');
+  t.ok(await page.locator('.build-error').isHidden());
 
   stop();
   t.equal((await ended)?.code, 0);
-  await shows('#watch-status', 'has stopped');
+  await shows('.build-error', 'has stopped');
+});
+
+test('charts --watch: serves the same player', async (t) => {
+  const cwd = projectWith(t, { 'order.json': '{ "id": "order" }' });
+  let page: Promise<string> | undefined;
+  const { code } = await conclave(['charts', 'order.json', '--watch', '--no-open'], {
+    cwd,
+    onStdout: (address, kill) => {
+      page ??= fetch(address)
+        .then((it) => it.text())
+        .finally(() => kill('SIGINT'));
+    },
+  });
+  t.equal(code, 0);
+  t.ok((await page)?.includes('id="gallery:player"'));
+});
+
+test('viz FILE: refuses names and the options for a cluster', async (t) => {
+  await t.rejects(runHere(['viz', 'raft']), /'raft' is not a path/);
+  await t.rejects(runHere(['viz', 'a.ts', '--seed', '1']), /--seed cannot be combined/);
+  await t.rejects(runHere(['viz', 'a.ts', '--export', 'a.html']), /charts a.ts --format html/);
 });
 
 test('charts --watch: refuses mistakes that no save can fix', async (t) => {

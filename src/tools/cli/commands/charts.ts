@@ -42,6 +42,7 @@ export const charts = {
   notes: [
     'Files are named after their charts: raft.svg, raft.mmd, raft.scxml, raft.json, raft.dot.',
     'The gallery is index.html. The machines of a module are always written to files.',
+    "With html, your own machines can be played, so the page contains their modules' code.",
   ],
   examples: [
     { line: 'charts', does: 'draw every chart into ./charts' },

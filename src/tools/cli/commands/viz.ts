@@ -37,9 +37,9 @@ export type VizInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const viz = {
   name: 'viz',
-  summary: 'open the visualizer: step through the messages, logs and statecharts of a cluster',
-  usage: '[options]',
-  operands: {},
+  summary: 'open the visualizer: step through a cluster, or play your own XState machine',
+  usage: '[file…] [options]',
+  operands: { '[file...]': '.js, .ts or .json files with machines to play; reloads on save' },
   options,
   notes: [
     'The simulator runs in the browser. This command only serves the HTML file, until you ' +
@@ -48,6 +48,7 @@ export const viz = {
   ],
   examples: [
     { line: 'viz', does: 'explore five Raft nodes and examples from the papers' },
+    { line: 'viz ./order.ts', does: 'play the XState 5 machines that a module exports' },
     { line: 'viz --scenario kv --seed 17', does: 'show one seed with its faults' },
     { line: "viz --live 'http://127.0.0.1:8080/#t=…'", does: 'watch a running server' },
     { line: 'viz --export raft.html', does: 'save the visualizer as one file' },

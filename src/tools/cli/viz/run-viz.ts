@@ -14,7 +14,9 @@ import type { VizInvocation } from '../commands/viz.js';
 import { readTraceFile } from '../replay-run.js';
 import { openBrowser, servePage } from '../serve-page.js';
 
-export async function runViz({ values, output, signal }: VizInvocation): Promise<ExitCode> {
+export async function runViz(invocation: VizInvocation): Promise<ExitCode> {
+  const { operands, values, output, signal } = invocation;
+  if (operands.length > 0) return await playFiles(invocation);
   const { replay, port, live } = values;
   if (values.export !== undefined) return exportPage(values.export, { values, output, signal });
   if (live !== undefined) return openLive(live, { values, output, signal });
@@ -32,6 +34,22 @@ export async function runViz({ values, output, signal }: VizInvocation): Promise
   await untilAborted(signal);
   await server.close();
   return 0;
+}
+
+async function playFiles(invocation: VizInvocation): Promise<ExitCode> {
+  const { operands, given } = invocation;
+  const { isPath } = await import('../chart-sources.js');
+  const name = operands.find((it) => !isPath(it));
+  if (name !== undefined) {
+    throw usage(`'${name}' is not a path; give a file such as ./order.ts, or use --scenario`);
+  }
+  if (given.has('export')) {
+    throw usage(`to save the player, run: conclave charts ${operands.join(' ')} --format html`);
+  }
+  const other = ['scenario', 'seed', 'live', 'replay'].find((it) => given.has(it));
+  if (other !== undefined)
+    throw usage(`--${other} cannot be combined with a file; remove one of them`);
+  return await (await import('../player/run-watch.js')).servePlayer(invocation);
 }
 
 type Asked = Pick<VizInvocation, 'values' | 'output' | 'signal'>;

@@ -2,6 +2,7 @@
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
 import { ChartViewer } from './chart-viewer.js';
 import { button, byId, h, set } from './dom.js';
+import { mountPlayer } from './play/mount.js';
 import { installTheme } from './theme.js';
 
 const models: readonly ChartModel[] = JSON.parse(byId('gallery:models').textContent ?? '');
@@ -28,6 +29,7 @@ function mount(section: HTMLElement, model: ChartModel): void {
   head.append(viewer.tools);
   section.append(h('div', { class: 'pane' }, head, viewer.element));
   void viewer.show({ model }, saved.get(section.id));
+  void mountPlayer(section, model, viewer);
 }
 
 function showChosen(): void {

@@ -1,0 +1,53 @@
+/** Builds the page of the statechart player: the gallery, with the code of the user's modules. */
+import { createHash } from 'node:crypto';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { extendGallery, toGallery } from '../../charts/gallery.js';
+import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/bundle.js';
+import type { NamedChart } from '../chart-sources.js';
+import type { Output } from '../output.js';
+import { bundleModule } from './bundle-module.js';
+
+/** With a `version`, the page reloads after each save. Without one, it is meant for a file. */
+export async function playerPage(
+  charts: readonly NamedChart[],
+  output: Output,
+  version?: string,
+): Promise<string> {
+  const gallery = await toGallery(charts.map(({ model }) => model));
+  const files = [...new Set(charts.filter((it) => it.exported).map((it) => it.operand))];
+  const modules = files.map((file) => {
+    try {
+      const bundle = bundleModule(file);
+      if (version === undefined)
+        output.warn(`the page contains the code of '${file}' and of its imports`);
+      return bundle;
+    } catch (error) {
+      const reason = messageOf(error);
+      output.warn(`'${file}' cannot run in a browser: ${reason}; the page lets you choose guards`);
+      return reason;
+    }
+  });
+  const places = charts.map(({ isBuiltIn, exported, operand }) => {
+    return isBuiltIn ? null : { exported, module: files.indexOf(operand) };
+  });
+  const data: PlayerData = { charts: places, modules, version };
+  // In JSON, `<` occurs only within strings. Escaping it keeps users' text from ending the element.
+  const json = JSON.stringify(data).replaceAll('<', '\\u003c');
+  const body = `<script type="application/json" id="${PLAYER_DATA_ID}">${json}</script>`;
+  const meta = `<meta http-equiv="Content-Security-Policy" content="${policyOf(gallery)}">`;
+  return extendGallery(gallery, { body }).replace('<title>', (tag) => meta + tag);
+}
+
+/** The gallery's script may compile the user's code. That code cannot fetch from other origins. */
+function policyOf(gallery: string): string {
+  const script = /<script type="module">(.*?)<\/script>/s.exec(gallery)?.[1] ?? '';
+  return [
+    "default-src 'none'",
+    `script-src 'sha256-${createHash('sha256').update(script).digest('base64')}' 'unsafe-eval'`,
+    "style-src 'unsafe-inline'",
+    'img-src data:',
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+  ].join('; ');
+}

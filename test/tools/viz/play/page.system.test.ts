@@ -1,0 +1,170 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Page } from 'playwright-core';
+import { type Test, test } from 'tap';
+import type { AnyStateMachine } from 'xstate';
+import { stream } from '../../../../src/runtime/random/prng.js';
+import { ROOT } from '../../../docs/documents.js';
+import { projectWith } from '../../cli/user-project.js';
+import { inChromium, openBrowser } from '../chromium.js';
+import { exportPlayer, openPlayer, press, submit } from './controls.js';
+import { counter, shop } from './machines.js';
+import { after, type Move, movesOf, type Reference, started } from './reference.js';
+
+const SEED = 1;
+const MARKUP = '</script><img src=x>';
+const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
+const GATE = `{ "id": "gate", "initial": "shut",
+  "states": { "shut": { "on": { "push": { "guard": "isPaid", "target": "open" } } }, "open": {} } }`;
+
+const FILES = {
+  'machines.ts': readFileSync(join(ROOT, 'test/tools/viz/play/machines.ts')),
+  'order.mjs': `${/file=orders\.js\n(.*?)const durable/s.exec(README)?.[1]} export { order };`,
+  'gate.json': GATE,
+  'server.mjs': `import 'node:fs'; import { createMachine } from 'xstate';
+    export default createMachine({ ...${GATE}, id: 'server' }, { guards: { isPaid: () => 'SECRET' } });`,
+  'front.mjs': `import './a.css'; import logo from './logo.svg?url'; import { n } from './n';
+    import { assign, createMachine } from 'xstate';
+    document.querySelector('main').remove();
+    const theme = window.localStorage.getItem('theme') ?? import.meta.env.THEME ?? '${MARKUP}';
+    export const front = createMachine({ context: { theme, logo, n },
+      on: { '${MARKUP}': { actions: assign(() => { throw new Error(theme); }) } } });`,
+  'n.ts': `import one from 'one'; import data from './data.json';
+    export const n: number = await Promise.resolve(one + data.two);`,
+  'data.json': '{ "two": 2 }',
+  'node_modules/one/index.js': 'module.exports = 1;',
+};
+
+const DISPLAY = `(() => {
+  const all = (selector, read) => [...document.querySelectorAll(selector)].map(read).sort();
+  return {
+    active: all('.active[data-state]', (it) => it.dataset.state).filter(Boolean),
+    context: all('.player-field', (it) => it.children[0].textContent + it.children[1].textContent),
+    buttons: all('.player [aria-disabled]', (it) => it.textContent),
+    problem: document.querySelector('.player-problem').textContent,
+  };
+})()`;
+/** Presses all buttons in one call, because a round trip for each would take most of the time. */
+const PLAY = `async (moves) => {
+  const seen = [];
+  for (const { label, payload } of moves) {
+    const buttons = [...document.querySelectorAll('.player button')];
+    const button = buttons.find((it) => it.textContent === label);
+    if (button === undefined) break;
+    if (payload) {
+      button.nextSibling.value = JSON.stringify(payload);
+      button.nextSibling.dispatchEvent(new Event('input'));
+    }
+    const isBlocked = button.ariaDisabled === 'true';
+    button.click();
+    if (!isBlocked) await new Promise((resolve) => {
+      const body = document.querySelector('.player-body');
+      new MutationObserver(resolve).observe(body, { childList: true });
+    });
+    seen.push({ label, isBlocked, ...${DISPLAY} });
+  }
+  return seen;
+}`;
+
+function displayOf(reference: Reference): object {
+  const { _nodes, context } = reference.root;
+  return {
+    active: _nodes
+      .map((it) => it.path.join('.'))
+      .filter(Boolean)
+      .sort(),
+    context: Object.entries(context)
+      .map(([key, value]) => key + JSON.stringify(value))
+      .sort(),
+    buttons: movesOf(reference, 0)
+      .map((it) => it.label)
+      .sort(),
+    problem: '',
+  };
+}
+
+/** Returns the number of different buttons that it has pressed. */
+async function walk(t: Test, page: Page, machine: AnyStateMachine, steps: number): Promise<number> {
+  const random = stream(SEED, machine.id);
+  const input = { cents: 1999 };
+  await submit(page, 'Input', input);
+  const past: Reference[] = [];
+  let now: Reference = { root: started(machine, input) };
+  const pressed: Pick<Move, 'label'>[] = [];
+  const expected: object[] = [];
+  while (pressed.length < steps) {
+    const moves = movesOf(now, random.below(3));
+    const isBack = moves.length === 0 || (past.length > 0 && random.below(8) === 0);
+    const move = isBack ? undefined : moves[random.below(moves.length)];
+    const { label = 'Back', isBlocked = false } = move ?? {};
+    if (move && !isBlocked) past.push(now);
+    now = move ? after(now, move) : (past.pop() as Reference);
+    pressed.push(move ?? { label });
+    expected.push({ label, isBlocked, ...displayOf(now) });
+  }
+  const seen = await page.evaluate(`(${PLAY})(${JSON.stringify(pressed)})`);
+  t.strictSame(seen, expected, `seed ${SEED}`);
+  await page.reload();
+  await page.locator('.active[data-state]').first().waitFor();
+  t.strictSame(await page.evaluate(DISPLAY), displayOf(now), 'the link gives the same state');
+  return new Set(pressed.map((it) => it.label)).size;
+}
+
+test('the player', inChromium, async (t) => {
+  const cwd = projectWith(t, FILES);
+  const { address, stderr } = await exportPlayer(t, cwd, Object.keys(FILES).slice(0, 5));
+  const page = await openPlayer(t, await openBrowser(t), address);
+  const open = async (name: string): Promise<Page> => {
+    await page.evaluate(`history.replaceState(null, '', '#${name}')`);
+    await page.reload();
+    await page.locator('.active[data-state]').first().waitFor();
+    return page;
+  };
+  const { order } = await import(pathToFileURL(join(cwd, 'order.mjs')).href);
+
+  await t.test("agrees with XState's transition at every step", async (t) => {
+    t.equal(await walk(t, await open('counter'), counter, 30), 4);
+    t.equal(await walk(t, await open('shop'), shop, 180), 12);
+    t.equal(await walk(t, await open('order'), order, 40), 5);
+  });
+
+  await t.test('has buttons on the arrows, also in a child machine', async (t) => {
+    await open('shop');
+    await page.locator('.blocked .label', { hasText: 'buy' }).click();
+    t.match(await page.textContent('.player'), "Blocked by [event['n'] > 0]");
+    await submit(page, 'Payload of buy', { n: 1 });
+    await page.getByLabel('Payload of resolve charge').fill('{"n": 7}');
+    await page.locator('.enabled .label', { hasText: 'done: charge' }).click();
+    t.same(await page.locator('ins, del').allInnerTexts(), ['7', '0']);
+    t.match(await page.textContent('.player-step'), /sideEffect.*start courier/);
+    await press(page, 'courier');
+    await page.locator('.enabled .label', { hasText: 'done: route' }).click();
+    t.equal(await page.textContent('.player-state'), 'driving');
+  });
+
+  await t.test('lets the user choose guards that have no code', async (t) => {
+    t.match(stderr, "the page contains the code of 'machines.ts'");
+    t.match(stderr, 'server.mjs imports node:fs');
+    const html = readFileSync(new URL(address), 'utf8');
+    t.notOk(html.includes('SECRET') || html.includes(cwd));
+    for (const name of ['gate', 'server']) {
+      await open(name);
+      await page.getByRole('checkbox').click();
+      t.equal(await page.textContent('.player-note'), 'Blocked by [isPaid]');
+      await page.getByRole('checkbox').click();
+      await page.click('.enabled .label');
+      t.equal(await page.textContent('.player-state'), 'open');
+    }
+  });
+
+  await t.test('runs a front-end module, and shows its text and its errors as text', async (t) => {
+    await open('front&run=cut');
+    t.match(await page.textContent('.player-problem'), 'The link is incomplete');
+    await page.click('.event.enabled');
+    t.match(await page.textContent('.player-problem'), `undone. ${MARKUP} failed: ${MARKUP}`);
+    const values = await page.locator('.player-field code').allInnerTexts();
+    t.same(values, [`"${MARKUP}"`, '"./logo.svg?url"', '3']);
+    t.equal(await page.locator('img').count(), 0);
+  });
+});
