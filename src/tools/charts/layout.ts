@@ -38,8 +38,9 @@ interface Arrow {
  * const layout = await layoutChart(model);
  * console.log(layout.width, layout.height);
  */
-export async function layoutChart({ name, root }: ChartModel): Promise<ChartLayout> {
-  checkDrawable({ name, root });
+export async function layoutChart(model: ChartModel): Promise<ChartLayout> {
+  checkDrawable(model);
+  const { name, root } = model;
   const names = namesOf(root);
   const boxes = statesOf(root).map((state) => ({ state, box: boxOf(state) }));
   const initials = new Set(

@@ -49,7 +49,8 @@ const MACHINES = fc
       open.length = Math.max(1, open.length - closes);
       const on = transitions.map(({ event, step }) => {
         const target = step === null ? states.length - 1 : (at + step) % states.length;
-        return [event, { target: `#n${target}`, reenter: true }];
+        // Without `reenter`, a transition to the same state is listed inside the state.
+        return [event, { target: `#n${target}`, reenter: at % 2 === 0 }];
       });
       const type = kind === 'parallel' && { type: kind };
       const node = { id: `n${at}`, on: Object.fromEntries(on), states: {}, ...type };

@@ -38,6 +38,8 @@ const HEADING_GAP = 6;
 const BEND_LENGTH = 70;
 /** Replacing lines changes the layout, which can make other lines too long. */
 const PASSES_MAX = 3;
+/** A graph with more nodes is laid out only once, because each pass is slow. */
+const REPEATED_NODES_MAX = 200;
 
 export interface RowGraph {
   /** Parents come before their children. */
@@ -58,6 +60,7 @@ export interface RowDrawing {
 /** The drawing gets roughly the proportions of `pane`. */
 export function layoutInRows(graph: RowGraph, pane: Size): RowDrawing {
   const detours = new Set<number>();
+  const passes = graph.nodes.length > REPEATED_NODES_MAX ? 1 : PASSES_MAX;
   for (let pass = 1; ; pass++) {
     const drawing = layoutOnce(graph, pane, detours);
     const known = detours.size;
@@ -67,7 +70,7 @@ export function layoutInRows(graph: RowGraph, pane: Size): RowDrawing {
       if (bends > 1 && lengthOf(points) + bends * BEND_LENGTH > graph.lineLengthMax)
         detours.add(edge);
     }
-    if (detours.size === known || pass === PASSES_MAX) return drawing;
+    if (detours.size === known || pass === passes) return drawing;
   }
 }
 
