@@ -33,14 +33,14 @@ import {
   type Start,
 } from './overview-boxes.js';
 
-/** The cost of anything that hides text. A drawing with such a defect is rejected. */
+/** The cost of hiding text or leaving a frame. A drawing with such a defect is rejected. */
 export const DEFECT = 10_000;
 const COST = {
   crossing: 90,
   nearLine: 25,
   nearLabel: 60,
   foreignFrame: 80,
-  leavesFrame: 400,
+  leavesFrame: DEFECT,
   outside: 1.2,
 };
 /** Lines that are closer than this many pixels are hard to tell apart. */

@@ -78,7 +78,8 @@ export function headingHeightOf({ notes }: OverviewState): number {
 export function nodeOf(content: Omit<Node, keyof Size>, badges: Size | undefined): Node {
   const { state, isFrame, events, counter } = content;
   const text = Math.max(
-    sansWidth(headingOf(state), NAME_SIZE) * BOLD + (counter ? counter.width - 14 : 0),
+    sansWidth(headingOf(state), NAME_SIZE) * BOLD +
+      (counter ? counter.width - (isFrame ? 8 : 14) : 0),
     ...state.notes.map((note) => sansWidth(note, PHRASE_SIZE)),
     ...events.map(({ width }) => width - 8),
   );
