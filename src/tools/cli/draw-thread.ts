@@ -3,8 +3,8 @@ import { Worker } from 'node:worker_threads';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { checkDrawable } from '../charts/limits.js';
 
-/** The gallery shows all models. Any other view is an SVG drawing of the first model. */
-type View = 'gallery' | 'overview' | 'expanded' | 'full';
+/** Each view is an SVG drawing of the first model. */
+type View = 'overview' | 'expanded' | 'full';
 
 export interface DrawJob {
   /** The models as JSON. The thread gets one string instead of many small objects. */
