@@ -35,6 +35,7 @@ const PORT = [
   '^src/runtime/gateway/(frames|place|transport)[.]',
   '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
   '^src/(store/topology/configuration-cache|services/kv/(key-router|operation-check))[.]',
+  '^src/services/kv/entries/',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
 ].join('|');

@@ -4,6 +4,7 @@
  * group owns, hands back the requests of failed messages, and probes for a new leader.
  */
 import type { SnapshotFrom } from 'xstate';
+import { limit } from '../../machines/limits.js';
 import {
   type RsmClientEffect,
   type RsmClientEvent,
@@ -53,6 +54,11 @@ interface Message extends Call, WriteMessage {
 /** Shared by all groups, so that they share its cache of statechart transitions. */
 const STEPPER = createStepper(rsmClientMachine);
 const CALL_TIMEOUT_MICROS: Micros = 2_000_000;
+/**
+ * A flush sends about this much of a backlog of `once` commands. The rest waits in the client,
+ * where `plain` commands, such as the renewal of a lock, overtake it.
+ */
+const FLUSH_BYTES = limit('client.flushBytes', 8 * 1024 * 1024, [2048, 16_384]);
 /** A probe is a read without queries. Only a leader that a majority confirms executes a read. */
 const PROBE = new Uint8Array(0);
 
@@ -150,9 +156,10 @@ export class Group {
     if (!lane.policy.mayLeave(this.#queued(isRead))) return;
     const now = host.now();
     const batches: Batch[] = [];
+    const budgetBytes = FLUSH_BYTES() / this.queues.size;
     for (const queue of this.queues) {
       if (isRead) queue.takeReads(batches);
-      else queue.takeWrites(batches, now - settings.sessionTtlMicros / 2);
+      else queue.takeWrites(batches, now - settings.sessionTtlMicros / 2, budgetBytes);
     }
     while (batches.length > 0) {
       const message = this.#createMessage(lane, to, takeMessage(batches), now);
@@ -253,8 +260,10 @@ export class Group {
     const queued = this.#queued(lane === this.#reads);
     const waitMicros = lane.policy.answered(count, queued, now - sentAt);
     if (lane === this.#writes) rounds.answered(message, now);
-    // A round already waits for the callers that have just been answered.
-    if (lane === this.#writes && rounds.isHolding) lane.policy.waited();
+    // A round already waits for the callers that have just been answered, and a backlog already
+    // fills the next message.
+    const hasBacklog = message.batches.some(({ queue }) => queue.hasBacklog);
+    if (lane === this.#writes && (rounds.isHolding || hasBacklog)) lane.policy.waited();
     else if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
     try {
       this.#settleBatches(message, answer);

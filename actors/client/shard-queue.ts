@@ -24,6 +24,8 @@ export interface Batch {
 
 const BATCH_REQUESTS_MAX = limit('client.batchRequests', 4096, [1, 4]);
 export const BATCH_BYTES_MAX = limit('client.batchBytes', 1024 * 1024, [1, 256]);
+/** The work of a command apart from its bytes, as a size. */
+const COMMAND_COST_BYTES = 512;
 const NO_BYTES = new Uint8Array(0);
 
 export class ShardQueue {
@@ -40,6 +42,8 @@ export class ShardQueue {
   redirects = 0;
   /** The queue is on the client's list for the next flush. */
   isScheduled = false;
+  /** The last call of `takeWrites` used its whole budget. */
+  hasBacklog = false;
   #session: Session | undefined;
   #isOpeningSession = false;
   /** In each list, retries come before the requests that were never sent. */
@@ -99,11 +103,12 @@ export class ShardQueue {
   /**
    * Moves the queued commands into `batches`, and requests a session if one is needed. A session
    * last used before `usedSince` is replaced, because it could expire before a command arrives.
+   * The `once` commands beyond `budgetBytes` stay queued.
    */
-  takeWrites(batches: Batch[], usedSince: Micros): void {
+  takeWrites(batches: Batch[], usedSince: Micros, budgetBytes = Infinity): void {
     if (this.#session !== undefined && this.#session.usedAt < usedSince) this.#session = undefined;
     this.#take('plain', batches);
-    this.#take('once', batches);
+    this.hasBacklog = this.#take('once', batches, budgetBytes) >= budgetBytes;
     if (this.#queued.once.length === 0 || this.#session !== undefined) return;
     if (!this.#isOpeningSession) batches.push(this.#openSession());
   }
@@ -130,12 +135,14 @@ export class ShardQueue {
     for (const request of requests) request.fail('expired');
   }
 
-  #take(kind: RequestKind, batches: Batch[]): void {
+  /** Returns the part of the budget that it has used. */
+  #take(kind: RequestKind, batches: Batch[], budgetBytes = Infinity): number {
     const queued = this.#queued[kind];
-    if (queued.length === 0) return;
+    if (queued.length === 0) return 0;
+    let usedBytes = 0;
     let batch: Batch | undefined;
     let taken = 0;
-    for (; taken < queued.length; taken++) {
+    for (; taken < queued.length && usedBytes < budgetBytes; taken++) {
       const request = queued[taken] as Request;
       if (request.isOver) continue;
       // A new `once` command waits until there is a session with space in its window.
@@ -147,8 +154,10 @@ export class ShardQueue {
       }
       batch.requests.push(request);
       batch.sizeBytes += request.bytes.length;
+      usedBytes += COMMAND_COST_BYTES + request.bytes.length;
     }
     if (taken > 0) this.#queued[kind] = queued.slice(taken);
+    return usedBytes;
   }
 
   #openSession(): Batch {

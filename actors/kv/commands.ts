@@ -50,6 +50,12 @@ export const NOT_A_COMMAND = 5;
 export const QUEUED = 6;
 /** The value would exceed the command's limit, and is unchanged. */
 export const VALUE_TOO_LARGE = 7;
+/** The query needs the command `start` first; see `entry-commands.ts`. */
+export const NOT_STARTED = 8;
+/** The change log no longer has all the changes that the watcher needs. */
+export const CHANGES_DROPPED = 9;
+/** The watcher's position is from another store, or from before a restore. */
+export const OTHER_HISTORY = 10;
 
 /** The largest value in a cluster. With its headers, it fits in a reply of `REPLY_BYTES_MAX`. */
 export const VALUE_BYTES_MAX = 64 * 1024 * 1024 - 1024;

@@ -1,17 +1,16 @@
 /**
  * The key/value store as a state machine. It has the operations of both generations of the labs
  * (put, append, get and versioned put), plus delete and locks. It does not deduplicate commands:
- * the session layer does that before a command arrives here.
+ * the session layer does that before a command arrives here. Transactions, listing and watching are
+ * in `entry-operations.ts`.
  */
 
 import { limit } from '../../machines/limits.js';
 import { stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
-import { itemsRestoring } from '../codec/unit-reader.js';
+import { decode } from '../codec/schema.js';
 import type { RestoreSink } from '../raft/backlog.js';
-import { closing } from '../rsm/closing.js';
-import { FrozenTable } from '../rsm/frozen-table.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import {
   ACQUIRE,
@@ -40,29 +39,30 @@ import {
   WAIT,
   WRONG_VERSION,
 } from './commands.js';
+import { endOf } from './deadline-queue.js';
+import { ENTRY_OPERATION, isEntryOperation } from './entry-commands.js';
+import { EntryOperations, holderValue } from './entry-operations.js';
+import { contentOf, type Item } from './item-table.js';
+import { lockKey } from './key-order.js';
+import { isExpired, KeyStore } from './key-store.js';
+import { restoreSnapshot, type SnapshotSizes, writeSnapshot } from './kv-snapshot.js';
 import { type Claim, Locks, type Waiter } from './locks.js';
+import type { ShardObserver } from './watch-publisher.js';
 
-/** A stored value. The buffer may have spare capacity, so an append copies only the new bytes. */
-interface Item {
-  readonly buffer: Uint8Array;
-  length: number;
-  /** The number of writes to the key since it was created, plus the version floor. */
-  version: number;
-}
-
-export interface KvMachineOptions {
-  /** The largest state that is snapshotted in one piece, rather than in chunks; default 512 KiB. */
-  readonly wholeBytesMax?: number;
-  /** The approximate size of a snapshot chunk; default 64 KiB. */
-  readonly chunkBytes?: number;
+export interface KvMachineOptions extends Partial<SnapshotSizes> {
+  readonly observer?: ShardObserver;
   /** Called when a lock's waiter should retry. The callback must not change the state. */
   readonly notify?: (waiter: Waiter) => void;
 }
 
 const WHOLE_BYTES_MAX = limit('kv.wholeSnapshotBytes', 512 * 1024, [1, 256]);
 const CHUNK_BYTES = limit('kv.chunkBytes', 64 * 1024, [4, 256]);
-/** The overhead of an item in a snapshot, in addition to its key and value. */
-const ITEM_BYTES = 16;
+/**
+ * The most expired keys that a time entry or a command deletes, so that many keys that expire
+ * together do not stall the replica. They decide revisions, so a change needs a cluster version.
+ */
+const EXPIRIES_PER_ENTRY = limit('kv.expiriesPerEntry', 1024, [1, 2]);
+const EXPIRIES_PER_COMMAND = 2;
 
 const DONE = Uint8Array.of(OK);
 const MISSING = Uint8Array.of(NO_KEY);
@@ -71,45 +71,40 @@ const UNKNOWN = Uint8Array.of(NOT_A_COMMAND);
 const TOO_LARGE = Uint8Array.of(VALUE_TOO_LARGE);
 const EMPTY = new Uint8Array();
 
-const SNAPSHOT_VERSION = 1;
-/**
- * This snapshot version is version 1 followed by the locks' queues. It is written only while a lock
- * has waiters.
- */
-const SNAPSHOT_VERSION_WAITERS = 2;
-/** Only in a store that was restored from a backup. The version floor and a snapshot follow. */
-const VERSION_FLOOR = 3;
-
 export class KvMachine implements StateMachine {
-  readonly #items = new FrozenTable<Item>();
+  readonly #keys: KeyStore;
   readonly #locks: Locks;
-  readonly #wholeBytesMax: number;
-  readonly #chunkBytes: number;
-  /** The size of all items in a snapshot. */
-  #sizeBytes = 0;
-  /** The versions of a new key start above this number. A restore from a backup raises it. */
-  #versionFloor = 0;
+  readonly #entries: EntryOperations;
+  readonly #snapshotSizes: SnapshotSizes;
 
   constructor(options: KvMachineOptions = {}) {
-    const { wholeBytesMax = WHOLE_BYTES_MAX(), chunkBytes = CHUNK_BYTES() } = options;
-    this.#locks = new Locks(options.notify);
-    this.#wholeBytesMax = wholeBytesMax;
-    this.#chunkBytes = chunkBytes;
+    const { wholeBytesMax = WHOLE_BYTES_MAX(), chunkBytes = CHUNK_BYTES(), observer } = options;
+    const keys = new KeyStore((change) => observer?.changed(change));
+    this.#keys = keys;
+    this.#locks = new Locks((name, holder) => {
+      if (keys.log.id !== 0) keys.record(lockKey(name), holder && holderValue(holder));
+    }, options.notify);
+    this.#entries = new EntryOperations(keys, this.#locks, observer);
+    this.#snapshotSizes = { wholeBytesMax, chunkBytes };
   }
 
   /** The number of keys. */
   get size(): number {
-    return this.#items.size;
+    return this.#keys.items.use.keys;
   }
 
   /** Yields each key with its value. A value is valid only until the next command. */
   *entries(): Generator<readonly [key: string, value: Uint8Array]> {
-    for (const [key, item] of this.#items.freeze()) yield [key, contentOf(item)];
+    for (const [key, item] of this.#keys.items.freeze()) yield [key, contentOf(item)];
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+    this.#keys.sweep(context.timeMicros, EXPIRIES_PER_COMMAND);
     this.#locks.sweep(context.timeMicros);
     try {
+      if (isEntryOperation(command)) {
+        return this.#entries.apply(decode(ENTRY_OPERATION, command), context);
+      }
       const reader = new ByteReader(command);
       return this.#execute(reader.u8(), reader, context);
     } catch (error) {
@@ -121,11 +116,16 @@ export class KvMachine implements StateMachine {
 
   read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
     try {
+      if (isEntryOperation(query)) {
+        return this.#entries.read(decode(ENTRY_OPERATION, query), context.nowMicros);
+      }
       const reader = new ByteReader(query);
       const operation = reader.u8();
-      const key = stringOf(reader.bytes());
-      if (operation === GET) return this.#get(key, true);
-      return operation === HOLDER ? this.#holder(key, context) : UNKNOWN;
+      const key = reader.byteString();
+      if (operation !== GET) return operation === HOLDER ? this.#holder(key, context) : UNKNOWN;
+      return isExpired(this.#keys.items.get(key), context.nowMicros)
+        ? undefined
+        : this.#get(key, true);
     } catch (error) {
       if (error instanceof MalformedMessage) return UNKNOWN;
       throw error;
@@ -133,44 +133,22 @@ export class KvMachine implements StateMachine {
   }
 
   dueMicros(): number | undefined {
-    return this.#locks.due();
+    const dueMicros = Math.min(this.#keys.dueMicros, this.#locks.dueMicros);
+    return Number.isFinite(dueMicros) ? dueMicros : undefined;
   }
 
   advance({ timeMicros }: ApplyContext): void {
+    this.#keys.sweep(timeMicros, EXPIRIES_PER_ENTRY());
     this.#locks.sweep(timeMicros);
   }
 
   memoryUse(): MemoryUse {
-    const { size: keys, heapBytes } = this.#items;
-    return { keys, heapBytes: heapBytes + this.#locks.sizeBytes, bufferBytes: this.#sizeBytes };
+    const use = this.#keys.memoryUse;
+    return { ...use, heapBytes: use.heapBytes + this.#locks.sizeBytes };
   }
 
   snapshot(): Uint8Array | Iterable<Uint8Array> {
-    const version = this.#locks.hasWaiters ? SNAPSHOT_VERSION_WAITERS : SNAPSHOT_VERSION;
-    const head = new ByteWriter(4096);
-    if (this.#versionFloor > 0) head.u8(VERSION_FLOOR).number(this.#versionFloor);
-    this.#locks.write(head.u8(version));
-    head.u32(this.#items.size);
-    const items = this.#items.freeze();
-    if (this.#sizeBytes > this.#wholeBytesMax) {
-      return closing(this.#chunks(head, items), () => items.return());
-    }
-    for (const [key, item] of items) writeItem(head, key, item);
-    return head.finish();
-  }
-
-  *#chunks(
-    head: ByteWriter,
-    items: Iterable<readonly [key: string, item: Item]>,
-  ): Generator<Uint8Array, void, Uint8Array | undefined> {
-    let writer = head;
-    for (const [key, item] of items) {
-      writeItem(writer, key, item);
-      if (writer.sizeBytes < this.#chunkBytes) continue;
-      const free = yield writer.finishInPlace();
-      writer = ByteWriter.in(free, 1.25 * this.#chunkBytes);
-    }
-    yield writer.finishInPlace();
+    return writeSnapshot(this.#keys, this.#locks, this.#snapshotSizes);
   }
 
   restore(bytes: Uint8Array): void {
@@ -180,58 +158,31 @@ export class KvMachine implements StateMachine {
   }
 
   beginRestore(): RestoreSink {
-    // A snapshot replaces the whole state (F6).
-    this.#items.clear();
-    this.#sizeBytes = 0;
-    return itemsRestoring(
-      (reader) => this.#readHead(reader),
-      (reader) => this.#readItem(reader),
-    );
+    return restoreSnapshot(this.#keys, this.#locks);
   }
 
   get versionFloor(): number {
-    return this.#versionFloor;
+    return this.#keys.versionFloor;
   }
 
   raiseVersions(floor: number): void {
-    this.#versionFloor = Math.max(this.#versionFloor, floor);
+    this.#keys.raiseVersions(floor);
     this.#locks.raiseTokens(floor);
-    for (const [key, item] of this.#items.freeze()) {
-      this.#items.set(key, { ...item, version: Math.max(item.version, floor) + 1 });
-    }
-  }
-
-  /** Returns the number of items that follow. */
-  #readHead(reader: ByteReader): number {
-    const first = reader.u8();
-    this.#versionFloor = first === VERSION_FLOOR ? reader.count() : 0;
-    const version = first === VERSION_FLOOR ? reader.u8() : first;
-    if (version !== SNAPSHOT_VERSION && version !== SNAPSHOT_VERSION_WAITERS) {
-      throw new MalformedMessage(`unsupported snapshot version ${version}`);
-    }
-    this.#locks.read(reader, version === SNAPSHOT_VERSION_WAITERS);
-    return reader.u32();
-  }
-
-  #readItem(reader: ByteReader): void {
-    const key = stringOf(reader.bytes());
-    const version = reader.count();
-    const buffer = reader.bytes().slice();
-    this.#set(key, { buffer, length: buffer.byteLength, version }, this.#items.get(key));
   }
 
   #execute(operation: number, reader: ByteReader, context: ApplyContext): Uint8Array {
-    const key = stringOf(reader.bytes());
+    const key = reader.byteString();
     if (context.shortage !== undefined && ADDS_DATA.includes(operation)) {
       return encodeShortageResult(context.shortage.resource);
     }
+    this.#keys.deleteIfExpired(key);
     switch (operation) {
       case GET:
         return this.#get(key);
       case PUT:
-        return versionResult(this.#put(key, reader.rest()));
+        return versionResult(this.#keys.put(key, reader.rest()));
       case APPEND:
-        return versionResult(this.#append(key, reader.rest()));
+        return versionResult(this.#keys.append(key, reader.rest()));
       case FETCH_APPEND:
         return this.#fetchAppend(key, reader.rest());
       case LIMITED_APPEND:
@@ -240,7 +191,7 @@ export class KvMachine implements StateMachine {
       case PUT_IF:
         return this.#putIf(key, reader.count(), reader.rest());
       case DELETE:
-        return Uint8Array.of(OK, this.#delete(key) ? 1 : 0);
+        return Uint8Array.of(OK, this.#keys.delete(key) ? 1 : 0);
       case ACQUIRE:
         return this.#acquire(key, reader, context);
       case RELEASE:
@@ -262,66 +213,17 @@ export class KvMachine implements StateMachine {
    * buffer, because a session may retain it.
    */
   #get(key: string, isQuery = false): Uint8Array {
-    const item = this.#items.get(key);
+    const item = this.#keys.items.get(key);
     if (item === undefined) return MISSING;
     const sizeBytes = 9 + item.length;
     const result = new ByteWriter(isQuery ? briefBytes(sizeBytes) : sizeBytes);
     return result.u8(OK).number(item.version).raw(contentOf(item)).finish();
   }
 
-  /** `before` is the key's current item, which the caller has already looked up. */
-  #set(key: string, item: Item, before: Item | undefined): Item {
-    this.#sizeBytes += item.length - (before?.length ?? -key.length - ITEM_BYTES);
-    this.#items.set(key, item);
-    return item;
-  }
-
-  #delete(key: string): boolean {
-    const item = this.#items.get(key);
-    if (item === undefined) return false;
-    this.#sizeBytes -= item.length + key.length + ITEM_BYTES;
-    return this.#items.delete(key);
-  }
-
-  #put(key: string, value: Uint8Array): Item {
-    const item = this.#items.get(key);
-    const length = value.byteLength;
-    const version = (item?.version ?? this.#versionFloor) + 1;
-    // Reuse the buffer: allocating costs about 25 times as much as copying a few hundred bytes.
-    if (item !== undefined && this.#canReuseBuffer(item, length) && this.#items.isOpen(key)) {
-      item.buffer.set(value);
-      // A new item would outlive the young generation, so the collector would copy it twice.
-      this.#sizeBytes += length - item.length;
-      item.length = length;
-      item.version = version;
-      return item;
-    }
-    // Copy the value, because the command is a view of the log.
-    return this.#set(key, { buffer: value.slice(), length, version }, item);
-  }
-
-  #canReuseBuffer({ buffer }: Item, length: number): boolean {
-    return length <= buffer.byteLength && buffer.byteLength <= 2 * length;
-  }
-
-  /** Leaves the existing bytes unchanged, because a snapshot in progress may still read them. */
-  #append(key: string, value: Uint8Array): Item {
-    const item = this.#items.get(key);
-    if (item === undefined) return this.#put(key, value);
-    const length = item.length + value.byteLength;
-    let { buffer } = item;
-    if (length > buffer.byteLength) {
-      buffer = new Uint8Array(Math.max(length, Math.ceil(1.5 * item.length)));
-      buffer.set(contentOf(item));
-    }
-    buffer.set(value, item.length);
-    return this.#set(key, { buffer, length, version: item.version + 1 }, item);
-  }
-
   #fetchAppend(key: string, value: Uint8Array): Uint8Array {
-    const item = this.#items.get(key);
+    const item = this.#keys.items.get(key);
     const before = item === undefined ? EMPTY : contentOf(item);
-    const { version } = this.#append(key, value);
+    const { version } = this.#keys.append(key, value);
     // `before` is still valid, because an append does not overwrite existing bytes.
     return new ByteWriter(9 + before.byteLength).u8(OK).number(version).raw(before).finish();
   }
@@ -329,15 +231,15 @@ export class KvMachine implements StateMachine {
   #limitedAppend(operation: number, key: string, reader: ByteReader): Uint8Array {
     const bytesMax = reader.u32();
     const value = reader.rest();
-    if ((this.#items.get(key)?.length ?? 0) + value.byteLength > bytesMax) return TOO_LARGE;
+    if ((this.#keys.items.get(key)?.length ?? 0) + value.byteLength > bytesMax) return TOO_LARGE;
     if (operation === LIMITED_FETCH_APPEND) return this.#fetchAppend(key, value);
-    return versionResult(this.#append(key, value));
+    return versionResult(this.#keys.append(key, value));
   }
 
   /** The version is checked at execution, never earlier (I15). */
   #putIf(key: string, expected: number, value: Uint8Array): Uint8Array {
-    const version = this.#items.get(key)?.version ?? 0;
-    if (version === expected) return versionResult(this.#put(key, value));
+    const version = this.#keys.items.get(key)?.version ?? 0;
+    if (version === expected) return versionResult(this.#keys.put(key, value));
     return version === 0 ? MISSING : new ByteWriter(9).u8(WRONG_VERSION).number(version).finish();
   }
 
@@ -376,14 +278,6 @@ export class KvMachine implements StateMachine {
   }
 }
 
-function contentOf({ buffer, length }: Item): Uint8Array {
-  return length === buffer.byteLength ? buffer : buffer.subarray(0, length);
-}
-
-function writeItem(writer: ByteWriter, key: string, item: Item): void {
-  writer.byteString(key).number(item.version).bytes(contentOf(item));
-}
-
 function versionResult({ version }: Item): Uint8Array {
   return new ByteWriter(9).u8(OK).number(version).finish();
 }
@@ -395,11 +289,6 @@ function holderResult(status: number, { token, untilMicros, owner }: Holder): Ui
 function readClaim(reader: ByteReader, timeMicros: number): Claim {
   const untilMicros = endOf(timeMicros, reader.count());
   return { owner: ownerOf(reader.rest()), untilMicros, timeMicros };
-}
-
-/** The expiry time, capped at the largest value that a snapshot can store. */
-function endOf(timeMicros: number, ttlMicros: number): number {
-  return Math.min(timeMicros + ttlMicros, Number.MAX_SAFE_INTEGER);
 }
 
 /**

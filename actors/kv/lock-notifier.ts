@@ -9,28 +9,28 @@ import type { RouterPort } from '../ports.js';
 import type { Waiter } from './locks.js';
 
 export class LockNotifier {
-  #router: RouterPort | undefined;
-  #isEnabled = false;
+  protected router: RouterPort | undefined;
+  protected isEnabled = false;
   /** The address of each waiter to notify, by ticket. */
   readonly #pending = new Map<string, string>();
 
   /** For `KvMachineOptions.notify`. */
   readonly notify = ({ ticket, address }: Waiter): void => {
-    if (this.#isEnabled) this.#pending.set(ticket, address);
+    if (this.isEnabled) this.#pending.set(ticket, address);
   };
 
   begin(router: RouterPort): void {
-    this.#router = router;
+    this.router = router;
   }
 
   /** Enables notifications. Called once a new leader has applied the entries of earlier terms. */
   startPublishing(): void {
-    this.#isEnabled = true;
+    this.isEnabled = true;
   }
 
   /** Disables notifications. Called when the replica steps down. */
   stopPublishing(): void {
-    this.#isEnabled = false;
+    this.isEnabled = false;
     this.#pending.clear();
   }
 
@@ -54,7 +54,7 @@ export class LockNotifier {
       const [to, text] = isClientAddress(address)
         ? [CLIENTS, `${address} ${ticket}`]
         : [address, ticket];
-      this.#router?.send({ to, kind: 'lockWake', payload: bytesOf(text) });
+      this.router?.send({ to, kind: 'lockWake', payload: bytesOf(text) });
     }
     this.#pending.clear();
   }

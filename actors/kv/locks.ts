@@ -13,6 +13,7 @@ import { limit } from '../../machines/limits.js';
 import type { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { blob, count, list, pair, struct, text } from '../codec/schema.js';
 import type { Holder, WaitOutcome } from './commands.js';
+import { type Deadline, DeadlineQueue } from './deadline-queue.js';
 
 /** When the queue is full, a new waiter gets no place and retries with its next heartbeat. */
 export const LOCK_WAITERS_MAX = limit('kv.lockWaiters', 10_000, [1, 2]);
@@ -42,6 +43,9 @@ export interface Claim {
   readonly timeMicros: number;
 }
 
+/** Called when a lock gets a new holder, or loses its holder. */
+type HolderListener = (name: string, holder: Holder | undefined) => void;
+
 const HOLDER = struct({ token: count, untilMicros: count, owner: text });
 const HOLDERS = struct({ tokens: count, held: list(pair(blob, HOLDER)) });
 const QUEUES = list(pair(blob, list(struct({ ticket: blob, address: blob, untilMicros: count }))));
@@ -51,16 +55,19 @@ export class Locks {
   /** The waiters of each lock by ticket, in arrival order. No queue is empty. */
   readonly #queues = new Map<string, Map<string, Waiter>>();
   readonly #notify: (waiter: Waiter) => void;
+  readonly #onChange: HolderListener;
   #tokens = 0;
   #sizeBytes = 0;
-  /** The earliest expiry of a holder or a first waiter, or null if it must be recomputed. */
-  #due: number | undefined | null;
+  /** For each lock, the expiry of its holder or of its first waiter, whichever is earlier. */
+  readonly #deadlineOf = new Map<string, Deadline>();
+  #deadlines = new DeadlineQueue();
 
   /**
    * `notify` is called when a waiter reaches the front of a queue, and when the lock becomes free
    * for that waiter.
    */
-  constructor(notify: (waiter: Waiter) => void = () => {}) {
+  constructor(onChange: HolderListener, notify: (waiter: Waiter) => void = () => {}) {
+    this.#onChange = onChange;
     this.#notify = notify;
   }
 
@@ -116,7 +123,7 @@ export class Locks {
       this.#sizeBytes += waiterBytes(name, waiter) - waiterBytes(name, before);
     }
     if (!isFirst || holder === undefined) return { isHeld: false, expiresInMicros: 0 };
-    this.#due = null;
+    this.#schedule(name);
     return { isHeld: false, expiresInMicros: holder.untilMicros - timeMicros };
   }
 
@@ -147,30 +154,17 @@ export class Locks {
     this.#tokens = Math.max(this.#tokens, floor);
   }
 
-  /** When the next holder or first waiter expires. */
-  due(): number | undefined {
-    if (this.#due !== null) return this.#due;
-    let due = Number.POSITIVE_INFINITY;
-    for (const { untilMicros } of this.#held.values()) due = Math.min(due, untilMicros);
-    for (const name of this.#queues.keys()) {
-      due = Math.min(due, (this.#first(name) as Waiter).untilMicros);
-    }
-    this.#due = Number.isFinite(due) ? due : undefined;
-    return this.#due;
+  /** When the next holder or first waiter expires, or Infinity. */
+  get dueMicros(): number {
+    return this.#deadlines.dueMicros;
   }
 
   /** Drops the holders and first waiters that have expired. Call this before every command. */
   sweep(timeMicros: number): void {
-    const due = this.due();
-    if (due === undefined || due > timeMicros) return;
-    for (const [name, { untilMicros }] of this.#held) {
-      if (untilMicros > timeMicros) continue;
-      this.#removeHolder(name);
+    while (this.dueMicros <= timeMicros) {
+      const name = this.#deadlines.firstName;
+      if (this.#held.has(name) && !this.holder(name, timeMicros)) this.#removeHolder(name);
       this.#notifyNext(name, timeMicros);
-    }
-    for (const name of this.#queues.keys()) {
-      if ((this.#first(name) as Waiter).untilMicros <= timeMicros)
-        this.#notifyNext(name, timeMicros);
     }
   }
 
@@ -185,7 +179,8 @@ export class Locks {
   read(reader: ByteReader, hasWaiters: boolean): void {
     this.#held.clear();
     this.#queues.clear();
-    this.#due = null;
+    this.#deadlineOf.clear();
+    this.#deadlines = new DeadlineQueue();
     this.#sizeBytes = 0;
     const { tokens, held } = HOLDERS.read(reader);
     this.#tokens = tokens;
@@ -193,6 +188,7 @@ export class Locks {
     for (const [name, waiters] of hasWaiters ? QUEUES.read(reader) : []) {
       this.#queues.set(name, new Map(waiters.map((waiter) => [waiter.ticket, waiter])));
       for (const waiter of waiters) this.#sizeBytes += waiterBytes(name, waiter);
+      this.#schedule(name);
     }
   }
 
@@ -202,22 +198,34 @@ export class Locks {
 
   /** Drops expired waiters from the front of the queue, and notifies the first one that is left. */
   #notifyNext(name: string, timeMicros: number): void {
-    this.#due = null;
-    const queue = this.#queues.get(name);
-    if (queue === undefined) return;
-    for (const waiter of queue.values()) {
+    let first: Waiter | undefined;
+    for (const waiter of this.#queues.get(name)?.values() ?? []) {
       if (waiter.untilMicros > timeMicros) {
-        this.#notify(waiter);
-        return;
+        first = waiter;
+        break;
       }
       this.#removeWaiter(name, waiter.ticket);
     }
-    this.#queues.delete(name);
+    if (first === undefined) this.#queues.delete(name);
+    else this.#notify(first);
+    this.#schedule(name);
+  }
+
+  /** Updates a lock's deadline after its holder or its first waiter has changed. */
+  #schedule(name: string): void {
+    const untilMicros = Math.min(
+      this.#held.get(name)?.untilMicros ?? Infinity,
+      this.#first(name)?.untilMicros ?? Infinity,
+    );
+    this.#deadlines.remove(this.#deadlineOf.get(name));
+    if (untilMicros === Infinity) this.#deadlineOf.delete(name);
+    else this.#deadlineOf.set(name, this.#deadlines.add(name, untilMicros));
   }
 
   #grant(name: string, { owner, untilMicros }: Claim): Holder {
     const holder = { token: ++this.#tokens, untilMicros, owner };
     this.#put(name, holder);
+    this.#onChange(name, holder);
     return holder;
   }
 
@@ -225,12 +233,13 @@ export class Locks {
     this.#sizeBytes += holderBytes(name, holder) - holderBytes(name, this.#held.get(name));
     // A renewed lock keeps its position in the map. The order is part of the snapshot.
     this.#held.set(name, holder);
-    this.#due = null;
+    this.#schedule(name);
   }
 
   #removeHolder(name: string): void {
     this.#sizeBytes -= holderBytes(name, this.#held.get(name));
     this.#held.delete(name);
+    this.#onChange(name, undefined);
   }
 
   #removeWaiter(name: string, ticket: string): void {

@@ -63,14 +63,6 @@ export class FrozenTable<V> {
     return slot === undefined ? undefined : this.#entryAt(slot)?.[1];
   }
 
-  /** Whether the key's value may be mutated in place. If not, it must be replaced. */
-  isOpen(key: string): boolean {
-    const slot = this.#slots.get(key);
-    if (slot === undefined) return false;
-    // Even a saved entry may share a buffer with the current value.
-    return this.#walks.every(({ next, end }) => slot < next || slot >= end);
-  }
-
   set(key: string, value: V): void {
     const slot = this.#slots.get(key);
     if (slot === undefined) {

@@ -16,6 +16,8 @@ export interface ReadWaiter extends Caller {
 interface Batch {
   readonly caller: Caller;
   readonly queries: readonly Uint8Array[];
+  /** The time of the first attempt. Waiting for later expiries too could starve the batch. */
+  confirmedMicros?: number;
 }
 
 type Reply = (caller: Caller, answer: Outgoing['payload']) => void;
@@ -83,7 +85,9 @@ export class Reads {
 
   #answer(batch: Batch, nowMicros: number, reply: Reply): void {
     const { timeMicros, offsetMicros, lastApplied: index } = this.#replicated;
-    const context = { index, timeMicros, nowMicros, offsetMicros };
+    batch.confirmedMicros ??= nowMicros;
+    const readMicros = Math.min(nowMicros, Math.max(batch.confirmedMicros, timeMicros));
+    const context = { index, timeMicros, nowMicros: readMicros, offsetMicros };
     const results = runQueries(this.#reader, batch.queries, context);
     if (results === undefined) this.#overdue.push(batch);
     else reply(batch.caller, payloadOfResults(results));

@@ -197,6 +197,8 @@ export class Rsm implements RaftService {
   #pauseLimit: { readonly until: Micros; readonly upTo: number } | undefined;
   /** Confirmed reads that wait until the state has caught up. */
   #confirmed: unknown[] = [];
+  /** The log time at which `#hasMissedExpiry` next searches the shards. */
+  #expirySearchMicros = 0;
 
   constructor(replicated: Replicated, options: RsmOptions, host: RsmHost, parts: RsmParts = {}) {
     this.replicated = replicated;
@@ -434,6 +436,7 @@ export class Rsm implements RaftService {
     if (!this.#leads) return;
     // The search for the next expiry visits every shard, so the leader waits for a pause in writes.
     timers.set(DUE_TIMER, DUE_CHECK_MICROS);
+    if (this.#hasMissedExpiry()) this.#wantTime();
     if (this.#host.work?.needsDrive() === true) this.#wakeWork();
   }
 
@@ -548,8 +551,20 @@ export class Rsm implements RaftService {
     timers.set(DUE_TIMER, leftMicros > 0 && this.#time.canStamp ? leftMicros : DUE_CHECK_MICROS);
   }
 
+  /** Writes to one shard may never pause, and they expire nothing in the group's other shards. */
+  #hasMissedExpiry(): boolean {
+    const { timeMicros } = this.replicated;
+    if (timeMicros < this.#expirySearchMicros) return false;
+    this.#expirySearchMicros = timeMicros + DUE_CHECK_MICROS;
+    return (this.#dueMicros() ?? Number.POSITIVE_INFINITY) < timeMicros;
+  }
+
   #wantTimeIfOverdue(): void {
-    if (!this.#reads.areOverdue || this.#time.isPending) return;
+    if (this.#reads.areOverdue) this.#wantTime();
+  }
+
+  #wantTime(): void {
+    if (this.#time.isPending) return;
     this.#time.proposed();
     this.#host.complete('rsm', 'timeWanted');
   }

@@ -27,6 +27,16 @@ export function singlePorts(
   return { state, epochMicros: options.epochMicros };
 }
 
+/** Advances the state's time, and expires everything that is due. Returns the new time. */
+export function expireUpTo(state: Replicated, nowMicros: number): number {
+  const { machine } = state;
+  const timeMicros = state.advanceTo(nowMicros);
+  while ((machine.dueMicros?.(0) ?? Number.POSITIVE_INFINITY) <= timeMicros) {
+    machine.advance?.({ index: state.lastApplied, timeMicros });
+  }
+  return timeMicros;
+}
+
 function read(envelope: Envelope, logger: LoggerPort): Asked | undefined {
   const { kind, from: client, correlation, payload } = envelope;
   const caller: Caller = { client, correlation };
@@ -74,7 +84,7 @@ export const singleActor: ActorDefinition<typeof singleMachine, SinglePorts, unk
     },
     read: ({ timeMicros, caller, bytes }, { state, router }) => {
       // With a single clock, a read can advance the state's time directly.
-      const time = state.advanceTo(timeMicros);
+      const time = expireUpTo(state, timeMicros);
       const context = { index: 0, timeMicros: time, nowMicros: time };
       const results = decodeQueries(bytes).map((query) => state.machine.read(query, context));
       reply(router, caller, encodeResults(results));

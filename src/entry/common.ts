@@ -27,15 +27,23 @@ export type { Servers } from '../runtime/system/servers.js';
 export { writeTrace } from '../runtime/system/trace-writer.js';
 export type { StateValue, TraceBody, TraceEvent } from '../runtime/trace/record.js';
 export type {
+  Change,
   Clerk,
   ConnectOptions,
+  Entry,
+  KeepAliveOptions,
+  KeptKey,
+  KeyListOptions,
   KvServer,
   KvServerOptions,
   KvStore,
+  PutOptions,
   ReplicatedMachine,
   ReplicatedOptions,
   StoreOptions,
+  Transaction,
   UserStateMachine,
+  WatchOptions,
 } from '../services/kv/index.js';
 export type {
   JobControl,

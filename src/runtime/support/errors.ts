@@ -46,6 +46,7 @@ export const ERROR_CODES = {
   INCOMPATIBLE: 'A stored instance does not fit the machine, or this process is outdated.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
   LIMIT: 'A limit was reached. The call had no effect, unless only its reply was too large.',
+  CURSOR_EXPIRED: 'A watch cannot continue without a gap. Watch again without a cursor.',
   INVARIANT: 'An internal consistency check failed. This is a bug.',
   INTERNAL: 'The command line hit an unexpected error. This is a bug.',
 } as const;

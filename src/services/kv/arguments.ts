@@ -3,6 +3,8 @@
  * later, and could only describe the encoded bytes.
  */
 import { ConclaveError } from '../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { byteStringOf } from './entries/keys.js';
 
 /** A value to store: bytes, or a string, which is stored as UTF-8. */
 export type Value = Uint8Array | string;
@@ -11,6 +13,19 @@ export type Value = Uint8Array | string;
 export function checkedName(name: string): string {
   if (typeof name === 'string') return wellFormed(name);
   throw new ConclaveError('USAGE', `a key or name must be a string, not ${typeof name}`);
+}
+
+/** Validates a key or a prefix, and converts it to a byte string. */
+export function checkedKey(key: string): string {
+  return byteStringOf(checkedName(key));
+}
+
+/** Like `refuseMisspelt`. It also refuses `list('users/')`, which would list every key. */
+export function checkOptions<T extends object>(where: string, options: T, names: NamesOf<T>): void {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
+    throw new ConclaveError('USAGE', `${where} takes { ${Object.keys(names).join(', ')} }`);
+  }
+  refuseMisspelt(where, options, names);
 }
 
 /** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */

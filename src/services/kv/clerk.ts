@@ -17,11 +17,15 @@ import {
   encodePut,
   encodePutIf,
   NOT_A_COMMAND,
+  OK,
   VALUE_BYTES_MAX,
   VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
+import { encodeOperation, keysOf } from '../../../actors/kv/entry-commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
+import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import {
   failure,
@@ -30,12 +34,27 @@ import {
   withCloseReason,
 } from '../../store/clients/base-client.js';
 import { shortageError } from '../../store/replicas/shortage.js';
-import { bytesOf, checkedName, checkedVersion, type Value } from './arguments.js';
+import {
+  bytesOf,
+  checkedKey,
+  checkedName,
+  checkedVersion,
+  checkOptions,
+  ttlMicrosOf,
+  type Value,
+} from './arguments.js';
 import { Election } from './election.js';
+import { textOf } from './entries/keys.js';
+import { type Entry, type KeyListOptions, Listing } from './entries/listing.js';
+import type { WatchHub } from './entries/watch-hub.js';
+import { type Change, Watcher, type WatchOptions } from './entries/watcher.js';
+import { type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
 import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
 import { LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
+import { SourceIterator } from './source-iterator.js';
+import { atomicOperation, commonShard, readEntries, type Transaction } from './transaction.js';
 
 const APPEND_REFUSED =
   `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
@@ -51,6 +70,12 @@ export interface ClerkOptions {
    * much as a write, which is useful in benchmarks.
    */
   readonly reads?: 'index' | 'log';
+}
+
+/** The options of `Clerk.put`. */
+export interface PutOptions extends RequestOptions {
+  /** The key is deleted after at least this many milliseconds; default: it does not expire. */
+  readonly ttlMs?: number | undefined;
 }
 
 /** The result of `putIf`. On success, `version` is the key's new version. */
@@ -71,6 +96,9 @@ export interface ClerkHost {
   /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
   readonly limitsValues?: () => boolean;
   readonly locks?: LockHub;
+  /** Whether every server has the operations that use revisions; default true. */
+  readonly isUpgraded?: () => boolean;
+  readonly watches?: () => WatchHub;
 }
 
 /**
@@ -125,8 +153,14 @@ export class Clerk {
     });
   }
 
-  /** Sets a value. Resolves with the key's new version. */
-  put(key: string, value: Value, options?: RequestOptions): Promise<number> {
+  /**
+   * Sets a value, and replaces or removes the key's TTL. Resolves with the key's new version.
+   *
+   * @example
+   * await clerk.put('cache/x', 'v', { ttlMs: 60_000 });
+   */
+  put(key: string, value: Value, options?: PutOptions): Promise<number> {
+    if (options?.ttlMs !== undefined) return this.#putExpiring(key, value, options);
     const command = () => encodePut(this.#writable(key), bytesOf(value));
     return this.#ask('put', key, options, 'once', command, this.#versionIn);
   }
@@ -147,7 +181,10 @@ export class Clerk {
     return this.#ask('fetchAppend', key, options, 'once', command, decode);
   }
 
-  /** Sets a value if the key has `version`. Version 0 requires that the key does not exist. */
+  /**
+   * Sets a value if the key has `version`. Version 0 requires that the key does not exist. Versions
+   * start again after a delete, so use `atomic` for a key that may be deleted.
+   */
   async putIf(
     key: string,
     value: Value,
@@ -165,9 +202,104 @@ export class Clerk {
   }
 
   /** Deletes a key. Resolves with whether it existed. */
-  delete(key: string, options?: RequestOptions): Promise<boolean> {
+  delete(key: string, options?: RequestOptions): Promise<boolean>;
+  delete(key: string, options?: RequestOptions, array?: unknown): Promise<boolean> {
+    // `Array.map` passes an index and the array.
+    if (typeof (options ?? {}) !== 'object' && !Array.isArray(array)) {
+      return Promise.reject(usage('delete takes no version: for a conditional delete, use atomic'));
+    }
     const command = () => encodeDelete(checkedName(key));
     return this.#ask('delete', key, options, 'once', command, decodeDeleted);
+  }
+
+  /**
+   * Reads a value with its revision. Resolves with null if the key does not exist.
+   *
+   * @example
+   * const entry = await clerk.getEntry('config/db'); // { key, value, revision } or null
+   */
+  async getEntry(key: string, options?: RequestOptions): Promise<Entry | null> {
+    return (await this.#entries('getEntry', [key], options))[0] ?? null;
+  }
+
+  /**
+   * Reads up to 1,000 keys at one point in time. In a sharded store they must share a hash tag.
+   *
+   * @example
+   * const [a, b] = await clerk.getEntries(['{bank}a', '{bank}b']);
+   */
+  async getEntries(keys: readonly string[], options?: RequestOptions): Promise<(Entry | null)[]> {
+    return await this.#entries('getEntries', keys, options);
+  }
+
+  /**
+   * Applies all puts and deletes if every check holds, and otherwise none. In a sharded store the
+   * keys must share a hash tag.
+   *
+   * @example
+   * const { ok } = await clerk.atomic({
+   *   checks: [{ key: 'name/sam', revision: null }],
+   *   puts: [{ key: 'name/sam', value: 'user 1' }],
+   * });
+   */
+  async atomic(transaction: Transaction, options?: RequestOptions): Promise<{ ok: boolean }> {
+    this.#assertUpgraded('atomic');
+    const operation = atomicOperation(transaction);
+    const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
+    if (operation.puts.length > 0) this.#host.assertCapacity?.();
+    const decode = (result: Uint8Array) => ({ ok: this.#accepted(result)[0] === OK });
+    const limits = limitsOf('atomic', options, this.#options.timeoutMs);
+    return await client.result('once', encodeOperation(operation), decode, ...limits);
+  }
+
+  /**
+   * Yields entries in the order of their keys' UTF-8 bytes, and fetches them in pages. The list is
+   * not a snapshot, but a key that exists throughout appears exactly once.
+   *
+   * @example
+   * for await (const { key, value } of clerk.list({ prefix: 'users/' })) console.log(key, value);
+   */
+  list(options: KeyListOptions = {}): AsyncIterableIterator<Entry> {
+    return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
+      this.#assertUpgraded('list');
+      checkOptions('list', options, { prefix: 0, after: 0, limit: 0, timeoutMs: 0, signal: 0 });
+      const { prefix = '', limit, timeoutMs = this.#options.timeoutMs } = options;
+      const after = options.after === undefined ? undefined : checkedKey(options.after);
+      const ports = { router: this.#router, loop: THREAD_LOOP, timeoutMs };
+      return new Listing(ports, { prefix: checkedKey(prefix), after, limit }, onReady);
+    });
+  }
+
+  /**
+   * Yields the current entries as puts, then `synced`, and then every change, once and in order for
+   * each shard. With a cursor, the missed changes replace the entries. Rejects with
+   * `CURSOR_EXPIRED` if those are lost, and with `INTERRUPTED` or `CLOSED`.
+   *
+   * @example
+   * for await (const change of clerk.watch({ prefix: 'services/' })) {
+   *   if (change.type !== 'synced') console.log(change.type, change.key, change.value);
+   * }
+   */
+  watch(options: WatchOptions = {}): AsyncIterableIterator<Change> {
+    return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
+      checkOptions('watch', options, { prefix: 0, cursor: 0, signal: 0 });
+      const { prefix = '', cursor } = options;
+      return new Watcher(this.#watches(), { prefix: checkedKey(prefix), cursor }, onReady);
+    });
+  }
+
+  /**
+   * Puts a key with a TTL, and renews it until the result, the clerk or the store is closed.
+   *
+   * @example
+   * const me = await clerk.keepAlive('services/web/1', '10.0.0.1:80', { ttlMs: 5000 });
+   * me.signal.addEventListener('abort', () => console.log('no longer registered'));
+   * await me.close();
+   */
+  async keepAlive(key: string, value: Value, options: KeepAliveOptions = {}): Promise<KeptKey> {
+    this.#assertUpgraded('keepAlive');
+    const context = this.#lockContext(this.#writable(key));
+    return await keepKey({ key, value, options }, context, (result) => this.#accepted(result));
   }
 
   /** Returns a handle to the named lock, without acquiring it. */
@@ -206,8 +338,41 @@ export class Clerk {
       client: this.#router.of(name),
       storeClient: this.#storeRouter.of(name),
       session: this.#locks,
+      watches: () => this.#watches(),
       timeoutMs: this.#options.timeoutMs,
     };
+  }
+
+  /** A replica of an earlier release would reject the command that the others execute. */
+  #assertUpgraded(feature: string): void {
+    if (this.#host.isUpgraded?.() !== false) return;
+    const message = `${feature} needs release 0.4.0 or later on every server: upgrade them first`;
+    throw new ConclaveError('REFUSED', message);
+  }
+
+  #watches(): WatchHub {
+    this.#assertUpgraded('watch');
+    if (this.#host.watches === undefined) throw usage('only the clerk of a store can watch');
+    return this.#host.watches();
+  }
+
+  #entries(
+    method: string,
+    keys: readonly string[],
+    options: RequestOptions | undefined,
+  ): Promise<(Entry | null)[]> {
+    this.#assertUpgraded(method);
+    const [timeoutMs, signal] = limitsOf(method, options, this.#options.timeoutMs);
+    return readEntries({ router: this.#router, loop: THREAD_LOOP, timeoutMs }, keys, signal);
+  }
+
+  #putExpiring(key: string, value: Value, { ttlMs = 0, ...options }: PutOptions): Promise<number> {
+    const command = (): Uint8Array => {
+      this.#assertUpgraded('ttlMs');
+      const write = { key: checkedKey(this.#writable(key)), value: bytesOf(value) };
+      return encodeOperation({ type: 'put', ...write, ttlMicros: ttlMicrosOf(ttlMs) });
+    };
+    return this.#ask('put', key, options, 'once', command, this.#versionIn);
   }
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */
@@ -268,11 +433,6 @@ export class Clerk {
       return Promise.reject<T>(error);
     }
   }
-}
-
-/** Decodes UTF-8 and keeps a leading byte order mark, so that `get` returns what was put. */
-function textOf(bytes: Uint8Array): string {
-  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
 }
 
 function versionIn(result: Uint8Array): number {

@@ -4,11 +4,20 @@
  * another candidate can be elected.
  */
 
-import { processClock } from '../../runtime/host/clock.js';
+import { lockKey } from '../../../actors/kv/key-order.js';
+import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
+import { usage } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
-import { clearInterval, performance, setInterval, sleep } from '../../runtime/support/timers.js';
+import { performance } from '../../runtime/support/timers.js';
 import type { BaseClient, RequestOptions } from '../../store/clients/base-client.js';
+import { byteStringOf } from './entries/keys.js';
+import type { Source } from './entries/query.js';
+import { msToRenewal, Renewer } from './entries/renewer.js';
+import { Watcher } from './entries/watcher.js';
+import { leaseSignal } from './lease-signal.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
+import { SourceIterator } from './source-iterator.js';
 
 /** The options of `Election.campaign`. */
 export interface CampaignOptions {
@@ -29,12 +38,6 @@ export interface Leader {
 }
 
 const TTL_MS = 5_000;
-/**
- * A leader renews its lock after `RENEW_SHARE` of the TTL. It checks its deadline at intervals of
- * `MARGIN_SHARE` of the TTL, and steps down when less than two such intervals remain.
- */
-const RENEW_SHARE = 1 / 3;
-const MARGIN_SHARE = 1 / 10;
 
 /**
  * A leader's lock. Its renewals ignore the clerk's timeout, because the TTL already limits them.
@@ -46,7 +49,8 @@ class LeaderLock extends Lock {
 
   /** The TTL counts from the request, so a grant that arrives late is renewed before it is used. */
   protected override async granted(held: HeldLock, ttlMs: number): Promise<HeldLock | undefined> {
-    return msToRenewal(held, ttlMs) > 0 || (await held.renew()) ? held : undefined;
+    const isFresh = msToRenewal(held.untilMs - performance.now(), ttlMs) > 0;
+    return isFresh || (await held.renew()) ? held : undefined;
   }
 }
 
@@ -60,19 +64,20 @@ class LeaderLock extends Lock {
  */
 export class Election {
   readonly #lock: Lock;
-  readonly #client: BaseClient;
+  readonly #context: LockContext;
 
   constructor(name: string, context: LockContext) {
     this.#lock = new LeaderLock(name, context);
-    this.#client = context.client;
+    this.#context = context;
   }
 
   /** Waits until this candidate becomes the leader. */
   async campaign(options: CampaignOptions): Promise<Leadership> {
     refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
     const { value, ttlMs = TTL_MS, signal } = options;
+    if (typeof value !== 'string') throw usage(`value must be a string, not ${typeof value}`);
     const held = await this.#lock.acquire({ ttlMs, owner: value, signal });
-    return new Leadership(held, value, ttlMs, this.#client);
+    return new Leadership(held, value, ttlMs, this.#context.client);
   }
 
   /** The current leader, or null if there is none. */
@@ -80,6 +85,36 @@ export class Election {
     const holder = await this.#lock.holder(options);
     return holder && { value: holder.owner, token: holder.token };
   }
+
+  /**
+   * Yields the current leader and then every later one, with null whenever there is none. It ends
+   * like `Clerk.watch`.
+   *
+   * @example
+   * for await (const leader of clerk.election('scheduler').watch()) console.log(leader?.value);
+   */
+  watch(options?: Abortable): AsyncIterableIterator<Leader | null> {
+    return new SourceIterator(this.#context.client, signalOf(options), (onReady) => {
+      refuseMisspelt('watch', options, { signal: true });
+      const prefix = lockKey(byteStringOf(this.#lock.name));
+      return leadersOf(new Watcher(this.#context.watches(), { prefix }, onReady));
+    });
+  }
+}
+
+/** Converts the changes of a lock's key, whose value is the token, a space, and the owner. */
+function leadersOf(watcher: Watcher): Source<Leader | null> {
+  let hasYielded = false;
+  const take = (): Leader | null | undefined => {
+    const change = watcher.take();
+    if (change === undefined) return undefined;
+    if (change.type === 'synced' && hasYielded) return take();
+    hasYielded = true;
+    if (change.type !== 'put') return null;
+    const { value } = change;
+    return { value: value.slice(value.indexOf(' ') + 1), token: Number.parseInt(value, 10) };
+  };
+  return { take, close: () => watcher.close() };
 }
 
 /**
@@ -95,11 +130,8 @@ export class Leadership implements Leader {
   readonly value: string;
   readonly token: number;
   readonly #held: HeldLock;
-  readonly #ttlMs: number;
-  readonly #end = new AbortController();
-  #hasEnded = false;
-  /** Ends the wait for the next renewal. */
-  #wake = new AbortController();
+  readonly #renewer: Renewer;
+  readonly #signal: AbortSignal;
 
   /** The leadership ends when `client` closes. */
   constructor(
@@ -111,13 +143,15 @@ export class Leadership implements Leader {
     this.value = value;
     this.token = held.token;
     this.#held = held;
-    this.#ttlMs = ttlMs;
-    const forget = client?.onClose(() => {
-      this.#stop(client.closeReason?.message ?? 'its clerk was closed');
-    });
-    this.#end.signal.addEventListener('abort', () => forget?.());
-    checkOnRead(this.#end.signal, () => this.#check());
-    void this.#keep();
+    const renew = async (done: (isHeld: boolean) => void): Promise<void> => {
+      const isHeld = await held.renew(ttlMs).catch(() => false);
+      done(isHeld);
+      // The renewal succeeded after this leader stepped down. Free the lock for the next one.
+      if (isHeld && !this.isLeading) await held.release().catch(() => false);
+    };
+    const remainingMs = (): number => held.untilMs - performance.now();
+    this.#renewer = new Renewer({ subject: 'its lock', ttlMs, remainingMs, renew }, THREAD_LOOP);
+    this.#signal = leaseSignal(this.#renewer, `'${value}' is no longer the leader`, client);
   }
 
   /**
@@ -125,8 +159,7 @@ export class Leadership implements Leader {
    * stalled thread fire late.
    */
   get isLeading(): boolean {
-    this.#check();
-    return !this.#hasEnded;
+    return this.#renewer.check();
   }
 
   /**
@@ -134,72 +167,17 @@ export class Leadership implements Leader {
    * the clock whenever its state is read.
    */
   get signal(): AbortSignal {
-    return this.#end.signal;
+    return this.#signal;
   }
 
   /** Steps down, so that the next candidate becomes leader. */
   async resign(options?: RequestOptions): Promise<void> {
-    this.#stop('it has resigned');
+    this.#renewer.end('it has resigned');
     await this.#held.release(options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    this.#stop('it has resigned');
+    this.#renewer.end('it has resigned');
     return this.#held[Symbol.asyncDispose]();
   }
-
-  async #keep(): Promise<void> {
-    const watch = setInterval(() => this.#check(), Math.ceil(this.#ttlMs * MARGIN_SHARE));
-    // Timers do not count a suspension, so they would step down or renew too late.
-    const forget = processClock.onResume(() => {
-      this.#check();
-      this.#wake.abort();
-    });
-    this.#end.signal.addEventListener('abort', () => {
-      clearInterval(watch);
-      forget();
-      this.#wake.abort();
-    });
-    while (this.isLeading) {
-      this.#wake = new AbortController();
-      await sleep(Math.max(0, msToRenewal(this.#held, this.#ttlMs)), this.#wake);
-      if (!this.isLeading) return;
-      const isHeld = await this.#held.renew(this.#ttlMs).catch(() => false);
-      if (!isHeld) this.#stop('its lock was lost');
-      // The renewal succeeded after this leader stepped down. Free the lock for the next one.
-      else if (!this.isLeading) await this.#held.release().catch(() => false);
-    }
-  }
-
-  /** Steps down if the lock is about to expire without a confirmed renewal. */
-  #check(): void {
-    const marginMs = 2 * this.#ttlMs * MARGIN_SHARE;
-    if (performance.now() + marginMs > this.#held.untilMs)
-      this.#stop('its lock was not renewed in time');
-  }
-
-  /** Ends the leadership. The signal's reason is an `AbortError`, as is conventional. */
-  #stop(why: string): void {
-    if (this.#hasEnded) return;
-    this.#hasEnded = true;
-    this.#end.abort(
-      new DOMException(`'${this.value}' is no longer the leader: ${why}`, 'AbortError'),
-    );
-  }
-}
-
-/** Calls `check` before each read of the signal's state, so that `check` can still abort it. */
-function checkOnRead(signal: AbortSignal, check: () => void): void {
-  const inherited: object = Object.getPrototypeOf(signal);
-  for (const name of ['aborted', 'reason', 'throwIfAborted']) {
-    const get = (): unknown => {
-      check();
-      return Reflect.get(inherited, name, signal);
-    };
-    Object.defineProperty(signal, name, { get, configurable: true });
-  }
-}
-
-function msToRenewal({ untilMs }: HeldLock, ttlMs: number): number {
-  return untilMs - (1 - RENEW_SHARE) * ttlMs - performance.now();
 }

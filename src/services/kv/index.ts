@@ -36,8 +36,11 @@ export {
   startReplicated,
 } from '../replicated/start-replicated.js';
 export type { Value } from './arguments.js';
-export type { Clerk, ClerkOptions, PutIfResult } from './clerk.js';
+export type { Clerk, ClerkOptions, PutIfResult, PutOptions } from './clerk.js';
 export type { CampaignOptions, Election, Leader, Leadership } from './election.js';
+export type { Entry, KeyListOptions } from './entries/listing.js';
+export type { Change, WatchOptions } from './entries/watcher.js';
+export type { KeepAliveOptions, KeptKey } from './kept-key.js';
 export type { AcquireOptions, HeldLock, Lock } from './lock.js';
 export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-server.js';
 export {
@@ -47,3 +50,4 @@ export {
   type StoreOptions,
   startStore,
 } from './start-store.js';
+export type { Transaction } from './transaction.js';

@@ -9,12 +9,15 @@ import type { StoreClient } from '../../store/topology/topology.js';
 export interface KeyRouter {
   /** The client of the shard that owns this key or lock name. */
   of(key: string): BaseClient;
+  /** The number of shards. */
+  readonly shards: number;
+  shard(shard: number): BaseClient;
   close(): void;
 }
 
 /** The router of a single group or server, which has all keys. */
 export function groupRouter(client: RsmEndpoint): KeyRouter {
-  return { of: () => client, close: () => client.close() };
+  return { of: () => client, shards: 1, shard: () => client, close: () => client.close() };
 }
 
 /**
@@ -24,6 +27,8 @@ export function groupRouter(client: RsmEndpoint): KeyRouter {
 export function shardRouter(client: StoreClient, shards: number): KeyRouter {
   return {
     of: (key) => client.shard(shards === 1 ? 0 : shardOf(slotOf(encoder.encode(key)), shards)),
+    shards,
+    shard: (shard) => client.shard(shard),
     close: () => client.close(),
   };
 }

@@ -1,9 +1,10 @@
 /** A replica of the key/value store. */
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { LockNotifier } from '../../../actors/kv/lock-notifier.js';
+import { WatchPublisher } from '../../../actors/kv/watch-publisher.js';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 
 export const actor = contentReplica(
-  (_shard, _shards, { notify }) => new KvMachine({ notify }),
-  () => new LockNotifier(),
+  (shard, _shards, publisher) =>
+    new KvMachine({ notify: publisher.notify, observer: publisher.observerOf(shard) }),
+  () => new WatchPublisher(),
 );

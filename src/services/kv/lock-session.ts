@@ -7,7 +7,7 @@ import { performance, sleep } from '../../runtime/support/timers.js';
 import type { Notifications } from '../../store/store-access.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
-const RELEASE_MS_MAX = 2_000;
+export const RELEASE_MS_MAX = 2_000;
 /** A set of claims or sessions is not pruned of expired locks while it is smaller than this. */
 const PRUNE_SIZE_MIN = 64;
 const ENDPOINT = 'lock-waiters';

@@ -18,6 +18,8 @@ import { hasCode } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
+import { GUARANTEED_SHARE } from './entries/renewer.js';
+import type { WatchHub } from './entries/watch-hub.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
@@ -62,15 +64,13 @@ export interface LockContext {
   /** The store's client, which stays open to release locks while the clerk closes. */
   readonly storeClient: BaseClient;
   readonly session: LockSession;
+  /** Throws if the store cannot be watched yet. */
+  readonly watches: () => WatchHub;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
 }
 
 const TTL_MS = 10_000;
-/**
- * The holder can rely on the lock for this fraction of its TTL. The rest allows for clock drift.
- */
-const GUARANTEED_SHARE = 0.999;
 const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0 };
 
 /**
@@ -154,7 +154,8 @@ export class Lock {
         const askedMs = elapsedMs();
         const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
         const limits = limitsOf('renew', options, this.renewalMs());
-        const isHeld = await client.result('once', command, decodeWasHeld, ...limits);
+        // A duplicate only extends the lock, and a `plain` command overtakes queued writes.
+        const isHeld = await client.result('plain', command, decodeWasHeld, ...limits);
         const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
         if (isHeld && !session.isClosed) endMs = Math.max(endMs, renewedMs);
         return isHeld;

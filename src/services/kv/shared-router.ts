@@ -17,8 +17,19 @@ export class SharedRouter implements KeyRouter {
     this.#router = router;
   }
 
+  get shards(): number {
+    return this.#router.shards;
+  }
+
   of(key: string): BaseClient {
-    const shared = this.#router.of(key);
+    return this.#own(this.#router.of(key));
+  }
+
+  shard(shard: number): BaseClient {
+    return this.#own(this.#router.shard(shard));
+  }
+
+  #own(shared: BaseClient): BaseClient {
     let own = this.#clients.get(shared);
     if (own === undefined) {
       own = new OwnClient(shared);

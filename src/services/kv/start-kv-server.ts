@@ -7,13 +7,15 @@ import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
 import type { ActorSystemOptions } from '../../runtime/host/system-options.js';
 import type { Network } from '../../runtime/router/network.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import { notificationsOf } from '../../store/store-access.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
-import { groupRouter } from './key-router.js';
+import { WatchHub } from './entries/watch-hub.js';
+import { groupRouter, type KeyRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
 import { LockHub } from './lock-session.js';
 
@@ -64,6 +66,7 @@ export class KvServer {
   readonly #sessionTtlMicros: number;
   readonly #clerks: Clerk[] = [];
   readonly #locks: LockHub;
+  #watches: WatchHub | undefined;
 
   constructor(system: ActorSystem, sessionTtlMicros: number) {
     this.#system = system;
@@ -79,18 +82,28 @@ export class KvServer {
   /** Creates a clerk in this thread, with its own network endpoint. */
   clerk(options: ClerkOptions = {}): Clerk {
     warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
-    const endpoint = this.#system.endpoint(`clerk-${this.#clerks.length + 1}`);
-    const sessionTtlMicros = this.#sessionTtlMicros;
-    const given = { nodes: [SERVER], sessionTtlMicros };
-    const client = new RsmEndpoint(endpoint, () => this.#system.now(), given);
-    const clerk = new Clerk(groupRouter(client), options, { locks: this.#locks });
+    const router = this.#newRouter(`clerk-${this.#clerks.length + 1}`);
+    const clerk = new Clerk(router, options, { locks: this.#locks, watches: this.#watchHub });
     this.#clerks.push(clerk);
     return clerk;
   }
 
+  #newRouter(name: string): KeyRouter {
+    const system = this.#system;
+    const options = { nodes: [SERVER], sessionTtlMicros: this.#sessionTtlMicros };
+    return groupRouter(new RsmEndpoint(system.endpoint(name), () => system.now(), options));
+  }
+
+  readonly #watchHub = (): WatchHub => {
+    const notifications = notificationsOf(this.#system);
+    this.#watches ??= new WatchHub(this.#newRouter('watch-client'), notifications, THREAD_LOOP);
+    return this.#watches;
+  };
+
   /** Closes the clerks and stops the server. Its data is lost. */
   async close(): Promise<void> {
     await Promise.all(this.#clerks.map((clerk) => clerk.close()));
+    this.#watches?.router.close();
     await this.#system.close();
   }
 

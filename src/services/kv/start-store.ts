@@ -2,6 +2,7 @@
 
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
 import {
@@ -19,6 +20,7 @@ import type { StoreAccess } from '../../store/store-access.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
 import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
+import { WatchHub } from './entries/watch-hub.js';
 import { type KeyRouter, shardRouter } from './key-router.js';
 import { KV_CONTENT } from './kv-content.js';
 import { LockHub } from './lock-session.js';
@@ -105,7 +107,8 @@ export interface StoreClerkOptions extends ClerkOptions {
   /**
    * Gives the clerk its own network endpoint, so that `store.network` can disconnect it alone.
    * Endpoints, including the shared one, are named `client-1`, `client-2`, … in order of creation.
-   * Each endpoint batches its own requests, so many such clerks are slower. Default false.
+   * Each endpoint batches its own requests, so many such clerks are slower. Watches always use the
+   * shared endpoint. Default false.
    */
   readonly ownEndpoint?: boolean;
 }
@@ -124,6 +127,7 @@ export class KvStore extends StoreHandle {
   readonly #host: ClerkHost;
   /** The router that all clerks share, except those with their own endpoint. */
   #shared: KeyRouter | undefined;
+  #watches: WatchHub | undefined;
 
   /** @internal */
   constructor(store: StoreAccess) {
@@ -131,8 +135,11 @@ export class KvStore extends StoreHandle {
     const locks = new LockHub(store);
     this.#store = store;
     const { assertCapacity, lastShortage } = store;
-    const limitsValues = () => store.isCluster && store.clusterVersion() > CLUSTER_VERSION_3;
-    this.#host = { assertCapacity, lastShortage, limitsValues, locks };
+    const isUpgraded = () => store.clusterVersion() > CLUSTER_VERSION_3;
+    const limitsValues = () => store.isCluster && isUpgraded();
+    const watches = () =>
+      (this.#watches ??= new WatchHub(this.#sharedRouter(), store, THREAD_LOOP));
+    this.#host = { assertCapacity, lastShortage, limitsValues, locks, isUpgraded, watches };
     const releaseLocks = () => {
       const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
       return hasLocks ? released : undefined;
@@ -147,10 +154,16 @@ export class KvStore extends StoreHandle {
   clerk(options: StoreClerkOptions = {}): Clerk {
     refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
     const { ownEndpoint = false, ...rest } = options;
-    const newRouter = () => shardRouter(this.#store.client(), this.#store.shards);
-    if (ownEndpoint) return new Clerk(newRouter(), rest, this.#host);
-    this.#shared ??= newRouter();
-    return new Clerk({ of: this.#shared.of, close: () => {} }, rest, this.#host);
+    return new Clerk(ownEndpoint ? this.#newRouter() : this.#sharedRouter(), rest, this.#host);
+  }
+
+  #newRouter(): KeyRouter {
+    return shardRouter(this.#store.client(), this.#store.shards);
+  }
+
+  #sharedRouter(): KeyRouter {
+    this.#shared ??= { ...this.#newRouter(), close: () => {} };
+    return this.#shared;
   }
 
   /**

@@ -179,22 +179,28 @@ export class ClientRelay {
     return controllers.includes(node) ? 'controller' : 'group';
   }
 
-  /** The leader's server passes a notification to the other servers, unless it has the client. */
+  /**
+   * A notification starts with its receivers, separated by commas. The leader's server passes it to
+   * the other servers, unless it has all of those clients.
+   */
   #notify({ from, kind, payload }: Envelope): void {
     const text = stringOf(payload);
     const [to = ''] = text.split(' ', 1);
     const ticket = text.slice(to.length + 1);
     const isForAll = to === ALL_WORKERS;
     if (isForAll) this.onWork(ticket);
+    const addresses = new Set(to.split(','));
     const receivers = [...this.#clients].filter(({ address = '' }) => {
-      return isForAll ? !isCaller(address) : address === to;
+      return isForAll ? !isCaller(address) : addresses.has(address);
     });
     ClientConnection.broadcast(receivers, { type: 'notification', ticket });
     const { replicas, topology } = this.#store;
     if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
-    if (!isForAll && receivers.length > 0) return;
+    for (const { address = '' } of receivers) addresses.delete(address);
+    if (addresses.size === 0) return;
+    const rest = bytesOf(`${[...addresses].join()} ${ticket}`);
     for (const peer of replicas.system.servers.peerNames) {
-      this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload: bytesOf(text) });
+      this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload: rest });
     }
   }
 }

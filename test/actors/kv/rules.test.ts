@@ -26,10 +26,10 @@ import {
   encodeWait,
   OK,
 } from '../../../actors/kv/commands.js';
+import { ItemTable } from '../../../actors/kv/item-table.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { LockNotifier } from '../../../actors/kv/lock-notifier.js';
 import type { RouterPort } from '../../../actors/ports.js';
-import { FrozenTable } from '../../../actors/rsm/frozen-table.js';
 import { SCARCE_RESOURCES, type Shortage } from '../../../actors/rsm/shortage.js';
 import { withLimitValues } from '../../limit-values.js';
 
@@ -218,14 +218,14 @@ test('a restore replaces the whole state, and rejects an invalid snapshot', asyn
   t.strictSame(store.snapshot(), empty);
   t.strictSame(store.machine.memoryUse(), new KvMachine().memoryUse());
   t.equal(store.machine.dueMicros(), undefined);
-  t.throws(() => store.machine.restore(empty.with(0, 4)), /unsupported snapshot version 4/);
+  t.throws(() => store.machine.restore(empty.with(0, 5)), /unsupported snapshot version 5/);
   t.throws(() => store.machine.restore(full.subarray(0, -1)));
 });
 
 test('an abandoned snapshot releases its frozen items', async (t) => {
   const machine = new KvMachine({ wholeBytesMax: 0 });
   machine.apply(encodePut('k', bytes(1)), { index: 1, timeMicros: 1 });
-  const freezes = t.capture(FrozenTable.prototype, 'freeze', FrozenTable.prototype.freeze);
+  const freezes = t.capture(ItemTable.prototype, 'freeze', ItemTable.prototype.freeze);
   machine.snapshot()[Symbol.iterator]().return?.();
   const [call] = freezes();
   t.equal(call && 'returned' in call && call.returned.next().done, true);

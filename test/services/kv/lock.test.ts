@@ -1,4 +1,5 @@
 /** A caller that stops waiting for a lock does not hold it, and leaves little state behind. */
+import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { type Test, test } from 'tap';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
@@ -41,11 +42,13 @@ class CutStore extends BaseClient<Asked> {
   }
 
   context(timeoutMs?: number): LockContext {
-    return { client: this, storeClient: this, session: new LockSession(this.#hub), timeoutMs };
+    const session = new LockSession(this.#hub);
+    return { client: this, storeClient: this, session, timeoutMs, watches: () => assert.fail() };
   }
 
   clerk(): Clerk {
-    return new Clerk({ of: () => this, close: () => {} }, {}, { locks: this.#hub });
+    const router = { of: () => this, shards: 1, shard: () => this, close: () => {} };
+    return new Clerk(router, {}, { locks: this.#hub });
   }
 
   nextSent(): Promise<void> {

@@ -38,6 +38,7 @@ class SecureGroup extends GroupMachine {
     super(options);
     this.#secure = secure;
     this.#publisher = publisher;
+    if (publisher?.servesShard) publisher.servesShard = (shard) => !!this.slots[shard]?.serving;
   }
 
   protected override execute(command: GroupCommand, context: ApplyContext): Uint8Array {

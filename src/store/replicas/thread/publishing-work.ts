@@ -3,7 +3,11 @@ import type { Address, Input, Micros, RouterPort, TimersPort } from '../../../..
 import type { LeaderWork } from '../../../../actors/rsm/leader-work.js';
 
 export interface Publisher {
-  begin(router: RouterPort): void;
+  /** If present, a sharded group replaces this with its own function. */
+  servesShard?: (shard: number) => boolean;
+  /** See `LeaderWork`, as for `drive`. */
+  begin(router: RouterPort, wake: () => void): void;
+  drive?(timers: TimersPort): void;
   /** Starts publishing. The replica leads and has applied all entries of earlier terms. */
   startPublishing(): void;
   stopPublishing(): void;
@@ -25,7 +29,7 @@ export class PublishingWork implements LeaderWork {
   }
 
   begin(router: RouterPort, wake: () => void): void {
-    this.#publisher.begin(router);
+    this.#publisher.begin(router, wake);
     this.#work?.begin(router, wake);
   }
 
@@ -52,6 +56,7 @@ export class PublishingWork implements LeaderWork {
   }
 
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[] {
+    this.#publisher.drive?.(timers);
     return this.#work?.drive(now, timers) ?? [];
   }
 

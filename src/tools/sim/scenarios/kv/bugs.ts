@@ -4,8 +4,8 @@ import { Client } from '../../../../../actors/client/client.js';
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../../../actors/codec/bytes.js';
 import { encodePutIf, PUT_IF, WRONG_VERSION } from '../../../../../actors/kv/commands.js';
+import { ItemTable } from '../../../../../actors/kv/item-table.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
-import { FrozenTable } from '../../../../../actors/rsm/frozen-table.js';
 import { defineRsmActor, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { type Session, Sessions } from '../../../../../actors/rsm/sessions.js';
 import { type ClockReading, TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
@@ -177,24 +177,24 @@ class LoneClockKeeper extends TimeKeeper {
 /** Overwrites a value that a snapshot in progress has not written yet. */
 class OverwritingMachine extends KvMachine {
   override apply(...args: Parameters<KvMachine['apply']>): Uint8Array {
-    const { isOpen } = FrozenTable.prototype;
-    FrozenTable.prototype.isOpen = () => true;
+    const { isFrozen } = ItemTable.prototype;
+    ItemTable.prototype.isFrozen = () => false;
     try {
       return super.apply(...args);
     } finally {
-      FrozenTable.prototype.isOpen = isOpen;
+      ItemTable.prototype.isFrozen = isFrozen;
     }
   }
 }
 
 class MergingMachine extends KvMachine {
   override beginRestore(): ReturnType<KvMachine['beginRestore']> {
-    const { clear } = FrozenTable.prototype;
-    FrozenTable.prototype.clear = () => {};
+    const { clear } = ItemTable.prototype;
+    ItemTable.prototype.clear = () => {};
     try {
       return super.beginRestore();
     } finally {
-      FrozenTable.prototype.clear = clear;
+      ItemTable.prototype.clear = clear;
     }
   }
 }

@@ -1,0 +1,113 @@
+/**
+ * The recent changes of a shard, for watchers. It is replicated state. The records are packed into
+ * blocks, and the oldest block is dropped when the log is too large or the block is too old.
+ */
+import { limit } from '../../machines/limits.js';
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
+import { blob, count, list, struct, u32, type ValueOf, view } from '../codec/schema.js';
+import { KEY_RECORD, type KeyRecord, NO_VALUE, recordBytes } from './entry-commands.js';
+import { PrefixCover } from './prefix-cover.js';
+
+const BLOCK_BYTES = limit('kv.historyBlockBytes', 16 * 1024, [1, 128]);
+const RETENTION_MICROS = 3_600_000_000;
+/** A value above this share of the log is left out, so that it does not displace other changes. */
+const VALUE_SHARE = 1 / 4;
+
+interface Block {
+  readonly records: ByteWriter;
+  /** The revision and the log time of the last record. */
+  revision: number;
+  timeMicros: number;
+}
+
+export const LOG_HEAD = struct({
+  id: count,
+  bytesMax: u32,
+  prefixes: list(blob),
+  revisions: list(count),
+  blockCount: u32,
+});
+export const LOG_BLOCK = struct({ revision: count, timeMicros: count, records: view });
+type LogHead = ValueOf<typeof LOG_HEAD>;
+export type LogBlock = ValueOf<typeof LOG_BLOCK>;
+
+export class ChangeLog {
+  /**
+   * A random number that identifies this history of the shard, or 0 if nothing is recorded yet.
+   * Another store has another id, and so does a restored backup of this one.
+   */
+  readonly id: number;
+  /** Summarizes the dropped changes, so that they expire only the cursors that needed them. */
+  readonly dropped: PrefixCover;
+  readonly #bytesMax: number;
+  readonly #blocks: Block[] = [];
+  #sizeBytes = 0;
+
+  constructor({ id = 0, bytesMax = 0, prefixes, revisions }: Partial<LogHead> = {}) {
+    this.id = id;
+    this.#bytesMax = bytesMax;
+    this.dropped = new PrefixCover(prefixes, revisions);
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  add(change: KeyRecord, timeMicros: number): void {
+    const isLarge = change.value.length > VALUE_SHARE * this.#bytesMax;
+    const record: KeyRecord = isLarge ? { ...change, type: 'largePut', value: NO_VALUE } : change;
+    const sizeBytes = recordBytes(record);
+    let block = this.#blocks.at(-1);
+    if (block === undefined || block.records.sizeBytes + sizeBytes > BLOCK_BYTES()) {
+      const records = new ByteWriter(Math.max(BLOCK_BYTES(), sizeBytes));
+      block = { records, revision: 0, timeMicros };
+      this.#blocks.push(block);
+    }
+    KEY_RECORD.write(block.records, record);
+    block.revision = record.revision;
+    block.timeMicros = timeMicros;
+    this.#sizeBytes += sizeBytes;
+    while (this.#sizeBytes > this.#bytesMax) this.#dropOldest();
+  }
+
+  /** Drops at most one block, so that no command takes long. */
+  expire(timeMicros: number): void {
+    if (this.#blocks.length === 0) return;
+    if ((this.#blocks[0] as Block).timeMicros + RETENTION_MICROS <= timeMicros) this.#dropOldest();
+  }
+
+  /** Yields the retained changes whose revision is above this one. */
+  *after(revision: number): Generator<KeyRecord> {
+    const first = this.#blocks.findLastIndex((block) => block.revision <= revision) + 1;
+    for (const { records } of this.#blocks.slice(first)) {
+      const reader = new ByteReader(records.finishInPlace());
+      while (!reader.isAtEnd) {
+        const record = KEY_RECORD.read(reader);
+        if (record.revision > revision) yield record;
+      }
+    }
+  }
+
+  /** Writes the head of a snapshot, and returns its blocks. Later changes do not affect them. */
+  freeze(head: ByteWriter): readonly LogBlock[] {
+    const sizes = { bytesMax: this.#bytesMax, blockCount: this.#blocks.length };
+    LOG_HEAD.write(head, { id: this.id, ...sizes, ...this.dropped });
+    return this.#blocks.map((it) => ({ ...it, records: it.records.finishInPlace() }));
+  }
+
+  restoreBlock({ records, revision, timeMicros }: LogBlock): void {
+    const copy = new ByteWriter(records.length).raw(records);
+    this.#blocks.push({ records: copy, revision, timeMicros });
+    this.#sizeBytes += records.length;
+  }
+
+  #dropOldest(): void {
+    const { records } = this.#blocks.shift() as Block;
+    this.#sizeBytes -= records.sizeBytes;
+    const reader = new ByteReader(records.finishInPlace());
+    while (!reader.isAtEnd) {
+      const { key, revision } = KEY_RECORD.read(reader);
+      this.dropped.add(key, revision);
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * The encoding of the operations that use revisions: transactions, expiry, listing and watching.
+ * They need cluster version 4. Keys and prefixes are byte strings here (`byte-strings.ts`).
+ */
+import { limit } from '../../machines/limits.js';
+import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
+import {
+  blob,
+  count,
+  flag,
+  list,
+  oneOf,
+  remaining,
+  type Schema,
+  struct,
+  u32,
+  union,
+  type ValueOf,
+  view,
+} from '../codec/schema.js';
+
+/** The most checks, puts or deletes in a transaction, and the most keys in one read. */
+export const KEYS_MAX = 1000;
+/** The largest change log of a shard. */
+export const HISTORY_BYTES_MAX = limit('kv.historyBytes', 16 * 1024 * 1024, [256, 8192]);
+
+/** The codes continue those of `commands.ts`. */
+const FIRST_CODE = 32;
+/** A `ttlMicros` of 0 means that the key does not expire. */
+const WRITE = struct({ key: blob, value: view, ttlMicros: count });
+/** Revision 0 stands for a missing key. */
+const CHECK = struct({ key: blob, revision: count });
+const KEYS = list(blob, KEYS_MAX);
+const TRANSACTION = struct({
+  checks: list(CHECK, KEYS_MAX),
+  puts: list(WRITE, KEYS_MAX),
+  deletes: KEYS,
+});
+
+/** A watcher's progress in one shard. It has seen the watched keys as they were at `revision`. */
+const POSITION = struct({
+  /** See `ChangeLog.id`. It is 0 before the first reply. */
+  history: count,
+  revision: count,
+  /** If true, the watcher has only seen the keys below `nextKey`. */
+  isListing: flag,
+  nextKey: blob,
+});
+export type WatchPosition = ValueOf<typeof POSITION>;
+
+export const ENTRY_OPERATION = union('an operation', {
+  /** Starts counting revisions. Unless `history` is 0, it also starts the change log. */
+  start: [32, struct({ history: count, historyBytes: u32 })],
+  put: [33, WRITE],
+  /** Extends the life of a key that still has this revision. */
+  renew: [34, struct({ key: blob, revision: count, ttlMicros: count })],
+  atomic: [35, TRANSACTION],
+  // The other operations are queries, which return a `Page`.
+  get: [40, struct({ keys: KEYS })],
+  list: [41, struct({ prefix: blob, nextKey: blob, keysMax: u32 })],
+  changes: [42, struct({ prefix: blob, position: POSITION })],
+  /** Asks the leader for pushes; see `watch-publisher.ts`. `prefixes` are a `PrefixCover`'s. */
+  subscribe: [43, struct({ address: blob, prefixes: KEYS })],
+});
+export type EntryOperation = ValueOf<typeof ENTRY_OPERATION>;
+export type OperationOf<Type> = Extract<EntryOperation, { type: Type }>;
+
+export function isEntryOperation(bytes: Uint8Array): boolean {
+  return (bytes[0] ?? 0) >= FIRST_CODE;
+}
+
+export function encodeOperation(operation: EntryOperation): Uint8Array {
+  const writer = new ByteWriter(briefBytes(256));
+  ENTRY_OPERATION.write(writer, operation);
+  return writer.finishInPlace();
+}
+
+/** The keys that an operation names, which must all belong to its shard. */
+export function keysOf(operation: EntryOperation): readonly string[] {
+  if (operation.type === 'get') return operation.keys;
+  if (operation.type !== 'atomic') return 'key' in operation ? [operation.key] : [];
+  const { checks, puts, deletes } = operation;
+  return [...checks, ...puts].map(({ key }) => key).concat(deletes);
+}
+
+export function addsData(operation: EntryOperation): boolean {
+  return operation.type === 'put' || (operation.type === 'atomic' && operation.puts.length > 0);
+}
+
+/** Decodes the revision in the result of `put`. `decodeWrite` decodes the version before it. */
+export function decodePutRevision(result: Uint8Array): number {
+  return new ByteReader(result.subarray(9)).count();
+}
+
+/**
+ * `put` and `delete` are changes, and `entry` is a key's current state. `largePut` occurs only in
+ * the change log, and stands for a put whose value is too large to keep there.
+ */
+const RECORD_TYPE = oneOf('put', 'delete', 'entry', 'largePut');
+
+export interface KeyRecord {
+  readonly type: ValueOf<typeof RECORD_TYPE>;
+  readonly key: string;
+  readonly revision: number;
+  /** A view. It is empty for a delete. */
+  readonly value: Uint8Array;
+}
+
+export const NO_VALUE: Uint8Array = new Uint8Array();
+
+/** Every write encodes a record, so this avoids the overhead of `struct`. */
+export const KEY_RECORD: Schema<KeyRecord> = {
+  write: (writer, { type, key, revision, value }) => {
+    RECORD_TYPE.write(writer, type);
+    writer.byteString(key).number(revision).bytes(value);
+  },
+  read: (reader) => ({
+    type: RECORD_TYPE.read(reader),
+    key: reader.byteString(),
+    revision: reader.count(),
+    value: reader.bytes(),
+  }),
+};
+export const KEY_RECORDS = remaining(KEY_RECORD);
+
+export function recordBytes({ key, value }: KeyRecord): number {
+  return 17 + key.length + value.length;
+}
+
+/** The result of a query, after the status `OK`. Its changes come before its entries. */
+export const PAGE = struct({
+  history: count,
+  /** The page has the changes up to this revision, and the entries as they were then. */
+  revision: count,
+  /** False if the page ends early because of its size. */
+  isComplete: flag,
+  records: KEY_RECORDS,
+});
+export type Page = ValueOf<typeof PAGE>;

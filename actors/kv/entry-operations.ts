@@ -1,0 +1,213 @@
+/** Executes the operations of `entry-commands.ts` on the keys of one shard. */
+import { limit } from '../../machines/limits.js';
+import { ByteWriter, briefBytes } from '../codec/bytes.js';
+import type { ApplyContext } from '../rsm/state-machine.js';
+import { RESULT_BYTES_MAX } from '../rsm/wire.js';
+import { ChangeLog } from './change-log.js';
+import {
+  CHANGES_DROPPED,
+  encodeShortageResult,
+  type Holder,
+  NOT_A_COMMAND,
+  NOT_HELD,
+  NOT_STARTED,
+  OK,
+  OTHER_HISTORY,
+  VALUE_TOO_LARGE,
+  WRONG_VERSION,
+} from './commands.js';
+import {
+  addsData,
+  type EntryOperation,
+  HISTORY_BYTES_MAX,
+  type KeyRecord,
+  keysOf,
+  type OperationOf,
+  PAGE,
+  recordBytes,
+} from './entry-commands.js';
+import { contentOf, type Item } from './item-table.js';
+import { isWatched, lockNameIn } from './key-order.js';
+import { isExpired, type KeyStore } from './key-store.js';
+import type { Locks } from './locks.js';
+import type { ShardObserver } from './watch-publisher.js';
+
+/** A query examines at most this many bytes of records, or one record, which keeps turns short. */
+const PAGE_BYTES = limit('kv.pageBytes', 128 * 1024, [1, 128]);
+const PAGE_HEAD_BYTES = 18;
+
+/** The value that watchers see for a lock: the token, a space, and the owner. */
+export function holderValue({ token, owner }: Holder): Uint8Array {
+  return new TextEncoder().encode(`${token} ${owner}`);
+}
+
+export class EntryOperations {
+  readonly #keys: KeyStore;
+  readonly #locks: Locks;
+  readonly #observer: ShardObserver | undefined;
+
+  constructor(keys: KeyStore, locks: Locks, observer: ShardObserver | undefined) {
+    this.#keys = keys;
+    this.#locks = locks;
+    this.#observer = observer;
+  }
+
+  apply(command: EntryOperation, { shortage }: ApplyContext): Uint8Array {
+    const keys = this.#keys;
+    if (shortage !== undefined && addsData(command)) return encodeShortageResult(shortage.resource);
+    keys.countsRevisions = true;
+    for (const key of keysOf(command)) keys.deleteIfExpired(key);
+    switch (command.type) {
+      case 'start': {
+        const bytesMax = Math.min(command.historyBytes, HISTORY_BYTES_MAX());
+        if (keys.log.id === 0) keys.log = new ChangeLog({ id: command.history, bytesMax });
+        return Uint8Array.of(OK);
+      }
+      case 'put': {
+        const { version, revision } = keys.put(command.key, command.value, command.ttlMicros);
+        return new ByteWriter(17).u8(OK).number(version).number(revision).finish();
+      }
+      case 'renew': {
+        const isHeld = keys.renew(command.key, command.revision, command.ttlMicros);
+        return Uint8Array.of(isHeld ? OK : NOT_HELD);
+      }
+      case 'atomic':
+        return Uint8Array.of(this.#atomic(command) ? OK : WRONG_VERSION);
+      default:
+        return Uint8Array.of(NOT_A_COMMAND);
+    }
+  }
+
+  /** Returns undefined if the query must wait for an expiry; see `StateMachine.read`. */
+  read(query: EntryOperation, nowMicros: number): Uint8Array | undefined {
+    const { countsRevisions, log, revision } = this.#keys;
+    const needsLog = query.type === 'changes' || query.type === 'subscribe';
+    if (!countsRevisions || (needsLog && log.id === 0)) return Uint8Array.of(NOT_STARTED);
+    const page = new PageBuilder(log.id, revision, nowMicros);
+    switch (query.type) {
+      case 'get':
+        return this.#get(query.keys, page);
+      case 'list':
+        return this.#list(query, page);
+      case 'changes':
+        return this.#changes(query, page);
+      case 'subscribe':
+        this.#observer?.subscribe(query, { history: log.id, revision });
+        return page.finish();
+      default:
+        return Uint8Array.of(NOT_A_COMMAND);
+    }
+  }
+
+  #atomic({ checks, puts, deletes }: OperationOf<'atomic'>): boolean {
+    const keys = this.#keys;
+    if (checks.some((it) => (keys.items.get(it.key)?.revision ?? 0) !== it.revision)) return false;
+    for (const { key, value, ttlMicros } of puts) keys.put(key, value, ttlMicros);
+    for (const key of deletes) keys.delete(key);
+    return true;
+  }
+
+  /** The page leaves out the missing keys. */
+  #get(keys: readonly string[], page: PageBuilder): Uint8Array | undefined {
+    for (const key of keys) {
+      const item = this.#keys.items.get(key);
+      if (item !== undefined) page.add(entryOf(key, item), item);
+    }
+    const isTooLarge = page.records.length > 1 && page.sizeBytes > RESULT_BYTES_MAX;
+    return isTooLarge ? Uint8Array.of(VALUE_TOO_LARGE) : page.finish();
+  }
+
+  #list(range: Omit<OperationOf<'list'>, 'type'>, page: PageBuilder): Uint8Array | undefined {
+    const { prefix, nextKey, keysMax } = range;
+    const isBeforePrefix = nextKey < prefix;
+    this.#keys.items.scan(isBeforePrefix ? prefix : nextKey, (key, item) => {
+      if (!key.startsWith(prefix)) return false;
+      const entry = entryOf(key, item);
+      page.isComplete = page.records.length < keysMax && page.examine(entry);
+      if (page.isComplete) page.add(entry, item);
+      return page.isComplete;
+    });
+    return page.finish();
+  }
+
+  /**
+   * First brings the keys that the watcher has seen up to date, and then continues its listing.
+   * The listing thus needs no snapshot, and the watcher sees no write twice.
+   */
+  #changes(
+    { prefix, position }: OperationOf<'changes'>,
+    page: PageBuilder,
+  ): Uint8Array | undefined {
+    const { log, items, revision } = this.#keys;
+    const { history, isListing, nextKey } = position;
+    const after = history === 0 ? revision : position.revision;
+    if ((history !== 0 && history !== log.id) || after > revision) {
+      return Uint8Array.of(OTHER_HISTORY);
+    }
+    if (log.dropped.mayHaveChanged(prefix, after)) return Uint8Array.of(CHANGES_DROPPED);
+    for (let change of log.after(after)) {
+      const isWanted = isWatched(change.key, prefix) && (!isListing || change.key < nextKey);
+      if (isWanted && change.type === 'largePut') {
+        const item = items.get(change.key);
+        if (item?.revision !== change.revision) return Uint8Array.of(CHANGES_DROPPED);
+        change = { ...change, type: 'put', value: contentOf(item) };
+      }
+      if (!page.examine(change)) return page.finishBefore(change);
+      if (isWanted) page.add(change);
+    }
+    if (!isListing) return page.finish();
+    const lockName = lockNameIn(prefix);
+    if (lockName === undefined) return this.#list({ prefix, nextKey, keysMax: Infinity }, page);
+    const holder = nextKey > prefix ? undefined : this.#locks.holder(lockName, 0);
+    if (holder === undefined) return page.finish();
+    page.add({ type: 'entry', key: prefix, revision, value: holderValue(holder) });
+    return holder.untilMicros <= page.nowMicros ? undefined : page.finish();
+  }
+}
+
+function entryOf(key: string, item: Item): KeyRecord {
+  return { type: 'entry', key, revision: item.revision, value: contentOf(item) };
+}
+
+class PageBuilder {
+  readonly history: number;
+  readonly nowMicros: number;
+  readonly records: KeyRecord[] = [];
+  revision: number;
+  isComplete = true;
+  sizeBytes = PAGE_HEAD_BYTES;
+  #examinedBytes = 0;
+  #hasExpiredKey = false;
+
+  constructor(history: number, revision: number, nowMicros: number) {
+    this.history = history;
+    this.revision = revision;
+    this.nowMicros = nowMicros;
+  }
+
+  /** Counts a record toward `PAGE_BYTES`. Returns false if it belongs to the next page. */
+  examine(record: KeyRecord): boolean {
+    const isFirst = this.#examinedBytes === 0;
+    this.#examinedBytes += recordBytes(record);
+    return isFirst || this.#examinedBytes <= PAGE_BYTES();
+  }
+
+  add(record: KeyRecord, item?: Item): void {
+    this.records.push(record);
+    this.sizeBytes += recordBytes(record);
+    this.#hasExpiredKey ||= isExpired(item, this.nowMicros);
+  }
+
+  finishBefore(change: KeyRecord): Uint8Array | undefined {
+    this.revision = change.revision - 1;
+    this.isComplete = false;
+    return this.finish();
+  }
+
+  finish(): Uint8Array | undefined {
+    if (this.#hasExpiredKey) return undefined;
+    const writer = new ByteWriter(briefBytes(this.sizeBytes)).u8(OK);
+    PAGE.write(writer, this);
+    return writer.finish();
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * The keys of a shard, with their versions, revisions, deadlines and recent changes.
+ *
+ * Replicas upgrade at different log positions, and the snapshots of earlier releases have no
+ * revisions. A shard therefore counts revisions only from its first command that needs them, which
+ * is at the same position on every replica. The keys that exist by then share one revision.
+ */
+import type { ByteReader, ByteWriter } from '../codec/bytes.js';
+import type { MemoryUse } from '../rsm/state-machine.js';
+import { ChangeLog } from './change-log.js';
+import { DeadlineQueue, endOf } from './deadline-queue.js';
+import { type KeyRecord, NO_VALUE } from './entry-commands.js';
+import { contentOf, type Item, ItemTable, type KeyedItem } from './item-table.js';
+
+const DEADLINE_HEAP_BYTES = 100;
+
+export class KeyStore {
+  /** Other classes only read the table. */
+  readonly items = new ItemTable();
+  log = new ChangeLog();
+  /** The versions of a new key start above this number. A restore from a backup raises it. */
+  versionFloor = 0;
+  countsRevisions = false;
+  /** The revision of the latest change. It is `versionFloor + 1` until `countsRevisions`. */
+  revision = 1;
+  readonly #onChange: (change: KeyRecord) => void;
+  #deadlines = new DeadlineQueue();
+  /** The log time of the current command. */
+  #timeMicros = 0;
+
+  constructor(onChange: (change: KeyRecord) => void) {
+    this.#onChange = onChange;
+  }
+
+  /** When the next key expires, or Infinity. */
+  get dueMicros(): number {
+    return this.#deadlines.dueMicros;
+  }
+
+  /** The change log does not count: it has its own limit, and deleting keys would not shrink it. */
+  get memoryUse(): MemoryUse {
+    const { use } = this.items;
+    return { ...use, heapBytes: use.heapBytes + DEADLINE_HEAP_BYTES * this.#deadlines.size };
+  }
+
+  /** Sets the time, and deletes up to `keysMax` expired keys. Call this before every command. */
+  sweep(timeMicros: number, keysMax: number): void {
+    this.#timeMicros = timeMicros;
+    this.log.expire(timeMicros);
+    for (let left = keysMax; left > 0 && this.dueMicros <= timeMicros; left--) {
+      this.delete(this.#deadlines.firstName);
+    }
+  }
+
+  /** Call this before a command uses a key, because `sweep` may not have reached it. */
+  deleteIfExpired(key: string): void {
+    if (this.dueMicros > this.#timeMicros) return;
+    if (isExpired(this.items.get(key), this.#timeMicros)) this.delete(key);
+  }
+
+  /** Replaces the value and the deadline. With a `ttlMicros` of 0, the key does not expire. */
+  put(key: string, value: Uint8Array, ttlMicros = 0): Item {
+    const item = this.items.put(key, value);
+    this.#setDeadline(key, item, ttlMicros && endOf(this.#timeMicros, ttlMicros));
+    return this.#written(key, item, value);
+  }
+
+  /** Keeps the key's deadline. */
+  append(key: string, value: Uint8Array): Item {
+    const item = this.items.append(key, value);
+    return this.#written(key, item, contentOf(item));
+  }
+
+  delete(key: string): boolean {
+    const item = this.items.get(key);
+    if (item === undefined) return false;
+    this.#deadlines.remove(item.deadline);
+    this.items.delete(key);
+    this.record(key, undefined);
+    return true;
+  }
+
+  /** Never shortens the key's life. Returns false if the key was written or deleted since. */
+  renew(key: string, revision: number, ttlMicros: number): boolean {
+    const item = this.items.get(key);
+    if (item?.revision !== revision || item.deadline === undefined) return false;
+    const untilMicros = Math.max(item.deadline.untilMicros, endOf(this.#timeMicros, ttlMicros));
+    this.#setDeadline(key, this.items.edit(key), untilMicros);
+    return true;
+  }
+
+  /** Gives the next revision to a change. `value` is undefined for a delete. */
+  record(key: string, value: Uint8Array | undefined): void {
+    if (this.countsRevisions) this.revision++;
+    if (this.log.id === 0) return;
+    const type = value === undefined ? 'delete' : 'put';
+    const change = { type, key, revision: this.revision, value: value ?? NO_VALUE } as const;
+    this.log.add(change, this.#timeMicros);
+    this.#onChange(change);
+  }
+
+  /** See `StateMachine.raiseVersions`. The history ends, so all earlier cursors are refused. */
+  raiseVersions(floor: number): void {
+    this.versionFloor = Math.max(this.versionFloor, floor);
+    this.revision = Math.max(this.versionFloor, this.countsRevisions ? this.revision : 0) + 1;
+    this.log = new ChangeLog();
+    for (const [key] of this.items.freeze()) {
+      const item = this.items.edit(key);
+      item.version = Math.max(item.version, floor) + 1;
+      item.revision = this.revision;
+    }
+  }
+
+  clear(): void {
+    this.items.clear();
+    this.#deadlines = new DeadlineQueue();
+  }
+
+  /** Returns the function that writes an item of a snapshot that starts now. */
+  itemWriter(): (writer: ByteWriter, item: KeyedItem) => void {
+    const { countsRevisions } = this;
+    return (writer, [key, item]) => {
+      writer.byteString(key).number(item.version).bytes(contentOf(item));
+      if (countsRevisions) writer.number(item.revision).number(item.deadline?.untilMicros ?? 0);
+    };
+  }
+
+  readItem(reader: ByteReader): void {
+    const key = reader.byteString();
+    const version = reader.count();
+    const value = reader.bytes();
+    const revision = this.countsRevisions ? reader.count() : this.revision;
+    const untilMicros = this.countsRevisions ? reader.count() : 0;
+    const item = this.items.put(key, value);
+    item.version = version;
+    item.revision = revision;
+    this.#setDeadline(key, item, untilMicros);
+  }
+
+  #written(key: string, item: Item, value: Uint8Array): Item {
+    this.record(key, value);
+    item.version = (item.version || this.versionFloor) + 1;
+    item.revision = this.revision;
+    return item;
+  }
+
+  #setDeadline(key: string, item: Item, untilMicros: number): void {
+    this.#deadlines.remove(item.deadline);
+    item.deadline = untilMicros === 0 ? undefined : this.#deadlines.add(key, untilMicros);
+  }
+}
+
+/** A query that finds an expired item waits for the log entry that deletes it. */
+export function isExpired(item: Item | undefined, nowMicros: number): boolean {
+  return item?.deadline !== undefined && item.deadline.untilMicros <= nowMicros;
+}

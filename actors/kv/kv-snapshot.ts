@@ -1,0 +1,93 @@
+/**
+ * The snapshot of a key/value shard: a head with the locks, the blocks of the change log, and the
+ * keys. Each optional part is written only if it is in use, so earlier releases can read the
+ * snapshots of a cluster that has not finished its upgrade.
+ */
+import { type ByteReader, ByteWriter } from '../codec/bytes.js';
+import { MalformedMessage } from '../codec/fields.js';
+import { itemsRestoring } from '../codec/unit-reader.js';
+import type { RestoreSink } from '../raft/backlog.js';
+import { closing } from '../rsm/closing.js';
+import { ChangeLog, LOG_BLOCK, LOG_HEAD } from './change-log.js';
+import type { KeyStore } from './key-store.js';
+import type { Locks } from './locks.js';
+
+const SNAPSHOT_VERSION = 1;
+/** Version 1, followed by the locks' queues. */
+const SNAPSHOT_VERSION_WAITERS = 2;
+/** Only in a store that was restored from a backup. The version floor and a snapshot follow. */
+const VERSION_FLOOR = 3;
+/** The revision, the head of the change log and a snapshot follow. Its items have more fields. */
+const REVISIONS = 4;
+
+export interface SnapshotSizes {
+  /** The largest state that is snapshotted in one piece, rather than in chunks; default 512 KiB. */
+  readonly wholeBytesMax: number;
+  /** The approximate size of a snapshot chunk; default 64 KiB. */
+  readonly chunkBytes: number;
+}
+
+type Chunks = Generator<Uint8Array, void, Uint8Array | undefined>;
+
+export function writeSnapshot(
+  keys: KeyStore,
+  locks: Locks,
+  { wholeBytesMax, chunkBytes }: SnapshotSizes,
+): Uint8Array | Iterable<Uint8Array> {
+  let writer = new ByteWriter(4096);
+  if (keys.versionFloor > 0) writer.u8(VERSION_FLOOR).number(keys.versionFloor);
+  if (keys.countsRevisions) writer.u8(REVISIONS).number(keys.revision);
+  const blocks = keys.countsRevisions ? keys.log.freeze(writer) : [];
+  locks.write(writer.u8(locks.hasWaiters ? SNAPSHOT_VERSION_WAITERS : SNAPSHOT_VERSION));
+  writer.u32(keys.items.use.keys);
+  const items = keys.items.freeze();
+  const writeItem = keys.itemWriter();
+  if (keys.items.use.bufferBytes + keys.log.sizeBytes <= wholeBytesMax) {
+    for (const block of blocks) LOG_BLOCK.write(writer, block);
+    for (const item of items) writeItem(writer, item);
+    return writer.finish();
+  }
+  function* chunksOf<T>(units: Iterable<T>, write: (to: ByteWriter, unit: T) => void): Chunks {
+    for (const unit of units) {
+      write(writer, unit);
+      if (writer.sizeBytes < chunkBytes) continue;
+      const free = yield writer.finishInPlace();
+      writer = ByteWriter.in(free, 1.25 * chunkBytes);
+    }
+  }
+  function* chunks(): Chunks {
+    yield* chunksOf(blocks, LOG_BLOCK.write);
+    yield* chunksOf(items, writeItem);
+    yield writer.finishInPlace();
+  }
+  return closing(chunks(), () => items.return());
+}
+
+export function restoreSnapshot(keys: KeyStore, locks: Locks): RestoreSink {
+  let blocksLeft = 0;
+  const readHead = (reader: ByteReader): number => {
+    let tag = reader.u8();
+    keys.versionFloor = tag === VERSION_FLOOR ? reader.count() : 0;
+    if (tag === VERSION_FLOOR) tag = reader.u8();
+    keys.countsRevisions = tag === REVISIONS;
+    keys.revision = tag === REVISIONS ? reader.count() : keys.versionFloor + 1;
+    const logHead = tag === REVISIONS ? LOG_HEAD.read(reader) : undefined;
+    keys.log = new ChangeLog(logHead);
+    blocksLeft = logHead?.blockCount ?? 0;
+    if (tag === REVISIONS) tag = reader.u8();
+    if (tag !== SNAPSHOT_VERSION && tag !== SNAPSHOT_VERSION_WAITERS) {
+      throw new MalformedMessage(`unsupported snapshot version ${tag}`);
+    }
+    locks.read(reader, tag === SNAPSHOT_VERSION_WAITERS);
+    return blocksLeft + reader.u32();
+  };
+  // A snapshot replaces the whole state (F6).
+  keys.clear();
+  return itemsRestoring(readHead, (reader) => {
+    if (blocksLeft === 0) keys.readItem(reader);
+    else {
+      keys.log.restoreBlock(LOG_BLOCK.read(reader));
+      blocksLeft--;
+    }
+  });
+}

@@ -1,0 +1,61 @@
+/**
+ * The requests that keep one key alive. Each names the revision of the owner's put, so none affects
+ * the key after another client has written it.
+ */
+import { OK } from '../../../../actors/kv/commands.js';
+import { encodeOperation } from '../../../../actors/kv/entry-commands.js';
+import type { Done } from '../../../../actors/rsm/requests.js';
+import type { EventLoop } from '../../../runtime/support/event-loop.js';
+import type { BaseClient, Pending } from '../../../store/clients/base-client.js';
+import { GUARANTEED_SHARE, type Lease } from './renewer.js';
+
+/** A successful put with a TTL. */
+export interface KeyGrant {
+  readonly key: string;
+  readonly revision: number;
+  readonly ttlMicros: number;
+  /** When the put was requested, by `EventLoop.elapsedMs`. */
+  readonly askedMs: number;
+}
+
+export class KeyLease implements Lease {
+  readonly subject = 'the key';
+  readonly ttlMs: number;
+  readonly #grant: KeyGrant;
+  readonly #client: BaseClient;
+  readonly #loop: EventLoop;
+  /** When the last confirmed put or renewal was requested. */
+  #askedMs: number;
+  #renewal: Pending | undefined;
+
+  constructor(grant: KeyGrant, client: BaseClient, loop: EventLoop) {
+    this.ttlMs = grant.ttlMicros / 1000;
+    this.#grant = grant;
+    this.#client = client;
+    this.#loop = loop;
+    this.#askedMs = grant.askedMs;
+  }
+
+  remainingMs(): number {
+    return this.#askedMs + GUARANTEED_SHARE * this.ttlMs - this.#loop.elapsedMs();
+  }
+
+  renew(done: (isHeld: boolean) => void): void {
+    const askedMs = this.#loop.elapsedMs();
+    const command = encodeOperation({ type: 'renew', ...this.#grant });
+    // A duplicate only extends the key's life, and a `plain` command overtakes queued writes.
+    this.#renewal = this.#client.requestWithin('plain', command, this.ttlMs, (outcome) => {
+      const isHeld = outcome.ok && outcome.result[0] === OK;
+      if (isHeld) this.#askedMs = askedMs;
+      done(isHeld);
+    });
+  }
+
+  /** Deletes the key, unless it has a later owner. A duplicate fails the check. */
+  release(timeoutMs: number, done: Done): void {
+    if (this.#renewal?.isOver === false) this.#client.giveUp(this.#renewal);
+    const transaction = { checks: [this.#grant], puts: [], deletes: [this.#grant.key] };
+    const command = encodeOperation({ type: 'atomic', ...transaction });
+    this.#client.requestWithin('plain', command, timeoutMs, done);
+  }
+}

@@ -1,0 +1,87 @@
+/** `Clerk.keepAlive`: a key that exists for as long as its owner runs. */
+import { decodePutRevision, encodeOperation } from '../../../actors/kv/entry-commands.js';
+import { elapsedMs } from '../../runtime/host/clock.js';
+import { abortable, signalOf } from '../../runtime/support/aborted.js';
+import { ConclaveError } from '../../runtime/support/errors.js';
+import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
+import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
+import { KeyLease } from './entries/key-lease.js';
+import { msToRenewal, Renewer } from './entries/renewer.js';
+import { leaseSignal } from './lease-signal.js';
+import type { LockContext } from './lock.js';
+import { RELEASE_MS_MAX } from './lock-session.js';
+
+/** The options of `Clerk.keepAlive`. The timeout and the signal apply only to the first write. */
+export interface KeepAliveOptions extends RequestOptions {
+  /** The key is deleted this many milliseconds after its last renewal; default 5,000. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** A key that its clerk renews in the background. */
+export interface KeptKey {
+  readonly key: string;
+  /** Renewals keep the revision, so `atomic` can check that the key still has this owner. */
+  readonly revision: number;
+  /**
+   * Aborted before the key can expire, when a renewal finds it overwritten or deleted, and on
+   * close. The renewals then end. The signal checks the clock whenever its state is read.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * Deletes the key, unless it has been written since. Never rejects: if the store does not answer
+   * within 2 s, the key expires by its TTL.
+   */
+  close(): Promise<void>;
+  /** Calls `close()`, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+const TTL_MS = 5_000;
+/** Keys also age while the machine is suspended, and only the process clock counts that time. */
+const LOOP = { ...THREAD_LOOP, elapsedMs };
+
+/** `accepted` throws if a result says that the write was refused. */
+export async function keepKey(
+  { key, value, options }: { key: string; value: Value; options: KeepAliveOptions },
+  context: LockContext,
+  accepted: (result: Uint8Array) => Uint8Array,
+): Promise<KeptKey> {
+  checkOptions('keepAlive', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+  const { ttlMs = TTL_MS, timeoutMs = context.timeoutMs } = options;
+  const signal = signalOf(options);
+  const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
+  const command = encodeOperation({ type: 'put', ...write, value: bytesOf(value) });
+  const askedMs = elapsedMs();
+  const result = await context.client.result('once', command, accepted, timeoutMs, signal);
+  const revision = decodePutRevision(result);
+  const lease = new KeyLease({ ...write, revision, askedMs }, context.storeClient, LOOP);
+  // The TTL counts from the request, so a put that was answered late is renewed before it is used.
+  const renew = () => new Promise<boolean>((resolve) => lease.renew(resolve));
+  const isFresh = msToRenewal(lease.remainingMs(), ttlMs) > 0;
+  if (!isFresh && !(await abortable('keepAlive', signal, renew))) {
+    const message = `'${key}' was lost before its first renewal: try again, or raise ttlMs`;
+    throw new ConclaveError('TIMEOUT', message);
+  }
+  return { key, revision, ...startRenewing(key, lease, context) };
+}
+
+function startRenewing(
+  key: string,
+  lease: KeyLease,
+  { client, session }: LockContext,
+): Omit<KeptKey, 'key' | 'revision'> {
+  const renewer = new Renewer(lease, LOOP);
+  const signal = leaseSignal(renewer, `'${key}' is no longer kept alive`, client);
+  const released = new Promise<void>((resolve) => {
+    // After any end, a late renewal could otherwise keep the key for another TTL.
+    signal.addEventListener('abort', () => lease.release(RELEASE_MS_MAX, () => resolve()));
+  }).then(() => session.delete(claim));
+  const close = (): Promise<void> => {
+    renewer.end('it was closed');
+    return released;
+  };
+  const claim = { untilMs: Number.POSITIVE_INFINITY, abandon: close };
+  session.add(claim);
+  return { signal, close, [Symbol.asyncDispose]: close };
+}

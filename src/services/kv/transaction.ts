@@ -1,0 +1,96 @@
+/** The clerk's operations on several keys of one shard: `atomic` and `getEntries`. */
+import { KEYS_MAX, type OperationOf } from '../../../actors/kv/entry-commands.js';
+import { interrupted, onAbort } from '../../runtime/support/aborted.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
+import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
+import { type Entry, entryIn } from './entries/listing.js';
+import { type QueryPorts, queryPage } from './entries/query.js';
+
+/** The argument of `Clerk.atomic`. Each list has at most 1,000 elements. */
+export interface Transaction {
+  /** Each key must have this revision. Null requires a missing key. An `Entry` is a valid check. */
+  readonly checks?: readonly { readonly key: string; readonly revision: number | null }[];
+  /** `ttlMs` works as in `Clerk.put`. */
+  readonly puts?: readonly {
+    readonly key: string;
+    readonly value: Value;
+    readonly ttlMs?: number;
+  }[];
+  readonly deletes?: readonly string[];
+}
+
+/** Throws `USAGE` or `LIMIT`. */
+export function atomicOperation(transaction: Transaction): OperationOf<'atomic'> {
+  checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
+  const { checks = [], puts = [], deletes = [], ...others } = transaction;
+  // Ignoring a misnamed list would skip its checks or its writes.
+  for (const name of Object.keys(others)) throw usage(`a transaction has no list '${name}'`);
+  const operation = {
+    type: 'atomic',
+    checks: checkedList('checks', checks).map((it) => {
+      return { key: checkedKey(it?.key), revision: checkedRevision(it.revision) };
+    }),
+    puts: checkedList('puts', puts).map((it) => {
+      const ttlMicros = it?.ttlMs === undefined ? 0 : ttlMicrosOf(it.ttlMs);
+      return { key: checkedKey(it?.key), value: bytesOf(it.value), ttlMicros };
+    }),
+    deletes: checkedList('deletes', deletes).map(checkedKey),
+  } as const;
+  const written = new Set<string>();
+  for (const key of [...puts.map((it) => it.key), ...deletes]) {
+    if (written.has(key)) throw usage(`a transaction may write '${key}' only once`);
+    written.add(key);
+  }
+  return operation;
+}
+
+/** Also refuses keys that share a shard by chance, because the next pair of keys might not. */
+export function commonShard(keys: readonly string[], shards: number): number {
+  const [first] = keys;
+  if (shards === 1 || first === undefined) return 0;
+  const tag = hashTagOf(first) ?? first;
+  const other = keys.find((key) => (hashTagOf(key) ?? key) !== tag);
+  if (other === undefined) return shardOfKey(first, shards);
+  throw usage(
+    `'${keyTextOf(first)}' and '${keyTextOf(other)}' cannot be used together in a sharded store: ` +
+      "give them the same hash tag, as in '{bank}a' and '{bank}b'",
+  );
+}
+
+export function readEntries(
+  ports: QueryPorts,
+  names: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<(Entry | null)[]> {
+  const keys = checkedList('keys', names).map(checkedKey);
+  const shard = commonShard(keys, ports.router.shards);
+  const aborted = () => interrupted('the request was aborted', signal);
+  if (signal?.aborted) throw aborted();
+  return new Promise((resolve, reject) => {
+    const unsubscribe = onAbort(signal, () => {
+      cancel();
+      reject(aborted());
+    });
+    const cancel = queryPage(ports, shard, { type: 'get', keys }, (page) => {
+      unsubscribe();
+      if (page instanceof ConclaveError) return reject(page);
+      const entries = new Map(page.records.map((record) => [record.key, entryIn(record)]));
+      resolve(keys.map((key) => entries.get(key) ?? null));
+    });
+  });
+}
+
+function checkedList<T>(name: string, list: readonly T[]): readonly T[] {
+  if (!Array.isArray(list)) throw usage(`${name} must be an array, not ${typeof list}`);
+  if (list.length <= KEYS_MAX) return list;
+  throw new ConclaveError(
+    'LIMIT',
+    `one call takes at most ${KEYS_MAX} ${name}, not ${list.length}`,
+  );
+}
+
+function checkedRevision(revision: number | null): number {
+  if (revision === null || (Number.isSafeInteger(revision) && revision > 0)) return revision ?? 0;
+  throw usage(`a check needs an entry's revision, or null for a missing key, not ${revision}`);
+}

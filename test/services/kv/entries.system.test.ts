@@ -1,0 +1,200 @@
+/** Listing, watching, expiry and transactions, through the clerks of running stores. */
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import {
+  type Change,
+  type Clerk,
+  type Entry,
+  restore,
+  startKvServer,
+  startStore,
+} from '../../../src/index.js';
+import { open, startServers } from '../../store/remote/servers.js';
+
+file.setTimeout(0);
+
+const DAY_MS = 86_400_000;
+
+/** Unlike a `break` in `for await`, this leaves the iterator open. */
+async function take<T>(iterator: AsyncIterator<T>, count = Infinity): Promise<T[]> {
+  const items: T[] = [];
+  while (items.length < count) {
+    const { done, value } = await iterator.next();
+    if (done) break;
+    items.push(value);
+  }
+  return items;
+}
+
+const linesOf = (changes: Change[]) =>
+  changes.map(({ type, key, value }) => [type, key, value].join(' ').trim());
+const keysOf = async (list: AsyncIterator<Entry>) => (await take(list)).map(({ key }) => key);
+
+async function checkKeys(t: Test, clerk: Clerk): Promise<void> {
+  await clerk.put('name/sam', 'user 1');
+  const seen = (await clerk.getEntry('name/sam')) as Entry;
+  await clerk.delete(seen.key);
+  const claim = {
+    checks: [{ key: seen.key, revision: null }],
+    puts: [{ key: seen.key, value: 'user 2' }],
+  };
+  t.strictSame(
+    [await clerk.atomic(claim), await clerk.atomic(claim)],
+    [{ ok: true }, { ok: false }],
+  );
+  t.strictSame(
+    await clerk.atomic({ checks: [seen], puts: [seen] }),
+    { ok: false },
+    'a stale write',
+  );
+  t.equal(await clerk.get(seen.key), 'user 2');
+
+  const keys = ['u/', 'u/\0', 'u/a', 'u/{}x', 'u/{é}1', 'u/{é}2', 'u/\uffff', 'u/😀'];
+  await Promise.all([...keys, 'u', 'u0'].map((key) => clerk.put(key, key.repeat(12_000))));
+  t.strictSame(await keysOf(clerk.list({ prefix: 'u/' })), keys);
+  t.strictSame(await keysOf(clerk.list({ after: 'u/', limit: 2 })), keys.slice(1, 3));
+  t.strictSame(await keysOf(clerk.list({ prefix: 'u/{é}' })), keys.slice(4, 6));
+  t.match(await clerk.getEntries(['{é}', 'u/{é}2']), [null, { key: 'u/{é}2' }]);
+  const head = await take(clerk.watch({ prefix: 'u/' }), 3);
+  const tail = await take(clerk.watch({ prefix: 'u/', cursor: head[2]?.cursor }), 6);
+  t.strictSame([...head, ...tail].map(({ key }) => key).sort(), [...keys.toSorted(), undefined]);
+}
+
+async function checkWatches(t: Test, clerk: Clerk): Promise<void> {
+  const watch = clerk.watch({ prefix: 'w/' });
+  t.strictSame(linesOf(await take(watch, 1)), ['synced']);
+  await clerk.atomic({ puts: [...'ab'].map((it) => ({ key: `w/{t}${it}`, value: 'é' })) });
+  const [first] = await take(watch, 2);
+  const resumed = clerk.watch({ prefix: 'w/', cursor: first?.cursor });
+  t.strictSame(linesOf(await take(resumed, 2)), ['put w/{t}b é', 'synced']);
+  await clerk.put('w/x', 'v', { ttlMs: 10 });
+  t.strictSame(linesOf(await take(watch, 2)), ['put w/x v', 'delete w/x']);
+
+  const earlier = await clerk.keepAlive('w/me', 'one', { ttlMs: 300 * DAY_MS });
+  const later = await clerk.keepAlive('w/me', 'two', { ttlMs: DAY_MS });
+  await earlier.close();
+  t.equal(await clerk.get('w/me'), 'two');
+  await later.close();
+  t.strictSame(linesOf(await take(watch, 3)), ['put w/me one', 'put w/me two', 'delete w/me']);
+
+  const election = clerk.election('é');
+  const leaders = election.watch();
+  t.strictSame(await take(leaders, 1), [null]);
+  const leadership = await election.campaign({ value: 'a b', ttlMs: 300 * DAY_MS });
+  const leader = { value: 'a b', token: leadership.token };
+  t.strictSame(await take(election.watch(), 1), [leader]);
+  await leadership.resign();
+  t.strictSame(await take(leaders, 2), [leader, null]);
+  await Promise.all([t.rejects(watch.next(), { code: 'CLOSED' }), clerk.close()]);
+}
+
+async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
+  const warnings = t.capture(process, 'emitWarning');
+  await checkKeys(t, clerk);
+  await checkWatches(t, clerk);
+  t.strictSame(warnings.args(), [], 'no timer overflows');
+}
+
+test('a single server has all operations, and invalid arguments are refused', async (t) => {
+  await using server = await startKvServer();
+  await checkClerk(t, server.clerk());
+  const clerk = server.clerk();
+  const [{ cursor } = { cursor: '' }] = await take(clerk.watch(), 1);
+  for (const call of [
+    () => clerk.delete('k', 7 as never),
+    () => clerk.put('k', 'v', { ttlMs: 0 }),
+    () => clerk.election('e').campaign({ value: 7 as never }),
+    () => clerk.list('users/' as never).next(),
+    () => clerk.list({ limit: -1 }).next(),
+    () => clerk.watch({ prefix: 'other', cursor }).next(),
+    () => clerk.watch({ cursor: `${cursor}!` }).next(),
+    () => clerk.atomic({ compare: [] } as never),
+    () => clerk.atomic({ checks: [{ key: 'k' } as never] }),
+    () => clerk.atomic({ puts: [{ key: 'k', value: '' }], deletes: ['k'] }),
+  ]) {
+    await t.rejects(call() as Promise<unknown>, { code: 'USAGE' }, String(call));
+  }
+  await t.rejects(clerk.getEntries(Array(1001).fill('k')), { code: 'LIMIT' });
+  const abort = new AbortController();
+  const waiting = clerk.watch({ signal: abort.signal }).next();
+  abort.abort();
+  await t.rejects(waiting, { code: 'INTERRUPTED' });
+
+  const owner = server.clerk();
+  const kept = await owner.keepAlive('kept', 'v', { ttlMs: DAY_MS });
+  await Promise.all([once(kept.signal, 'abort'), owner.close()]);
+  t.equal(await clerk.get('kept'), null, 'closing a clerk deletes its keys');
+
+  const held = await clerk.lock('l').acquire({ ttlMs: DAY_MS });
+  const value = new Uint8Array(2 ** 20);
+  let writeCount = 0;
+  const writes = Array.from({ length: 40 }, () => clerk.put('k', value).then(() => writeCount++));
+  await writes[0];
+  t.ok(await held.renew());
+  t.ok(writeCount < 30, `a renewal overtakes queued writes: it waited for ${writeCount}`);
+  await Promise.all(writes);
+});
+
+test('an attached client keeps watching when it takes over, but not after a restore', async (t) => {
+  const path = (name: string): string => join(t.testdirName, name);
+  t.testdir();
+  const options = { dataDir: path('data'), replicas: 1, attach: true };
+  await using owner = await startStore(options);
+  await using store = await startStore(options);
+  await checkClerk(t, store.clerk());
+  const watch = store.clerk().watch({ prefix: 'k' });
+  await take(watch, 1);
+  await store.clerk().put('k', 'saved', { ttlMs: DAY_MS });
+  await owner.backup(path('backup'));
+  await owner.close();
+  await store.clerk().put('k', 'lost');
+  const changes = await take(watch, 2);
+  t.strictSame(linesOf(changes), ['put k saved', 'put k lost']);
+
+  await restore({ from: path('backup'), dataDir: path('restored') });
+  await using restored = await startStore({ dataDir: path('restored'), replicas: 1 });
+  const clerk = restored.clerk();
+  const entry = (await clerk.getEntry('k')) as Entry;
+  t.equal(entry.value, 'saved');
+  for (const { revision = Infinity, cursor } of changes) {
+    t.ok(entry.revision > revision);
+    await t.rejects(clerk.watch({ prefix: 'k', cursor }).next(), { code: 'CURSOR_EXPIRED' });
+  }
+});
+
+test('embedded and remote watchers follow a shard move and a failover', async (t) => {
+  const { servers, stores } = await startServers(t, 3, { groups: 1, shards: 4 });
+  const remote = await open(t, servers);
+  await checkClerk(t, remote.clerk());
+  const clerk = remote.clerk();
+  await t.rejects(clerk.getEntries(['a', 'e']), { code: 'USAGE', message: /hash tag/ });
+  await t.rejects(clerk.atomic({ deletes: ['{a}1', '{b}1'] }), { code: 'USAGE' });
+  const watches = [remote, ...stores].map((it) => it.clerk().watch({ prefix: 'm/' }));
+  for (const watch of watches) await take(watch, 1);
+  await clerk.put('lasting', 'v', { ttlMs: DAY_MS });
+  const lasting = await clerk.getEntry('lasting');
+
+  let isOver = false;
+  const disrupt = async (): Promise<void> => {
+    await stores[0]?.admin().join(2);
+    const leader = (await stores[0]?.leader(2)) as string;
+    await Promise.any(stores.map((it) => it.kill(leader)));
+  };
+  const disrupted = disrupt().finally(() => (isOver = true));
+  const values: string[] = [];
+  const writeRound = () => {
+    const value = `${values.push(`${values.length + 1}`)}`;
+    return Promise.all([...'abcd'].map((key) => clerk.put(`m/${key}`, value)));
+  };
+  while (!isOver) await writeRound();
+  await disrupted;
+  await writeRound();
+  for (const watch of watches) {
+    const changes = await take(watch, 4 * values.length);
+    const valuesOf = (key: string) =>
+      changes.filter((it) => it.key === `m/${key}`).map((it) => it.value);
+    t.strictSame([...'abcd'].map(valuesOf), Array(4).fill(values));
+  }
+  t.strictSame(await clerk.getEntry('lasting'), lasting);
+});

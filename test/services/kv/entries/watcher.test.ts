@@ -1,0 +1,192 @@
+/** Watchers, their hub and a leader's publisher, over a network that the test controls. */
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import { test } from 'tap';
+import { stringOf } from '../../../../actors/codec/byte-strings.js';
+import { encodeDelete } from '../../../../actors/kv/commands.js';
+import { WatchPublisher } from '../../../../actors/kv/watch-publisher.js';
+import type { Done, RequestKind } from '../../../../actors/rsm/requests.js';
+import { THREAD_LOOP } from '../../../../src/runtime/support/event-loop.js';
+import { WatchHub } from '../../../../src/services/kv/entries/watch-hub.js';
+import { type Change, Watcher } from '../../../../src/services/kv/entries/watcher.js';
+import { BaseClient, type Pending } from '../../../../src/store/clients/base-client.js';
+import { ShardDriver } from '../../../actors/kv/shard-driver.js';
+import { withLimitValues } from '../../../limit-values.js';
+
+class ScriptedStore extends BaseClient {
+  readonly shard = new ShardDriver();
+  readonly hub: WatchHub;
+  /** Requests and replies, which are never lost, and pushes, which may be. */
+  readonly calls: (() => void)[] = [];
+  readonly pushes: (() => void)[] = [];
+  requestCount = 0;
+  publisher = new WatchPublisher();
+  #listener = (_text: string): void => {};
+  #tickHub = (): void => {};
+
+  constructor() {
+    super();
+    const listen = (_name: string, listener: (text: string) => void): string => {
+      this.#listener = listener;
+      return 'client';
+    };
+    this.hub = new WatchHub(
+      { shards: 1, shard: () => this, of: () => this, close() {} },
+      { listen },
+      {
+        ...THREAD_LOOP,
+        every: (_ms, run) => (this.#tickHub = run),
+        cancel: () => {},
+        gather: (run) => this.calls.push(run),
+      },
+    );
+    this.failOver();
+  }
+
+  requestWithin(kind: RequestKind, bytes: Uint8Array, _ms: unknown, done: Done): Pending {
+    this.requestCount++;
+    this.calls.push(() => {
+      const result = (
+        kind === 'read' ? this.shard.read(bytes) : this.shard.apply(bytes)
+      ) as Uint8Array;
+      this.calls.push(() => done({ ok: true, result, isRepeated: false }));
+    });
+    return { isOver: false };
+  }
+
+  giveUp(): void {}
+
+  failOver(): void {
+    this.publisher = new WatchPublisher();
+    this.publisher.startPublishing();
+    this.publisher.begin({
+      send: ({ payload }) =>
+        this.pushes.push(() => this.#listener(stringOf(payload as Uint8Array))),
+    });
+    this.shard.move({ observer: this.publisher.observerOf(0) });
+  }
+
+  put(key: string, value: string): void {
+    this.shard.put(key, value);
+    this.publisher.flush();
+  }
+
+  tick(): void {
+    this.publisher.take({ type: 'timer', timer: 'watchers' });
+    this.publisher.drive({ set() {}, cancel() {} });
+    this.#tickHub();
+  }
+
+  deliverAll(): void {
+    while (this.calls.length + this.pushes.length > 0)
+      (this.pushes.shift() ?? this.calls.shift())?.();
+  }
+
+  watch(prefix: string, cursor?: string): Watcher {
+    return new Watcher(this.hub, { prefix, cursor }, () => {});
+  }
+
+  drain(watcher: Watcher): Change[] {
+    this.deliverAll();
+    const change = watcher.take();
+    return change === undefined ? [] : [change, ...this.drain(watcher)];
+  }
+}
+
+/** The digits of a number choose an action, a key and a message. */
+function runSchedule(schedule: readonly number[]): void {
+  const store = new ScriptedStore();
+  const keys = ['a', 'a1', 'a2', 'a3', 'b1', 'b2', 'c'];
+  const written = new Map(keys.map((key) => [key, ['first'] as (string | undefined)[]]));
+  for (const key of keys) store.put(key, 'first');
+  const readers = ['a', 'b', 'a1'].map((prefix) => ({
+    prefix,
+    watcher: store.watch(prefix),
+    seen: [] as Change[],
+  }));
+  for (const [step, choice] of schedule.entries()) {
+    const rest = choice >> 4;
+    const key = keys[rest % keys.length] as string;
+    const values = written.get(key) ?? [];
+    const reader = readers[rest % 3] as (typeof readers)[0];
+    const deliver = (queue: (() => void)[]) => queue.splice(rest % queue.length, 1)[0]?.();
+    const action = 'ppdcccccuulttkrf'[choice % 16];
+    if (action === 'p' && values.push(`${step}`)) store.put(key, `${step}`);
+    if (action === 'd' && values.at(-1) && values.push(undefined))
+      store.shard.apply(encodeDelete(key));
+    if (action === 'c') deliver(store.calls);
+    if (action === 'u') deliver(store.pushes);
+    if (action === 'l') store.pushes.shift();
+    if (action === 't') reader.seen.push(...[reader.watcher.take() ?? []].flat());
+    if (action === 'k') store.tick();
+    if (action === 'f' && rest % 4 === 0) store.failOver();
+    if (action === 'r') {
+      reader.watcher.close();
+      reader.watcher = store.watch(reader.prefix, reader.seen.at(-1)?.cursor);
+    }
+  }
+  for (let tick = 0; tick < 5; tick++) {
+    store.tick();
+    for (const { seen, watcher } of readers) seen.push(...store.drain(watcher));
+  }
+  for (const { prefix, seen } of readers) {
+    assert.ok(seen.some(({ type }) => type === 'synced'));
+    for (const [key, values] of written) {
+      const got = seen.filter((it) => it.key === key).map(({ value }) => value);
+      assert.deepEqual(got, values.slice(values.length - got.length), 'no gap and no repeat');
+      assert.equal(got.at(-1), key.startsWith(prefix) ? values.at(-1) : undefined);
+    }
+  }
+}
+
+test('a watcher sees each write once, through lost pushes, failovers and restarts', async (t) => {
+  const limits = { 'kv.pageBytes': 50, 'kv.watchBufferBytes': 700, 'kv.pushCreditBytes': 100 };
+  const schedules = fc.array(fc.noBias(fc.nat(99_999)), { maxLength: 400, size: 'max' });
+  t.doesNotThrow(() =>
+    withLimitValues(limits, () => fc.assert(fc.property(schedules, runSchedule))),
+  );
+});
+
+test('watchers share each push, and send no request while they follow', async (t) => {
+  const store = new ScriptedStore();
+  const watchers = ['a', 'a', 'ab'].map((prefix) => store.watch(prefix));
+  for (const watcher of watchers) store.drain(watcher);
+  const { requestCount } = store;
+  for (let tick = 0; tick < 100; tick++) {
+    store.put('other', 'v');
+    store.tick();
+    store.deliverAll();
+  }
+  store.put('other', 'v');
+  store.put('ab', 'v');
+  t.equal(store.pushes.length, 1);
+  for (const watcher of watchers) t.match(store.drain(watcher), [{ key: 'ab' }]);
+  t.equal(store.requestCount, requestCount);
+  store.publisher.servesShard = () => false;
+  store.publisher.flush();
+  store.deliverAll();
+  t.equal(store.requestCount, requestCount + 1, 'the hub follows a shard that has moved');
+});
+
+test('a stalled client gets a bounded backlog, and catches up from the log', async (t) => {
+  withLimitValues({ 'kv.pushCreditBytes': 1000 }, () => {
+    const store = new ScriptedStore();
+    const watcher = store.watch('');
+    store.drain(watcher);
+    for (let at = 0; at < 100; at++) store.put('k', 'x'.repeat(82));
+    t.equal(store.pushes.length, 10);
+    t.equal(store.drain(watcher).length, 100);
+  });
+});
+
+test('a consumer that falls behind the log gets its buffer, and then an error', async (t) => {
+  withLimitValues({ 'kv.watchBufferBytes': 1, 'kv.historyBytes': 500 }, () => {
+    const store = new ScriptedStore();
+    const watcher = store.watch('');
+    store.drain(watcher);
+    for (let at = 0; at < 100; at++) store.put('k', `${at}`);
+    store.deliverAll();
+    t.equal(watcher.take()?.value, '0');
+    t.throws(() => store.drain(watcher), { code: 'CURSOR_EXPIRED' });
+  });
+});
