@@ -14,6 +14,7 @@ import { readPendingRestore } from './backup/pending-restore.js';
 import type { BackupSubject } from './backup/take-backup.js';
 import type { JoinOptions } from './bootstrap/join-check.js';
 import { joinCluster } from './bootstrap/join-cluster.js';
+import { refuseClients } from './remote/refuse-clients.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import { Lifecycle } from './replicas/lifecycle.js';
 import {
@@ -67,6 +68,10 @@ export async function openStore<Service, T extends Topology = Topology>(
   try {
     const ended = once(topology.replicas.events, 'ended');
     const store = new Store(topology, content, signal);
+    // Only a `SharedContent` has remote clients.
+    if (topology.peers !== undefined && !('check' in content)) {
+      topology.replicas.system.servers.acceptClient = refuseClients(content.name);
+    }
     const service = await Promise.race([createService(store), aborted(signal)]);
     lifecycle.send({ type: 'caughtUp' });
     // The reply to the admin command that has removed this server is sent first.

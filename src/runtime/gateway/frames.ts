@@ -45,6 +45,11 @@ function lengthAt(bytes: Uint8Array, at: number): number {
   return low + high * 2 ** 16;
 }
 
+/** Whether the bytes are exactly one frame of a remote client. */
+export function isClientFrame(bytes: Uint8Array): boolean {
+  return bytes[LENGTH_BYTES] === CLIENT && lengthAt(bytes, 0) === bytes.length - LENGTH_BYTES;
+}
+
 /** Splits a byte stream into frame bodies, regardless of how the stream was chunked. */
 export class FrameReader<Bytes extends Uint8Array = Buffer> {
   /** Longer frames are rejected before any memory is allocated for them. */

@@ -1,6 +1,7 @@
 /** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { howToOpen } from '../support/content-kinds.js';
 import { ConclaveError, messageOf, storageError } from '../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
@@ -30,7 +31,7 @@ export function assertLayoutKind(dataDir: string, kind: LayoutKind): void {
 export function assertContent(dataDir: string, found: string | undefined, wanted: string): void {
   if (found === undefined || found === wanted) return;
   const message = `${dataDir} was made for '${found}', not for '${wanted}'`;
-  throw new ConclaveError('USAGE', `${message}: use another directory`);
+  throw new ConclaveError('USAGE', `${message}: ${howToOpen(found)}, or use another directory`);
 }
 
 export interface Versioned {

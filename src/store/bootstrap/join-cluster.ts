@@ -2,6 +2,7 @@
 
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
+import { assertContent } from '../../runtime/storage/layout-file.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import { type Content, rsmOptions } from '../replicas/options.js';
@@ -39,7 +40,9 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   const { join, certs, peerPort, name, dataDir, signal, fsync, advertise } = options;
   if (join === undefined) {
     const known = dataDir === undefined ? undefined : readClusterFile(dataDir);
-    if (known !== undefined) {
+    if (dataDir !== undefined && known !== undefined) {
+      const { content } = options;
+      if (content) assertContent(dataDir, readStoreLayout(dataDir)?.content, content.name);
       const remedy = `give the same --join; ${RECOVERY_HINT}`;
       throw usage(`${dataDir} belongs to cluster member '${known.name}': ${remedy}`);
     }

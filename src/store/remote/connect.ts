@@ -38,6 +38,7 @@ export async function connectToServers(
   content: string,
   role: ClientRole,
   options: ConnectOptions,
+  roundsMax = Infinity,
 ): Promise<StoreAccess> {
   const { certs, connectTimeoutMs = CONNECT_TIMEOUT_MS } = options;
   if (typeof connectTimeoutMs !== 'number' || !(connectTimeoutMs > 0)) {
@@ -55,7 +56,7 @@ export async function connectToServers(
   const unsubscribe = onAbort(signalOf(options), () => over.abort());
   try {
     let problem: string | undefined;
-    for (let round = 0; !over.signal.aborted; round++) {
+    for (let round = 0; round < roundsMax && !over.signal.aborted; round++) {
       const failure = await store.connect(over.signal);
       if (failure === undefined) return store;
       if (failure.code === 'REFUSED') throw failure;

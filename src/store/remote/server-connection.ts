@@ -21,10 +21,10 @@ import {
 const SILENT_TICKS_MAX = 6;
 /** A server waits 12 s for a silent client, so more frequent pings would only cost it CPU. */
 const PING_INTERVAL_MS = 2_000;
-const CLOSED =
-  'it closed the connection; it may be starting, serve only Redis, or run an older release';
+const CLOSED = 'it closed the connection; it may be starting, or run an older release';
 const OTHER_PROTOCOL =
-  'it did not answer as a peer port: check the address, and pass certs if it has certificates';
+  'it did not answer as a peer port: use the --peer-port (6370 by default) of a server with ' +
+  '--store or --durable, and pass certs if it has certificates';
 
 export interface ServerListener {
   status(status: ServerStatus): void;

@@ -5,6 +5,7 @@
 import type { ClientRole } from '../../../actors/client-address.js';
 import { parsePlace, placeText } from '../../runtime/gateway/place.js';
 import type { Place, Transport } from '../../runtime/gateway/transport.js';
+import { otherContent } from '../../runtime/support/content-kinds.js';
 import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 import { CLIENT_PROTOCOL, type ServerStatus, type Welcome } from './client-protocol.js';
@@ -242,12 +243,6 @@ function failureOf({ failures, foreign }: DialRound): ConclaveError {
   const reasons = failures.map(({ place, error }) => `${place}: ${messageOf(error)}`);
   const message = `cannot connect to the store (${reasons.join('; ')})`;
   return new ConclaveError(isRefused ? 'REFUSED' : 'UNREACHABLE', message);
-}
-
-function otherContent(content: string): string {
-  const remedy =
-    content === 'durable' ? 'connectDurable or startDurable' : 'connectStore or startStore';
-  return `it has a '${content}' store: use ${remedy}`;
 }
 
 /** The candidates of a cluster's client: the given servers, and the allowed other members. */

@@ -11,6 +11,7 @@ import { charts } from './commands/charts.js';
 import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
 import { instances } from './commands/instances.js';
+import { kv } from './commands/kv.js';
 import { type MapReduceInvocation, mapreduce } from './commands/mapreduce.js';
 import { playground } from './commands/playground.js';
 import { proof } from './commands/proof.js';
@@ -26,6 +27,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   defineCommand({ ...mapreduce, run: runMapReduceMode }),
   defineCommand({ ...serve, run: async (it) => (await import('./serve-run.js')).runServer(it) }),
   defineCommand({ ...admin, run: async (it) => (await import('./admin-run.js')).runAdmin(it) }),
+  defineCommand({ ...kv, run: async (it) => (await import('./kv-run.js')).runKv(it) }),
   defineCommand({
     ...instances,
     run: async (it) => (await import('./instances-run.js')).runInstances(it),

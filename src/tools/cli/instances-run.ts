@@ -1,13 +1,11 @@
 /** Runs `conclave instances` as a call-only client that has no machines. */
-import { existsSync } from 'node:fs';
 import {
   COUNT_PLACEHOLDERS,
   decodeReply,
   encodeRequest,
 } from '../../../actors/durable/protocol.js';
-import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import { abortable } from '../../runtime/support/aborted.js';
-import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { messageOf, usage } from '../../runtime/support/errors.js';
 import { FAILED, indexPathsOf, RETRYING, SUSPENDED } from '../../services/durable/definition.js';
 import {
   type DelegatedCall,
@@ -24,11 +22,8 @@ import {
   readHistory,
 } from '../../services/durable/stored-instances.js';
 import { failure } from '../../store/clients/base-client.js';
-import { readAttachPort } from '../../store/remote/attach-port.js';
-import { connectToServers } from '../../store/remote/connect.js';
-import { NODE_PORTS } from '../../store/remote/node-ports.js';
-import { RemoteStore } from '../../store/remote/remote-store.js';
 import type { StoreAccess } from '../../store/store-access.js';
+import { checkUsage, connectClient } from './client-command.js';
 import type { ExitCode } from './command.js';
 import type { InstancesInvocation } from './commands/instances.js';
 import {
@@ -61,12 +56,12 @@ const VERBS = {
 
 export async function runInstances(invocation: InstancesInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
-  checkUsage(invocation);
+  checkUsage(invocation, { command: 'instances', operands: OPERANDS, verbs: VERBS });
   const [verb, machine = '', id = '*'] = operands;
   const key = checkedKey(machine, id);
   const call = callOf(invocation);
   const deadline = { timeoutMs: values.timeoutMs, signal };
-  const access = await connect(invocation);
+  const access = await connectClient('durable', invocation);
   try {
     const store = writerOf(access, values.timeoutMs);
     if (call !== undefined) {
@@ -87,20 +82,6 @@ export async function runInstances(invocation: InstancesInvocation): Promise<Exi
     return 0;
   } finally {
     await access.close();
-  }
-}
-
-function checkUsage({ operands: [verb = '', ...rest], given }: InstancesInvocation): void {
-  const wanted = OPERANDS.get(verb);
-  if (!wanted) throw usage(`unknown verb '${verb}'; use ${[...OPERANDS.keys()].join(', ')}`);
-  if (rest.length !== wanted.length)
-    throw usage(`usage: conclave instances ${verb} ${wanted.join(' ')}`);
-  for (const [name, only] of Object.entries(VERBS)) {
-    const flag = name.replace(/[A-Z]/, '-$&').toLowerCase();
-    if (given.has(name) && verb !== only) throw usage(`--${flag} applies only to '${only}'`);
-  }
-  if (given.has('data') && (given.has('servers') || given.has('certs'))) {
-    throw usage('--data cannot be combined with --servers or --certs; choose one way to connect');
   }
 }
 
@@ -152,39 +133,6 @@ async function countWaiting(store: ShardWriter): Promise<ReadonlyMap<string, num
     counts.set(machine, (counts.get(machine) ?? 0) + count);
   }
   return counts;
-}
-
-async function connect({ values, signal }: InstancesInvocation): Promise<StoreAccess> {
-  const { data, servers, certs, timeoutMs: connectTimeoutMs } = values;
-  if (data === undefined) {
-    const options = {
-      servers: servers.split(','),
-      ...(certs && { certs }),
-      connectTimeoutMs,
-      signal,
-    };
-    return connectToServers('durable', 'caller', options).catch((error) => {
-      signal.throwIfAborted();
-      error.message = messageOf(error).replace(/'(servers|certs)'(?= lists| to)/, '--$1');
-      throw error;
-    });
-  }
-  if (!existsSync(data)) {
-    throw usage(`the directory ${data} does not exist; give --data the service's dataDir`);
-  }
-  const candidates = () => [readAttachPort(data) ?? []].flat();
-  const transport = new SocketTransport(undefined);
-  const store = new RemoteStore(
-    { content: 'durable', role: 'caller', transport, candidates },
-    NODE_PORTS,
-  );
-  const cause = await store.connect(signal);
-  if (cause === undefined) return store;
-  signal.throwIfAborted();
-  if (cause.code === 'REFUSED') throw cause;
-  const remedy =
-    'start the service with attach: true and run this as its OS user, or use --servers';
-  throw new ConclaveError('UNREACHABLE', `no process shares ${data}; ${remedy}`, { cause });
 }
 
 function writerOf(access: StoreAccess, timeoutMs: number): ShardWriter {

@@ -8,7 +8,16 @@ const USES = {
 
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Explore:': ['demo', 'playground', 'viz', 'charts'],
-  'Run and operate:': ['serve', 'mapreduce', 'admin', 'instances', 'restore', 'recover', 'cert'],
+  'Run and operate:': [
+    'serve',
+    'mapreduce',
+    'admin',
+    'kv',
+    'instances',
+    'restore',
+    'recover',
+    'cert',
+  ],
   'Test and measure:': ['sim', 'replay', 'check', 'proof', 'bench'],
 };
 

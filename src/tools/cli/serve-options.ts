@@ -22,6 +22,7 @@ const http: OptionSpec<boolean> = {
 };
 
 export const serveOptions = {
+  store: toggle('--store', "serve keys to connectStore and 'conclave kv', instead of Redis"),
   durable: toggle('--durable', 'serve durable statecharts to connectDurable, instead of Redis'),
   groups: integer('--groups <n>', {
     text: 'number of replica groups',
@@ -46,7 +47,7 @@ export const serveOptions = {
     shown: '127.0.0.1',
   }),
   port: port('--port <port>', {
-    text: 'the Redis port; 0 picks a free port',
+    text: "the port for Redis and 'conclave admin'; 0 picks a free port",
     shown: '6380',
   }),
   data: text('--data <dir>', {
@@ -88,7 +89,7 @@ export const serveOptions = {
   ),
   httpPort: port('--http-port <port>', {
     text: 'the port of the visualizer; on 127.0.0.1 only; 0 picks a free port',
-    shown: '8080',
+    shown: '8080; off with --store or --durable',
   }),
   httpSocket: text('--http-socket <file>', {
     text: 'serve the visualizer on a Unix socket that only this user can open',
@@ -140,7 +141,7 @@ export const serveOptions = {
     text: "this server's folder from 'conclave cert'; required for non-loopback peers",
   }),
   peerPort: port('--peer-port <port>', {
-    text: 'the port for connections from other servers',
+    text: 'the port for other servers, and for the clients of --store and --durable',
     min: 1,
     shown: '6370',
   }),

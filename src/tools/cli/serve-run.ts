@@ -3,29 +3,19 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
-import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { slashed } from '../../runtime/platform/system.js';
 import { optimizeEarly } from '../../runtime/platform/warm-up.js';
 import { aborted, untilAborted } from '../../runtime/support/aborted.js';
-import { hostAndPort } from '../../runtime/support/addresses.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import { PORT_THREAD_NAME } from '../../services/redis/server/port-thread-link.js';
-import {
-  DEFAULT_HOST,
-  type RedisServer,
-  type RedisServerOptions,
-  startServer,
-} from '../../services/redis/server/serve-redis.js';
+import { DEFAULT_HOST, type RedisServerOptions } from '../../services/redis/server/serve-redis.js';
 import { ELECTION_BETWEEN_MS, ELECTION_MS } from '../../store/replicas/options.js';
-import type { Store } from '../../store/store.js';
 import { assertPortFree, DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
-import { exhibitOf } from '../live/redis-exhibit.js';
 import { feedPages } from '../live/server-feed.js';
 import type { ExitCode } from './command.js';
 import { passwordIn, readInputText } from './input-text.js';
 import { longFlag } from './options.js';
 import type { Output } from './output.js';
-import { checkDurableFlags, startDurableServer } from './serve-durable.js';
+import { type RunningServer, type ServerKind, serverKindOf, startKind } from './serve-kinds.js';
 import { openLog } from './serve-log.js';
 import { serveOptions as options, type ServeInvocation } from './serve-options.js';
 
@@ -36,80 +26,53 @@ const DATA = './conclave-data';
 export async function runServer(invocation: ServeInvocation): Promise<ExitCode> {
   const { output, signal } = invocation;
   const values = withFile(invocation.values, invocation.given);
-  if (values.durable) return runDurableServer(invocation, values);
   const telemetry = openLog(invocation, values);
-  // Aborted if the Redis front end's thread fails and will not be restarted.
-  const frontEnd = new AbortController();
-  const onEvent = (event: SystemEvent): void => {
-    if (event.type !== 'exited' || event.actor !== PORT_THREAD_NAME) return;
-    const { death, restartInMs } = event;
-    if (death.cause === 'failed' && restartInMs === undefined) frontEnd.abort(death.error);
-  };
+  const kind = serverKindOf(values);
   const options = serverOptions(values);
   // Check the port first, so that a conflict is reported before anything starts.
-  const { http, httpPort = DEFAULT_HTTP_PORT, httpSocket } = values;
-  if (http && httpSocket === undefined) await assertPortFree(httpPort);
-  const opening = openPage(values, output);
+  const { httpPort = DEFAULT_HTTP_PORT, httpSocket, allowFaults } = values;
+  const hasPage = wantsPage(kind, values);
+  if (hasPage && httpSocket === undefined) await assertPortFree(httpPort);
+  const opening = hasPage ? openPage(values, output) : Promise.resolve(undefined);
   // The visualizer starts in parallel with the server. Its error is thrown at a later `await`.
   opening.catch(() => {});
   if (httpSocket !== undefined) await opening;
-  let server: RedisServer | undefined;
+  let server: RunningServer | undefined;
   try {
     if (values.healthPort !== undefined) {
       await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
     }
-    server = await startServer({ ...options, signal, telemetry, onEvent });
-    feedPages(server, { password: options.password, allowFaults: values.allowFaults });
+    server = await startKind(kind, { ...options, signal, telemetry });
+    const { store } = server;
+    feedPages(store, server.frontEnd, { password: options.password, allowFaults });
     const page = await opening;
-    page?.show(exhibitOf(server, options.password));
-    const { host, ports } = server;
+    page?.show(server.exhibit());
     const addresses = {
-      resp: ports.map(({ port }) => hostAndPort(host, port)).join(','),
+      ...server.addresses,
       ...(page !== undefined && { http: page.address }),
       ...(telemetry.address !== undefined && { health: telemetry.address }),
     };
     optimizeEarly();
     output.write(readyLine(addresses, output.settings.json));
-    const failures = [server.lost, aborted(frontEnd.signal)];
-    await Promise.race([untilAborted(signal), server.stopped, ...failures]);
+    const failures = [store.replicas.lost, aborted(server.failure)];
+    await Promise.race([untilAborted(signal), store.stopped, ...failures]);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
     throw error;
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
-    await Promise.resolve(server?.close()).finally(() => telemetry.close());
+    await Promise.resolve(server?.store.close()).finally(() => telemetry.close());
   }
 }
 
-async function runDurableServer(invocation: ServeInvocation, values: Values): Promise<ExitCode> {
-  const { output, signal } = invocation;
-  const telemetry = openLog(invocation, values);
-  checkDurableFlags(values);
-  const options = { ...serverOptions(values), signal, telemetry };
-  let store: Store | undefined;
-  try {
-    if (values.healthPort !== undefined) {
-      await telemetry.listen(values.host ?? DEFAULT_HOST, values.healthPort, '--health-port');
-    }
-    const server = await startDurableServer(options);
-    store = server.store;
-    const addresses = { ...server.addresses, ...defined({ health: telemetry.address }) };
-    optimizeEarly();
-    output.write(readyLine(addresses, output.settings.json));
-    await Promise.race([untilAborted(signal), store.stopped, store.replicas.lost]);
-    return 0;
-  } catch (error) {
-    if (signal.aborted) return 0;
-    throw error;
-  } finally {
-    await Promise.resolve(store?.close()).finally(() => telemetry.close());
-  }
+/** Only Redis has the visualizer by default: released `--durable` servers leave its port free. */
+function wantsPage(kind: ServerKind, { http, httpPort, httpSocket, allowFaults }: Values): boolean {
+  return kind === 'redis' ? http : allowFaults || (httpPort ?? httpSocket) !== undefined;
 }
 
-async function openPage(values: Values, output: Output): Promise<LivePage | undefined> {
-  const { http, httpPort: port = DEFAULT_HTTP_PORT, httpSocket, allowFaults } = values;
-  if (!http) return undefined;
+function openPage(values: Values, output: Output): Promise<LivePage> {
+  const { httpPort: port = DEFAULT_HTTP_PORT, httpSocket, allowFaults } = values;
   return LivePage.listen({
     port,
     socket: httpSocket === undefined ? undefined : resolve(httpSocket),

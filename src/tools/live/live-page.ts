@@ -17,12 +17,14 @@ import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import { threadsHeader } from '../../runtime/system/trace-writer.js';
 import { batchOf, firstMessageOf, renumberMessages } from '../../runtime/trace/event-ring.js';
 import type { SimAction } from '../sim/actions.js';
+import type { ScenarioRequest } from '../sim/scenario.js';
 import { HEARTBEAT_MS } from '../viz/live/protocol.js';
 import { type AllServers, LATE_MICROS } from './all-servers.js';
 import { interestIn } from './interest.js';
 import type { CommandPort, FromLive, LiveBoot, ToLive } from './live-protocol.js';
 import { Outbox } from './outbox.js';
 import { LOOPBACK } from './page-server.js';
+import { adminWordsFor } from './requests.js';
 import { applyAction, faultsOf, type Lives } from './system-faults.js';
 
 export interface LivePageOptions {
@@ -47,6 +49,8 @@ export interface ShownSystem {
 export interface Shown extends ShownSystem {
   readonly title: string;
   readonly commands?: CommandPort;
+  /** Runs an admin command on a server without `commands`. */
+  readonly administer?: (words: readonly string[]) => Promise<string>;
   /** Runs a demo MapReduce job. Resolves with a one-line summary. */
   readonly runJob?: () => Promise<string>;
 }
@@ -295,7 +299,7 @@ export class LivePage {
     let error: string | undefined;
     let text = 'done';
     try {
-      if (action.type === 'ask') text = await this.#runJob();
+      if (action.type === 'ask') text = await this.#ask(action.request);
       else if (this.#shown?.servers !== undefined) await this.#shown.servers.do(action);
       else
         for (const { system, lives } of this.#targetSystems(action))
@@ -304,6 +308,14 @@ export class LivePage {
       error = messageOf(thrown);
     }
     asker.postMessage({ type: 'done', browser, id, error, text } satisfies ToLive);
+  }
+
+  async #ask(request: ScenarioRequest): Promise<string> {
+    if (request.type === 'job') return this.#runJob();
+    const words = adminWordsFor(request)?.map(String);
+    const administer = this.#shown?.administer;
+    if (words && administer) return `admin ${words.join(' ')}: ${await administer(words)}`;
+    throw new RangeError('this system does not accept commands; use one of its clients');
   }
 
   async #runJob(): Promise<string> {

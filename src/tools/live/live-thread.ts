@@ -171,14 +171,14 @@ class LiveThread {
     const browser = this.#browsers.get(number);
     if (!this.#waiting.delete(number) || browser === undefined) return;
     if (this.#exhibit === undefined) return;
-    const { title, header, hasJob } = this.#exhibit;
+    const { title, header, hasJob, commands } = this.#exhibit;
     const refusal = this.#boot.allowFaults ? null : NO_FAULTS;
     const known = this.#roster.events(this.#now);
     const wrong = faults.map((body): TraceEvent => {
       return { at: this.#now, seq: this.#seq, actor: '' as Address, ...body } as TraceEvent;
     });
     browser.welcome(
-      { type: 'hello', title, header, refusal, hasJob },
+      { type: 'hello', title, header, refusal, hasJob, hasCommands: commands !== undefined },
       { type: 'events', now: this.#now, events: [...known, ...wrong] },
       { type: 'operations', operations: this.#operations.all },
     );
@@ -199,9 +199,10 @@ class LiveThread {
         (text) => this.#answer(browser, id, undefined, text),
         (error) => this.#answer(browser, id, messageOf(error)),
       );
+    const isForPort = deed.type === 'ask' && deed.request.type !== 'job' && this.#commands;
     if (!this.#boot.allowFaults) this.#answer(browser, id, NO_FAULTS);
     else if (deed.type === 'command') void answer(this.#command(deed.line));
-    else if (deed.type === 'ask' && deed.request.type !== 'job') void answer(this.#ask(deed));
+    else if (isForPort) void answer(this.#ask(deed));
     else this.#send({ type: 'do', browser, id, action: deed });
   }
 

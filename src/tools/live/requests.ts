@@ -13,7 +13,7 @@ const KEYS_TRIED_MAX = 100_000;
 
 /** Returns the command for a request, or undefined if the store has no equivalent. */
 export function commandFor(request: ScenarioRequest, shards: number): Words | undefined {
-  const { type, command, shard, gids, gid, target } = request;
+  const { type, command, shard } = request;
   switch (type) {
     case 'propose': {
       const [key = KEY, value = ''] = String(command).split('=');
@@ -25,24 +25,31 @@ export function commandFor(request: ScenarioRequest, shards: number): Words | un
       return ['APPEND', keyIn(Number(shard), shards), '.'];
     case 'get':
       return ['GET', keyIn(Number(shard), shards)];
-    case 'join':
-    case 'leave':
-      return admin(type, ...listOf(gids));
-    case 'move':
-      return admin('move', listOf(request['shards']).join(','), Number(gid));
-    case 'transfer':
-      return admin('transfer', groupOf(String(target)), String(target));
-    case 'addReplica':
-      return admin('add-replica', Number(gid));
-    case 'removeReplica':
-      return admin('remove-replica', Number(gid), String(target));
-    default:
-      return undefined;
+    default: {
+      const words = adminWordsFor(request);
+      return words && ['CONCLAVE.ADMIN', ...words];
+    }
   }
 }
 
-function admin(...words: Words): Words {
-  return ['CONCLAVE.ADMIN', ...words];
+/** Returns the words after `conclave admin`, or undefined if the request is of another kind. */
+export function adminWordsFor(request: ScenarioRequest): Words | undefined {
+  const { type, gids, gid, target } = request;
+  switch (type) {
+    case 'join':
+    case 'leave':
+      return [type, ...listOf(gids)];
+    case 'move':
+      return ['move', listOf(request['shards']).join(','), Number(gid)];
+    case 'transfer':
+      return ['transfer', groupOf(String(target)), String(target)];
+    case 'addReplica':
+      return ['add-replica', Number(gid)];
+    case 'removeReplica':
+      return ['remove-replica', Number(gid), String(target)];
+    default:
+      return undefined;
+  }
 }
 
 function listOf(value: unknown): number[] {

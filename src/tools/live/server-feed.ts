@@ -9,8 +9,9 @@ import { serverAddress } from '../../runtime/router/server-address.js';
 import { hasCode, messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type UnplacedEvent, unpackEvents } from '../../runtime/trace/event-ring.js';
-import { PORT_THREAD_NAME } from '../../services/redis/server/port-thread-link.js';
-import { RedisServer } from '../../services/redis/server/serve-redis.js';
+import type { Store } from '../../store/store.js';
+import { StoreHandle } from '../../store/store-handle.js';
+import type { ShardedTopology } from '../../store/topology/sharded-topology.js';
 import type { SimAction } from '../sim/actions.js';
 import {
   decodeFeed,
@@ -34,11 +35,18 @@ interface Reader {
   readonly stop: () => Promise<void>;
 }
 
-/** Serves the feed until the store closes. Does nothing for a single-server store. */
-export function feedPages(server: RedisServer, access: AccessOptions): void {
-  if (RedisServer.storeOf(server).topology.peers === undefined) return;
-  const feed = new ServerFeed(server, access);
-  const endpoint = server.system.endpoint(FEED);
+/**
+ * Serves the feed until the store closes. Does nothing for a single-server store. `frontEnd` names
+ * the actor that is shown as this server's client.
+ */
+export function feedPages(
+  store: Store<ShardedTopology>,
+  frontEnd: Address,
+  access: AccessOptions,
+): void {
+  if (store.topology.peers === undefined) return;
+  const feed = new ServerFeed(store, frontEnd, access);
+  const endpoint = store.replicas.system.endpoint(FEED);
   endpoint.onMessage = async (message) => {
     const answer = await feed.answer(message.from, message.payload);
     try {
@@ -50,18 +58,20 @@ export function feedPages(server: RedisServer, access: AccessOptions): void {
 }
 
 class ServerFeed {
-  readonly #server: RedisServer;
+  readonly #store: Store<ShardedTopology>;
+  readonly #frontEnd: Address;
   readonly #access: AccessOptions;
   readonly #readers = new Map<Address, Reader>();
 
-  constructor(server: RedisServer, access: AccessOptions) {
-    this.#server = server;
+  constructor(store: Store<ShardedTopology>, frontEnd: Address, access: AccessOptions) {
+    this.#store = store;
+    this.#frontEnd = frontEnd;
     this.#access = access;
   }
 
   /** Never rejects. Errors are returned in the answer. */
   async answer(from: Address, bytes: Uint8Array): Promise<FeedAnswer> {
-    const now = this.#server.system.now();
+    const now = this.#store.replicas.system.now();
     try {
       const request = decodeFeed<FeedRequest>(bytes);
       if (request.type === 'events') {
@@ -75,8 +85,9 @@ class ServerFeed {
   }
 
   async #do(action: SimAction): Promise<void> {
-    const { system } = this.#server;
-    if (this.#access.allowFaults === true) return await applyAction(system, this.#server, action);
+    const { system } = this.#store.replicas;
+    const lives = new StoreHandle(this.#store);
+    if (this.#access.allowFaults === true) return await applyAction(system, lives, action);
     const name = system.servers.address.slice(1);
     throw new RangeError(`Faults are off on server ${name}: start it with --allow-faults, too.`);
   }
@@ -85,7 +96,8 @@ class ServerFeed {
     const known = this.#readers.get(from);
     if (known?.session === session) return known;
     const outbox = new Outbox();
-    const stop = this.#server.system.tap((batch) => outbox.add(batch), interestIn(this.#access));
+    const { system } = this.#store.replicas;
+    const stop = system.tap((batch) => outbox.add(batch), interestIn(this.#access));
     this.#end(from);
     const lease = setTimeout(() => this.#end(from), LEASE_MS).unref();
     const reader = { session, outbox, lease, stop };
@@ -105,11 +117,11 @@ class ServerFeed {
     const batches = outbox.next(now);
     if (batches === undefined) return [];
     outbox.taken();
-    const { system, nodes } = this.#server;
-    const { peers } = RedisServer.storeOf(this.#server).topology;
+    const { system, layout } = this.#store.replicas;
+    const { peers } = this.#store.topology;
     const lost = peers?.report().filter(({ isConnected }) => !isConnected) ?? [];
     const away = lost.map(({ server }) => serverAddress(server));
-    const view = { own: system.servers.address, away, nodes, port: PORT_THREAD_NAME };
+    const view = { own: system.servers.address, away, nodes: layout.nodes, port: this.#frontEnd };
     return batches.flatMap(unpackEvents).flatMap((event) => sharedEvents(event, view));
   }
 }

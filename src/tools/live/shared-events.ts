@@ -1,6 +1,6 @@
 /**
  * Converts one server's events for the cluster-wide view. It keeps only the events of replicas and
- * Redis servers, and gives these actors names that are the same on every server. The functions are
+ * front ends, and gives these actors names that are the same on every server. The functions are
  * pure.
  *
  * A message between servers is recorded twice: from the sender to its gateway, and from the other
@@ -21,7 +21,7 @@ export interface Viewpoint {
    * All replica names in the layout. They have no server suffix if the store began on one server.
    */
   readonly nodes: readonly Address[];
-  /** The name of the Redis endpoint on each server. */
+  /** The name of each server's front end: the Redis endpoint, or the relay for remote clients. */
   readonly port: Address;
 }
 

@@ -11,7 +11,7 @@ import { t as file, type Test, test } from 'tap';
 import { type RedisServerOptions, type SystemEvent, startServer } from '../../../src/index.js';
 import { questionFrame } from '../../../src/runtime/gateway/questions.js';
 import { CommandClient } from '../../../src/tools/live/command-client.js';
-import { exhibitOf } from '../../../src/tools/live/redis-exhibit.js';
+import { exhibitOf } from '../../../src/tools/live/store-exhibit.js';
 import { freePorts, until } from '../../store/bootstrap/fleet.js';
 import { conclave } from '../../tools/cli/child.js';
 import { NO_OPENSSL } from '../gateway/certificates.js';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
-import { Fleet, ServerProcess } from '../../store/bootstrap/fleet.js';
+import { Fleet, freePorts, ServerProcess } from '../../store/bootstrap/fleet.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 
 file.setTimeout(0);
@@ -63,3 +63,22 @@ test(
     t.equal(await c.end('SIGTERM'), 0);
   },
 );
+
+for (const kind of ['--store', '--durable']) {
+  test(`live page: serve ${kind} adds a group and kills a replica`, inChromium, async (t) => {
+    const server = new ServerProcess([
+      ...[kind, '--data', t.testdir(), '--peer-port', `${await freePorts(1)}`],
+      ...['--port', '0', '--http-port', '0', '--allow-faults'],
+    ]);
+    t.teardown(() => server.end('SIGKILL'));
+    await server.ready();
+    const page = await openPage(t, await openBrowser(t), /http=(\S+)/.exec(server.stdout)?.[1]);
+    await page.getByRole('button', { name: 'group 2 joins' }).click();
+    await page.getByRole('button', { name: 'group 2 leaves' }).waitFor();
+    await page.locator('.node.leader[data-actor^="g1"]').click();
+    await page.keyboard.press('k');
+    await page.locator('.node.down[data-actor^="g1"]').waitFor();
+    t.notOk(await page.locator('form.command').isVisible());
+    await page.close();
+  });
+}

@@ -89,7 +89,7 @@ async function authenticateWithToken(ask: Ask, socket: Socket): Promise<void> {
 }
 
 const GONE =
-  'the server closed the connection before it answered: check that --port is its Redis port; ' +
+  'the server closed the connection before it answered: check that --port is not its peer port; ' +
   'if the command was a change, it may have been made, so repeat it at any server';
 
 /** Sends a command and resolves with the reply text. */

@@ -23,12 +23,16 @@ import {
   removeAdminToken,
   TOKEN_FILE_VERB,
 } from './admin-token.js';
+import { groupStatus } from './group-status.js';
 import { ServerAdmin } from './server-admin.js';
 
 export const ADMIN_HOST = '127.0.0.1';
 const CONNECTIONS_MAX = 64;
 /** `status` must also answer while the controller has no leader. */
 const CONTROLLER_TIMEOUT_MS = 1_000;
+const ONLY_ADMIN =
+  "ERR this port serves only 'conclave admin', without a password; a server with --store or " +
+  '--durable accepts no Redis commands';
 
 type Execute = (words: readonly string[]) => Promise<string>;
 
@@ -38,7 +42,7 @@ export async function openAdminPort(
   dataDir: string,
   port: number,
 ): Promise<string> {
-  const admin = new ServerAdmin(store, async () => {});
+  const admin = new ServerAdmin(store);
   const execute: Execute = (words) =>
     words[0] === 'status' ? statusOf(store) : admin.execute(words);
   const token = createAdminToken(dataDir);
@@ -71,9 +75,7 @@ async function serve(
       limit.markAuthenticated(socket);
       return 'OK';
     }
-    if (command !== 'CONCLAVE.ADMIN') {
-      throw new Error("ERR this port serves only 'conclave admin', without a password");
-    }
+    if (command !== 'CONCLAVE.ADMIN') throw new Error(ONLY_ADMIN);
     if (words[0] === TOKEN_FILE_VERB) return token.file;
     if (parser.isUnauthenticated) throw new Error("NOAUTH run this as the server's OS user");
     return execute(words);
@@ -81,7 +83,7 @@ async function serve(
   for await (const chunk of socket) {
     parser.push(chunk);
     for (let request = parser.next(); request !== undefined; request = parser.next()) {
-      if (request instanceof Refusal) return;
+      if (request instanceof Refusal) return await writeLine(socket, `-${request.message}`);
       const reply = await answer(request.map((it) => Buffer.from(it).toString())).then(
         (text) => `$${Buffer.byteLength(text)}\r\n${text}`,
         (error: unknown) => {
@@ -89,9 +91,13 @@ async function serve(
           return `-${code}${messageOf(error).replace(/[\r\n]/g, ' ')}`;
         },
       );
-      await new Promise((resolve) => socket.write(`${reply}\r\n`, resolve));
+      await writeLine(socket, reply);
     }
   }
+}
+
+function writeLine(socket: Socket, line: string): Promise<void> {
+  return new Promise((resolve) => socket.write(`${line}\r\n`, () => resolve()));
 }
 
 async function statusOf(store: Store<ShardedTopology>): Promise<string> {
@@ -100,14 +106,12 @@ async function statusOf(store: Store<ShardedTopology>): Promise<string> {
   const configuration = await admin.query().catch(() => undefined);
   const groups = topology.groups.map(async ({ gid, nodes }) => {
     const { answers, leader } = await replicas.survey(nodes);
-    return {
-      group: gid,
+    return groupStatus({
+      gid,
       shards: configuration ? shardsOf(configuration, gid) : [],
-      replicas: nodes.map((node) => {
-        const commitIndex = answers.get(node)?.commitIndex ?? null;
-        return { node, isAlive: answers.has(node), isLeader: node === leader?.id, commitIndex };
-      }),
-    };
+      replicas: nodes.map((node) => ({ node, status: answers.get(node) ?? null })),
+      leader,
+    });
   });
   return JSON.stringify({
     ...topology.summary(),

@@ -19,7 +19,10 @@ export class ServerAdmin {
   readonly #downloads: BackupDownloads;
 
   /** `openPort` opens a port for a group if each group has its own. */
-  constructor(store: Store<ShardedTopology>, openPort: (gid: GroupId) => Promise<void>) {
+  constructor(
+    store: Store<ShardedTopology>,
+    openPort = async (_gid: GroupId): Promise<void> => {},
+  ) {
     this.#store = store;
     this.#openPort = openPort;
     this.#downloads = new BackupDownloads(() => takeBackup(store.backupSubject));

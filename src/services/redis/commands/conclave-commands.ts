@@ -4,6 +4,7 @@ import { hostIn, isLoopback } from '../../../runtime/support/addresses.js';
 import { unixMs } from '../../../runtime/support/timers.js';
 import { isShort } from '../../../store/replicas/shortage.js';
 import { TOKEN_FILE_VERB } from '../admin/admin-token.js';
+import { groupStatus } from '../admin/group-status.js';
 import type { LocalCommand, LocalCommands } from '../dispatch/local-command.js';
 import { groupReports, type PortServices } from '../port/port-services.js';
 import { bulk, refusal, wordAt } from '../protocol/arguments.js';
@@ -28,22 +29,7 @@ async function statusDocument(services: PortServices, more: object = {}): Promis
     counters,
     ...more,
     ...(servers !== undefined && 'text' in servers && { servers: JSON.parse(servers.text) }),
-    groups: groups.map(({ gid, shards, leader, replicas }) => ({
-      group: gid,
-      ...(cluster !== undefined && { port: cluster.ports.get(gid) ?? null }),
-      shards,
-      leader: leader?.id ?? null,
-      term: leader?.currentTerm ?? null,
-      replicas: replicas.map(({ node, status }) => ({
-        node,
-        isAlive: status !== null,
-        isLeader: status !== null && status.id === leader?.id,
-        commitIndex: status?.commitIndex ?? null,
-        lastIndex: status?.lastIndex ?? null,
-        snapshotIndex: status?.snapshotIndex ?? null,
-        logBytes: status?.persistBytes ?? null,
-      })),
-    })),
+    groups: groups.map((it) => groupStatus(it, cluster && (cluster.ports.get(it.gid) ?? null))),
   });
 }
 

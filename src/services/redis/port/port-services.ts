@@ -1,11 +1,9 @@
 /** The server state and services that connections and local commands use. */
+
 import type { Status } from '../../../../actors/raft/clients.js';
-import {
-  type GroupId,
-  type ShardConfiguration,
-  shardsOf,
-} from '../../../../machines/shards/configuration.js';
+import { type ShardConfiguration, shardsOf } from '../../../../machines/shards/configuration.js';
 import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
+import type { GroupReport } from '../admin/group-status.js';
 import type { ClientState, ConnectedClient, Topic } from '../clients/client-state.js';
 import type { Settings } from '../clients/settings.js';
 import type { SlowLog } from '../clients/slow-log.js';
@@ -104,14 +102,6 @@ export interface PortServices extends ClientServices {
   status(node: string): Promise<Status | null>;
   /** Runs an admin command on the main thread. Never rejects. */
   administer(words: readonly string[]): Promise<Administered>;
-}
-
-/** The status that each replica of a group reports, and the leader with the highest term. */
-export interface GroupReport {
-  readonly gid: GroupId;
-  readonly shards: readonly number[];
-  readonly replicas: readonly { readonly node: string; readonly status: Status | null }[];
-  readonly leader: Status | undefined;
 }
 
 export async function groupReports(services: PortServices): Promise<readonly GroupReport[]> {

@@ -8,6 +8,7 @@
  */
 
 import { limit } from '../../../../machines/limits.js';
+import { isClientFrame } from '../../../runtime/gateway/frames.js';
 import { commandTooLong, type SizeLimits, valueTooLong } from '../store/errors.js';
 import type { ErrorReply } from '../store/reply.js';
 import { splitInline } from './inline-command.js';
@@ -166,6 +167,10 @@ export class RequestParser {
     const length = this.#gatheredLine + until - this.#at;
     if (length > limit) return broken('too big inline request');
     if (end < 0) {
+      // A client of the peer port sends no line feed, so it would wait until its timeout.
+      if (this.#gatheredLine === 0 && isClientFrame(this.#chunk.subarray(this.#at))) {
+        return broken('this is not a peer port');
+      }
       this.#gather(this.#chunk.subarray(this.#at), this.#gatheredLine);
       this.#gatheredLine = length;
       this.#at = this.#chunk.length;

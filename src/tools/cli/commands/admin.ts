@@ -7,7 +7,7 @@ import { port, text, toggle, type ValuesOf } from '../options.js';
 const options = {
   host: text('--host <host>', { text: "the server's host name or address", initial: '127.0.0.1' }),
   port: port('--port <port>', {
-    text: "the server's Redis port; with --cluster, any of its ports",
+    text: "the server's --port; with --cluster, any of its ports",
     min: 1,
     initial: 6380,
   }),

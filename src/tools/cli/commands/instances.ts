@@ -1,4 +1,5 @@
 /** `conclave instances`: inspects and repairs the durable statecharts of a running service. */
+import { clientOptions } from '../client-options.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import { integer, oneOf, parsed, text, type ValuesOf } from '../options.js';
 
@@ -16,12 +17,7 @@ function time(flag: string, condition: string) {
 }
 
 const options = {
-  servers: text('--servers <list>', {
-    text: "the servers' peer ports, as HOST[:PORT] with commas between them",
-    initial: '127.0.0.1:6370',
-  }),
-  certs: text('--certs <dir>', { text: "the folder from 'conclave cert app'" }),
-  data: text('--data <dir>', { text: 'the dataDir of a local process that has attach: true' }),
+  ...clientOptions,
   state: text('--state <path>', { text: 'list: only this state, such as shipping.packed' }),
   status: oneOf('--status <status>', {
     text: 'list: only the failed, suspended or retrying instances',

@@ -1,10 +1,10 @@
-/** `conclave serve`: runs the replicated store as a Redis-compatible server. */
+/** `conclave serve`: runs a server for Redis clients, clerks or durable statecharts. */
 import type { CommandHelp } from '../command.js';
 import { serveOptions as options } from '../serve-options.js';
 
 export const serve = {
   name: 'serve',
-  summary: 'run the sharded, replicated store as a Redis-compatible server',
+  summary: 'run a replicated server for Redis clients, clerks or durable statecharts',
   usage: '[options]',
   operands: {},
   options,
@@ -14,9 +14,10 @@ export const serve = {
       'groups, replicas and shards. After a crash, just start the server again.',
     'The http address opens the live visualizer on this machine. Keep it secret: its token gives ' +
       'access to all data and, with --allow-faults, to fault injection.',
-    'With --durable, clients connect to the peer port, and the server loads none of their code. ' +
-      "--port then serves only 'conclave admin', for this OS user on this machine. The server " +
-      'prints: ready durable=HOST:PORT admin=HOST:PORT.',
+    'With --store or --durable, clients connect to the peer port, and the server loads none of ' +
+      "their code. --port then serves only 'conclave admin', for this OS user on this machine. " +
+      'The server prints: ready store=HOST:PORT admin=HOST:PORT, or durable= instead of store=. ' +
+      'Its visualizer starts only with --http-port, --http-socket or --allow-faults.',
     'Options on the command line override those in the --config file.',
   ],
   examples: [
@@ -25,6 +26,7 @@ export const serve = {
       does: 'three replicas in ./conclave-data; connect with redis-cli -p 6380',
     },
     { line: 'serve --allow-faults', does: 'allow fault injection from the visualizer' },
+    { line: 'serve --store', does: "a key/value store; try it with 'conclave kv'" },
     { line: 'serve --durable', does: 'store durable statecharts; clients connect to port 6370' },
     { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },

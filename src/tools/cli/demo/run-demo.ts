@@ -8,7 +8,7 @@ import { aborted, untilAborted } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { DEFAULT_PORT, type RedisServer } from '../../../services/redis/server/serve-redis.js';
 import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
-import { exhibitOf } from '../../live/redis-exhibit.js';
+import { exhibitOf } from '../../live/store-exhibit.js';
 import type { ExitCode, Invocation } from '../command.js';
 import type { demo } from '../commands/demo.js';
 import type { ValuesOf } from '../options.js';

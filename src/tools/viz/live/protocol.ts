@@ -29,6 +29,8 @@ export interface Hello {
   readonly refusal: string | null;
   /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
+  /** Whether the system accepts Redis commands. */
+  readonly hasCommands: boolean;
 }
 
 export type ToPage =

@@ -37,8 +37,8 @@ const SHORT: readonly (readonly [RegExp, string])[] = [
   // servers keep the suffix.
   [/(?<=\d)@.*/, ''],
   // Keep the end of a host name's first label, or the end of an IP address.
-  [/(?<=^redis-port@[a-z][^.]*)\..*/i, ''],
-  [/^redis-port@(.*[.-])?/, 'port '],
+  [/(?<=^(?:redis-port|remote-clients)@[a-z][^.]*)\..*/i, ''],
+  [/^(?:redis-port|remote-clients)@(.*[.-])?/, 'port '],
   [/^mr-worker-/, 'w'],
   [/^replica-/, 'r'],
   [/^(mr-)?coordinator$/, 'coord.'],

@@ -31,6 +31,7 @@ export interface LiveConnection {
   readonly refusal: string | undefined;
   /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
+  readonly hasCommands: boolean;
   readonly act: (action: SimAction) => void;
   /** Sends a command line to the store as an ordinary client. Resolves with the reply. */
   readonly command: (line: string) => Promise<CommandReply>;

@@ -44,7 +44,8 @@ export class CommandLine implements View {
   reset({ player }: App): void {
     this.#player = player instanceof LivePlayer ? player : undefined;
     this.#reply.textContent = '';
-    this.#form.hidden = this.#player?.line?.refusal !== undefined || !this.#player?.line;
+    const line = this.#player?.line;
+    this.#form.hidden = !line?.hasCommands || line.refusal !== undefined;
   }
 
   drawThrottled(): void {

@@ -29,6 +29,7 @@ const STALE_URL =
 export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
+  hasCommands = false;
   state: ConnectionState = 'disconnected';
   readonly #app: App;
   readonly #token: string;
@@ -88,9 +89,10 @@ export class LiveSource implements LiveConnection {
     }
   }
 
-  #begin({ title, header, refusal, hasJob }: Hello): void {
+  #begin({ title, header, refusal, hasJob, hasCommands }: Hello): void {
     this.refusal = refusal ?? undefined;
     this.hasJob = hasJob;
+    this.hasCommands = hasCommands;
     // After a reconnect to the same system, keep the existing recording.
     if (this.#player?.header.seed === header.seed) {
       this.#app.changed();

@@ -1,0 +1,32 @@
+/** A group's entry in the status document, which is the same for every kind of server. */
+import type { Status } from '../../../../actors/raft/clients.js';
+import type { GroupId } from '../../../../machines/shards/configuration.js';
+
+/** The status that each replica of a group reports, and the leader with the highest term. */
+export interface GroupReport {
+  readonly gid: GroupId;
+  readonly shards: readonly number[];
+  readonly replicas: readonly { readonly node: string; readonly status: Status | null }[];
+  readonly leader: Status | undefined;
+}
+
+/** Only Redis Cluster mode has a `port`. */
+export function groupStatus(report: GroupReport, port?: number | null): object {
+  const { gid, shards, leader, replicas } = report;
+  return {
+    group: gid,
+    port,
+    shards,
+    leader: leader?.id ?? null,
+    term: leader?.currentTerm ?? null,
+    replicas: replicas.map(({ node, status }) => ({
+      node,
+      isAlive: status !== null,
+      isLeader: status !== null && status.id === leader?.id,
+      commitIndex: status?.commitIndex ?? null,
+      lastIndex: status?.lastIndex ?? null,
+      snapshotIndex: status?.snapshotIndex ?? null,
+      logBytes: status?.persistBytes ?? null,
+    })),
+  };
+}

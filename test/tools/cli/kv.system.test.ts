@@ -1,0 +1,55 @@
+import { test } from 'tap';
+import { Fleet, freePorts } from '../../store/bootstrap/fleet.js';
+import { open } from '../../store/remote/servers.js';
+import { conclave, type RunOptions } from './child.js';
+import { runHere } from './in-process.js';
+
+test('kv: every verb works on serve --store, as text and as JSON', async (t) => {
+  const fleet = await Fleet.of(t, ['a'], '--store', '--replicas', '1');
+  await fleet.startAll();
+  const clerk = (await open(t, [fleet.list])).clerk();
+  const kv = (line: string, options?: RunOptions) =>
+    conclave(['kv', ...line.split(' '), '--servers', fleet.list], options);
+  const json = async (line: string) => JSON.parse((await kv(`${line} --json`)).stdout);
+  const watchUntil = (last: RegExp, line: string) => {
+    let isStopped = false;
+    return kv(line, {
+      onStdout: (text, kill) => {
+        if (isStopped || !last.test(text)) return;
+        isStopped = true;
+        kill('SIGINT');
+      },
+    });
+  };
+
+  await clerk.put('b', 'other');
+  t.has(await kv('put a/1 größe'), { code: 0, stdout: 'OK\n' });
+  await kv('put a/2', { stdin: 'two\nlines' });
+  t.match(await kv('put a/1'), { code: 2, stderr: /put needs a value/ });
+  t.has(await kv('get a/1'), { code: 0, stdout: 'größe\n' });
+  t.has(await kv('get a/3 --json'), { code: 1, stdout: 'null\n' });
+  t.has(await kv('list a/'), { stdout: 'a/1\tgröße\na/2\t"two\\nlines"\n' });
+  t.same(await json('list --after a/1 --limit 1'), { entries: [await clerk.getEntry('a/2')] });
+
+  const first = await watchUntil(/synced/, 'watch a/1 --json');
+  const [put, synced] = first.stdout.split('\n', 2).map((it) => JSON.parse(it));
+  t.has(put, { type: 'put', ...(await clerk.getEntry('a/1')) });
+  t.same(await json('delete a/1'), { key: 'a/1', deleted: true });
+  await kv('put a/1 brief --ttl 1');
+  const second = await watchUntil(/brief.*delete/s, `watch a/1 --cursor=${synced.cursor}`);
+  t.equal(second.stdout.replace('synced\n', ''), 'delete\ta/1\nput\ta/1\tbrief\ndelete\ta/1\n');
+  t.equal(second.code, 0);
+});
+
+test('kv: wrong usage and a missing server are explained', async (t) => {
+  const servers = `127.0.0.1:${await freePorts(1)}`;
+  for (const [line, message] of [
+    ['set k v', /use get, put, delete, list, watch/],
+    ['get', /kv get <key>/],
+    ['delete a b', /kv delete <key>/],
+    ['delete a --limit 1', /--limit applies only to 'list'/],
+    ['get k', /'conclave serve --store' starts a server/],
+  ] as const) {
+    await t.rejects(runHere(['kv', ...line.split(' '), '--servers', servers]), message);
+  }
+});

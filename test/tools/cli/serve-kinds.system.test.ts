@@ -1,0 +1,56 @@
+import { join } from 'node:path';
+import { test } from 'tap';
+import { connectDurable, connectStore } from '../../../src/index.js';
+import { ask, Fleet, freePorts, ServerProcess } from '../../store/bootstrap/fleet.js';
+import { machines } from '../../store/remote/orders.js';
+import { conclave } from './child.js';
+import { runHere } from './in-process.js';
+
+const NOT_A_PEER_PORT = { code: 'REFUSED', message: /use the --peer-port/ };
+
+test('serve --store: it has admin commands and metrics, and refuses other clients', async (t) => {
+  const folder = t.testdir();
+  const peerPort = `${await freePorts(1)}`;
+  const servers = [`127.0.0.1:${peerPort}`];
+  const words = ['--port', '0', '--data', join(folder, 'data'), '--replicas', '1'];
+  const ports = ['--peer-port', peerPort, '--health-port', '0'];
+  const server = new ServerProcess(['--store', ...words, ...ports]);
+  t.teardown(() => server.end('SIGKILL'));
+  const port = await server.ready();
+  const [, health] = /^ready store=\S+ admin=\S+ health=\D*(\S+)\n$/.exec(server.stdout) ?? [];
+  const store = await connectStore({ servers });
+  t.teardown(() => store.close());
+  await store.clerk().put('k', 'v');
+  t.match(await (await fetch(`http://${health}/metrics`)).text(), /remote_clients\S* 1$/m);
+
+  await t.rejects(connectDurable({ servers, machines }), /'kv' store: use connectStore/);
+  await t.rejects(connectStore({ servers: [`127.0.0.1:${port}`] }), NOT_A_PEER_PORT);
+  t.match(await ask(port, 'GET', 'k'), { message: /accepts no Redis commands/ });
+
+  const admin = (...rest: string[]) => conclave(['admin', '--port', `${port}`, ...rest]);
+  t.match(JSON.parse((await admin('status', '--json')).stdout), { groups: [{ leader: /^g1n1/ }] });
+  t.match(await admin('backup', join(folder, 'backup')), { stdout: /^wrote / });
+  await admin('stop');
+  t.equal(await server.ended, 0);
+  for (const other of [['--no-http'], ['--durable', '--peer-port', peerPort]]) {
+    await t.rejects(
+      runHere(['serve', ...words, ...other]),
+      /open it with 'conclave serve --store'/,
+    );
+  }
+});
+
+test('serve: both ports of a Redis server refuse connectStore without a timeout', async (t) => {
+  const fleet = await Fleet.of(t, ['a'], '--replicas', '1');
+  const port = await fleet.start('a').ready();
+  await t.rejects(connectStore({ servers: [`127.0.0.1:${port}`] }), NOT_A_PEER_PORT);
+  await t.rejects(connectStore({ servers: [fleet.list] }), {
+    code: 'REFUSED',
+    message: /'redis' store: use a Redis client/,
+  });
+});
+
+test('serve --store: flags of the other kinds are refused', async (t) => {
+  await t.rejects(runHere(['serve', '--store', '--durable']), /cannot be combined/);
+  await t.rejects(runHere(['serve', '--store', '--cluster']), /leave it out with --store/);
+});
