@@ -27,6 +27,7 @@ import { slurmBenchmark } from './slurm.js';
 import { soak } from './soak.js';
 import { spawn } from './spawn.js';
 import { stepBenchmark } from './step.js';
+import { storeBenchmark } from './store.js';
 import { throughput } from './throughput.js';
 import { watching } from './watching.js';
 
@@ -41,6 +42,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   callsBenchmark,
   scriptsBenchmark,
   reads,
+  storeBenchmark,
   durableBenchmark,
   amplification,
   recovery,

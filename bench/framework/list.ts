@@ -11,7 +11,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Main benchmarks': ['throughput', 'election', 'failover'],
   'Shards and scaling': ['capacity', 'scaling', 'groups', 'migration'],
   'Storage and memory': ['memory', 'restart', 'recovery', 'backup', 'amplification', 'soak'],
-  Workloads: ['durable', 'reads', 'scripts', 'mapreduce', 'slurm'],
+  Workloads: ['store', 'durable', 'reads', 'scripts', 'mapreduce', 'slurm'],
 };
 const NAME_WIDTH = 18;
 const HINT = "Set NAME=N with --option NAME=N. 'bench --list BENCHMARK' lists only one benchmark.";

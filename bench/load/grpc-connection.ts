@@ -1,5 +1,5 @@
 /**
- * A minimal etcd client for the load generator: unary gRPC `Put` and linearizable `Range`. It
+ * A minimal gRPC client for etcd. The load generator uses its `Put` and linearizable `Range`. It
  * writes HTTP/2 frames (RFC 9113) directly. etcd's JSON gateway and `node:http2` both need much
  * more CPU per request than the Redis client, which would handicap etcd on shared cores.
  */
@@ -30,12 +30,12 @@ function uint32(value: number): Buffer {
 }
 
 /** Encodes the request headers as literals (RFC 7541), which need no shared table. */
-function headersOf(method: string): Buffer {
+export function headersOf(method: string): Buffer {
   const literal = (text: string): number[] => [text.length, ...Buffer.from(text)];
   const headers = Object.entries({
     ':method': 'POST',
     ':scheme': 'http',
-    ':path': `/etcdserverpb.KV/${method}`,
+    ':path': `/etcdserverpb.${method}`,
     ':authority': 'etcd',
     'content-type': 'application/grpc',
     te: 'trailers',
@@ -43,7 +43,8 @@ function headersOf(method: string): Buffer {
   return Buffer.from(headers.flatMap(([name, value]) => [0, ...literal(name), ...literal(value)]));
 }
 
-const [PUT, RANGE] = [headersOf('Put'), headersOf('Range')];
+export const PUT = headersOf('KV/Put');
+export const RANGE = headersOf('KV/Range');
 
 /** Encodes a gRPC message whose protobuf has the key in field 1 and the value in field 2. */
 function messageOf(key: string, value: Buffer | undefined): Buffer {
@@ -59,7 +60,14 @@ function messageOf(key: string, value: Buffer | undefined): Buffer {
   return message;
 }
 
+interface ReplyReader {
+  onData(data: Buffer): void;
+  /** True for a streaming call, whose request does not end the stream. */
+  readonly staysOpen?: boolean;
+}
+
 interface Call {
+  readonly reader: ReplyReader | undefined;
   readonly done: Done;
   /** The part of the request that flow control has held back. */
   unsent: Buffer;
@@ -69,7 +77,7 @@ interface Call {
   hasReply: boolean;
 }
 
-class GrpcConnection implements Connection {
+export class GrpcConnection implements Connection {
   readonly #socket: Socket;
   readonly #calls = new Map<number, Call>();
   #nextStream = 1;
@@ -97,16 +105,20 @@ class GrpcConnection implements Connection {
   }
 
   send(key: string, value: Buffer | undefined, done: Done): void {
+    this.call(value ? PUT : RANGE, messageOf(key, value), done);
+  }
+
+  call(headers: Buffer, request: Buffer, done: Done, reader?: ReplyReader): void {
     if (this.#socket.destroyed) {
       setImmediate(done, this.#failure);
       return;
     }
     const stream = this.#nextStream;
     this.#nextStream += 2;
-    const call = { done, unsent: messageOf(key, value), credit: 0, hasReply: false };
+    const call = { reader, done, unsent: request, credit: 0, hasReply: false };
     this.#calls.set(stream, call);
     this.#socket.cork();
-    this.#socket.write(frame(FRAME.headers, FLAG.endHeaders, stream, value ? PUT : RANGE));
+    this.#socket.write(frame(FRAME.headers, FLAG.endHeaders, stream, headers));
     this.#sendBody(stream, call);
     this.#socket.uncork();
   }
@@ -120,7 +132,7 @@ class GrpcConnection implements Connection {
       const window = Math.min(this.#sendWindow, this.#initialWindow + call.credit);
       const size = Math.min(call.unsent.length, window, PAYLOAD_BYTES_MAX);
       if (size <= 0) return;
-      const flags = size === call.unsent.length ? FLAG.endStream : 0;
+      const flags = size === call.unsent.length && !call.reader?.staysOpen ? FLAG.endStream : 0;
       this.#socket.write(frame(FRAME.data, flags, stream, call.unsent.subarray(0, size)));
       call.unsent = call.unsent.subarray(size);
       call.credit -= size;
@@ -146,6 +158,7 @@ class GrpcConnection implements Connection {
     const call = this.#calls.get(stream);
     if (type === FRAME.data) {
       if (call !== undefined) call.hasReply = true;
+      call?.reader?.onData(payload);
       this.#received += payload.length;
       if (this.#received < RECEIVE_WINDOW / 2) return;
       this.#socket.write(frame(FRAME.window, 0, 0, uint32(this.#received)));

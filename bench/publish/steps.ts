@@ -55,6 +55,7 @@ export const STEPS: readonly Step[] = [
   },
   { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
   sized('mapreduce', 200, '--size 50', '--size 1'),
+  sized('store', 420, '--against etcd', '--against etcd --quick'),
   sized('capacity', 720, '--option servers=9', '--quick'),
   // The CPU use of idle instances is too small to tell from noise.
   {

@@ -1,6 +1,7 @@
 /** Starts the systems that benchmarks compare. Each server is a process on a loopback port. */
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { askServer } from '../../src/services/redis/admin/admin-client.js';
 import type { LinkFaults } from '../framework/options.js';
 import { type Connect, writeOnce } from '../load/connection.js';
 import { connectGrpc } from '../load/grpc-connection.js';
@@ -101,8 +102,8 @@ export async function startControlled(
   return deploy(sandbox, { name: 'Conclave', ports: [port], commands, hasChannel: true });
 }
 
-/** Starts one `conclave serve --join` process per server. */
-export async function startCluster(sandbox: Sandbox, settings: DeploymentSettings) {
+/** The ports and the command lines of one `conclave serve --join` process per server. */
+async function planCluster(sandbox: Sandbox, settings: DeploymentSettings) {
   const { processes = settings.replicas } = settings;
   const [ports, peerPorts] = [await freePorts(processes), await freePorts(processes)];
   const members = peerPorts.map((port) => `127.0.0.1:${port}`).join();
@@ -110,11 +111,39 @@ export async function startCluster(sandbox: Sandbox, settings: DeploymentSetting
     ...serveCommand(sandbox, port, settings),
     ...['--join', members, '--name', `s${index}`, '--peer-port', peerPorts[index] as number],
   ]);
-  const leader = async (): Promise<number> => {
-    const status = await ask(ports[0] as number, ['CONCLAVE.STATUS']);
-    return Number(/"groups":.*?"leader":(?:null|"[^"]*@s(\d+)")/s.exec(status)?.[1] ?? -1);
-  };
-  return deploy(sandbox, { name: 'the Conclave cluster', ports, commands, leader });
+  return { name: 'the Conclave cluster', ports, peerPorts, commands };
+}
+
+function leaderIn(status: string): number {
+  return Number(/"groups":.*?"leader":(?:null|"[^"]*@s(\d+)")/s.exec(status)?.[1] ?? -1);
+}
+
+/** Starts a cluster for Redis clients. */
+export async function startCluster(sandbox: Sandbox, settings: DeploymentSettings) {
+  const plan = await planCluster(sandbox, settings);
+  const leader = () => ask(plan.ports[0] as number, ['CONCLAVE.STATUS']).then(leaderIn);
+  return deploy(sandbox, { ...plan, leader });
+}
+
+/** Starts a cluster for clerks, which connect to the peer ports. */
+export async function startStoreCluster(
+  sandbox: Sandbox,
+  settings: DeploymentSettings,
+): Promise<Pick<Deployment, 'ports' | 'ready'>> {
+  const { name, ports, peerPorts, commands } = await planCluster(sandbox, settings);
+  for (const command of commands) sandbox.spawn([...command.map(String), '--store']);
+  // A server opens its admin port once it accepts writes.
+  const status = (port: number) =>
+    askServer({ host: '127.0.0.1', port }, ['status'], sandbox.signal);
+  const ready = () =>
+    sandbox.until(name, async () => {
+      let leader = -1;
+      for (const port of ports) leader = leaderIn(await status(port));
+      if (leader < 0) throw new Error('there is no leader');
+      return leader;
+    });
+  await ready();
+  return { ports: peerPorts, ready };
 }
 
 /** Starts an etcd cluster with one member per replica. */
