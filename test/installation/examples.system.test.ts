@@ -35,7 +35,8 @@ const COMMAND = ['run', '--silent', 'example'];
 const example = (name: string): Promise<string> => run(clone, 'npm', ...COMMAND, name);
 
 test('an unknown name is refused with the list of examples', { timeout: 0 }, async (t) => {
-  const stderr = 'example bank | leader-election | mapreduce | nextjs | order-service\n';
+  const stderr =
+    'example bank | leader-election | mapreduce | nextjs | order-service | service-discovery\n';
   await t.rejects(example('deploy'), { code: 2, stderr });
 });
 
@@ -60,6 +61,18 @@ test('leader-election elects another process, with a higher token', { timeout: 0
   const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
   t.not(second, first, output);
   t.ok(Number(secondToken) > Number(firstToken));
+});
+
+test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+  const output = await example('service-discovery');
+  t.same(output.match(/\w+ from web-\d/g), [
+    'Hello from web-1',
+    'Hello from web-2',
+    'Hola from web-1',
+    'Hola from web-2',
+    'Hola from web-2',
+  ]);
+  t.match(output, / pass 2\b/, 'its own tests pass');
 });
 
 test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
