@@ -33,7 +33,11 @@ import type { Locks } from './locks.js';
 import type { ShardObserver } from './watch-publisher.js';
 
 /** A query examines at most this many bytes of records, or one record, which keeps turns short. */
-const PAGE_BYTES = limit('kv.pageBytes', 128 * 1024, [1, 128]);
+const PAGE_BYTES = limit('kv.pageBytes', 512 * 1024, [1, 128]);
+/** It also examines at most this many records. */
+const PAGE_RECORDS = limit('kv.pageRecords', 4096, [1, 4]);
+/** A watcher lists all shards at once, so each page has only this share of the records. */
+const WATCHED_ENTRIES_SHARE = 1 / 8;
 const PAGE_HEAD_BYTES = 18;
 
 /** The value that watchers see for a lock: the token, a space, and the owner. */
@@ -157,7 +161,8 @@ export class EntryOperations {
     }
     if (!isListing) return page.finish();
     const lockName = lockNameIn(prefix);
-    if (lockName === undefined) return this.#list({ prefix, nextKey, keysMax: Infinity }, page);
+    const keysMax = page.records.length + WATCHED_ENTRIES_SHARE * PAGE_RECORDS();
+    if (lockName === undefined) return this.#list({ prefix, nextKey, keysMax }, page);
     const holder = nextKey > prefix ? undefined : this.#locks.holder(lockName, 0);
     if (holder === undefined) return page.finish();
     page.add({ type: 'entry', key: prefix, revision, value: holderValue(holder) });
@@ -177,6 +182,7 @@ class PageBuilder {
   isComplete = true;
   sizeBytes = PAGE_HEAD_BYTES;
   #examinedBytes = 0;
+  #examinedCount = 0;
   #hasExpiredKey = false;
 
   constructor(history: number, revision: number, nowMicros: number) {
@@ -185,11 +191,11 @@ class PageBuilder {
     this.nowMicros = nowMicros;
   }
 
-  /** Counts a record toward `PAGE_BYTES`. Returns false if it belongs to the next page. */
+  /** Counts a record toward the limits. Returns false if it belongs to the next page. */
   examine(record: KeyRecord): boolean {
-    const isFirst = this.#examinedBytes === 0;
     this.#examinedBytes += recordBytes(record);
-    return isFirst || this.#examinedBytes <= PAGE_BYTES();
+    if (++this.#examinedCount === 1) return true;
+    return this.#examinedBytes <= PAGE_BYTES() && this.#examinedCount <= PAGE_RECORDS();
   }
 
   add(record: KeyRecord, item?: Item): void {

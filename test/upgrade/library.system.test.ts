@@ -83,6 +83,16 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await held.release();
   t.ok((await waiting).token > held.token, 'a new waiter gets a lock from an old leader');
 
+  const notYet = { code: 'REFUSED', message: /on every server: upgrade them first/ };
+  await t.rejects(a.clerk().put('k', 'v', { ttlMs: 1 }), notYet);
+  await t.rejects(a.clerk().atomic({ deletes: ['k'] }), notYet);
+  await t.rejects(a.clerk().keepAlive('k', 'v'), notYet);
+  await t.rejects(a.clerk().getEntry('k'), notYet);
+  await t.rejects(a.clerk().list().next(), notYet);
+  await t.rejects(a.clerk().watch().next(), notYet);
+  const tagged = ['{t}old', 'x{t}new'] as const;
+  await b.clerk().put(tagged[0], 'from an old client');
+
   const backup = join(t.testdirName, 'backup');
   await t.rejects(a.backup(backup), { code: 'REFUSED', message: /recover --data DIR --output/ });
 
@@ -115,9 +125,13 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await b.clerk().put('after', 'upgrade');
   t.equal((await b.admin().status()).clusterVersion, 4, 'the other server follows');
   t.ok(log.some((it) => /^b: the cluster version is now 4/.test(it)));
+  await b.clerk().atomic({ puts: [{ key: tagged[1], value: 'v' }] });
+  const entries = await b.clerk().getEntries(tagged);
+  t.match(entries, [{ value: 'from an old client' }, { value: 'v' }]);
 
   await refused('old', 'c', /upgraded to version 4: upgrade this server to release/);
   c = await start('new', 'c');
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');
+  t.strictSame(await c.clerk().getEntries(tagged), entries, 'with the same revisions');
 });

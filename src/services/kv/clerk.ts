@@ -46,8 +46,7 @@ import {
 import { Election } from './election.js';
 import { textOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing } from './entries/listing.js';
-import type { WatchHub } from './entries/watch-hub.js';
-import { type Change, Watcher, type WatchOptions } from './entries/watcher.js';
+import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
 import { type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
 import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
@@ -98,7 +97,7 @@ export interface ClerkHost {
   readonly locks?: LockHub;
   /** Whether every server has the operations that use revisions; default true. */
   readonly isUpgraded?: () => boolean;
-  readonly watches?: () => WatchHub;
+  readonly watch?: OpenWatch;
 }
 
 /**
@@ -284,7 +283,7 @@ export class Clerk {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       checkOptions('watch', options, { prefix: 0, cursor: 0, signal: 0 });
       const { prefix = '', cursor } = options;
-      return new Watcher(this.#watches(), { prefix: checkedKey(prefix), cursor }, onReady);
+      return this.#watch({ prefix: checkedKey(prefix), cursor }, onReady);
     });
   }
 
@@ -338,7 +337,7 @@ export class Clerk {
       client: this.#router.of(name),
       storeClient: this.#storeRouter.of(name),
       session: this.#locks,
-      watches: () => this.#watches(),
+      watch: this.#watch,
       timeoutMs: this.#options.timeoutMs,
     };
   }
@@ -350,11 +349,11 @@ export class Clerk {
     throw new ConclaveError('REFUSED', message);
   }
 
-  #watches(): WatchHub {
+  readonly #watch: OpenWatch = (options, onReady) => {
     this.#assertUpgraded('watch');
-    if (this.#host.watches === undefined) throw usage('only the clerk of a store can watch');
-    return this.#host.watches();
-  }
+    if (this.#host.watch === undefined) throw usage('only the clerk of a store can watch');
+    return this.#host.watch(options, onReady);
+  };
 
   #entries(
     method: string,

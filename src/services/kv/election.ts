@@ -14,7 +14,7 @@ import type { BaseClient, RequestOptions } from '../../store/clients/base-client
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
 import { msToRenewal, Renewer } from './entries/renewer.js';
-import { Watcher } from './entries/watcher.js';
+import type { Change } from './entries/watcher.js';
 import { leaseSignal } from './lease-signal.js';
 import { type HeldLock, Lock, type LockContext } from './lock.js';
 import { SourceIterator } from './source-iterator.js';
@@ -97,13 +97,13 @@ export class Election {
     return new SourceIterator(this.#context.client, signalOf(options), (onReady) => {
       refuseMisspelt('watch', options, { signal: true });
       const prefix = lockKey(byteStringOf(this.#lock.name));
-      return leadersOf(new Watcher(this.#context.watches(), { prefix }, onReady));
+      return leadersOf(this.#context.watch({ prefix }, onReady));
     });
   }
 }
 
 /** Converts the changes of a lock's key, whose value is the token, a space, and the owner. */
-function leadersOf(watcher: Watcher): Source<Leader | null> {
+function leadersOf(watcher: Source<Change>): Source<Leader | null> {
   let hasYielded = false;
   const take = (): Leader | null | undefined => {
     const change = watcher.take();

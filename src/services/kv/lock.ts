@@ -19,7 +19,7 @@ import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
 import { GUARANTEED_SHARE } from './entries/renewer.js';
-import type { WatchHub } from './entries/watch-hub.js';
+import type { OpenWatch } from './entries/watcher.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
@@ -64,8 +64,7 @@ export interface LockContext {
   /** The store's client, which stays open to release locks while the clerk closes. */
   readonly storeClient: BaseClient;
   readonly session: LockSession;
-  /** Throws if the store cannot be watched yet. */
-  readonly watches: () => WatchHub;
+  readonly watch: OpenWatch;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
 }

@@ -15,6 +15,7 @@ import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
 import { notificationsOf } from '../../store/store-access.js';
 import { Clerk, type ClerkOptions } from './clerk.js';
 import { WatchHub } from './entries/watch-hub.js';
+import { type OpenWatch, Watcher } from './entries/watcher.js';
 import { groupRouter, type KeyRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
 import { LockHub } from './lock-session.js';
@@ -83,7 +84,7 @@ export class KvServer {
   clerk(options: ClerkOptions = {}): Clerk {
     warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
     const router = this.#newRouter(`clerk-${this.#clerks.length + 1}`);
-    const clerk = new Clerk(router, options, { locks: this.#locks, watches: this.#watchHub });
+    const clerk = new Clerk(router, options, { locks: this.#locks, watch: this.#watch });
     this.#clerks.push(clerk);
     return clerk;
   }
@@ -94,10 +95,10 @@ export class KvServer {
     return groupRouter(new RsmEndpoint(system.endpoint(name), () => system.now(), options));
   }
 
-  readonly #watchHub = (): WatchHub => {
+  readonly #watch: OpenWatch = (options, onReady) => {
     const notifications = notificationsOf(this.#system);
     this.#watches ??= new WatchHub(this.#newRouter('watch-client'), notifications, THREAD_LOOP);
-    return this.#watches;
+    return new Watcher(this.#watches, options, onReady);
   };
 
   /** Closes the clerks and stops the server. Its data is lost. */

@@ -21,6 +21,7 @@ import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
 import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
 import { WatchHub } from './entries/watch-hub.js';
+import { type OpenWatch, Watcher } from './entries/watcher.js';
 import { type KeyRouter, shardRouter } from './key-router.js';
 import { KV_CONTENT } from './kv-content.js';
 import { LockHub } from './lock-session.js';
@@ -87,8 +88,9 @@ export async function startStore(options: StoreOptions = {}): Promise<KvStore> {
 }
 
 /**
- * Connects to servers that run `startStore` with `join`. This process runs no replicas, so the
- * methods that control them fail with `USAGE`. Rejects with `UNREACHABLE` or `REFUSED`.
+ * Connects to servers that run `conclave serve --store`, or `startStore` with `join`. This process
+ * runs no replicas, so the methods that control them fail with `USAGE`. Rejects with `UNREACHABLE`
+ * or `REFUSED`.
  *
  * @example
  * const store = await connectStore({ servers: ['a:6370', 'b:6370'], certs: 'certs/apps/shop' });
@@ -137,9 +139,11 @@ export class KvStore extends StoreHandle {
     const { assertCapacity, lastShortage } = store;
     const isUpgraded = () => store.clusterVersion() > CLUSTER_VERSION_3;
     const limitsValues = () => store.isCluster && isUpgraded();
-    const watches = () =>
-      (this.#watches ??= new WatchHub(this.#sharedRouter(), store, THREAD_LOOP));
-    this.#host = { assertCapacity, lastShortage, limitsValues, locks, isUpgraded, watches };
+    const watch: OpenWatch = (options, onReady) => {
+      this.#watches ??= new WatchHub(this.#sharedRouter(), store, THREAD_LOOP);
+      return new Watcher(this.#watches, options, onReady);
+    };
+    this.#host = { assertCapacity, lastShortage, limitsValues, locks, isUpgraded, watch };
     const releaseLocks = () => {
       const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
       return hasLocks ? released : undefined;

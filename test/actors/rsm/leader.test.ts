@@ -195,3 +195,19 @@ test('rsm leader: background work runs only while the node leads', async (t) => 
   leader.rsm.resigned();
   t.equal(leader.turn().proposals.length, 0);
 });
+
+test('rsm leader: continuous writes do not postpone an expiry in another shard', async (t) => {
+  const leader = leaderWithLock(HOUR, SECOND);
+  const { machine, timeMicros } = leader.rsm.replicated;
+  t.equal(leader.write(PUT).commit().turn().proposals.length, 0);
+  machine.dueMicros = () => timeMicros;
+  leader.now += SECOND;
+  t.equal(leader.write(PUT).commit().turn().proposals.length, 1, 'a time entry');
+});
+
+test('rsm leader: a read waits only for the expiries that were due when it arrived', async (t) => {
+  const leader = leaderWithExpiredLock().readLock();
+  leader.write(encodeAcquire('lock', 'next', SECOND));
+  leader.now += 2 * SECOND;
+  t.strictSame(leader.turn().commit().takeAnswers(), ['done', 'done']);
+});

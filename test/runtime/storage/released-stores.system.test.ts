@@ -6,6 +6,7 @@ import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { restore, startDurable, startReplicated, startStore } from '../../../src/index.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { WireClient } from '../../services/redis/wire-client.js';
+import { checkRevisions } from '../../upgrade/revisions.js';
 import { LONG, order, range } from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';
 
@@ -96,6 +97,7 @@ for (const release of RELEASES) {
         await Promise.all(range(400).map((at) => clerk.get(`key-${at}`))),
         range(400).map((at) => `value-${at}`),
       );
+      await checkRevisions(t, clerk, 400);
       await store.close();
     }
     const stateMachine = join(root, release, 'tally.mjs');

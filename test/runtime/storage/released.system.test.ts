@@ -4,6 +4,7 @@ import { startStore } from '../../../src/services/kv/index.js';
 import { RaftCluster } from '../../../src/services/raft/index.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { WireClient } from '../../services/redis/wire-client.js';
+import { checkRevisions } from '../../upgrade/revisions.js';
 import { unpackReleased } from './released-data.js';
 
 file.setTimeout(0);
@@ -21,6 +22,7 @@ test('released: a store of one group has all its keys', async (t) => {
     values,
     keys.map((at) => (at === 0 ? 'value-0!?' : `value-${at}`)),
   );
+  await checkRevisions(t, clerk, 300);
 });
 
 test('released: a store of two groups has all its keys, and its shards where they were', async (t) => {
@@ -33,6 +35,7 @@ test('released: a store of two groups has all its keys, and its shards where the
     values,
     keys.map((at) => `value-${at}`),
   );
+  await checkRevisions(t, clerk, 200);
   const { owners } = await store.admin().query();
   t.same([owners[4], owners[5]], [1, 1]);
 });

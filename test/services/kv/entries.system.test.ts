@@ -51,7 +51,7 @@ async function checkKeys(t: Test, clerk: Clerk): Promise<void> {
   t.equal(await clerk.get(seen.key), 'user 2');
 
   const keys = ['u/', 'u/\0', 'u/a', 'u/{}x', 'u/{é}1', 'u/{é}2', 'u/\uffff', 'u/😀'];
-  await Promise.all([...keys, 'u', 'u0'].map((key) => clerk.put(key, key.repeat(12_000))));
+  await Promise.all([...keys, 'u', 'u0'].map((key) => clerk.put(key, key.repeat(40_000))));
   t.strictSame(await keysOf(clerk.list({ prefix: 'u/' })), keys);
   t.strictSame(await keysOf(clerk.list({ after: 'u/', limit: 2 })), keys.slice(1, 3));
   t.strictSame(await keysOf(clerk.list({ prefix: 'u/{é}' })), keys.slice(4, 6));

@@ -43,7 +43,7 @@ class CutStore extends BaseClient<Asked> {
 
   context(timeoutMs?: number): LockContext {
     const session = new LockSession(this.#hub);
-    return { client: this, storeClient: this, session, timeoutMs, watches: () => assert.fail() };
+    return { client: this, storeClient: this, session, timeoutMs, watch: () => assert.fail() };
   }
 
   clerk(): Clerk {

@@ -48,6 +48,15 @@ test('sleep: a lock expires while its group sleeps, and a request wakes the grou
   t.equal(await clerk.fetchAppend('k', '!'), 'v');
 });
 
+test('sleep: a group sleeps while it is watched, and its watcher sees an expiry', async (t) => {
+  const { kv, clerk } = await sleepingStore(t);
+  const watch = clerk.watch({ prefix: 'brief' });
+  await watch.next();
+  await untilAsleep(kv.network);
+  await clerk.put('brief', 'v', { ttlMs: 1000 });
+  for (const type of ['put', 'delete']) t.match((await watch.next()).value, { type });
+});
+
 test('sleep: a leader that is cut off steps down and is replaced, without a request', async (t) => {
   const { kv, clerk, leader, replicas } = await sleepingStore(t);
   for (const other of kv.nodes) kv.network.cut(leader, other);

@@ -9,7 +9,7 @@ import { usage } from '../../../runtime/support/errors.js';
 import { cursorExpired, OTHER_STORE } from './query.js';
 
 const START: WatchPosition = { history: 0, revision: 0, isListing: true, nextKey: '' };
-const PART = /^\.([\da-z]+)-(\d+)(?:-([\da-f]*))?$/;
+const PART = /^\.(\d+)-(\d+)(?:-([\da-f]*))?$/;
 const INVALID = 'cursor must be the cursor of a change from a watch with the same prefix';
 
 export class Cursor {
@@ -50,15 +50,15 @@ export class Cursor {
 }
 
 function formatPosition({ history, revision, isListing, nextKey }: WatchPosition): string {
-  const part = `.${history.toString(36)}-${revision}`;
+  const part = `.${history}-${revision}`;
   if (!isListing) return part;
   const hex = Array.from(nextKey, (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0'));
   return `${part}-${hex.join('')}`;
 }
 
 function parsePosition(part: string): WatchPosition {
-  const [, id = '', digits, hex] = PART.exec(part) ?? [];
-  const history = Number.parseInt(id, 36);
+  const [, id, digits, hex] = PART.exec(part) ?? [];
+  const history = Number(id);
   const revision = Number(digits);
   if (!Number.isSafeInteger(history) || !Number.isSafeInteger(revision)) throw usage(INVALID);
   if (history === 0) return START;

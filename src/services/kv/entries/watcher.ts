@@ -29,6 +29,9 @@ export type Change = Readonly<
   | { type: 'synced'; key?: undefined; value?: undefined; revision?: undefined; cursor: string }
 >;
 
+/** Starts a watch. Its prefix is a byte string. */
+export type OpenWatch = (options: WatchOptions, onReady: () => void) => Source<Change>;
+
 /** With this much in its buffer, a watcher leaves further changes in the store's change log. */
 const BUFFER_BYTES = limit('kv.watchBufferBytes', 4 * 1024 * 1024, [1, 1024]);
 const CHANGE_BYTES = 200;
