@@ -5,11 +5,14 @@
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { blob, count, list, struct, u32, type ValueOf, view } from '../codec/schema.js';
-import { KEY_RECORD, type KeyRecord, NO_VALUE, recordBytes } from './entry-commands.js';
+import { HISTORY_BYTES_MAX, KEY_RECORD, type KeyRecord, NO_VALUE, recordBytes } from './entry-commands.js';
 import { PrefixCover } from './prefix-cover.js';
 
 const BLOCK_BYTES = limit('kv.historyBlockBytes', 16 * 1024, [1, 128]);
 const RETENTION_MICROS = 3_600_000_000;
+/** For this long the log may exceed its size by a factor, so that watchers survive a burst. */
+const BURST_MICROS = 5_000_000;
+const BURST_FACTOR = 8;
 /** A value above this share of the log is left out, so that it does not displace other changes. */
 const VALUE_SHARE = 1 / 4;
 
@@ -53,6 +56,16 @@ export class ChangeLog {
     return this.#sizeBytes;
   }
 
+  /** The bytes beyond the log's normal size. */
+  get burstBytes(): number {
+    return Math.max(0, this.#sizeBytes - this.#bytesMax);
+  }
+
+  /** When all of a burst can be dropped, or Infinity. */
+  get dueMicros(): number {
+    return this.burstBytes > 0 ? (this.#blocks.at(-1) as Block).timeMicros + BURST_MICROS : Infinity;
+  }
+
   add(change: KeyRecord, timeMicros: number): void {
     const isLarge = change.value.length > VALUE_SHARE * this.#bytesMax;
     const record: KeyRecord = isLarge ? { ...change, type: 'largePut', value: NO_VALUE } : change;
@@ -67,13 +80,17 @@ export class ChangeLog {
     block.revision = record.revision;
     block.timeMicros = timeMicros;
     this.#sizeBytes += sizeBytes;
-    while (this.#sizeBytes > this.#bytesMax) this.#dropOldest();
+    const burstBytesMax = Math.min(BURST_FACTOR * this.#bytesMax, HISTORY_BYTES_MAX());
+    while (this.#sizeBytes > burstBytesMax) this.#dropOldest();
   }
 
-  /** Drops at most one block, so that no command takes long. */
-  expire(timeMicros: number): void {
-    if (this.#blocks.length === 0) return;
-    if ((this.#blocks[0] as Block).timeMicros + RETENTION_MICROS <= timeMicros) this.#dropOldest();
+  /** Drops up to `blocksMax` old blocks. */
+  expire(timeMicros: number, blocksMax: number): void {
+    for (let left = blocksMax; left > 0 && this.#blocks.length > 0; left--) {
+      const ageMicros = timeMicros - (this.#blocks[0] as Block).timeMicros;
+      if (ageMicros < (this.burstBytes > 0 ? BURST_MICROS : RETENTION_MICROS)) return;
+      this.#dropOldest();
+    }
   }
 
   /** Yields the retained changes whose revision is above this one. */
@@ -106,8 +123,10 @@ export class ChangeLog {
     this.#sizeBytes -= records.sizeBytes;
     const reader = new ByteReader(records.finishInPlace());
     while (!reader.isAtEnd) {
-      const { key, revision } = KEY_RECORD.read(reader);
-      this.dropped.add(key, revision);
+      // Unlike `KEY_RECORD.read`, this creates no record and no view of the value.
+      reader.u8();
+      this.dropped.add(reader.byteString(), reader.number());
+      reader.skip();
     }
   }
 }

@@ -13,6 +13,8 @@ import { type KeyRecord, NO_VALUE } from './entry-commands.js';
 import { contentOf, type Item, ItemTable, type KeyedItem } from './item-table.js';
 
 const DEADLINE_HEAP_BYTES = 100;
+/** Dropping a block of the change log takes about as long as deleting this many keys. */
+const KEYS_PER_BLOCK = 64;
 
 export class KeyStore {
   /** Other classes only read the table. */
@@ -37,16 +39,20 @@ export class KeyStore {
     return this.#deadlines.dueMicros;
   }
 
-  /** The change log does not count: it has its own limit, and deleting keys would not shrink it. */
+  /** The change log's normal size does not count, because deleting keys would not reduce it. */
   get memoryUse(): MemoryUse {
-    const { use } = this.items;
-    return { ...use, heapBytes: use.heapBytes + DEADLINE_HEAP_BYTES * this.#deadlines.size };
+    const { keys, heapBytes, bufferBytes } = this.items.use;
+    return {
+      keys,
+      heapBytes: heapBytes + DEADLINE_HEAP_BYTES * this.#deadlines.size,
+      bufferBytes: bufferBytes + this.log.burstBytes,
+    };
   }
 
   /** Sets the time, and deletes up to `keysMax` expired keys. Call this before every command. */
   sweep(timeMicros: number, keysMax: number): void {
     this.#timeMicros = timeMicros;
-    this.log.expire(timeMicros);
+    this.log.expire(timeMicros, keysMax / KEYS_PER_BLOCK);
     for (let left = keysMax; left > 0 && this.dueMicros <= timeMicros; left--) {
       this.delete(this.#deadlines.firstName);
     }

@@ -165,6 +165,7 @@ test('a shard behaves like a map with a list of changes, across snapshots and mo
     'kv.leafKeys': 3,
     'kv.smallValueBytes': 6,
     'kv.pageBytes': 60,
+    'kv.historyBytes': 500,
     'kv.historyBlockBytes': 60,
     'kv.coverPrefixes': 3,
     'kv.wholeSnapshotBytes': 1,
@@ -211,11 +212,15 @@ test('the change log is bounded, and expires only the positions that lose a chan
   for (let at = 0; at < 5000; at++) shard.put(`app/cache/${at % 500}`, 'x'.repeat(20));
   shard.put('app/config', 'new');
   shard.move();
+  t.equal(shard.read(changes('app/', 2))?.[0], OK, 'a burst is kept for a while');
+  const { bufferBytes } = shard.machine.memoryUse();
+  shard.pass(5_000_000);
+  t.ok(shard.machine.memoryUse().bufferBytes < bufferBytes - 200_000, 'and counts as memory');
   t.ok(shard.snapshot().length < 80_000);
   t.strictSame(linesOf(shard.page(changes('app/config', 2))), ['put app/config=new @5003']);
   t.equal(shard.read(changes('app/config', 1))?.[0], CHANGES_DROPPED);
   t.equal(shard.read(changes('app/', 2))?.[0], CHANGES_DROPPED);
-  for (let block = 0; block < 4; block++) shard.pass(3_600_000_000);
+  shard.pass(3_600_000_000);
   t.equal(shard.read(changes('app/config', 2))?.[0], CHANGES_DROPPED, 'after an hour');
   shard.put('large', 'x'.repeat(50_000));
   t.equal(shard.page(changes('', 5003)).records[0]?.value.length, 50_000);
