@@ -5,7 +5,13 @@
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { blob, count, list, struct, u32, type ValueOf, view } from '../codec/schema.js';
-import { HISTORY_BYTES_MAX, KEY_RECORD, type KeyRecord, NO_VALUE, recordBytes } from './entry-commands.js';
+import {
+  HISTORY_BYTES_MAX,
+  KEY_RECORD,
+  type KeyRecord,
+  NO_VALUE,
+  recordBytes,
+} from './entry-commands.js';
 import { PrefixCover } from './prefix-cover.js';
 
 const BLOCK_BYTES = limit('kv.historyBlockBytes', 16 * 1024, [1, 128]);
@@ -63,7 +69,9 @@ export class ChangeLog {
 
   /** When all of a burst can be dropped, or Infinity. */
   get dueMicros(): number {
-    return this.burstBytes > 0 ? (this.#blocks.at(-1) as Block).timeMicros + BURST_MICROS : Infinity;
+    return this.burstBytes > 0
+      ? (this.#blocks.at(-1) as Block).timeMicros + BURST_MICROS
+      : Infinity;
   }
 
   add(change: KeyRecord, timeMicros: number): void {

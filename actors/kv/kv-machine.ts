@@ -133,7 +133,11 @@ export class KvMachine implements StateMachine {
   }
 
   dueMicros(): number | undefined {
-    const dueMicros = Math.min(this.#keys.dueMicros, this.#keys.log.dueMicros, this.#locks.dueMicros);
+    const dueMicros = Math.min(
+      this.#keys.dueMicros,
+      this.#keys.log.dueMicros,
+      this.#locks.dueMicros,
+    );
     return Number.isFinite(dueMicros) ? dueMicros : undefined;
   }
 

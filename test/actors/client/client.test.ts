@@ -9,6 +9,7 @@ import {
   readEntry,
 } from '../../../actors/rsm/wire.js';
 import { collect } from '../../garbage.js';
+import { withLimitValues } from '../../limit-values.js';
 
 const SETTINGS = {
   nodes: ['a', 'b', 'c'],
@@ -204,7 +205,7 @@ test('rsm client: abandoning a request frees capacity for waiting requests', (t)
   const out = Array.from({ length: window }, () => table.ask('once', 'x'));
   table.open();
   table.ask('once', 'y');
-  table.client.flush();
+  withLimitValues({ 'client.flushBytes': Infinity }, () => table.client.flush());
   const numbersSent = () => table.sent.flatMap(({ payload }) => commandsOf(payload)).length;
   t.equal(numbersSent(), window);
   for (const request of out) table.client.giveUp(request);

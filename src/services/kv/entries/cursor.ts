@@ -1,6 +1,6 @@
 /**
  * A watcher's position in each of its shards. As text, it is a hash of the prefix, followed by
- * `.HISTORY-REVISION` for each shard, with `-NEXTKEY` while that shard is being listed.
+ * each shard's history id and revision, and its next key while that shard is being listed.
  */
 import { bytesOf } from '../../../../actors/codec/byte-strings.js';
 import { sha1 } from '../../../../actors/codec/sha1.js';
