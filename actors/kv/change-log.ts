@@ -14,7 +14,7 @@ import {
 } from './entry-commands.js';
 import { PrefixCover } from './prefix-cover.js';
 
-const BLOCK_BYTES = limit('kv.historyBlockBytes', 16 * 1024, [1, 128]);
+export const BLOCK_BYTES = limit('kv.historyBlockBytes', 16 * 1024, [1, 128]);
 const RETENTION_MICROS = 3_600_000_000;
 /** For this long the log may exceed its size by a factor, so that watchers survive a burst. */
 const BURST_MICROS = 5_000_000;

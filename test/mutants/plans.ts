@@ -30,7 +30,9 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^machines\/(topology|store)\//, ['servers']],
   [/^actors\/client\/|\/rsm\/client/, ['kv', ...SHARDS]],
   [/\/(mover|shards)\/|\/adaptive-timeout/, SHARDS],
-  [/\/(kv|rsm)\//, RSM],
+  [/\/kv\/(change-log|entry-|key-order|prefix-cover|watch-)/, ['entries']],
+  [/\/kv\//, ['entries', ...RSM]],
+  [/\/rsm\//, RSM],
 ];
 
 const EVERYTHING = ['raft', 'kv', 'shards', 'redis', 'mapreduce'];

@@ -87,6 +87,19 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
   S19: ['identical replicas', 'Replicas that have applied the same entries have the same state.'],
 
+  // Watches, lists, transactions and expiring keys.
+  S120: [
+    'gapless watch',
+    "A watcher gets the store's state, then each change once, in shard order.",
+  ],
+  S121: ['lasting cursors', 'A cursor expires only if its changes no longer fit in the log.'],
+  S122: ['unique revisions', "A key's revision increases with each write, even after a delete."],
+  S123: ['complete lists', 'A list is ordered, and has each key that exists throughout once.'],
+  S124: ['conserved total', 'Transfers between accounts never change their total.'],
+  S125: ['kept keys', "A kept key outlasts its owner's signal, and no former owner affects it."],
+  L22: ['watchers catch up', "Every watcher's copy comes to equal the store."],
+  L23: ['keys expire', 'Every key with a TTL is deleted, even in an idle store.'],
+
   // Shards.
   S20: ['one owner', 'At most one group serves a shard.'],
   S21: ['configuration order', 'A group applies configurations one at a time, in order.'],

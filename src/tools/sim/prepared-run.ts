@@ -20,7 +20,7 @@ import { Simulation } from './simulation.js';
 import { smallLimits } from './small-limits.js';
 
 const DEFAULT_DURATION_MICROS = 30_000_000;
-/** The number of scenarios that `swarm` picked from in version 0.2.0. */
+/** The number of scenarios that `swarm` picked from in version 0.2.0. The last is retired. */
 const RELEASED_SCENARIOS = 9;
 
 export interface RunOptions {
@@ -223,9 +223,11 @@ export function chooseScenario(choice: string | Scenario, seed: bigint): Scenari
   if (typeof choice !== 'string') return choice;
   if (choice !== 'swarm') return findScenario(choice);
   // A seed keeps the scenario that it had in earlier releases, unless that scenario is retired.
+  // The newer scenarios share the seeds of the retired one.
   const random = stream(seed, 'swarm');
-  const slot = random.below(Math.max(RELEASED_SCENARIOS, SCENARIOS.length));
-  return SCENARIOS[slot] ?? random.pick(SCENARIOS);
+  const slot = random.below(RELEASED_SCENARIOS);
+  const isRetired = slot === RELEASED_SCENARIOS - 1;
+  return isRetired ? random.pick(SCENARIOS.slice(slot)) : (SCENARIOS[slot] as Scenario);
 }
 
 function checkOptions(

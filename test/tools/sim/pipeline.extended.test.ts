@@ -46,9 +46,10 @@ test('pipeline: every injected bug is caught within 200 seeds', (t) => {
   t.end();
 });
 
-test('swarm: seeds choose each scenario about equally often', (t) => {
+test('swarm: each scenario gets its share of the seeds', (t) => {
   const counts = new Map<string, number>(SCENARIOS.map(({ name }) => [name, 0]));
-  const seeds = 60 * SCENARIOS.length;
+  const sharing = ['remote', 'entries'];
+  const seeds = 60 * (SCENARIOS.length - sharing.length + 1);
   for (let seed = 1; seed <= seeds; seed++) {
     const { scenario } = simulate({
       seed,
@@ -58,6 +59,9 @@ test('swarm: seeds choose each scenario about equally often', (t) => {
     });
     counts.set(scenario, (counts.get(scenario) ?? 0) + 1);
   }
-  for (const [name, count] of counts) t.ok(Math.abs(count - 60) < 30, `${name} ${count} times`);
+  for (const [name, count] of counts) {
+    const share = sharing.includes(name) ? 60 / sharing.length : 60;
+    t.ok(Math.abs(count - share) < share / 2, `${name} ${count} times`);
+  }
   t.end();
 });

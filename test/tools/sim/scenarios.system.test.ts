@@ -21,6 +21,7 @@ const BATCHES: Readonly<Record<string, readonly [seeds: number, bug: string]>> =
   shards: [2, 'J2-early-copy'],
   servers: [4, 'D13-old-disk-serves'],
   remote: [6, 'keeps-silent-server'],
+  entries: [4, 'watch-repeats-change'],
 };
 
 for (const scenario of SCENARIOS) {

@@ -1,6 +1,7 @@
 /** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { Scenario } from '../scenario.js';
+import { entriesScenario } from './entries/entries.js';
 import { exactlyOnce } from './exactly-once.js';
 import { identityScenario } from './identity.js';
 import { kvScenario } from './kv/kv.js';
@@ -30,6 +31,7 @@ export const SCENARIOS: readonly Scenario[] = [
   shardsScenario,
   serversScenario,
   remoteScenario,
+  entriesScenario,
 ];
 
 /** Scenarios that `swarm` never picks: the interactive ones, and variants of those above. */

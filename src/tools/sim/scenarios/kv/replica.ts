@@ -4,6 +4,7 @@
  */
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
+import type { LeaderWork } from '../../../../../actors/rsm/leader-work.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { type Session, Sessions } from '../../../../../actors/rsm/sessions.js';
@@ -51,6 +52,7 @@ export interface ReplicaParts {
   readonly sessions: (ttlMicros: number, replica: ReplicaContext) => Sessions;
   readonly waiters: (replica: ReplicaContext) => Waiters;
   readonly service: typeof WatchedRsm;
+  readonly work?: LeaderWork;
   /** See `Pace`. */
   readonly yieldsAtStartup?: boolean;
   readonly time?: (
@@ -212,6 +214,7 @@ export function replicaPorts(
       complete: completionsOf(context),
       snapshot: snapshotsOf(context, 1, () => service, checkState),
       replay: replayBudgetOf(context, snapshots),
+      ...(parts.work && { work: parts.work }),
     };
     const replica = { name, checkers, clock, wallClocks };
     const service: WatchedRsm = new parts.service(options, host, parts, context, replica);

@@ -22,7 +22,7 @@ const COMPARE_MICROS = 350 * MILLI;
  * `wrong`: a minority of the clocks is wrong by up to hours. `steps`: any number of clocks make
  * small steps, as they do under NTP. `scripted`: a schedule makes the steps and checks the TTLs.
  */
-type ClockFaults = 'none' | 'wrong' | 'steps' | 'scripted';
+export type ClockFaults = 'none' | 'wrong' | 'steps' | 'scripted';
 
 export function randomClockFaults(sim: Simulation, bug: unknown): ClockFaults {
   return bug === undefined ? sim.stream('plan.clocks').pick(['wrong', 'steps', 'none']) : 'none';

@@ -7,6 +7,7 @@ import type { ClientHost } from '../../../../../actors/client/host.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import type { Mover, MoverOptions } from '../../../../../actors/mover/mover.js';
 import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
+import type { LeaderWork } from '../../../../../actors/rsm/leader-work.js';
 import type { Replicated } from '../../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
@@ -77,7 +78,9 @@ export interface Cluster {
   /** How much a turn restores or executes; the product's own by default. */
   readonly pace?: Pace | undefined;
   /** Creates the state machine of a shard. */
-  readonly create: () => StateMachine;
+  readonly create: (shard: Shard) => StateMachine;
+  /** Adds to the work of a group's leader. */
+  readonly work?: (mover: Mover, group: GroupMachine) => LeaderWork;
   readonly parts: ShardParts;
   /** See `CheckedParts.clocks`. */
   readonly clocks?: WallClocks;
@@ -273,6 +276,7 @@ export function restoreCheckerOf(sim: Simulation, cluster: Cluster): RestoreChec
 }
 
 export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPorts {
+  const { work = (mover) => mover } = cluster;
   return (context) => {
     const log = smallLog(context.archive);
     const machine = machineOf(cluster, context.name);
@@ -284,7 +288,7 @@ export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPo
       snapshot: snapshotsOf(context, CHUNKS_AT_ONCE, () => service, checkState),
       replay: replayBudgetOf(context, snapshots),
       ...(machine instanceof GroupMachine && {
-        work: new cluster.parts.mover(machine, cluster.mover),
+        work: work(new cluster.parts.mover(machine, cluster.mover), machine),
       }),
       ...(machine instanceof ControllerMachine && { work: new Announcer(machine) }),
     };

@@ -4,12 +4,14 @@
  */
 
 import { concatenate } from '../../../../../actors/codec/bytes.js';
+import { decode } from '../../../../../actors/codec/schema.js';
 import {
   decodeAcquired,
   decodeGot,
   encodeAcquire,
   encodeGet,
 } from '../../../../../actors/kv/commands.js';
+import { encodeOperation, PAGE } from '../../../../../actors/kv/entry-commands.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import {
   type BackupQuery,
@@ -168,14 +170,18 @@ export class Backups {
     return values;
   }
 
-  /** Reads a restored shard. Its versions and fencing tokens must exceed all of the old store's. */
+  /** Reads a restored shard. Its versions, revisions and tokens must exceed the old store's. */
   #read({ machine, timeMicros }: Replicated, floor: number): Uint8Array {
     const context = { index: 2, timeMicros, nowMicros: timeMicros };
     const got = decodeGot(machine.read(encodeGet('key'), context) as Uint8Array);
     const { token } = decodeAcquired(machine.apply(encodeAcquire('lock', '', 1), context)).holder;
-    const lowest = Math.min(token, got?.version ?? Infinity);
+    machine.apply(encodeOperation({ type: 'start', history: 0, historyBytes: 0 }), context);
+    const result = machine.read(encodeOperation({ type: 'get', keys: ['key'] }), context);
+    const page = decode(PAGE, (result as Uint8Array).subarray(1));
+    const revisions = [page, ...page.records].map(({ revision }) => revision);
+    const lowest = Math.min(token, got?.version ?? Infinity, ...revisions);
     if (lowest <= floor) {
-      const detail = `a restored store issued version or token ${lowest}, not one above ${floor}`;
+      const detail = `a restore gave version, revision or token ${lowest}, not above ${floor}`;
       this.#cluster.sim.violate('topology.S96', detail);
     }
     return got?.value ?? new Uint8Array();

@@ -14,7 +14,7 @@ import { RedisMachine } from '../../../../../services/redis/store/redis-machine.
 import type { World } from '../../../scenario.js';
 import type { Simulation } from '../../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
-import { WallClocks } from '../../kv/wall-clocks.js';
+import { type ClockFaults, WallClocks } from '../../kv/wall-clocks.js';
 import { partsOf } from '../../shards/bugs.js';
 import { ShardsChecker } from '../../shards/checker.js';
 import { ShardOperator } from '../../shards/operator.js';
@@ -41,6 +41,10 @@ export interface StorePlan {
   readonly replyBytesMax: number;
   /** Creates the content of a shard. Default: a Redis keyspace. */
   readonly create?: Cluster['create'];
+  /** Default: `replicaPorts`. */
+  readonly portsOf?: typeof replicaPorts;
+  /** Default: none. */
+  readonly clockFaults?: ClockFaults;
 }
 
 export function randomStorePlan({ random, nodes }: World): StorePlan {
@@ -70,6 +74,7 @@ export class PortStore {
   readonly controllers: readonly string[];
   readonly names: readonly string[];
   readonly operator: ShardOperator | undefined;
+  readonly clocks: WallClocks;
   readonly #checker: MovesChecker;
   readonly #groups: readonly GroupId[];
 
@@ -86,7 +91,8 @@ export class PortStore {
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
     const { replyBytesMax, create = () => new RedisMachine({ ...SMALL, replyBytesMax }) } = plan;
     const parts = { ...partsOf(undefined), group };
-    const clocks = new WallClocks(sim, this.names, 'none');
+    const clocks = new WallClocks(sim, this.names, plan.clockFaults ?? 'none');
+    this.clocks = clocks;
     const shared = { checker: this.#checker, rsm, shards, mover, parts, create, clocks };
     for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
     this.operator = new ShardOperator('op1', sim, {
@@ -112,10 +118,10 @@ export class PortStore {
   }
 
   #spawn(sim: Simulation, servers: readonly string[], cluster: Cluster, plan: StorePlan): void {
-    const { options, rsm } = plan;
+    const { options, rsm, portsOf = replicaPorts } = plan;
     const configuration = simpleConfiguration({ voters: servers, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm };
-    const ports = replicaPorts(cluster, restoreCheckerOf(sim, cluster));
+    const ports = portsOf(cluster, restoreCheckerOf(sim, cluster));
     for (const name of servers) sim.spawn(name, { definition: rsmActor }, { input, ports });
   }
 }

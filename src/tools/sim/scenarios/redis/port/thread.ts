@@ -125,6 +125,8 @@ const TIMEOUT_MS = 5_000;
 export class SimEndpoint implements CallingEndpoint {
   /** Returns the reply to a request from an actor. */
   onRequest: (() => Pick<Outgoing, 'kind' | 'payload'>) | undefined;
+  /** Receives a leader's notifications for watchers and for the waiters of locks. */
+  onNotification: ((payload: Uint8Array) => void) | undefined;
   readonly #endpoint: Endpoint;
   readonly #waiters = new Map<number, { readonly to: string; readonly waiter: Waiter }>();
   readonly #numbers: RequestNumbers;
@@ -175,6 +177,8 @@ export class SimEndpoint implements CallingEndpoint {
     if (input.type === 'message' && input.envelope.rpc === 'request' && this.onRequest) {
       const { from: to, correlation } = input.envelope;
       this.#endpoint.send({ ...this.onRequest(), to, rpc: 'reply', correlation });
+    } else if (input.type === 'message' && input.envelope.kind === 'lockWake') {
+      this.onNotification?.(input.envelope.payload);
     } else if (input.type === 'message') this.#take(input.envelope)?.resolve(input.envelope);
     else if (input.type === 'noReply') {
       this.#take(input)?.reject(new ConclaveError('TIMEOUT', `no reply from '${input.to}'`));

@@ -1,0 +1,175 @@
+/** Injected bugs for the `entries` scenario. Each replaces a production class with a subclass. */
+import { concatenate } from '../../../../../actors/codec/bytes.js';
+import { decode, encode } from '../../../../../actors/codec/schema.js';
+import { getOrAdd } from '../../../../../actors/get-or-add.js';
+import { decodeGot, encodeGet, OK } from '../../../../../actors/kv/commands.js';
+import {
+  ENTRY_OPERATION,
+  type EntryOperation,
+  encodeOperation,
+  isEntryOperation,
+  type OperationOf,
+  PAGE,
+} from '../../../../../actors/kv/entry-commands.js';
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import type { ApplyContext, ReadContext } from '../../../../../actors/rsm/state-machine.js';
+import { KeyLease } from '../../../../services/kv/entries/key-lease.js';
+import { type Subscriber, WatchHub } from '../../../../services/kv/entries/watch-hub.js';
+
+export interface EntriesBug {
+  readonly what: string;
+  readonly caughtBy: readonly string[];
+  readonly machine?: typeof KvMachine;
+  readonly hub?: typeof WatchHub;
+  readonly lease?: typeof KeyLease;
+}
+
+/** Returns a state machine that replaces some fields in each operation of one type. */
+function rewriting<Type extends EntryOperation['type']>(
+  type: Type,
+  change: (operation: OperationOf<Type>, machine: KvMachine) => Partial<OperationOf<Type>>,
+): typeof KvMachine {
+  return class extends KvMachine {
+    override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+      return super.apply(this.#rewrite(command), context);
+    }
+
+    override read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
+      return super.read(this.#rewrite(query), context);
+    }
+
+    #rewrite(bytes: Uint8Array): Uint8Array {
+      const operation = isEntryOperation(bytes) ? decode(ENTRY_OPERATION, bytes) : undefined;
+      if (operation === undefined || operation.type !== type) return bytes;
+      return encodeOperation({ ...operation, ...change(operation as OperationOf<Type>, this) });
+    }
+  };
+}
+
+class RevisionReusingMachine extends KvMachine {
+  /** By key and version. */
+  readonly #revisions = new Map<string, number>();
+
+  override read(query: Uint8Array, context: ReadContext): Uint8Array | undefined {
+    const result = super.read(query, context);
+    if (!isEntryOperation(query) || result?.[0] !== OK) return result;
+    const page = decode(PAGE, result.subarray(1));
+    const records = page.records.map((record) => {
+      const got = record.type === 'entry' && super.read(encodeGet(record.key), context);
+      const id = `${record.key} ${got ? decodeGot(got)?.version : -record.revision}`;
+      return { ...record, revision: getOrAdd(this.#revisions, id, () => record.revision) };
+    });
+    return concatenate([Uint8Array.of(OK), encode(PAGE, { ...page, records })]);
+  }
+}
+
+function currentRevision(machine: KvMachine, key: string): number {
+  const query = encodeOperation({ type: 'get', keys: [key] });
+  const result = machine.read(query, { index: 0, timeMicros: 0, nowMicros: 0 }) as Uint8Array;
+  return decode(PAGE, result.subarray(1)).records[0]?.revision ?? 0;
+}
+
+export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
+  'watch-ignores-gaps': {
+    what: 'A watcher uses a push although it has missed the previous one.',
+    caughtBy: ['S120'],
+    hub: class extends WatchHub {
+      override add(subscriber: Subscriber): void {
+        const { pushed } = subscriber;
+        subscriber.pushed = (_, page) => pushed(0, page);
+        super.add(subscriber);
+      }
+    },
+  },
+  'watch-repeats-change': {
+    what: 'A watch resumes at the change of its cursor instead of after it.',
+    caughtBy: ['S120'],
+    machine: rewriting('changes', ({ position }) => ({
+      position: { ...position, revision: Math.max(0, position.revision - 1) },
+    })),
+  },
+  'watch-ignores-silence': {
+    what: 'A client does not subscribe again when the pushes of a leader stop.',
+    caughtBy: ['L22'],
+    hub: class extends WatchHub {
+      constructor(...[router, notifications, loop]: ConstructorParameters<typeof WatchHub>) {
+        super(router, notifications, Object.assign(loop, { every: () => ({}) }));
+      }
+    },
+  },
+  'history-too-short': {
+    what: 'A shard drops changes long before its change log is full.',
+    caughtBy: ['S121'],
+    machine: rewriting('start', () => ({ historyBytes: 500 })),
+  },
+  'revisions-restart': {
+    what: 'A key that is deleted and created again gets its earlier revisions.',
+    caughtBy: ['S122'],
+    machine: RevisionReusingMachine,
+  },
+  'list-repeats-key': {
+    what: 'A page starts at the previous key instead of after it.',
+    caughtBy: ['S123'],
+    machine: rewriting('list', ({ nextKey }) => ({ nextKey: nextKey.slice(0, -1) })),
+  },
+  'list-skips-longer-keys': {
+    what: 'A page skips the keys that start with the previous key.',
+    caughtBy: ['S123'],
+    machine: rewriting('list', ({ nextKey }) => ({ nextKey: nextKey.replace('\0', '\xff') })),
+  },
+  'atomic-checks-one-key': {
+    what: 'A transaction evaluates only its first check.',
+    caughtBy: ['S124'],
+    machine: rewriting('atomic', ({ checks }) => ({ checks: checks.slice(0, 1) })),
+  },
+  'atomic-ignores-absence': {
+    what: 'A transaction skips the checks that require a missing key.',
+    caughtBy: ['S14'],
+    machine: rewriting('atomic', ({ checks }) => ({
+      checks: checks.filter((it) => it.revision > 0),
+    })),
+  },
+  'key-expires-early': {
+    what: 'A key expires after 90% of its TTL.',
+    caughtBy: ['S95'],
+    machine: rewriting('put', ({ ttlMicros }) => ({ ttlMicros: Math.ceil(0.9 * ttlMicros) })),
+  },
+  'idle-keys-stay': {
+    what: 'A key expires only when a request reaches its shard.',
+    caughtBy: ['L23'],
+    machine: class extends KvMachine {
+      override dueMicros(): undefined {}
+    },
+  },
+  'renewal-assumed': {
+    what: 'An owner counts on a renewal that the store has not confirmed.',
+    caughtBy: ['S125'],
+    lease: class extends KeyLease {
+      #isRenewing = false;
+
+      override remainingMs(): number {
+        return super.remainingMs() + (this.#isRenewing ? this.ttlMs : 0);
+      }
+
+      override renew(done: (isHeld: boolean) => void): void {
+        this.#isRenewing = true;
+        super.renew((isHeld) => {
+          this.#isRenewing = false;
+          done(isHeld);
+        });
+      }
+    },
+  },
+  'renews-later-owner': {
+    what: 'A renewal succeeds although another client has written the key since.',
+    caughtBy: ['S125'],
+    machine: rewriting('renew', ({ key }, machine) => ({
+      revision: currentRevision(machine, key),
+    })),
+  },
+  'deletes-later-owner': {
+    what: 'An owner deletes its key on close, although another client has written it since.',
+    caughtBy: ['S125'],
+    machine: rewriting('atomic', ({ puts }) => (puts.length === 0 ? { checks: [] } : {})),
+  },
+};

@@ -1,0 +1,138 @@
+/**
+ * The store of the `entries` scenario: one group, or a controller and groups whose shards move.
+ * Each replica has a production publisher, and reports its states to the timeline.
+ */
+import { stringOf } from '../../../../../actors/codec/byte-strings.js';
+import { decode } from '../../../../../actors/codec/schema.js';
+import { decodeHolder, encodeHolder, OK } from '../../../../../actors/kv/commands.js';
+import { encodeOperation, type KeyRecord, PAGE } from '../../../../../actors/kv/entry-commands.js';
+import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import { WatchPublisher } from '../../../../../actors/kv/watch-publisher.js';
+import { rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import { Sessions } from '../../../../../actors/rsm/sessions.js';
+import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import { PublishingWork } from '../../../../store/replicas/thread/publishing-work.js';
+import type { SimPorts } from '../../sim-ports.js';
+import type { Simulation } from '../../simulation.js';
+import { CORRECT_PARTS, replicaPorts } from '../kv/replica.js';
+import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
+import { RaftChecker } from '../raft/checker.js';
+import { stateIn } from '../raft/service.js';
+import { WakeSource } from '../raft/sleep.js';
+import { PortStore } from '../redis/port/store.js';
+import { RestoreChecker } from '../restore/checker.js';
+import { kvSubject } from '../restore/subjects.js';
+import { type Cluster, replicaPorts as shardedPorts, WatchedGroup } from '../shards/replica.js';
+import type { EntriesBug } from './bugs.js';
+import { ALL_KEYS, type EntriesPlan, LOCK, LOCK_KEY } from './plan.js';
+import type { KeyWrite, Timeline } from './timeline.js';
+
+/** Small chunks let the state change during a snapshot or a move. */
+const SNAPSHOT_SIZES = { wholeBytesMax: 200, chunkBytes: 200 };
+/** At time 0, a read also returns the keys that are overdue. */
+const TIME_ZERO = { index: 0, timeMicros: 0, nowMicros: 0 };
+const GET_ALL = encodeOperation({ type: 'get', keys: ALL_KEYS }).slice();
+
+export interface StoreWorld {
+  readonly sim: Simulation;
+  readonly plan: EntriesPlan;
+  readonly timeline: Timeline;
+  readonly bug: EntriesBug | undefined;
+}
+
+type EntriesStore = Pick<PortStore, 'names' | 'clocks'> &
+  Partial<Pick<PortStore, 'controllers' | 'operator' | 'moves'>>;
+
+export function startReplicas(world: StoreWorld): EntriesStore {
+  const wakes = new WakeSource(world.sim, world.plan.store.options);
+  return world.plan.isSharded ? startSharded(world, wakes) : startGroup(world, wakes);
+}
+
+function startSharded(world: StoreWorld, wakes: WakeSource): EntriesStore {
+  const { sim, plan, bug } = world;
+  const portsOf = (cluster: Cluster, restores?: RestoreChecker): SimPorts =>
+    wakes.connect((context) => {
+      const publisher = new WatchPublisher();
+      const create = (shard: number): KvMachine => observedMachine(world, shard, publisher);
+      const work: Cluster['work'] = (mover, { slots }) => {
+        publisher.servesShard = (shard) => slots[shard]?.serving !== undefined;
+        return new PublishingWork(mover, publisher);
+      };
+      return shardedPorts({ ...cluster, create, work }, restores)(context);
+    });
+  const create = (): KvMachine => new KvMachine(SNAPSHOT_SIZES);
+  const clockFaults = randomClockFaults(sim, bug);
+  return new PortStore(sim, { ...plan.store, create, portsOf, clockFaults }, WatchedGroup);
+}
+
+function startGroup(world: StoreWorld, wakes: WakeSource): EntriesStore {
+  const { sim, plan, timeline, bug } = world;
+  const { options, rsm, replicas } = plan.store;
+  const names = Array.from({ length: replicas }, (_, at) => `n${at + 1}`);
+  const clocks = new WallClocks(sim, names, randomClockFaults(sim, bug));
+  const configuration = simpleConfiguration({ voters: names, learners: [] });
+  const subject = kvSubject(() => new Sessions(rsm.sessionTtlMicros));
+  const checkers = {
+    raft: new RaftChecker(sim, { names, initial: configuration, stateIn }),
+    kv: { applied: () => {}, snapshot: timeline.snapshot.bind(timeline) },
+    restores: new RestoreChecker(sim, 'the store', subject),
+    sometimes: (what: string) => sim.sometimes(what),
+  };
+  const clockOf = (name: string): number => sim.actor(name).clock.now();
+  const ports = wakes.connect((context) => {
+    const publisher = new WatchPublisher();
+    const machine = (): KvMachine => observedMachine(world, 0, publisher);
+    const parts = { ...CORRECT_PARTS, machine, work: new PublishingWork(undefined, publisher) };
+    return replicaPorts(checkers, rsm, parts, clockOf, clocks)(context);
+  });
+  const input = { options, configuration, rsm };
+  for (const name of names) {
+    const observe = checkers.raft.observerOf(name);
+    sim.spawn(name, { definition: rsmActor }, { input, ports, observe });
+    checkers.raft.watchDisk(name);
+  }
+  return { names, clocks };
+}
+
+function observedMachine(
+  { timeline, bug }: StoreWorld,
+  shard: number,
+  publisher: WatchPublisher,
+): KvMachine {
+  const observer = publisher.observerOf(shard);
+  const changes: KeyWrite[] = [];
+  const changed = (change: KeyRecord): void => {
+    changes.push(writeOf(change));
+    observer.changed(change);
+  };
+  const Machine = bug?.machine ?? KvMachine;
+  const machine = new Machine({ ...SNAPSHOT_SIZES, observer: { ...observer, changed } });
+  const apply = machine.apply.bind(machine);
+  const advance = machine.advance.bind(machine);
+  const read = machine.read.bind(machine);
+  const report = (): void => {
+    const result = read(GET_ALL, TIME_ZERO);
+    if (result?.[0] !== OK) return;
+    const { history, revision, records } = decode(PAGE, result.subarray(1));
+    const entries = new Map(records.map((record) => [record.key, writeOf(record)]));
+    const holder = decodeHolder(read(encodeHolder(LOCK), TIME_ZERO) as Uint8Array);
+    if (holder !== null) {
+      entries.set(LOCK_KEY, { key: LOCK_KEY, value: `${holder.token} ${holder.owner}`, revision });
+    }
+    timeline.record(shard, { revision, entries }, history === 0 ? undefined : changes.splice(0));
+  };
+  machine.apply = (command, context) => {
+    const result = apply(command, context);
+    report();
+    return result;
+  };
+  machine.advance = (context) => {
+    advance(context);
+    report();
+  };
+  return machine;
+}
+
+function writeOf({ type, key, value, revision }: KeyRecord): KeyWrite {
+  return { key, value: type === 'delete' ? undefined : stringOf(value), revision };
+}

@@ -1,0 +1,140 @@
+/** Checks the events of one watch, across all of its restarts from a cursor (S120, S121, L22). */
+import { BLOCK_BYTES } from '../../../../../actors/kv/change-log.js';
+import { HISTORY_BYTES_MAX } from '../../../../../actors/kv/entry-commands.js';
+import { PREFIX_BYTES_MAX, PREFIXES_MAX } from '../../../../../actors/kv/prefix-cover.js';
+import type { Change } from '../../../../services/kv/entries/watcher.js';
+import { ALL_KEYS, LOCK_KEY } from './plan.js';
+import {
+  describeWrite,
+  isSameEntry,
+  type KeyWrite,
+  type ShardTimeline,
+  type ShardVersion,
+  type Timeline,
+} from './timeline.js';
+
+/** The size of a change in the log, apart from its key and value. */
+const CHANGE_BYTES = 17;
+
+/** The watcher's progress in one shard. */
+interface ShardProgress {
+  readonly keys: readonly string[];
+  /** The watcher has no use for the changes up to this revision. */
+  seen: number;
+  /** The latest revision that the copy matched at `synced`. Every later change must arrive. */
+  synced: number;
+  /** The shard's revision at the latest call of `watch`. */
+  opened: number;
+}
+
+export class WatchChecker {
+  readonly prefix: string;
+  cursor: string | undefined;
+  /** Whether the latest call of `watch` has yielded `synced`. */
+  isSynced = false;
+  readonly #name: string;
+  readonly #timeline: Timeline;
+  readonly #progress = new Map<ShardTimeline, ShardProgress>();
+  /** The last event of each key. */
+  readonly #copy = new Map<string, KeyWrite>();
+
+  constructor(client: string, prefix: string, timeline: Timeline) {
+    this.prefix = prefix;
+    this.#name = `the watch of '${prefix}' by ${client}`;
+    this.#timeline = timeline;
+    const all = prefix === LOCK_KEY ? [prefix] : ALL_KEYS.filter((key) => key.startsWith(prefix));
+    for (const shard of timeline.shards) {
+      const keys = all.filter((key) => timeline.of(key) === shard);
+      this.#progress.set(shard, { keys, seen: shard.latest.revision, synced: Infinity, opened: 0 });
+    }
+  }
+
+  opened(): void {
+    this.isSynced = false;
+    for (const [shard, progress] of this.#progress) progress.opened = shard.latest.revision;
+  }
+
+  received(change: Change): void {
+    this.cursor = change.cursor;
+    if (change.type === 'synced') this.#synced();
+    // The key of a lock is not valid UTF-8, so its text differs.
+    else this.#changed(this.prefix === LOCK_KEY ? { ...change, key: LOCK_KEY } : change);
+  }
+
+  /** A cursor may expire only if a change that the watcher needs can have left the log. */
+  expired(): void {
+    const bytesMax = HISTORY_BYTES_MAX() * Math.min(1, 2 / this.#progress.size);
+    // With small limits, the store cannot remember exactly which keys the dropped changes had.
+    const isExact = PREFIXES_MAX() > ALL_KEYS.length && PREFIX_BYTES_MAX() >= LOCK_KEY.length;
+    for (const [shard, { keys, seen }] of this.#progress) {
+      // The log drops whole blocks.
+      let bytes = BLOCK_BYTES();
+      for (const { key, value = '' } of shard.changesAfter(seen).toReversed()) {
+        bytes += CHANGE_BYTES + key.length + value.length;
+        const mayBeDropped = bytes > bytesMax || value.length > bytesMax / 4;
+        if (mayBeDropped && (!isExact || keys.includes(key))) return;
+      }
+    }
+    this.#timeline.fail('S121', `${this.#name} expired, but the log must still have its changes`);
+  }
+
+  /** Describes how the watcher is behind the store, if it is. */
+  get lag(): string | undefined {
+    if (!this.isSynced) return `L22: ${this.#name} has not synced`;
+    for (const [shard, progress] of this.#progress) {
+      const due = nextChange(shard, progress);
+      if (due !== undefined) return `L22: ${this.#name} has not received ${describeWrite(due)}`;
+      if (!this.#matches(shard.latest, progress)) return `L22: ${this.#name} has an outdated copy`;
+    }
+    return undefined;
+  }
+
+  #synced(): void {
+    if (this.isSynced) this.#report('synced twice');
+    this.isSynced = true;
+    for (const [shard, progress] of this.#progress) {
+      if (progress.keys.length === 0) continue;
+      const version = shard.since(progress.opened).findLast((it) => this.#matches(it, progress));
+      if (version === undefined)
+        this.#report('synced, but its copy is no recent state of the store');
+      else progress.synced = Math.min(progress.synced, version.revision);
+    }
+  }
+
+  #changed(event: KeyWrite): void {
+    const { key, value, revision } = event;
+    const shard = this.#timeline.of(key);
+    const progress = this.#progress.get(shard) as ShardProgress;
+    const previous = this.#copy.get(key);
+    const got = `received ${describeWrite(event)}`;
+    this.#copy.set(key, event);
+    if (!progress.keys.includes(key)) this.#report(got);
+    // This may be an entry of the initial listing, which `#synced` checks.
+    if (previous === undefined && value !== undefined && progress.synced === Infinity) return;
+    const ofKey = shard
+      .changesAfter(previous?.revision ?? revision - 1)
+      .find((it) => it.key === key);
+    const due = nextChange(shard, progress);
+    const expected = due !== undefined && due.revision < revision ? due : ofKey;
+    if (expected?.revision !== revision || expected.value !== value) {
+      this.#report(`${got} instead of ${describeWrite(expected)}`);
+    }
+    if (revision <= progress.seen) this.#report(`${got} after revision ${progress.seen}`);
+    progress.seen = revision;
+  }
+
+  #matches({ entries }: ShardVersion, { keys }: ShardProgress): boolean {
+    return keys.every((key) => isSameEntry(this.#copy.get(key), entries.get(key)));
+  }
+
+  #report(problem: string): void {
+    this.#timeline.fail('S120', `${this.#name} ${problem}`);
+  }
+}
+
+function nextChange(
+  shard: ShardTimeline,
+  { keys, seen, synced }: ShardProgress,
+): KeyWrite | undefined {
+  return shard.changesAfter(Math.max(seen, synced)).find(({ key }) => keys.includes(key));
+}
