@@ -5,7 +5,7 @@
  */
 import { limit } from '../../machines/limits.js';
 import { bytesOf, stringOf } from '../codec/byte-strings.js';
-import { floorIndex } from './key-order.js';
+import { floorIndex, isWatched } from './key-order.js';
 
 export const PREFIXES_MAX = limit('kv.coverPrefixes', 128, [1, 4]);
 /** A longer key is covered by its start. */
@@ -34,11 +34,11 @@ export class PrefixCover {
     if (prefixes.length > PREFIXES_MAX()) this.#mergeClosest();
   }
 
-  /** Whether a key with this prefix may have been added with a revision above `revision`. */
+  /** Whether a key that a watcher of `prefix` sees may have been added after `revision`. */
   mayHaveChanged(prefix: string, revision: number): boolean {
     return this.prefixes.some((it, at) => {
       const isNewer = (this.revisions[at] as number) > revision;
-      return isNewer && (it.startsWith(prefix) || prefix.startsWith(it));
+      return isNewer && (isWatched(it, prefix) || prefix.startsWith(it));
     });
   }
 

@@ -17,7 +17,7 @@ import {
   OTHER_HISTORY,
 } from '../../../actors/kv/commands.js';
 import { type EntryOperation, encodeOperation } from '../../../actors/kv/entry-commands.js';
-import { keyAfter } from '../../../actors/kv/key-order.js';
+import { keyAfter, lockKey } from '../../../actors/kv/key-order.js';
 import { PrefixCover } from '../../../actors/kv/prefix-cover.js';
 import { withLimitValues } from '../../limit-values.js';
 import { joinChunks, linesOf, ShardDriver } from './shard-driver.js';
@@ -280,4 +280,13 @@ test('the renewal of a lock does not scan the other locks', async (t) => {
   steps.restore();
   t.equal(dueMicros, 1002);
   t.ok(length < 20, `${length} steps`);
+});
+
+test('the dropped changes of a lock do not expire a cursor of all keys', async (t) => {
+  const cover = new PrefixCover();
+  cover.add('key', 2);
+  cover.add(lockKey('leader'), 3);
+  t.notOk(cover.mayHaveChanged('', 2));
+  t.ok(cover.mayHaveChanged('', 1));
+  t.ok(cover.mayHaveChanged(lockKey('leader'), 2));
 });
