@@ -36,6 +36,7 @@ const PORT = [
   '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
   '^src/(store/topology/configuration-cache|services/kv/(key-router|operation-check))[.]',
   '^src/services/kv/entries/',
+  '^src/store/replicas/thread/publishing-work[.]',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
 ].join('|');

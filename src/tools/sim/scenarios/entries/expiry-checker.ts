@@ -30,7 +30,7 @@ export class ExpiryChecker {
   readonly #sim: Simulation;
   readonly #timeline: Timeline;
   readonly #replicas: ReplicaClocks;
-  /** By value. No two puts have the same value and different TTLs. */
+  /** By value. Each command writes a new value. */
   readonly #lifetimes = new Map<string | undefined, Lifetime>();
 
   constructor(sim: Simulation, timeline: Timeline, replicas: ReplicaClocks) {

@@ -64,7 +64,10 @@ export class Timeline extends ReplicaChecker {
     return (key) => this.of(key).since(revisions.get(this.of(key)));
   }
 
-  /** Takes a replica's state after a command, and the changes that it has reported to watchers. */
+  /**
+   * Takes a replica's state after a command, and the changes that it has reported to watchers.
+   * `changes` is undefined if the replica has no change log yet.
+   */
   record(index: number, state: ShardVersion, changes: readonly KeyWrite[] | undefined): void {
     const shard = this.shards[index] as ShardTimeline;
     // Another replica has already reported a later state.
