@@ -8,19 +8,9 @@
  */
 import { limit } from '../../machines/limits.js';
 import { CLIENTS, isClientAddress } from '../client-address.js';
+import { bytesOf } from '../codec/byte-strings.js';
 import { ByteWriter, briefBytes } from '../codec/bytes.js';
-import {
-  blob,
-  count,
-  encode,
-  flag,
-  list,
-  remaining,
-  struct,
-  u32,
-  type ValueOf,
-  view,
-} from '../codec/schema.js';
+import { blob, encode, list, remaining } from '../codec/schema.js';
 import { sha1 } from '../codec/sha1.js';
 import { getOrAdd } from '../get-or-add.js';
 import type { Address, Input, RouterPort, TimersPort } from '../ports.js';
@@ -45,22 +35,37 @@ const TIMER = 'watchers';
 export const PUSH_MARK = 0;
 
 /** `records` are all changes above `after`, up to `revision`, that match the filter. */
-const PUSH = struct({
-  shard: u32,
-  filter: blob,
-  history: count,
-  after: count,
-  revision: count,
+export interface Push {
+  readonly shard: number;
+  readonly filter: number;
+  readonly history: number;
+  readonly after: number;
+  readonly revision: number;
   /** The subscription has ended. */
-  isLast: flag,
-  records: view,
+  readonly isLast: boolean;
+  readonly records: Uint8Array;
+}
+
+/** Each client decodes a heartbeat for every shard, so this avoids the overhead of `struct`. */
+export const PUSHES = remaining<Push>({
+  write: (writer, { shard, filter, history, after, revision, isLast, records }) => {
+    writer.u32(shard).number(filter).number(history).number(after).number(revision);
+    writer.u8(Number(isLast)).bytes(records);
+  },
+  read: (reader) => ({
+    shard: reader.u32(),
+    filter: reader.number(),
+    history: reader.number(),
+    after: reader.number(),
+    revision: reader.number(),
+    isLast: reader.u8() !== 0,
+    records: reader.bytes(),
+  }),
 });
-export const PUSHES = remaining(PUSH);
-export type Push = ValueOf<typeof PUSH>;
 
 /** Identifies a list of prefixes. */
-export function filterOf(prefixes: readonly string[]): string {
-  return sha1(encode(list(blob), prefixes)).slice(0, 16);
+export function filterOf(prefixes: readonly string[]): number {
+  return Number.parseInt(sha1(encode(list(blob), prefixes)).slice(0, 13), 16);
 }
 
 type Progress = Pick<Push, 'history' | 'revision'>;
@@ -72,11 +77,20 @@ export interface ShardObserver {
   subscribe(subscription: OperationOf<'subscribe'>, progress: Progress): void;
 }
 
+/** The messages that reach a set of subscribers. `id` is the same for equal sets. */
+interface Audience {
+  readonly id: string;
+  readonly messages: readonly { readonly to: Address; readonly head: Uint8Array }[];
+}
+
 /** The subscribers of one shard that have the same prefixes, and thus get the same pushes. */
 interface Topic extends Pick<Push, 'shard' | 'filter' | 'history'> {
   readonly prefixes: readonly string[];
-  /** The bytes that each subscriber may still receive. */
+  /** For each subscriber, the `sentBytes` at which its credit ends, in ascending order. */
   readonly credits: Map<Address, number>;
+  sentBytes: number;
+  /** Cached until the subscribers change. */
+  audience?: Audience | undefined;
   /** The range of the next push, and its changes. `records` is undefined if no push is due. */
   after: number;
   revision: number;
@@ -87,7 +101,7 @@ export class WatchPublisher extends LockNotifier {
   /** The host of a sharded group replaces this function. */
   servesShard = (_shard: number): boolean => true;
   /** By shard and filter. */
-  readonly #topics = new Map<number, Map<string, Topic>>();
+  readonly #topics = new Map<number, Map<number, Topic>>();
   #wake = (): void => {};
   #timer: 'off' | 'set' | 'fired' = 'off';
   #heartbeatCount = 0;
@@ -142,28 +156,30 @@ export class WatchPublisher extends LockNotifier {
     const topics = getOrAdd(this.#topics, shard, () => new Map());
     const filter = filterOf(prefixes);
     for (const other of topics.values()) {
-      other.credits.delete(address);
+      if (other.credits.delete(address)) other.audience = undefined;
       if (other.credits.size === 0 && other.filter !== filter) topics.delete(other.filter);
     }
     const topic = getOrAdd(topics, filter, () => {
       const next = { ...progress, after: progress.revision, records: undefined };
-      return { shard, filter, prefixes, credits: new Map(), ...next };
+      return { shard, filter, prefixes, credits: new Map(), sentBytes: 0, ...next };
     });
-    topic.credits.set(address, CREDIT_BYTES());
+    topic.credits.set(address, topic.sentBytes + CREDIT_BYTES());
+    topic.audience = undefined;
     if (this.#timer !== 'set') this.#wake();
   }
 
   #publish(reason: 'changes' | 'heartbeat' | 'last'): void {
     // The empty pushes for the same subscribers share a message.
-    const heartbeats = new Map<string, { to: Address[]; pushes: Push[] }>();
+    const heartbeats = new Map<string, { to: Audience; pushes: Push[] }>();
     for (const [shard, topics] of this.#topics) {
       const isLast = reason === 'last' || !this.servesShard(shard);
       for (const topic of topics.values()) {
         if (reason === 'changes' && !isLast && topic.records === undefined) continue;
-        const to = [...topic.credits.keys()];
+        topic.audience ??= audienceOf([...topic.credits.keys()]);
+        const to = topic.audience;
         const push = takePush(topic, { isLast });
         if (push.records.length > 0) this.#send(to, [push]);
-        else getOrAdd(heartbeats, to.sort().join(), () => ({ to, pushes: [] })).pushes.push(push);
+        else getOrAdd(heartbeats, to.id, () => ({ to, pushes: [] })).pushes.push(push);
         if (topic.credits.size === 0) topics.delete(topic.filter);
       }
       if (isLast || topics.size === 0) this.#topics.delete(shard);
@@ -171,18 +187,22 @@ export class WatchPublisher extends LockNotifier {
     for (const { to, pushes } of heartbeats.values()) this.#send(to, pushes);
   }
 
-  /** One message serves all remote clients. Each server passes it on to its own. */
-  #send(addresses: readonly Address[], pushes: readonly Push[]): void {
-    const send = (to: Address, head: string): void => {
-      const writer = new ByteWriter(briefBytes(512));
-      for (let at = 0; at < head.length; at++) writer.u8(head.charCodeAt(at));
+  #send({ messages }: Audience, pushes: readonly Push[]): void {
+    for (const { to, head } of messages) {
+      const writer = new ByteWriter(briefBytes(head.length + 1024)).raw(head);
       PUSHES.write(writer.u8(PUSH_MARK), pushes);
       this.router?.send({ to, kind: 'lockWake', payload: writer.finishInPlace() });
-    };
-    const remote = addresses.filter(isClientAddress);
-    if (remote.length > 0) send(CLIENTS, `${remote.join()} `);
-    for (const address of addresses) if (!isClientAddress(address)) send(address, '');
+    }
   }
+}
+
+/** One message serves all remote clients. Each server passes it on to its own. */
+function audienceOf(addresses: readonly Address[]): Audience {
+  const local = addresses.filter((address) => !isClientAddress(address));
+  const remote = addresses.filter(isClientAddress);
+  const messages = local.map((to) => ({ to, head: NO_VALUE }));
+  if (remote.length > 0) messages.push({ to: CLIENTS, head: bytesOf(`${remote.join()} `) });
+  return { id: addresses.toSorted().join(), messages };
 }
 
 function collect(topic: Topic, change: KeyRecord): void {
@@ -205,9 +225,11 @@ function takePush(topic: Topic, { isLast }: Pick<Push, 'isLast'>): Push {
   const records = topic.records?.finishInPlace() ?? NO_VALUE;
   topic.after = revision;
   topic.records = undefined;
-  for (const [address, bytes] of credits) {
-    if (bytes > records.length) credits.set(address, bytes - records.length);
-    else credits.delete(address);
+  topic.sentBytes += records.length;
+  for (const [address, endBytes] of credits) {
+    if (endBytes > topic.sentBytes) break;
+    credits.delete(address);
+    topic.audience = undefined;
   }
   return { shard, filter, history, after, revision, isLast, records };
 }

@@ -200,17 +200,19 @@ test('rsm client: an abandoned request has an unknown outcome only if it was sen
 });
 
 test('rsm client: abandoning a request frees capacity for waiting requests', (t) => {
-  const table = new Table();
-  const window = 32_768;
-  const out = Array.from({ length: window }, () => table.ask('once', 'x'));
-  table.open();
-  table.ask('once', 'y');
-  withLimitValues({ 'client.flushBytes': Infinity }, () => table.client.flush());
-  const numbersSent = () => table.sent.flatMap(({ payload }) => commandsOf(payload)).length;
-  t.equal(numbersSent(), window);
-  for (const request of out) table.client.giveUp(request);
-  table.client.flush();
-  t.equal(numbersSent(), window + 1);
+  withLimitValues({ 'client.flushBytes': Infinity }, () => {
+    const table = new Table();
+    const window = 32_768;
+    const out = Array.from({ length: window }, () => table.ask('once', 'x'));
+    table.open();
+    table.ask('once', 'y');
+    table.client.flush();
+    const numbersSent = () => table.sent.flatMap(({ payload }) => commandsOf(payload)).length;
+    t.equal(numbersSent(), window);
+    for (const request of out) table.client.giveUp(request);
+    table.client.flush();
+    t.equal(numbersSent(), window + 1);
+  });
   t.end();
 });
 

@@ -2,7 +2,7 @@
  * Connects the watchers of one process to the store. They share one subscription for each shard, so
  * a change reaches the process once. The other end is `actors/kv/watch-publisher.ts`.
  */
-import { bytesOf } from '../../../../actors/codec/byte-strings.js';
+import { briefBytes } from '../../../../actors/codec/bytes.js';
 import { decode } from '../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import {
@@ -56,12 +56,14 @@ interface Subscription {
   readonly subscribers: Set<Subscriber>;
   /** The prefixes of the last request. They cover all subscribers if `filter` is defined. */
   prefixes: readonly string[];
-  filter: string | undefined;
+  filter: number | undefined;
   /** Set while a request is scheduled or in flight. */
   cancel: (() => void) | undefined;
   silentTicks: number;
   /** The bytes that were pushed since the last request. */
   pushedBytes: number;
+  /** The revision of the last push. A heartbeat that repeats it is of no use to watchers. */
+  revision: number;
 }
 
 export class WatchHub {
@@ -78,7 +80,9 @@ export class WatchHub {
     this.loop = loop;
     this.#address = notifications.listen('watchers', (text) => {
       if (text.charCodeAt(0) !== PUSH_MARK) return;
-      for (const push of decode(PUSHES, bytesOf(text).subarray(1))) this.#receive(push);
+      const bytes = briefBytes(text.length - 1);
+      for (let at = 0; at < bytes.length; at++) bytes[at] = text.charCodeAt(at + 1);
+      for (const push of decode(PUSHES, bytes)) this.#receive(push);
     });
   }
 
@@ -93,6 +97,7 @@ export class WatchHub {
       cancel: undefined,
       silentTicks: 0,
       pushedBytes: 0,
+      revision: 0,
     }));
     subscription.subscribers.add(subscriber);
     if (isCovered(prefix, subscription.prefixes)) return;
@@ -143,6 +148,8 @@ export class WatchHub {
     subscription.silentTicks = 0;
     subscription.pushedBytes += isLast ? CREDIT_BYTES() : records.length;
     this.#renewIfNeeded(subscription);
+    if (after === revision && revision === subscription.revision) return;
+    subscription.revision = revision;
     const page = { history, revision, isComplete: true, records: decode(KEY_RECORDS, records) };
     deliver(subscription, after, page);
   }
