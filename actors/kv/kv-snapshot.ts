@@ -29,12 +29,18 @@ export interface SnapshotSizes {
 
 type Chunks = Generator<Uint8Array, void, Uint8Array | undefined>;
 
+/** The chunk that is being filled. */
+interface Output {
+  writer: ByteWriter;
+  readonly chunkBytes: number;
+}
+
 export function writeSnapshot(
   keys: KeyStore,
   locks: Locks,
   { wholeBytesMax, chunkBytes }: SnapshotSizes,
 ): Uint8Array | Iterable<Uint8Array> {
-  let writer = new ByteWriter(4096);
+  const writer = new ByteWriter(4096);
   if (keys.versionFloor > 0) writer.u8(VERSION_FLOOR).number(keys.versionFloor);
   if (keys.countsRevisions) writer.u8(REVISIONS).number(keys.revision);
   const blocks = keys.countsRevisions ? keys.log.freeze(writer) : [];
@@ -47,20 +53,27 @@ export function writeSnapshot(
     for (const item of items) writeItem(writer, item);
     return writer.finish();
   }
-  function* chunksOf<T>(units: Iterable<T>, write: (to: ByteWriter, unit: T) => void): Chunks {
-    for (const unit of units) {
-      write(writer, unit);
-      if (writer.sizeBytes < chunkBytes) continue;
-      const free = yield writer.finishInPlace();
-      writer = ByteWriter.in(free, 1.25 * chunkBytes);
-    }
+  const output = { writer, chunkBytes };
+  const parts = [chunksOf(output, blocks, LOG_BLOCK.write), chunksOf(output, items, writeItem)];
+  return closing(allChunks(output, parts), () => items.return());
+}
+
+function* chunksOf<T>(
+  output: Output,
+  units: Iterable<T>,
+  write: (writer: ByteWriter, unit: T) => void,
+): Chunks {
+  for (const unit of units) {
+    write(output.writer, unit);
+    if (output.writer.sizeBytes < output.chunkBytes) continue;
+    const free = yield output.writer.finishInPlace();
+    output.writer = ByteWriter.in(free, 1.25 * output.chunkBytes);
   }
-  function* chunks(): Chunks {
-    yield* chunksOf(blocks, LOG_BLOCK.write);
-    yield* chunksOf(items, writeItem);
-    yield writer.finishInPlace();
-  }
-  return closing(chunks(), () => items.return());
+}
+
+function* allChunks(output: Output, parts: readonly Chunks[]): Chunks {
+  for (const part of parts) yield* part;
+  yield output.writer.finishInPlace();
 }
 
 export function restoreSnapshot(keys: KeyStore, locks: Locks): RestoreSink {

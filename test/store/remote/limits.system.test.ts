@@ -80,6 +80,9 @@ for (const layout of [{}, { groups: 1, shards: 2 }]) {
     const writes: Promise<unknown>[] = [
       clerk.put('k', 'v'),
       clerk.append('k', 'v'),
+      clerk.put('k', 'v', { ttlMs: 1000 }),
+      clerk.atomic({ puts: [{ key: 'k', value: 'v' }] }),
+      clerk.keepAlive('k', 'v'),
       clerk.fetchAppend('k', 'v'),
       clerk.putIf('k', 'v', 0),
     ];
