@@ -30,7 +30,7 @@ const NOT_PURE = [
 const PORT = [
   // The simulator also runs the code that wakes a sleeping replica.
   '^src/(store/replicas/thread/(keepalives|wake-ups)|runtime/(host/notices|support/periodic))[.]',
-  '^src/runtime/(support/(aborted|addresses|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
+  '^src/runtime/(support/(aborted|addresses|content-kinds|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
   '^src/runtime/gateway/(frames|place|transport)[.]',
   '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
