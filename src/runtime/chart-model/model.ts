@@ -166,3 +166,9 @@ export function callsOf(names: readonly string[], calls?: readonly Call[]): read
 export function conditionOf({ guard, condition }: TransitionModel): Condition | undefined {
   return condition ?? (guard === undefined ? undefined : { type: 'call', name: guard });
 }
+
+/** Lists the guards that a condition combines. */
+export function callsIn(condition: Condition | undefined): Call[] {
+  if (condition === undefined || condition.type === 'in') return [];
+  return condition.type === 'call' ? [condition] : condition.operands.flatMap(callsIn);
+}

@@ -1,6 +1,7 @@
 /** Puts charts into the gallery, a self-contained HTML page that `build/page.mjs` builds. */
 
 import type { ChartModel } from '../../runtime/chart-model/model.js';
+import { drawnModel } from './drawn-model.js';
 import { checkDrawable } from './limits.js';
 import { escapeXml } from './xml.js';
 
@@ -12,6 +13,11 @@ import { escapeXml } from './xml.js';
  * writeFileSync('index.html', await toGallery([model]));
  */
 export async function toGallery(models: readonly ChartModel[]): Promise<string> {
+  return await galleryWith(models.map(drawnModel));
+}
+
+/** Embeds the models with all their data. See `drawnModel`. */
+export async function galleryWith(models: readonly ChartModel[]): Promise<string> {
   for (const model of models) checkDrawable(model);
   // The page is a module and not a file, so that `conclave/charts` also works in a bundle.
   // biome-ignore lint/correctness/useImportExtensions: the build writes this file

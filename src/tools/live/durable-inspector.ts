@@ -11,6 +11,7 @@ import { type HistoryStep, placeholderOf, readableJson } from '../../services/du
 import type { Machines } from '../../services/durable/options.js';
 import { replaced } from '../../services/durable/values.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
+import { drawnModel } from '../charts/drawn-model.js';
 import { checkDrawable } from '../charts/limits.js';
 import { overviewOf } from '../charts/overview.js';
 import {
@@ -250,7 +251,8 @@ function summaryOf(instance: StoredInstance): ListedInstance {
 async function chartOf(name: string, machine: AnyStateMachine): Promise<InspectedChart> {
   const model = chartModel({ name, machine });
   checkDrawable(model);
-  return { model, arrows: new StepArrows(model, overviewOf(model, { expand: true })) };
+  const arrows = new StepArrows(model, overviewOf(model, { expand: true }));
+  return { model: drawnModel(model), arrows };
 }
 
 /** Prefers JSON. Actors and constants appear as their names, and not as their internals. */

@@ -52,7 +52,7 @@ export function bundleModule(file: string): Bundle {
         try: true,
       } as const;
       const found = localPath(jiti.esmResolve(id, options) ?? '');
-      if (ASSET.test(id) || ASSET.test(found ?? '')) imports[id] = 'asset';
+      if (ASSET.test(found ?? id)) imports[id] = 'asset';
       else if (found !== undefined) {
         if (!paths.includes(found)) paths.push(found);
         imports[id] = paths.indexOf(found);

@@ -1,7 +1,8 @@
 /** Builds the page of the statechart player: the gallery, with the code of the user's modules. */
 import { createHash } from 'node:crypto';
 import { messageOf } from '../../../runtime/support/errors.js';
-import { extendGallery, toGallery } from '../../charts/gallery.js';
+import { drawnModel } from '../../charts/drawn-model.js';
+import { extendGallery, galleryWith } from '../../charts/gallery.js';
 import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/bundle.js';
 import type { NamedChart } from '../chart-sources.js';
 import type { Output } from '../output.js';
@@ -13,7 +14,9 @@ export async function playerPage(
   output: Output,
   version?: string,
 ): Promise<string> {
-  const gallery = await toGallery(charts.map(({ model }) => model));
+  // A JSON machine cannot read the environment, and the player shows its context.
+  const models = charts.map(({ model, exported }) => (exported ? drawnModel(model) : model));
+  const gallery = await galleryWith(models);
   const files = [...new Set(charts.filter((it) => it.exported).map((it) => it.operand))];
   const modules = files.map((file) => {
     try {

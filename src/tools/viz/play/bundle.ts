@@ -1,7 +1,7 @@
 /** The data that the command embeds in the player's page, and the loader for the code in it. */
-import * as xstate from 'xstate';
 import { browserGlobals } from './browser-globals.js';
 import type { FoundChart } from './exports.js';
+import { XSTATE_WITHOUT_EFFECTS } from './without-effects.js';
 
 export const PLAYER_DATA_ID = 'gallery:player';
 
@@ -42,7 +42,7 @@ const CONCLAVE = new Proxy(
 
 /** Returns a package that is not bundled. The player relies on the internals of its own XState. */
 export function providedPackage(id: string): object | undefined {
-  if (/^xstate(\/(actions|actors|guards))?$/.test(id)) return xstate;
+  if (/^xstate(\/(actions|actors|guards))?$/.test(id)) return XSTATE_WITHOUT_EFFECTS;
   return /^conclave(\/durable)?$/.test(id) ? CONCLAVE : undefined;
 }
 

@@ -6,7 +6,7 @@ import { callText } from '../../../runtime/chart-model/labels.js';
 import {
   type Call,
   type ChartModel,
-  type Condition,
+  callsIn,
   conditionOf,
   statesOf,
 } from '../../../runtime/chart-model/model.js';
@@ -85,9 +85,4 @@ function guardsOf({ root }: ChartModel): GuardUse[] {
       }),
     ),
   );
-}
-
-function callsIn(condition: Condition | undefined): Call[] {
-  if (condition === undefined || condition.type === 'in') return [];
-  return condition.type === 'call' ? [condition] : condition.operands.flatMap(callsIn);
 }

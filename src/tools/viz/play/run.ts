@@ -19,6 +19,7 @@ import { GuardChoices } from './guard-choices.js';
 import { repeatably } from './repeatably.js';
 import { OUTCOME_EVENT, type Outcome, outcomesOf, STUB } from './stub-actor.js';
 import { valueText } from './value-text.js';
+import { type Internals, removeEffects } from './without-effects.js';
 
 /** The conditions under which a run starts. */
 export interface Start {
@@ -57,23 +58,10 @@ export interface PlayedActor {
   readonly outcomes?: ReturnType<typeof outcomesOf>;
 }
 
-interface Action {
-  readonly type: string;
-  readonly params: unknown;
-}
-
-/** The private members of an XState actor that the run replaces. */
-interface Internals {
-  logic: AnyActorLogic;
-  readonly _actorScope: { actionExecutor(action: Action): void };
-}
-
 /** The `_processingStatus` of an actor between its start and its end. */
 const RUNNING = 1;
 /** A longer step fails, because an endless loop would freeze the page. */
 const MICROSTEPS_MAX = 10_000;
-/** These built-in actions affect only the actors of the run. */
-const INTERNAL_ACTION = /^xstate\.(raise|sendTo|cancel|spawnChild|stopChild)$/;
 
 export class Run {
   readonly guards: GuardChoices;
@@ -194,24 +182,20 @@ export class Run {
   /** XState reports a new actor before it computes the actor's initial snapshot. */
   #adopt(ref: AnyActorRef): void {
     const internals = ref as unknown as Internals;
-    const { logic, _actorScope: scope } = internals;
+    const { logic } = internals;
     const parent = this.#actors.get(ref._parent);
     const address = parent === undefined ? '' : `${parent.address}/${ref.id}`;
     const actor = { ref, address, name: nameOf(ref, logic) };
     this.#actors.set(ref, actor);
-    if (isMachine(logic)) {
-      internals.logic = getOrAdd(this.#copies, logic, () => this.#completed(logic));
-    } else if (logic === STUB || logic.start !== undefined) {
-      // A reducer has no `start`. It is pure, so it runs unchanged.
-      internals.logic = STUB;
-      this.#actors.set(ref, { ...actor, outcomes: outcomesOf(logic) });
-    }
-    const execute = scope.actionExecutor;
-    scope.actionExecutor = (action) => {
-      if (INTERNAL_ACTION.test(action.type)) return execute(action);
+    removeEffects(internals, (action) => {
       const name = action.type.replace(/^(actions|entry|exit|\(anonymous\))$/, 'inline action');
       this.#list(parent === undefined ? name : `${actor.name}: ${name}`, action.params);
-    };
+    });
+    if (isMachine(logic)) {
+      internals.logic = getOrAdd(this.#copies, logic, () => this.#completed(logic));
+    } else if (internals.logic === STUB) {
+      this.#actors.set(ref, { ...actor, outcomes: outcomesOf(logic) });
+    }
   }
 
   /** Returns a copy of the machine that has a stand-in for each missing implementation. */

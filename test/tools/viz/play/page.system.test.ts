@@ -23,7 +23,8 @@ const FILES = {
   'order.mjs': `${/file=orders\.js\n(.*?)const durable/s.exec(README)?.[1]} export { order };`,
   'gate.json': GATE,
   'server.mjs': `import 'node:fs'; import { createMachine } from 'xstate';
-    export default createMachine({ ...${GATE}, id: 'server' }, { guards: { isPaid: () => 'SECRET' } });`,
+    export default createMachine({ ...${GATE}, id: 'server', context: { cwd: process.cwd() } },
+      { guards: { isPaid: () => 'SECRET' } });`,
   'front.mjs': `import './a.css'; import logo from './logo.svg?url'; import { n } from './n';
     import { assign, createMachine } from 'xstate';
     document.querySelector('main').remove();

@@ -48,7 +48,7 @@ export async function mountPlayer(
   } catch (error) {
     notice =
       `The module cannot run in a browser: ${errorText(error)}. ` +
-      'Choose the result of each guard below. The context does not change.';
+      'Choose the result of each guard below. The context is not available.';
   }
   new PlayerPanel({ id: section.id, element, model, viewer, load, notice }).open();
 }
