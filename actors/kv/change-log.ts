@@ -21,6 +21,8 @@ const BURST_MICROS = 5_000_000;
 const BURST_FACTOR = 8;
 /** A value above this share of the log is left out, so that it does not displace other changes. */
 const VALUE_SHARE = 1 / 4;
+/** Copying a value of this size costs little compared with the rest of its command. */
+const CHEAP_VALUE_BYTES = 16 * 1024;
 
 interface Block {
   readonly records: ByteWriter;
@@ -75,7 +77,7 @@ export class ChangeLog {
   }
 
   add(change: KeyRecord, timeMicros: number): void {
-    const isLarge = change.value.length > VALUE_SHARE * this.#bytesMax;
+    const isLarge = this.#isTooLarge(change, timeMicros);
     const record: KeyRecord = isLarge ? { ...change, type: 'largePut', value: NO_VALUE } : change;
     const sizeBytes = recordBytes(record);
     let block = this.#blocks.at(-1);
@@ -88,8 +90,7 @@ export class ChangeLog {
     block.revision = record.revision;
     block.timeMicros = timeMicros;
     this.#sizeBytes += sizeBytes;
-    const burstBytesMax = Math.min(BURST_FACTOR * this.#bytesMax, HISTORY_BYTES_MAX());
-    while (this.#sizeBytes > burstBytesMax) this.#dropOldest();
+    while (this.#sizeBytes > this.#burstBytesMax) this.#dropOldest();
   }
 
   /** Drops up to `blocksMax` old blocks. */
@@ -101,14 +102,28 @@ export class ChangeLog {
     }
   }
 
-  /** Yields the retained changes whose revision is above this one. */
-  *after(revision: number): Generator<KeyRecord> {
-    const first = this.#blocks.findLastIndex((block) => block.revision <= revision) + 1;
+  /**
+   * Yields the changes above `after` whose keys start with `prefix`. It calls `skip` for each other
+   * change without decoding it, and ends if `skip` returns false.
+   */
+  *matching(
+    after: number,
+    prefix: string,
+    skip: (revision: number, sizeBytes: number) => boolean,
+  ): Generator<KeyRecord> {
+    const first = this.#blocks.findLastIndex((block) => block.revision <= after) + 1;
     for (const { records } of this.#blocks.slice(first)) {
-      const reader = new ByteReader(records.finishInPlace());
+      const bytes = records.finishInPlace();
+      const reader = new ByteReader(bytes);
       while (!reader.isAtEnd) {
-        const record = KEY_RECORD.read(reader);
-        if (record.revision > revision) yield record;
+        const start = reader.at;
+        reader.u8();
+        const isMatch = skipKey(reader, bytes, prefix);
+        const revision = reader.number();
+        reader.skip();
+        if (revision <= after) continue;
+        if (isMatch) yield KEY_RECORD.read(new ByteReader(bytes.subarray(start)));
+        else if (!skip(revision, reader.at - start)) return;
       }
     }
   }
@@ -126,6 +141,21 @@ export class ChangeLog {
     this.#sizeBytes += records.length;
   }
 
+  get #burstBytesMax(): number {
+    return Math.min(BURST_FACTOR * this.#bytesMax, HISTORY_BYTES_MAX());
+  }
+
+  /**
+   * Each append logs its key's whole value, so one batch of small commands could copy gigabytes.
+   * Once the changes of one log time fill the log, further large values are therefore left out.
+   */
+  #isTooLarge(change: KeyRecord, timeMicros: number): boolean {
+    const { length } = change.value;
+    if (length > VALUE_SHARE * this.#bytesMax) return true;
+    if (length <= CHEAP_VALUE_BYTES || this.#blocks[0]?.timeMicros !== timeMicros) return false;
+    return this.#sizeBytes + recordBytes(change) > this.#burstBytesMax;
+  }
+
   #dropOldest(): void {
     const { records } = this.#blocks.shift() as Block;
     this.#sizeBytes -= records.sizeBytes;
@@ -137,4 +167,15 @@ export class ChangeLog {
       reader.skip();
     }
   }
+}
+
+/** Skips a key in the reader's `bytes`, and returns whether it starts with `prefix`. */
+function skipKey(reader: ByteReader, bytes: Uint8Array, prefix: string): boolean {
+  const start = reader.at + 4;
+  reader.skip();
+  if (reader.at - start < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at++) {
+    if (bytes[start + at] !== prefix.charCodeAt(at)) return false;
+  }
+  return true;
 }

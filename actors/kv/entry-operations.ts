@@ -127,7 +127,7 @@ export class EntryOperations {
     this.#keys.items.scan(isBeforePrefix ? prefix : nextKey, (key, item) => {
       if (!key.startsWith(prefix)) return false;
       const entry = entryOf(key, item);
-      page.isComplete = page.records.length < keysMax && page.examine(entry);
+      page.isComplete = page.records.length < keysMax && page.examine(recordBytes(entry));
       if (page.isComplete) page.add(entry, item);
       return page.isComplete;
     });
@@ -149,17 +149,17 @@ export class EntryOperations {
       return Uint8Array.of(OTHER_HISTORY);
     }
     if (log.dropped.mayHaveChanged(prefix, after)) return Uint8Array.of(CHANGES_DROPPED);
-    for (let change of log.after(after)) {
+    for (let change of log.matching(after, prefix, page.examineChange)) {
       const isWanted = isWatched(change.key, prefix) && (!isListing || change.key < nextKey);
       if (isWanted && change.type === 'largePut') {
         const item = items.get(change.key);
         if (item?.revision !== change.revision) return Uint8Array.of(CHANGES_DROPPED);
         change = { ...change, type: 'put', value: contentOf(item) };
       }
-      if (!page.examine(change)) return page.finishBefore(change);
+      if (!page.examineChange(change.revision, recordBytes(change))) break;
       if (isWanted) page.add(change);
     }
-    if (!isListing) return page.finish();
+    if (!isListing || !page.isComplete) return page.finish();
     const lockName = lockNameIn(prefix);
     const keysMax = page.records.length + WATCHED_ENTRIES_SHARE * PAGE_RECORDS();
     if (lockName === undefined) return this.#list({ prefix, nextKey, keysMax }, page);
@@ -192,22 +192,23 @@ class PageBuilder {
   }
 
   /** Counts a record toward the limits. Returns false if it belongs to the next page. */
-  examine(record: KeyRecord): boolean {
-    this.#examinedBytes += recordBytes(record);
+  examine(sizeBytes: number): boolean {
+    this.#examinedBytes += sizeBytes;
     if (++this.#examinedCount === 1) return true;
     return this.#examinedBytes <= PAGE_BYTES() && this.#examinedCount <= PAGE_RECORDS();
   }
+
+  /** Like `examine`, but also ends the page before a change that belongs to the next one. */
+  readonly examineChange = (revision: number, sizeBytes: number): boolean => {
+    this.isComplete = this.examine(sizeBytes);
+    if (!this.isComplete) this.revision = revision - 1;
+    return this.isComplete;
+  };
 
   add(record: KeyRecord, item?: Item): void {
     this.records.push(record);
     this.sizeBytes += recordBytes(record);
     this.#hasExpiredKey ||= isExpired(item, this.nowMicros);
-  }
-
-  finishBefore(change: KeyRecord): Uint8Array | undefined {
-    this.revision = change.revision - 1;
-    this.isComplete = false;
-    return this.finish();
   }
 
   finish(): Uint8Array | undefined {

@@ -53,6 +53,7 @@ const INPUT_LIMITS = `
 const ENDS_OF_GUARANTEES = `
   actors/durable/deploy-order.ts DEPLOYS_MAX
   actors/durable/protocol.ts IDEMPOTENCY_KEYS_MAX
+  actors/kv/change-log.ts CHEAP_VALUE_BYTES
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/job-runner.ts WAITING_EVENTS_MAX
 `;

@@ -16,7 +16,11 @@ import {
   OK,
   OTHER_HISTORY,
 } from '../../../actors/kv/commands.js';
-import { type EntryOperation, encodeOperation } from '../../../actors/kv/entry-commands.js';
+import {
+  type EntryOperation,
+  encodeOperation,
+  KEY_RECORD,
+} from '../../../actors/kv/entry-commands.js';
 import { keyAfter, lockKey } from '../../../actors/kv/key-order.js';
 import { PrefixCover } from '../../../actors/kv/prefix-cover.js';
 import { withLimitValues } from '../../limit-values.js';
@@ -226,6 +230,39 @@ test('the change log is bounded, and expires only the positions that lose a chan
   t.equal(shard.page(changes('', 5003)).records[0]?.value.length, 50_000);
   shard.put('large', '');
   t.equal(shard.read(changes('', 5003))?.[0], CHANGES_DROPPED, 'the large value is gone');
+});
+
+test('a batch of appends to a large value fills the change log only once', async (t) => {
+  const shard = new ShardDriver();
+  shard.apply(start(100_000));
+  shard.put('log', 'x'.repeat(20_000));
+  shard.pass(1);
+  const writes = t.capture(KEY_RECORD, 'write', KEY_RECORD.write);
+  for (let at = 0; at < 200; at++) shard.apply(encodeAppend('log', bytesOf('y'), false));
+  const copies = writes().filter(({ args }) => args[1].value.length > 0).length;
+  t.ok(copies <= 40, `${copies} copies`);
+  t.equal(shard.read(changes('log', 100))?.[0], CHANGES_DROPPED);
+  t.equal(shard.page(changes('log', 201)).records[0]?.value.length, 20_200);
+  shard.pass(1);
+  for (const value of 'ab') shard.apply(encodeAppend('log', bytesOf(value), false));
+  t.equal(shard.page(changes('log', 202)).records.length, 2, 'the next batch is kept');
+});
+
+test('a watcher pages past the changes of other keys without decoding them', async (t) => {
+  const shard = new ShardDriver();
+  shard.apply(start());
+  for (const key of ['a', 'ab', 'ac', '', 'abc']) shard.put(key, 'v');
+  const reads = t.capture(KEY_RECORD, 'read', KEY_RECORD.read);
+  shard.read(changes('ab', 1));
+  t.equal(reads().length, 2);
+  withLimitValues({ 'kv.pageRecords': 3 }, () => {
+    const pages = [1, 4].map((revision) => shard.page(changes('ab', revision)));
+    t.strictSame(pages.map(linesOf), [['put ab=v @3'], ['put abc=v @6']]);
+    t.has(pages, [
+      { revision: 4, isComplete: false },
+      { revision: 6, isComplete: true },
+    ]);
+  });
 });
 
 test('a prefix cover stays small, and never misses a key', async (t) => {
