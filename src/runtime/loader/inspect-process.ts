@@ -26,7 +26,9 @@ function stackOf(error: unknown): string {
 }
 
 function loadFailure(error: unknown): LoadFailure {
-  const message = `the module failed to load: ${messageOf(error)}`;
+  const lacksXState = /find (module|package) 'xstate'/.test(messageOf(error));
+  const advice = lacksXState ? "run 'npm install xstate@5' in its project: " : '';
+  const message = `the module failed to load: ${advice}${messageOf(error)}`;
   return { type: 'failed', message, stack: stackOf(error) };
 }
 

@@ -34,13 +34,20 @@ export function drawFullView(layout: ChartLayout, isEmbedded: boolean): string {
   const isFramed = layout.edges.some(({ from, to }) => from === '' || to === '');
   const button = (label: string): string => (isEmbedded ? buttonAttributes(label) : '');
   const states = new Map(layout.states.map(({ state }) => [state.path, state]));
+  const regions = new Set(
+    layout.states
+      .flatMap(({ state }) => (state.type === 'parallel' ? state.states : []))
+      .map(({ path }) => path),
+  );
+  const attributesOf = ({ key, path }: StateModel): string =>
+    button(key) + (regions.has(path) ? ' stroke-dasharray="5 3"' : '');
   const lines = [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}"`,
     `  height="${height}" ${role} class="chart"`,
     `  font-family="${FONTS}" font-size="${TEXT_SIZE}" xml:space="preserve">`,
     ...head,
     `<rect class="page"${look('page')} width="${width}" height="${height}" rx="${RADIUS}"/>`,
-    ...layout.states.map((it) => drawState(it, isFramed, button(it.state.key))),
+    ...layout.states.map((it) => drawState(it, isFramed, attributesOf(it.state))),
     ...layout.edges.map(drawEdge),
     ...layout.states.map(drawWords),
     ...layout.states.flatMap((it) => drawEvents(it, button)),

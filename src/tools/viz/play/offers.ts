@@ -122,6 +122,21 @@ function activeTransitions(ref: AnyActorRef): AnyTransitionDefinition[] {
   return nodes.flatMap((node) => [...node.transitions.values()].flat());
 }
 
+/** Returns the last payload of each offer that the steps have used, by the offer's key. */
+export function payloadsOf(steps: readonly Step[]): Map<string, unknown> {
+  const payloads = new Map<string, unknown>();
+  // The steps come from a link, and may be malformed.
+  for (const step of steps) {
+    if (step?.type === 'send') {
+      const { type, ...payload } = Object(step.event);
+      if (Object.keys(payload).length > 0) payloads.set(`send ${step.actor} ${type}`, payload);
+    } else if (step?.type === 'resolve' || step?.type === 'reject' || step?.type === 'emit') {
+      if (step.value != null) payloads.set(`${step.type} ${step.actor}`, step.value);
+    }
+  }
+  return payloads;
+}
+
 /** Describes a step that has not been applied yet. */
 export function stepText(run: Run, step: Step): string {
   if (step.type === 'guard') return `[${step.name}] is ${step.value}`;

@@ -5,8 +5,6 @@ type Fields = Record<string, unknown>;
 
 /** How deeply named and combined guards and actions are followed. */
 const DEPTH_MAX = 6;
-const STRING_MEMBER = /^(length|trim|toLowerCase|toUpperCase|startsWith|includes|split)$/;
-const ARRAY_MEMBER = /^(map|filter|reduce|forEach|some|every|find)$/;
 
 export function sampleInput(machine: AnyStateMachine): Fields {
   return fieldsRead('input', sourceOf(machine, machine.config.context), {});
@@ -55,8 +53,7 @@ function fieldsRead(name: string, source: string, known: Fields): Fields {
   for (const [, chain = '', call] of chains) {
     const keys = chain.split(/\??\./).slice(1);
     const member = (call || keys.at(-1) === 'length' ? keys.pop() : '') ?? '';
-    if (ARRAY_MEMBER.test(member)) add(keys, []);
-    else add(keys, STRING_MEMBER.test(member) ? '' : null);
+    add(keys, ['', [], 0].find((empty) => member in Object(empty)) ?? null);
   }
   for (const [, nested, assigned = ''] of patterns) {
     for (const key of (nested ?? assigned).match(/\w+/g) ?? []) add([key], null);

@@ -144,6 +144,15 @@ test('the player', inChromium, async (t) => {
     t.equal(await page.textContent('.player-state'), 'driving');
   });
 
+  await t.test('keeps the payloads of its steps through a reload', async (t) => {
+    await open('shop');
+    await submit(page, 'Payload of buy', { n: 4 });
+    await press(page, 'Back');
+    await page.getByLabel('Payload of buy').waitFor();
+    await page.reload();
+    t.equal(await page.getByLabel('Payload of buy').inputValue(), '{"n":4}');
+  });
+
   await t.test('lets the user choose guards that have no code', async (t) => {
     t.match(stderr, "the page contains the code of 'machines.ts'");
     t.match(stderr, 'server.mjs imports node:fs');

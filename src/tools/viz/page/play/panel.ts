@@ -2,7 +2,7 @@
 import { type AnyTransitionDefinition, isMachineSnapshot } from 'xstate';
 import type { ChartModel } from '../../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../../runtime/chart-model/paths.js';
-import { eventOffers, type Offer, pendingOffers } from '../../play/offers.js';
+import { eventOffers, type Offer, payloadsOf, pendingOffers } from '../../play/offers.js';
 import type { PlayedActor, Step } from '../../play/run.js';
 import {
   decodeSequence,
@@ -81,6 +81,9 @@ export class PlayerPanel {
           'The link is incomplete or for another machine. This is a new run.';
       }
       this.#input.value = JSON.stringify(this.#session.sequence.input) ?? '';
+      for (const [key, payload] of payloadsOf(this.#session.sequence.steps)) {
+        this.#drafts.set(key, JSON.stringify(payload));
+      }
     });
   }
 
@@ -140,20 +143,24 @@ export class PlayerPanel {
     const elementOf = (row: OfferRow): HTMLElement => row.element;
     const start = button('start with', () => this.#restart(), { 'data-key': 'start' });
     const focused = document.activeElement?.getAttribute('data-key');
+    const input = section('Input', [h('li', {}, start, this.#input)]);
+    // A suggested input has only placeholders, so the user must see it first.
+    const hasInput = sequence.input !== undefined;
     this.#body.replaceChildren(
       h('p', { class: 'player-notice' }, this.#options.notice),
+      ...(hasInput ? [input] : []),
       section('Machines', machines.length > 1 ? [this.#chooser(machines)] : []),
       section('Events', events.map(elementOf)),
       section('Pending actors and delays', pending.map(elementOf)),
       guardSection(session, take),
       contextSection(session, shown.address),
-      section('Input', [h('li', {}, start, this.#input)]),
+      ...(hasInput ? [] : [input]),
       stepSection(session, (position) => this.#goTo(position)),
     );
     if (focused) {
       const controls = [...this.#body.querySelectorAll<HTMLElement>('[data-key]')];
       const same = controls.find((it) => it.dataset['key'] === focused);
-      (same ?? controls[0])?.focus({ preventScroll: true });
+      (same ?? controls.find((it) => !input.contains(it)))?.focus({ preventScroll: true });
     }
     this.#back.disabled = sequence.position === 0;
     this.#forward.disabled = sequence.position === sequence.steps.length;
