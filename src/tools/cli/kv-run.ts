@@ -25,11 +25,11 @@ type RunVerb = (clerk: Clerk, key: string, invocation: KvInvocation) => Promise<
 
 const VERBS: Readonly<Record<string, RunVerb>> = {
   async get(clerk, key, { output, signal }) {
-    const entry = await clerk.getEntry(key, { signal });
-    output.report(entry);
-    if (entry === null) output.note(`the key '${key}' does not exist`);
-    else output.print(entry.value);
-    return entry === null ? 1 : 0;
+    const found = await clerk[output.settings.json ? 'getEntry' : 'getBytes'](key, { signal });
+    if (found instanceof Uint8Array) output.write(Buffer.concat([found, Buffer.from('\n')]));
+    else output.report(found);
+    if (found === null) output.note(`the key '${key}' does not exist`);
+    return found === null ? 1 : 0;
   },
 
   async put(clerk, key, { operands, values: { ttl }, output, signal }) {

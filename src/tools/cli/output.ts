@@ -103,8 +103,8 @@ export class Output {
     if (this.settings.json) this.write(`${JSON.stringify(document, null, 2)}\n`);
   }
 
-  /** Writes preformatted text or JSON to standard output unchanged. */
-  write(text: string): void {
+  /** Writes preformatted text, JSON or bytes to standard output unchanged. */
+  write(text: string | Uint8Array): void {
     const { stdout, stderr } = this.#streams;
     this.#send(this.#reserved.has(stdout) ? stderr : stdout, text);
   }
@@ -179,7 +179,7 @@ export class Output {
     this.#progress?.stop();
   }
 
-  #send(stream: NodeJS.WriteStream, text: string): void {
+  #send(stream: NodeJS.WriteStream, text: string | Uint8Array): void {
     if (this.#reserved.has(stream)) return;
     if (this.#progress === undefined) stream.write(text);
     else this.#progress.aside(() => stream.write(text));

@@ -27,6 +27,8 @@ export interface RunOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** The standard input. Default: empty. */
   readonly stdin?: string;
+  /** The encoding of standard output; default UTF-8. */
+  readonly encoding?: BufferEncoding;
   /** Called with each piece of standard error; may send signals. */
   readonly onStderr?: (text: string, kill: (signal: NodeJS.Signals) => void) => void;
   /** The same of all that came on standard output. */
@@ -55,7 +57,7 @@ export function conclave(words: readonly string[], options: RunOptions = {}): Pr
   child.stdin?.end(options.stdin);
   let stdout = '';
   let stderr = '';
-  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+  child.stdout.setEncoding(options.encoding ?? 'utf8').on('data', (text: string) => {
     stdout += text;
     options.onStdout?.(stdout, (signal) => child.kill(signal));
     if (options.closeStdout === true) child.stdout.destroy();

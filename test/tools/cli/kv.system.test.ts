@@ -22,7 +22,8 @@ test('kv: every verb works on serve --store, as text and as JSON', async (t) => 
     });
   };
 
-  await clerk.put('b', 'other');
+  await clerk.put('b', Uint8Array.of(0xff, 0, 0x80));
+  t.has(await kv('get b', { encoding: 'hex' }), { stdout: 'ff00800a' });
   t.has(await kv('put a/1 größe'), { code: 0, stdout: 'OK\n' });
   await kv('put a/2', { stdin: 'two\nlines' });
   t.match(await kv('put a/1'), { code: 2, stderr: /put needs a value/ });
