@@ -38,6 +38,13 @@ export class SourceIterator<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T>> {
+    // Most items are ready, and then the call need not be queued.
+    try {
+      const value = this.#calls.length === 0 ? this.#source?.take() : undefined;
+      if (value !== undefined) return Promise.resolve({ done: false, value });
+    } catch (error) {
+      this.#end(error);
+    }
     return new Promise((resolve, reject) => {
       this.#calls.push({ resolve, reject });
       this.#serve();
