@@ -121,19 +121,23 @@ test('options: a call with an unknown option still works, and warns once', async
   const server = await startKvServer(extra({ dataDir: 'none' }));
   t.teardown(() => Promise.all([machine.close(), server.close()]));
   const clerk = server.clerk();
-  for (const version of [1, 2]) t.equal(await clerk.put('k', 'v', extra({ ttlMs: 5 })), version);
+  for (const version of [1, 2]) t.equal(await clerk.put('k', 'v', extra({ ttl: 5 })), version);
+  const entry = (await clerk.getEntry('k')) as conclave.Entry;
+  await clerk.atomic({ checks: [entry], puts: [entry] });
   t.equal(await clerk.get('k', extra({ timeout: 5 })), 'v');
   t.same(await Promise.all(['k'].map(clerk.get as never, clerk)), ['v'], 'an index is no option');
   conclave.checkLinearizable([], conclave.models.kv, extra({ limit: 1 }));
   server.network.setLink('a', 'b', extra({ loss: 1 }));
+  await clerk.atomic({ puts: [entry] });
   const found = await takeWarnings();
   t.match(found, [
     /^startReplicated has no option 'groups'/,
     /^startKvServer has no option 'dataDir'/,
-    /^put has no option 'ttlMs' and ignores it; its options are: timeoutMs, signal/,
+    /^put has no option 'ttl' and ignores it; did you mean 'ttlMs'/,
     /^get has no option 'timeout' .* did you mean 'timeoutMs'/,
     /^checkLinearizable has no option 'limit'/,
     /^setLink has no option 'loss'/,
+    /^a put of atomic has no option 'revision' and ignores it; its options are: key, value, ttlMs/,
   ]);
-  t.equal(found.length, 6);
+  t.equal(found.length, 7);
 });

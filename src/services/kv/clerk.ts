@@ -55,6 +55,8 @@ import { SharedRouter } from './shared-router.js';
 import { SourceIterator } from './source-iterator.js';
 import { atomicOperation, commonShard, readEntries, type Transaction } from './transaction.js';
 
+/** `delete` refuses a second argument of these types, which the caller may mean as a version. */
+const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const APPEND_REFUSED =
   `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
   'not be read from every server; continue under another key';
@@ -159,9 +161,10 @@ export class Clerk {
    * await clerk.put('cache/x', 'v', { ttlMs: 60_000 });
    */
   put(key: string, value: Value, options?: PutOptions): Promise<number> {
-    if (options?.ttlMs !== undefined) return this.#putExpiring(key, value, options);
-    const command = () => encodePut(this.#writable(key), bytesOf(value));
-    return this.#ask('put', key, options, 'once', command, this.#versionIn);
+    if (options) warnOfUnknownOptions('put', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+    const limits = options && { timeoutMs: options.timeoutMs, signal: options.signal };
+    const command = () => this.#putCommand(key, value, options?.ttlMs ?? undefined);
+    return this.#ask('put', key, limits as RequestOptions, 'once', command, this.#versionIn);
   }
 
   /**
@@ -202,9 +205,9 @@ export class Clerk {
 
   /** Deletes a key. Resolves with whether it existed. */
   delete(key: string, options?: RequestOptions): Promise<boolean>;
-  delete(key: string, options?: RequestOptions, array?: unknown): Promise<boolean> {
-    // `Array.map` passes an index and the array.
-    if (typeof (options ?? {}) !== 'object' && !Array.isArray(array)) {
+  delete(key: string, options?: RequestOptions, collection?: unknown): Promise<boolean> {
+    // `map` and `forEach` pass an index or a key, and then their collection.
+    if (VERSION_TYPES.has(typeof options) && !(Symbol.iterator in Object(collection))) {
       return Promise.reject(usage('delete takes no version: for a conditional delete, use atomic'));
     }
     const command = () => encodeDelete(checkedName(key));
@@ -365,13 +368,11 @@ export class Clerk {
     return readEntries({ router: this.#router, loop: THREAD_LOOP, timeoutMs }, keys, signal);
   }
 
-  #putExpiring(key: string, value: Value, { ttlMs = 0, ...options }: PutOptions): Promise<number> {
-    const command = (): Uint8Array => {
-      this.#assertUpgraded('ttlMs');
-      const write = { key: checkedKey(this.#writable(key)), value: bytesOf(value) };
-      return encodeOperation({ type: 'put', ...write, ttlMicros: ttlMicrosOf(ttlMs) });
-    };
-    return this.#ask('put', key, options, 'once', command, this.#versionIn);
+  #putCommand(key: string, value: Value, ttlMs: number | undefined): Uint8Array {
+    if (ttlMs === undefined) return encodePut(this.#writable(key), bytesOf(value));
+    this.#assertUpgraded('ttlMs');
+    const write = { key: checkedKey(this.#writable(key)), value: bytesOf(value) };
+    return encodeOperation({ type: 'put', ...write, ttlMicros: ttlMicrosOf(ttlMs) });
   }
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */

@@ -2,6 +2,7 @@
 import { KEYS_MAX, type OperationOf } from '../../../actors/kv/entry-commands.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
 import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
 import { type Entry, entryIn } from './entries/listing.js';
@@ -20,9 +21,14 @@ export interface Transaction {
   readonly deletes?: readonly string[];
 }
 
+const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0 };
+const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
+
 /** Throws `USAGE` or `LIMIT`. */
 export function atomicOperation(transaction: Transaction): OperationOf<'atomic'> {
   checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
+  // A promise has no lists, so it would succeed as an empty transaction.
+  if (transaction instanceof Promise) throw usage('atomic was given a promise: await it first');
   const { checks = [], puts = [], deletes = [], ...others } = transaction;
   // Ignoring a misnamed list would skip its checks or its writes.
   for (const name of Object.keys(others)) throw usage(`a transaction has no list '${name}'`);
@@ -42,7 +48,17 @@ export function atomicOperation(transaction: Transaction): OperationOf<'atomic'>
     if (written.has(key)) throw usage(`a transaction may write '${key}' only once`);
     written.add(key);
   }
+  checkPutFields({ checks, puts });
   return operation;
+}
+
+/** A put may be a changed `Entry`, but its `revision` is no condition unless `checks` has it. */
+function checkPutFields({ checks = [], puts = [] }: Transaction): void {
+  const checked = new Set<unknown>(checks.map((it) => it.revision));
+  for (const put of puts) {
+    const isChecked = 'revision' in put && checked.has(put.revision);
+    refuseMisspelt('a put of atomic', put, isChecked ? ENTRY_FIELDS : PUT_FIELDS);
+  }
 }
 
 /** Also refuses keys that share a shard by chance, because the next pair of keys might not. */

@@ -109,6 +109,8 @@ test('a single server has all operations, and invalid arguments are refused', as
     () => clerk.list({ limit: -1 }).next(),
     () => clerk.watch({ prefix: 'other', cursor }).next(),
     () => clerk.watch({ cursor: `${cursor}!` }).next(),
+    () => clerk.atomic(Promise.resolve({ deletes: ['k'] }) as never),
+    () => clerk.atomic({ puts: [{ key: 'k', value: '', ttl: 5 } as never] }),
     () => clerk.atomic({ compare: [] } as never),
     () => clerk.atomic({ checks: [{ key: 'k' } as never] }),
     () => clerk.atomic({ puts: [{ key: 'k', value: '' }], deletes: ['k'] }),
@@ -116,6 +118,11 @@ test('a single server has all operations, and invalid arguments are refused', as
     await t.rejects(call() as Promise<unknown>, { code: 'USAGE' }, String(call));
   }
   await t.rejects(clerk.getEntries(Array(1001).fill('k')), { code: 'LIMIT' });
+  // Releases ignore these arguments, which come from `map`, `Set.forEach` and `flag && options`.
+  for (const rest of [[0, ['k']], ['k', new Set('k')], [false]]) {
+    await clerk.put('k', 'v', { ttlMs: null as never });
+    t.equal(await Reflect.apply(clerk.delete, clerk, ['k', ...rest]), true);
+  }
   const abort = new AbortController();
   const waiting = clerk.watch({ signal: abort.signal }).next();
   abort.abort();

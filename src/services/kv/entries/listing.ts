@@ -11,6 +11,7 @@ import { type QueryPorts, queryPage, type Source } from './query.js';
 /** A key with its value. */
 export interface Entry {
   readonly key: string;
+  /** Decoded as UTF-8, which changes a binary value. `Clerk.getBytes` returns the exact bytes. */
   readonly value: string;
   /** Increases with each write to this key, and never repeats, even after a delete or a restore. */
   readonly revision: number;
