@@ -67,6 +67,16 @@ test('await using: locks and leaderships are released, also twice or after a clo
   }
 });
 
+test('await using: a watch ends', async (t) => {
+  await using store = await startStore({ replicas: 1 });
+  const changes = store.clerk().watch();
+  {
+    await using watch = changes;
+    t.match(await watch.next(), { value: { type: 'synced' } });
+  }
+  t.match(await changes.next(), { done: true });
+});
+
 test('await using: subscriptions, streams and the visualizer end', async (t) => {
   await using durable = await startDurable({ replicas: 1, machines });
   await using system = await ActorSystem.start();

@@ -261,7 +261,7 @@ export class Clerk {
    * @example
    * for await (const { key, value } of clerk.list({ prefix: 'users/' })) console.log(key, value);
    */
-  list(options: KeyListOptions = {}): AsyncIterableIterator<Entry> {
+  list(options: KeyListOptions = {}): AsyncIterableIterator<Entry> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       this.#assertUpgraded('list');
       checkOptions('list', options, { prefix: 0, after: 0, limit: 0, timeoutMs: 0, signal: 0 });
@@ -282,7 +282,7 @@ export class Clerk {
    *   if (change.type !== 'synced') console.log(change.type, change.key, change.value);
    * }
    */
-  watch(options: WatchOptions = {}): AsyncIterableIterator<Change> {
+  watch(options: WatchOptions = {}): AsyncIterableIterator<Change> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       checkOptions('watch', options, { prefix: 0, cursor: 0, signal: 0 });
       const { prefix = '', cursor } = options;

@@ -93,7 +93,7 @@ export class Election {
    * @example
    * for await (const leader of clerk.election('scheduler').watch()) console.log(leader?.value);
    */
-  watch(options?: Abortable): AsyncIterableIterator<Leader | null> {
+  watch(options?: Abortable): AsyncIterableIterator<Leader | null> & AsyncDisposable {
     return new SourceIterator(this.#context.client, signalOf(options), (onReady) => {
       refuseMisspelt('watch', options, { signal: true });
       const prefix = lockKey(byteStringOf(this.#lock.name));

@@ -56,6 +56,10 @@ export class SourceIterator<T> implements AsyncIterableIterator<T> {
     return DONE;
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#end(undefined);
+  }
+
   readonly #serve = (): void => {
     if (this.#isServing) return;
     this.#isServing = true;
