@@ -27,7 +27,12 @@ await once(server.listen(0, '127.0.0.1'), 'listening');
 
 const address = `http://127.0.0.1:${server.address().port}`;
 for (;;) {
-  const { signal } = await register(clerk, 'web', id, address);
-  if (!signal.aborted) await once(signal, 'abort');
+  try {
+    const { signal } = await register(clerk, 'web', id, address);
+    if (!signal.aborted) await once(signal, 'abort');
+  } catch (error) {
+    // During an outage, the key can expire before its registration is confirmed.
+    if (error.code !== 'TIMEOUT') throw error;
+  }
   console.error(`${id} lost its registration, and registers again`);
 }
