@@ -6,7 +6,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Jiti } from 'jiti';
 import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
-import { ASSET, jitiFor } from './typescript.js';
+import { ASSET } from './assets.js';
+import { jitiFor } from './typescript.js';
 
 // The inner URL keeps bundlers from resolving the folder as a module.
 const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));

@@ -7,15 +7,12 @@ import { createRequire } from 'node:module';
 import { isModuleNamespaceObject } from 'node:util/types';
 import { createJiti, type Jiti, type JitiOptions } from 'jiti';
 import { localPath } from '../support/user-module.js';
+import { isIgnoredAsset } from './assets.js';
 import { importInOrder } from './import-order.js';
 
 type Exports = Record<string, unknown>;
 type Import = (...given: unknown[]) => Promise<Exports>;
 type Transform = NonNullable<JitiOptions['transform']>;
-
-/** Styles, images, fonts and media are not read. An import of one returns its specifier. */
-export const ASSET =
-  /\/.*\.(s?css|sass|less|svg|png|jpe?g|gif|webp|avif|ico|woff2?|[ot]tf|mp[34]|wav|ogg)(\?.*)?$/i;
 
 const WRAPPER = 'conclave:wrap-loaders';
 /** Compiled code calls `jitiImport` for each import. This text must not add a line. */
@@ -54,14 +51,14 @@ function wrapLoaders(importer: string, load: Import, require: Jiti): [Import, Ji
   const requireJson = createRequire(importer);
   const importModule: Import = async (id, ...rest) => {
     const path = pathOf(String(id));
-    if (ASSET.test(path)) return { __esModule: true, default: id };
+    if (isIgnoredAsset(path)) return { __esModule: true, default: id };
     if (path.endsWith('.json')) return requireJson(path);
     const exports = await importInOrder(importer, path, () => load(id, ...rest));
     return isModuleNamespaceObject(exports) ? asCompiled(exports) : exports;
   };
   const apply = (_require: Jiti, _this: unknown, [id]: [string]): unknown => {
     const path = pathOf(id);
-    if (ASSET.test(path)) return id;
+    if (isIgnoredAsset(path)) return id;
     return path.endsWith('.json') ? requireJson(path) : require(id);
   };
   return [importModule, new Proxy(require, { apply })];

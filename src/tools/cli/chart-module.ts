@@ -3,8 +3,12 @@ import { parse } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ANONYMOUS_ID, chartModel, isMachine } from '../../runtime/chart-model/extract.js';
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
+import { ignoreAssets } from '../../runtime/loader/assets.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { candidatesIn, type FoundChart } from '../viz/play/exports.js';
+
+// The child process imports this file before the user's module.
+ignoreAssets();
 
 export async function inspect(url: string): Promise<FoundChart[]> {
   const module = await loadModule(url);

@@ -35,6 +35,14 @@ for (const [fault, extensions, message] of FAULTS) {
   }
 }
 
+test('modules: only a drawing ignores the import of an image', async (t) => {
+  const head = "import image from './a.svg?raw'; export const size = image.length;";
+  const files = { 'app.ts': moduleWith(head), 'a.svg': '<svg/>' };
+  const [charts, ...others] = await runAll(files, { cwd: projectWith(t, files) });
+  t.equal(charts?.code, 0);
+  for (const ended of others) t.match(ended, { code: 1, stdout: /failed to load/ });
+});
+
 test('modules: one signal stops a command whose module is in an endless loop', async (t) => {
   const files = { 'app.mjs': "console.log('pid', process.pid); for (;;) {}" };
   const ended = await runAll(files, {

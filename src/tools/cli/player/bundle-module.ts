@@ -7,8 +7,9 @@ import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Jiti } from 'jiti';
+import { ASSET } from '../../../runtime/loader/assets.js';
 import { isLibrary, type SyntaxPath, sourcesOf } from '../../../runtime/loader/sources.js';
-import { ASSET, jitiFor, PRELUDE } from '../../../runtime/loader/typescript.js';
+import { jitiFor, PRELUDE } from '../../../runtime/loader/typescript.js';
 import { localPath, TYPESCRIPT_FILE } from '../../../runtime/support/user-module.js';
 import { type Bundle, type BundledFile, providedPackage } from '../../viz/play/bundle.js';
 

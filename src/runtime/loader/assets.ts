@@ -1,0 +1,18 @@
+/** Imports of styles, images, fonts and media, which a front-end project leaves to its bundler. */
+
+export const ASSET =
+  /\/.*\.(s?css|sass|less|svg|png|jpe?g|gif|webp|avif|ico|woff2?|[ot]tf|mp[34]|wav|ogg)(\?.*)?$/i;
+
+let areIgnored = false;
+
+/**
+ * Makes each such import in this thread return its specifier. This is only for drawing a machine:
+ * a job or a simulation that used the specifier as data would give a wrong result.
+ */
+export function ignoreAssets(): void {
+  areIgnored = true;
+}
+
+export function isIgnoredAsset(path: string): boolean {
+  return areIgnored && ASSET.test(path);
+}
