@@ -47,6 +47,9 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   const durable = `serve --durable --data durable --replicas 1 --port 0 --peer-port ${peerPort}`;
   const list = `instances list order --servers 127.0.0.1:${peerPort}`;
   await whileRunning(durable, { entry, cwd }, () => command(list));
+  const store = `serve --store --data store --replicas 1 --port 0 --peer-port ${peerPort}`;
+  const put = `kv put key value --servers 127.0.0.1:${peerPort}`;
+  await whileRunning(store, { entry, cwd }, () => command(put));
   for (const line of OFFLINE) await command(line);
   for (const name of ['viz', 'playground']) {
     await whileRunning(`${name} --port 0 --no-open`, { entry, cwd }, async (line) => {
