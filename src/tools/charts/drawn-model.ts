@@ -3,12 +3,7 @@
  * actor's input and other constants can hold secrets that the module has read from its environment.
  */
 import { callText } from '../../runtime/chart-model/labels.js';
-import {
-  type Call,
-  type ChartModel,
-  callsIn,
-  statesOf,
-} from '../../runtime/chart-model/model.js';
+import { type Call, type ChartModel, callsIn, statesOf } from '../../runtime/chart-model/model.js';
 
 const DRAWING_SETTINGS = ['collapsed', 'from', 'secondary'];
 
