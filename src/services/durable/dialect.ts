@@ -36,6 +36,12 @@ export interface Dialect {
   readonly undoesCalls: boolean;
   /** Whether a shard can list the instances whose jobs a host owns. */
   readonly listsOwned: boolean;
+  /** Whether a shard can list its machines, and how long their work has been overdue. */
+  readonly listsOverdue: boolean;
+  /** Whether shards keep the order of deploys. */
+  readonly ordersDeploys: boolean;
+  /** Whether shards keep the jobs that wait for `concurrency`, so that any worker can take them. */
+  readonly hasBacklogs: boolean;
   /** Returns the stored form of a message from the shard `from`. */
   envelop(body: string, from: number, creates: boolean): string;
   readonly commit: Like<typeof TRACKED_COMMIT>;
@@ -51,22 +57,31 @@ const CURRENT: Dialect = {
   hasFingerprints: true,
   undoesCalls: true,
   listsOwned: true,
+  listsOverdue: true,
+  ordersDeploys: true,
+  hasBacklogs: true,
   envelop: withEnvelope,
   commit: TRACKED_COMMIT,
   sync: TRACKED_SYNC,
   poll: TRACKED_POLL,
 };
 
-const RELEASE_0_3: Dialect = { ...CURRENT, undoesCalls: false, listsOwned: false };
+const RELEASE_0_3: Dialect = {
+  ...CURRENT,
+  undoesCalls: false,
+  listsOwned: false,
+  listsOverdue: false,
+  ordersDeploys: false,
+  hasBacklogs: false,
+};
 
 const RELEASE_0_2: Dialect = {
+  ...RELEASE_0_3,
   hasHeaders: false,
   ordersTimers: false,
   createsByMessage: false,
   hasHistories: false,
   hasFingerprints: false,
-  undoesCalls: false,
-  listsOwned: false,
   envelop: (body) => body,
   // A host only encodes requests, and this encoding omits the fields that were added later.
   commit: COMMIT as Dialect['commit'],

@@ -1,6 +1,5 @@
 /** Runs `conclave instances check`: the dry run of a deploy, from a client that only reads. */
 import { pathToFileURL } from 'node:url';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { inspectModule } from '../../runtime/loader/inspect.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
@@ -9,6 +8,7 @@ import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { readOverdue } from '../../services/durable/api/counts.js';
 import { type DeployReport, dryRun } from '../../services/durable/api/queries.js';
 import { shardReaderOf } from '../../services/durable/api/shard-reader.js';
+import { dialectOf } from '../../services/durable/dialect.js';
 import { MACHINE_OPTIONS, settingsOf } from '../../services/durable/options.js';
 import type { HostSettings } from '../../services/durable/ports.js';
 import { connectClient } from './client-command.js';
@@ -51,7 +51,7 @@ async function check(url: string, invocation: InstancesInvocation): Promise<Depl
   if (only && !settings.definitions.has(only)) throw usage(`${path} has no machine '${only}'`);
   const access = await connectClient('durable', invocation);
   try {
-    if (access.clusterVersion() <= CLUSTER_VERSION_3) {
+    if (!dialectOf(access).listsOverdue) {
       throw new ConclaveError('REFUSED', 'check needs cluster version 4; upgrade all servers');
     }
     const reader = shardReaderOf(access, invocation.values.timeoutMs);

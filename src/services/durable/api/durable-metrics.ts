@@ -1,6 +1,6 @@
 /** The metrics of durable statecharts. They name machines, but never an instance or a state. */
-import { CLUSTER_VERSION_3 } from '../../../../actors/cluster-version.js';
 import type { Collector } from '../../../store/telemetry/metrics.js';
+import { dialectOf } from '../dialect.js';
 import type { Host } from '../host/host.js';
 import type { ShardReader } from '../ports.js';
 import { type InstanceCounts, readCounts, readOverdue } from './counts.js';
@@ -21,7 +21,7 @@ export function instanceMetrics(
   let overdue: ReadonlyMap<string, number> | undefined;
   return {
     refresh: async () => {
-      if (store.clusterVersion() > CLUSTER_VERSION_3) overdue = await readOverdue(reader);
+      if (dialectOf(store).listsOverdue) overdue = await readOverdue(reader);
       const machines = new Set([...ownMachines, ...counts.keys(), ...(overdue?.keys() ?? [])]);
       const count = async (machine: string) =>
         counts.set(machine, await readCounts(reader, machine));

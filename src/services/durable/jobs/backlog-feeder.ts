@@ -1,9 +1,9 @@
 /** Fills one `JobQueue` from the shards' backlogs, starting with the shard of the oldest job. */
 
 import { isCaller } from '../../../../actors/client-address.js';
-import { CLUSTER_VERSION_3 } from '../../../../actors/cluster-version.js';
 import { DEQUEUE, READ_BACKLOGS, type ReplyOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { dialectOf } from '../dialect.js';
 import type { LinkOwner, ShardLink } from '../link/shard-link.js';
 import type { JobQueue } from './job-queue.js';
 
@@ -25,7 +25,7 @@ export class BacklogFeeder {
 
   heartbeat(): void {
     const { ports, name } = this.#host;
-    if (ports.clusterVersion() <= CLUSTER_VERSION_3 || isCaller(name)) return;
+    if (!dialectOf(ports).hasBacklogs || isCaller(name)) return;
     this.#queue.heartbeat();
     if (!ports.isOnlyProcess?.()) this.#queue.giveBackSurplus();
     // An unavailable shard must not hold up the backlogs of the other shards.

@@ -3,7 +3,6 @@
  * order's revision to each request. The shard refuses a request with another revision, so the host
  * never acts on an order that has changed.
  */
-import { CLUSTER_VERSION_3 } from '../../../../actors/cluster-version.js';
 import {
   ANNOUNCE,
   type DeployAnnouncement,
@@ -21,6 +20,7 @@ import {
   WATCH,
 } from '../../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { dialectOf } from '../dialect.js';
 import type { HostPorts } from '../ports.js';
 import { isOutdated, type OwnDeploys, type Standing } from './own-deploys.js';
 
@@ -131,7 +131,7 @@ export class DeployLink {
   }
 
   get #isOrdered(): boolean {
-    return this.#host.ports.clusterVersion() > CLUSTER_VERSION_3;
+    return dialectOf(this.#host.ports).ordersDeploys;
   }
 
   /** A message must not reach a shard before the deploy does, or an old worker could take it. */
