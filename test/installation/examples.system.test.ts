@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
+import { envWithCertificates } from '../extra-certificates.js';
 import { HAS_REPEATS } from '../repeats.js';
 import { freePorts, until } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
@@ -104,7 +105,7 @@ if (HAS_REPEATS) {
     ...inChromium,
     timeout: 0,
   }, async (t) => {
-    const env = { ...process.env, NODE_OPTIONS: '' };
+    const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
     const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
     const closed = once(child, 'close');
     t.teardown(async () => {

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { envWithCertificates } from '../extra-certificates.js';
 
 /** The last commit of each release. A clone may have no tags, so the tests do not use them. */
 export const COMMITS = {
@@ -38,7 +39,8 @@ export function previousRelease(file: string, release: Release = '0.1.1'): strin
 function build(folder: string, commit: string): void {
   mkdirSync(RELEASES, { recursive: true });
   const cwd = mkdtempSync(`${folder}-`);
-  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd });
+  const env = envWithCertificates();
+  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd, env });
   try {
     execFileSync('git', ['archive', '-o', join(cwd, 'sources.tar'), commit, ...SOURCES], {
       cwd: ROOT,

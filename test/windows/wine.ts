@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { envWithCertificates } from '../extra-certificates.js';
 import { ROOT, run } from '../libraries/install.js';
 
 /** The last lets a test call Windows itself. */
@@ -40,7 +41,8 @@ async function installTools(): Promise<void> {
   if (existsSync(mark)) return;
   // By force: one is for another system.
   const options = ['--force', '--ignore-scripts', '--no-bin-links', '--no-audit', '--no-fund'];
-  await run('npm', ['install', '--prefix', TOOLS, ...options, ...PACKAGES]);
+  const env = envWithCertificates();
+  await run('npm', ['install', '--prefix', TOOLS, ...options, ...PACKAGES], { env });
   writeFileSync(mark, '');
 }
 
