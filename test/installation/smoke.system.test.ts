@@ -117,6 +117,8 @@ test('every subpath of the package has types', async (t) => {
   const source = `${lines.join('\n')}
 import type { Emit, MapFunction, MapReduceReport } from 'conclave/mapreduce';
 import { ActorSystem, ConclaveError, type ErrorCode } from 'conclave';
+import { DEFAULT_OPTIONS, type RaftOptions } from 'conclave/raft';
+export const tuned = (mine: RaftOptions): typeof DEFAULT_OPTIONS => mine;
 const code: ErrorCode = new ConclaveError('INPUT', 'none').code;
 // @ts-expect-error the types are not any
 const wrong: number = code;
