@@ -38,7 +38,11 @@ export const METRICS = {
   remote_clients: ['gauge', '', 'Connected or attached processes without replicas.'],
   durable_instances: ['gauge', 'machine', 'Stored instances, in the whole cluster.'],
   durable_failed_instances: ['gauge', 'machine', 'Failed instances, in the whole cluster.'],
-  durable_retrying_instances: ['gauge', 'machine', 'Instances in backoff, in the whole cluster.'],
+  durable_retrying_instances: [
+    'gauge',
+    'machine',
+    'Instances that retry a failed step, in the whole cluster.',
+  ],
   durable_suspended_instances: ['gauge', 'machine', 'Suspended instances, in the whole cluster.'],
   durable_overdue_seconds: ['gauge', 'machine', 'The longest wait of due work for a worker.'],
   durable_active_instances: ['gauge', '', 'Instances with calls, jobs or subscribers here.'],
