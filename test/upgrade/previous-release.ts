@@ -18,11 +18,13 @@ export type Release = keyof typeof COMMITS;
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const RELEASES = join(ROOT, 'dist', 'releases');
-const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package*.json'];
+const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package.json'];
 /** A release bundles this development dependency. */
 const LUA = 'wasmoon-lua5.1';
 /** The steps after the compiler, in order. An older release lacks some of them. */
 const BUILD_SCRIPTS = ['msgpackr.mjs', 'thread-modules.mjs', 'lua.mjs', 'bundles.mjs'];
+
+const INSTALL_FLAGS = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'];
 
 /** The reason to skip a test that needs the release, or false. */
 export const skip: string | false =
@@ -46,7 +48,12 @@ function build(folder: string, commit: string): void {
       cwd: ROOT,
     });
     run('tar', '-xf', 'sources.tar');
-    if (!hasSameDependencies(cwd)) run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
+    const missing = missingDependencies(cwd);
+    if (missing.length > 0) {
+      // In a folder without the release's manifest, npm installs only the named packages.
+      run('npm', 'install', '--prefix', 'packages', ...INSTALL_FLAGS, ...missing);
+      renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
+    }
     const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
     run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
     for (const script of BUILD_SCRIPTS) {
@@ -61,12 +68,14 @@ function build(folder: string, commit: string): void {
   }
 }
 
-/** Whether we still install every package that the release runs with, in the same version. */
-function hasSameDependencies(folder: string): boolean {
+/** The packages that the release runs with, and that we no longer install in the same version. */
+function missingDependencies(folder: string): string[] {
   const [theirs, ours] = [folder, ROOT].map((it) => {
     return JSON.parse(readFileSync(join(it, 'package.json'), 'utf8'));
   });
   const needed = { ...theirs.dependencies, [LUA]: theirs.devDependencies[LUA] };
   const installed = { ...ours.dependencies, ...ours.devDependencies };
-  return Object.keys(needed).every((name) => needed[name] === installed[name]);
+  return Object.entries(needed)
+    .filter(([name, version]) => version !== installed[name])
+    .map(([name, version]) => `${name}@${version}`);
 }
