@@ -2,24 +2,29 @@
  * `npm run release:record`: records the data and the API of this version in `test/fixtures`.
  * `released-stores.system.test.ts` and `public-api.system.test.ts` check every recorded release.
  */
+import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
+import { idempotencyKeyOf } from '../../src/entry/durable.js';
 import { startDurable, startReplicated, startStore } from '../../src/index.js';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
 import { run } from '../installation/forms.js';
 import { LONG, order, range, TEN_YEARS_MS } from '../runtime/storage/released-contents.js';
 import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
 import { WireClient } from '../services/redis/wire-client.js';
-import { ServerProcess } from '../store/bootstrap/fleet.js';
+import { ServerProcess, until } from '../store/bootstrap/fleet.js';
 import { MAIN } from '../tools/cli/child.js';
 import { COMMITS } from './previous-release.js';
 import { currentApi, formatApi } from './public-api.js';
 
 /** With this small log limit, a store has both a snapshot and a log tail. */
 const maxRaftState = 8192;
+
+/** The length of a TTL or backoff that outlasts its recording, and ends before or during a test. */
+const PENDING_MS = 5000;
 
 const LIBRARY = `#!lua name=recorded
 redis.register_function('twice', function(keys, args) return args[1] .. args[1] end)`;
@@ -69,6 +74,30 @@ async function recordStore(dataDir: string, layout: { groups?: number }): Promis
   for (const at of range(400)) await clerk.put(`key-${at}`, `value-${at}`);
 }
 
+/** Has transactions, TTLs and kept changes, both in a snapshot and in the log after it. */
+async function recordEntries(): Promise<void> {
+  await using store = await startStore({ dataDir: 'entries-data', groups: 1 });
+  const clerk = store.clerk();
+  // The first watch makes the shards keep their changes.
+  for await (const { type } of clerk.watch()) if (type === 'synced') break;
+  for (const place of ['{snapshot}', '{log}']) {
+    await clerk.put(`${place}deleted`, 'old');
+    await clerk.put(`${place}expired`, 'old', { ttlMs: PENDING_MS });
+    const puts = [
+      { key: `${place}plain`, value: 'a' },
+      { key: `${place}expiring`, value: 'b', ttlMs: TEN_YEARS_MS },
+    ];
+    const checks = [{ key: `${place}plain`, revision: null }];
+    await clerk.atomic({ checks, puts, deletes: [`${place}deleted`] });
+    if (place === '{snapshot}') await store.admin().snapshot(1);
+  }
+  await store.backup('entries.backup');
+  const entries = [];
+  for await (const entry of clerk.list()) entries.push(entry);
+  assert.equal(entries.length, 6, 'a key expired during the recording: record again');
+  writeFileSync('entries.json', JSON.stringify(entries));
+}
+
 async function recordStateMachine(): Promise<void> {
   writeFileSync('tally.mjs', TALLY);
   await using tally = await startReplicated({ stateMachine: 'tally.mjs', dataDir: 'tally-data' });
@@ -87,6 +116,22 @@ async function recordDurable(): Promise<void> {
   await durable.backup('durable.backup');
 }
 
+/** Leaves an order in the backoff after its first attempt, and saves that attempt's key. */
+async function recordRetry(): Promise<void> {
+  const charge = fromPromise<string>(async ({ self }) => {
+    writeFileSync('retry-key', idempotencyKeyOf(self));
+    throw new Error('unavailable');
+  });
+  await using durable = await startDurable({
+    machines: { order: order.provide({ actors: { charge } }) },
+    retries: { charge: { backoff: { initialMs: PENDING_MS } } },
+    dataDir: 'retry-data',
+  });
+  const ref = await durable.create('order', '1', { input: new Date(1) });
+  await ref.send({ type: 'pay' });
+  await until(async () => (await ref.timers()).length === 1);
+}
+
 const release = packageVersion();
 if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
   console.error(`${release} is not a new release: set the version in package.json first.`);
@@ -100,8 +145,10 @@ try {
   await recordServer('serve-sharded', 2);
   await recordStore('store-data', {});
   await recordStore('shard-data', { groups: 2 });
+  await recordEntries();
   await recordStateMachine();
   await recordDurable();
+  await recordRetry();
   packReleased(root, `released-${release}`);
   writeFileSync(apiFixture(release), formatApi(await currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);

@@ -2,10 +2,19 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
+import { fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
-import { restore, startDurable, startReplicated, startStore } from '../../../src/index.js';
+import { idempotencyKeyOf } from '../../../src/entry/durable.js';
+import {
+  type Entry,
+  restore,
+  startDurable,
+  startReplicated,
+  startStore,
+} from '../../../src/index.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { WireClient } from '../../services/redis/wire-client.js';
+import { until } from '../../store/bootstrap/fleet.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
 import { LONG, order, range } from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';
@@ -133,5 +142,48 @@ for (const release of ['0.2.0', ...RECORDED]) {
         ['create unpaid', 'send paying', 'actor paid'],
       );
     }
+  });
+}
+
+for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 4)) {
+  const pathOf = (name: string): string => join(root, release, name);
+
+  test(`${release}: entries open with their revisions and TTLs, also from a backup`, async (t) => {
+    const recorded: Entry[] = JSON.parse(readFileSync(pathOf('entries.json'), 'utf8'));
+    const pairOf = ({ key, value }: Entry) => [key, value];
+    const kept = recorded.filter(({ key }) => !key.endsWith('expired'));
+    await restore({ from: pathOf('entries.backup'), dataDir: pathOf('entries-restored') });
+    for (const name of ['entries-data', 'entries-restored']) {
+      await using store = await startStore({ dataDir: pathOf(name) });
+      const clerk = store.clerk();
+      for (const key of ['{snapshot}expired', '{log}expired']) {
+        await until(async () => (await clerk.get(key)) === null);
+      }
+      const entries = [];
+      for await (const entry of clerk.list()) entries.push(entry);
+      t.strictSame(entries.map(pairOf), kept.map(pairOf), name);
+      for (const [at, { revision }] of entries.entries()) {
+        const before = (kept[at] as Entry).revision;
+        if (name === 'entries-data') t.equal(revision, before);
+        else t.ok(revision > before, 'a restore raises all revisions');
+      }
+    }
+  });
+
+  test(`${release}: a retry keeps its idempotency key and its count of attempts`, async (t) => {
+    const keys: string[] = [];
+    const charge = fromPromise<string>(async ({ self }) => {
+      keys.push(idempotencyKeyOf(self));
+      throw new Error('unavailable');
+    });
+    await using durable = await startDurable({
+      machines: { order: order.provide({ actors: { charge } }) },
+      retries: { charge: { maxAttempts: 3, backoff: { initialMs: 1 } } },
+      dataDir: pathOf('retry-data'),
+      onError: () => {},
+    });
+    await until(async () => (await durable.count('order')).failed === 1);
+    const key = readFileSync(pathOf('retry-key'), 'utf8');
+    t.strictSame(keys, [key, key], 'the first of three attempts was recorded');
   });
 }
