@@ -21,7 +21,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.extended && 180 || 90 }}
     container:
       # .ci/run installs Debian 12 packages, and some tests need root.
       image: node:20-bookworm

@@ -1,6 +1,7 @@
 /**
  * Fails if an injected bug escapes, as `conclave sim --bug all` does. To save time, each bug first
  * runs with its seed in `bug-seeds.json`. `UPDATE=1` rewrites that file after a scenario changes.
+ * The system suite checks every fourth bug of each scenario, and the extended suite checks all.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -14,6 +15,8 @@ file.setTimeout(0);
 
 const FILE = new URL('../../../../test/tools/sim/bug-seeds.json', import.meta.url);
 const SEEDS = Array.from({ length: BUG_SEEDS.last }, (_, at) => at + 1);
+const IS_UPDATE = process.env['UPDATE'] === '1';
+const STRIDE = HAS_REPEATS || IS_UPDATE ? 1 : 4;
 /** The bugs that seed 1 does not catch. */
 const known: Record<string, number | undefined> = JSON.parse(readFileSync(FILE, 'utf8'));
 const found: Record<string, number> = {};
@@ -33,7 +36,7 @@ function failureOf(task: SeedTask) {
 
 for (const scenario of [...SCENARIOS, ...LABS]) {
   const { name, bugs, caughtBy } = scenario;
-  for (const bug of Object.keys(bugs)) {
+  for (const bug of Object.keys(bugs).filter((_, at) => at % STRIDE === 0)) {
     if (LABS.includes(scenario) && inherited.has(bug)) continue;
     test(`${name}: the injected bug '${bug}' is caught`, async (t) => {
       const id = `${name} ${bug}`;
@@ -48,6 +51,6 @@ for (const scenario of [...SCENARIOS, ...LABS]) {
   }
 }
 
-if (process.env['UPDATE'] === '1') {
+if (IS_UPDATE) {
   file.teardown(() => writeFileSync(FILE, `${JSON.stringify(found, null, 2)}\n`));
 }

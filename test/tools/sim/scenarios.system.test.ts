@@ -35,7 +35,7 @@ for (const scenario of SCENARIOS) {
     t.end();
   });
 
-  // `all-bugs.system.test.ts` catches the same bugs in longer runs.
+  // In the system suite, `all-bugs.system.test.ts` injects bugs into every scenario.
   if (!HAS_REPEATS) continue;
   test(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
     let seed = 1;

@@ -14,7 +14,6 @@ import {
   toSvg,
 } from '../../../src/tools/charts/index.js';
 import { arrowsDrawn } from '../../../src/tools/charts/overview-layout.js';
-import { seedCount } from '../../repeats.js';
 import { machineOf, SHAPES, trip } from './large-machines.js';
 import { hiddenIn, hiddenInFullView } from './layout-defects.js';
 
@@ -108,7 +107,7 @@ test('charts: a generated machine has all its arrows, and no states or labels ov
   });
   await t.resolves(
     fc.assert(property, {
-      numRuns: seedCount({ system: 5, extended: 15 }),
+      numRuns: Number(process.env['SEEDS'] ?? 15),
       includeErrorInReport: true,
     }),
   );

@@ -2,7 +2,6 @@
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
-import { firstOrAll } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const PORTRAIT = { width: 375, height: 667 };
@@ -38,7 +37,7 @@ for (const size of [PORTRAIT, LANDSCAPE]) {
   test(`${name}: every part of a story fits with its cluster`, inChromium, async (t) => {
     const page = await open(t, '', size);
     t.same(await obscured(page, `${CONTROLS}, .jump button`), [], 'without a story');
-    for (const { id, title, parts } of size === PORTRAIT ? STORIES : firstOrAll(STORIES)) {
+    for (const { id, title, parts } of STORIES) {
       await page.goto(`${PAGE}#story=${id}`);
       for (let part = 1; part <= parts.length; part++) {
         if (part > 1) await page.dispatchEvent('#story-next', 'click');
