@@ -18,6 +18,8 @@ export interface Table {
 export const RATIO_TITLE = 'Conclave is';
 export const MISSING = '–';
 const GAP = 2;
+/** The gap before a column's widest cell, if the table would otherwise be split. */
+const TIGHT_GAP = 1;
 /** Labels are wrapped down to this width before a table is split into several. */
 const LABEL_WIDTH_MIN = 28;
 
@@ -107,14 +109,19 @@ export function spansOf(columns: readonly Column[]): { group: string; indexes: n
   return spans;
 }
 
-/** Renders a table in at most `width` columns. It wraps labels first, and then splits the table. */
+/**
+ * Renders a table in at most `width` columns. It wraps labels first, then moves wide cells closer
+ * together, and then splits the table.
+ */
 export function renderTable(table: Table, width: number): string[] {
   const longest = Math.max(0, ...table.lines.map(({ label }) => label.length));
   const labelWidthMin = Math.min(longest, LABEL_WIDTH_MIN, Math.floor(width / 2));
-  const available = (part: Table): number => width - sum(widthsOf(part));
+  const available = (part: Table, gap = GAP): number => width - sum(widthsOf(part, gap));
   const count = table.columns.length;
-  if (available(table) >= labelWidthMin || count <= 1) {
-    return renderLines(table, Math.max(1, Math.min(longest, available(table))));
+  for (const gap of [GAP, TIGHT_GAP]) {
+    if (available(table, gap) >= labelWidthMin || count <= 1) {
+      return renderLines(table, Math.max(1, Math.min(longest, available(table, gap))), gap);
+    }
   }
   const slice = (from: number, to: number): Table => ({
     columns: table.columns.slice(from, to),
@@ -135,9 +142,10 @@ function sum(values: readonly number[]): number {
 }
 
 /** Returns the width of each column, including the gap to its left. */
-function widthsOf({ columns, lines }: Table): number[] {
+function widthsOf({ columns, lines }: Table, cellGap: number): number[] {
   const widths = columns.map(({ title }, index) => {
-    return GAP + Math.max(title.length, ...lines.map(({ cells }) => cells[index]?.length ?? 0));
+    const widest = Math.max(0, ...lines.map(({ cells }) => cells[index]?.length ?? 0));
+    return Math.max(GAP + title.length, cellGap + widest);
   });
   for (const { group, indexes } of spansOf(columns)) {
     const lacking = GAP + group.length - sum(indexes.map((index) => widths[index] as number));
@@ -147,8 +155,8 @@ function widthsOf({ columns, lines }: Table): number[] {
   return widths;
 }
 
-function renderLines(table: Table, labelWidth: number): string[] {
-  const widths = widthsOf(table);
+function renderLines(table: Table, labelWidth: number, cellGap: number): string[] {
+  const widths = widthsOf(table, cellGap);
   const line = (label: string, cells: readonly string[]): string[] => {
     const parts = hanging('', label, labelWidth).split('\n');
     const padded = cells.map((cell, index) => cell.padStart(widths[index] as number));

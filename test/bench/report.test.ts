@@ -6,6 +6,13 @@ import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark
 import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { svgPlot } from '../../bench/framework/svg-plot.js';
+import {
+  MISSING,
+  plainTable,
+  RATIO_TITLE,
+  renderTable,
+  tablesOf,
+} from '../../bench/framework/table.js';
 import { textReport } from '../../bench/framework/text-report.js';
 import type { Connection } from '../../bench/load/connection.js';
 import { LoadGenerator } from '../../bench/load/generator.js';
@@ -16,6 +23,42 @@ import { BENCHMARKS } from '../../bench/registry.js';
 import { reportOf, reportOfRuns } from './reports.js';
 
 const { signal } = new AbortController();
+
+test('bench table: three systems fit in 100 columns on a fast and on a busy machine', async (t) => {
+  const load = ['ops/s', 'p50 ms'];
+  const titles = [...load, 'p99 ms', ...load, ...load, RATIO_TITLE, RATIO_TITLE];
+  for (const cells of [
+    [
+      '120,000',
+      '0.105',
+      '1.20',
+      '45,000',
+      '0.950',
+      '250,000',
+      '0.0150',
+      '2.7× etcd',
+      '0.097× Redis',
+    ],
+    [
+      '12.1',
+      '1,200',
+      '12,000',
+      '1,390',
+      '7.15',
+      '11,000',
+      '0.0920',
+      '0.0087× etcd',
+      '0.00076× Redis',
+    ],
+  ]) {
+    const lines = renderTable(plainTable(titles, [['write, first ≤1,500', ...cells]]), 100);
+    t.same(
+      lines.slice(1).map((line) => line.replace(/ +/g, ' ')),
+      [`write, first ≤1,500 ${cells.join(' ')}`],
+    );
+    t.ok(lines.every(({ length }) => length <= 100));
+  }
+});
 
 test('bench table: a row per case, a column per statistic, three significant digits', async (t) => {
   const row = (name: string, column: string, unit: string, value: number): Row => {
@@ -38,16 +81,23 @@ test('bench table: a row per case, a column per statistic, three significant dig
 });
 
 test('bench table: real results fit any terminal and keep every value', async (t) => {
-  const numbers = (text: string) =>
-    (text.match(/(?<= {2})(?:[\d,.]+(?:×(?: \w+)?)?|about equal)(?= {2}|$)/gm) ?? []).length;
+  const occurrences = (text: string, cell: string) =>
+    text
+      .split(` ${cell}`)
+      .slice(1)
+      .filter((rest) => /^(\s|$)/.test(rest)).length;
   for (const report of [...loadResults().values()].flatMap(({ benchmarks }) => benchmarks)) {
-    const values = report.rows.filter(({ cell }) => cell !== undefined).length;
+    const values = tablesOf(report)
+      .flatMap(({ lines }) => lines.flatMap(({ cells }) => cells))
+      .filter((cell) => cell !== MISSING && !cell.startsWith('±'));
+    t.equal(values.length, report.rows.filter(({ cell }) => cell !== undefined).length);
     for (const columns of [100, 80, 60, 40]) {
       const text = textReport(report, { columns });
       const tooLong = text.split('\n').filter(({ length }) => length > columns);
-      t.ok(tooLong.length === 0 && numbers(text) >= values, `${report.name} in ${columns}`, {
-        text,
-      });
+      const lost = values.filter(
+        (cell) => occurrences(text, cell) < values.filter((it) => it === cell).length,
+      );
+      t.same([tooLong, lost], [[], []], `${report.name} in ${columns}`);
     }
   }
 });
