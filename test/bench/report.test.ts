@@ -6,13 +6,7 @@ import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark
 import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { svgPlot } from '../../bench/framework/svg-plot.js';
-import {
-  MISSING,
-  plainTable,
-  RATIO_TITLE,
-  renderTable,
-  tablesOf,
-} from '../../bench/framework/table.js';
+import { plainTable, RATIO_TITLE, renderTable, tablesOf } from '../../bench/framework/table.js';
 import { textReport } from '../../bench/framework/text-report.js';
 import type { Connection } from '../../bench/load/connection.js';
 import { LoadGenerator } from '../../bench/load/generator.js';
@@ -89,7 +83,7 @@ test('bench table: real results fit any terminal and keep every value', async (t
   for (const report of [...loadResults().values()].flatMap(({ benchmarks }) => benchmarks)) {
     const values = tablesOf(report)
       .flatMap(({ lines }) => lines.flatMap(({ cells }) => cells))
-      .filter((cell) => cell !== MISSING && !cell.startsWith('±'));
+      .filter((cell) => /^(?:[\d,.]+(?:×(?: \w+)?)?|about equal)$/.test(cell));
     t.equal(values.length, report.rows.filter(({ cell }) => cell !== undefined).length);
     for (const columns of [100, 80, 60, 40]) {
       const text = textReport(report, { columns });
