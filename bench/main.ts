@@ -19,7 +19,6 @@ import {
   describeCommit,
   describeMachine,
   describeVersions,
-  machineLine,
   measureLoad,
 } from './framework/machine.js';
 import {
@@ -28,7 +27,7 @@ import {
   type RunSettings,
   runBenchmark,
 } from './framework/runner.js';
-import { summaryText, textReport } from './framework/text-report.js';
+import { headerText, summaryText, textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
 
@@ -118,13 +117,7 @@ export async function bench(
   const benchmarks: BenchmarkReport[] = [];
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
-  const versions = Object.entries(document.versions).filter(([name]) => verbose || name === 'node');
-  const header = [
-    document.date?.slice(0, 10),
-    machineLine(document.machine),
-    ...versions.map((pair) => pair.join(' ')),
-  ];
-  print(hanging('', header.join(', '), columns));
+  print(headerText(document, { columns, verbose, isBrief: isOverview }));
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);

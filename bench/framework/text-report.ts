@@ -1,6 +1,8 @@
 /** Renders a report for a terminal. */
 import { hanging } from '../../src/tools/cli/hanging.js';
+import type { BenchmarkDocument } from './document.js';
 import { headlinesOf, headlineTable, weaknessOf } from './headlines.js';
+import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
 import { plainTable, renderTable, type Table, tablesOf } from './table.js';
@@ -19,6 +21,21 @@ export interface TextOptions {
 const BARS = ' ▁▂▃▄▅▆▇█';
 const BINS_MAX = 60;
 const SKIPPED = 'Skipped, because a program that it needs is missing. --verbose names the program.';
+
+/**
+ * Names the date, the versions and the machine of a run. A brief header is cut to one line, because
+ * CPU and kernel names can be long. The HTML report and `--verbose` have the full text.
+ */
+export function headerText(
+  { date, versions, machine }: BenchmarkDocument,
+  { columns = 100, verbose = false, isBrief = false }: TextOptions,
+): string {
+  const shown = Object.entries(versions).filter(([name]) => verbose || name === 'node');
+  const parts = [date?.slice(0, 10), ...shown.map((pair) => pair.join(' ')), machineLine(machine)];
+  const text = parts.join(', ');
+  if (isBrief && !verbose && text.length > columns) return `${text.slice(0, columns - 1)}…`;
+  return hanging('', text, columns);
+}
 
 /** Lists the settings with which the benchmark ran. */
 export function factsOf({ runs, seed, quick, settings }: BenchmarkReport): string {

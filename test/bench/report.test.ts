@@ -7,16 +7,33 @@ import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { svgPlot } from '../../bench/framework/svg-plot.js';
 import { plainTable, RATIO_TITLE, renderTable, tablesOf } from '../../bench/framework/table.js';
-import { textReport } from '../../bench/framework/text-report.js';
+import { headerText, textReport } from '../../bench/framework/text-report.js';
 import type { Connection } from '../../bench/load/connection.js';
 import { LoadGenerator } from '../../bench/load/generator.js';
 import { interleave } from '../../bench/load/interleave.js';
 import { type BenchRequest, bench } from '../../bench/main.js';
 import { loadResults } from '../../bench/publish/files.js';
 import { BENCHMARKS } from '../../bench/registry.js';
-import { reportOf, reportOfRuns } from './reports.js';
+import { MACHINE, reportOf, reportOfRuns } from './reports.js';
 
 const { signal } = new AbortController();
+
+test('bench header: the overview has one line for any CPU and kernel name', async (t) => {
+  const run = { date: '2026-01-02T03:04:05Z', versions: { node: '22.1.0' }, benchmarks: [] };
+  for (const cpu of ['AMD EPYC', '11th Gen Intel(R) Core(TM) i7-1185G7 @ 3.00GHz']) {
+    for (const system of ['linux 6.1 x64', 'linux 5.15.167.4-microsoft-standard-WSL2 x64']) {
+      const document = { ...run, machine: { ...MACHINE, cpu, system } };
+      const start = `2026-01-02, node 22.1.0, ${cpu}, 2 cores, 4 GB`;
+      const brief = headerText(document, { isBrief: true });
+      t.match(brief, /^.{1,100}$/);
+      t.ok(brief.startsWith(start), brief);
+      t.ok(brief.endsWith(system) || brief.endsWith('…'), 'a cut is marked');
+      for (const options of [{}, { isBrief: true, verbose: true }]) {
+        t.equal(headerText(document, options).replace(/\s+/g, ' '), `${start}, ${system}`);
+      }
+    }
+  }
+});
 
 test('bench table: three systems fit in 100 columns on a fast and on a busy machine', async (t) => {
   const load = ['ops/s', 'p50 ms'];
