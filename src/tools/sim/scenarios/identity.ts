@@ -13,7 +13,7 @@ import {
 import { Lifecycle } from '../../../store/replicas/lifecycle.js';
 import type { Scenario, ScenarioRun, World } from '../scenario.js';
 import { injectedBugs } from './injected-bugs.js';
-import { SimThread } from './redis/port/thread.js';
+import { SimThread } from './sim-thread.js';
 
 const MILLI = 1000;
 const CHECK_MICROS = 100 * MILLI;

@@ -2,7 +2,7 @@
 import { lockKey } from '../../../../../actors/kv/key-order.js';
 import type { World } from '../../scenario.js';
 import { withSleep } from '../raft/sleep.js';
-import { randomStorePlan, type StorePlan } from '../redis/port/store.js';
+import { randomStorePlan, type StorePlan } from '../shards/sharded-store.js';
 
 export const MILLI = 1000;
 export const SECOND = 1_000_000;

@@ -8,7 +8,7 @@ import { groupRouter, type KeyRouter, shardRouter } from '../../../../services/k
 import { RsmEndpoint } from '../../../../store/clients/rsm-endpoint.js';
 import type { Operation } from '../../../checker/index.js';
 import { type Coroutine, waitFor } from '../coroutine.js';
-import { SimEndpoint, SimThread } from '../redis/port/thread.js';
+import { SimEndpoint, SimThread } from '../sim-thread.js';
 import type { ExpiryChecker } from './expiry-checker.js';
 import { MILLI } from './plan.js';
 import type { StoreWorld } from './replicas.js';

@@ -19,10 +19,10 @@ import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
 import { RaftChecker } from '../raft/checker.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource } from '../raft/sleep.js';
-import { PortStore } from '../redis/port/store.js';
 import { RestoreChecker } from '../restore/checker.js';
 import { kvSubject } from '../restore/subjects.js';
-import { type Cluster, replicaPorts as shardedPorts, WatchedGroup } from '../shards/replica.js';
+import { type Cluster, replicaPorts as shardedPorts } from '../shards/replica.js';
+import { ShardedStore } from '../shards/sharded-store.js';
 import type { EntriesBug } from './bugs.js';
 import { ALL_KEYS, type EntriesPlan, LOCK, LOCK_KEY } from './plan.js';
 import type { KeyWrite, Timeline } from './timeline.js';
@@ -40,8 +40,8 @@ export interface StoreWorld {
   readonly bug: EntriesBug | undefined;
 }
 
-type EntriesStore = Pick<PortStore, 'names' | 'clocks'> &
-  Partial<Pick<PortStore, 'controllers' | 'operator' | 'moves'>>;
+type EntriesStore = Pick<ShardedStore, 'names' | 'clocks'> &
+  Partial<Pick<ShardedStore, 'controllers' | 'operator' | 'moves'>>;
 
 export function startReplicas(world: StoreWorld): EntriesStore {
   const wakes = new WakeSource(world.sim, world.plan.store.options);
@@ -62,7 +62,7 @@ function startSharded(world: StoreWorld, wakes: WakeSource): EntriesStore {
     });
   const create = (): KvMachine => new KvMachine(SNAPSHOT_SIZES);
   const clockFaults = randomClockFaults(sim, bug);
-  return new PortStore(sim, { ...plan.store, create, portsOf, clockFaults }, WatchedGroup);
+  return new ShardedStore(sim, { ...plan.store, create, portsOf, clockFaults });
 }
 
 function startGroup(world: StoreWorld, wakes: WakeSource): EntriesStore {

@@ -1,7 +1,7 @@
 /** The random parameters of one run of the `remote` scenario. */
 import type { Micros } from '../../../../../actors/ports.js';
 import type { World } from '../../scenario.js';
-import { randomStorePlan, type StorePlan } from '../redis/port/store.js';
+import { randomStorePlan, type StorePlan } from '../shards/sharded-store.js';
 
 export const MILLI = 1000;
 export const SECOND = 1_000_000;

@@ -4,7 +4,7 @@ import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Timer } from '../../../../runtime/support/event-loop.js';
 import type { RemotePorts } from '../../../../store/remote/remote-ports.js';
 import type { Simulation } from '../../simulation.js';
-import { SimThread } from '../redis/port/thread.js';
+import { SimThread } from '../sim-thread.js';
 
 /** Until these times, the bytes to and from a machine or a socket stall without an error. */
 export interface Silence {

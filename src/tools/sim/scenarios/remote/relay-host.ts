@@ -12,7 +12,7 @@ import { ClientRelay } from '../../../../store/remote/client-relay.js';
 import type { RelayEndpoint, RelayStore } from '../../../../store/remote/relay-store.js';
 import { ConfigurationCache } from '../../../../store/topology/configuration-cache.js';
 import type { Simulation } from '../../simulation.js';
-import { SimEndpoint } from '../redis/port/thread.js';
+import { SimEndpoint } from '../sim-thread.js';
 import type { RemoteParts } from './bugs.js';
 import { MILLI, SECOND } from './plan.js';
 import { RemoteProcess, type Silence } from './process.js';

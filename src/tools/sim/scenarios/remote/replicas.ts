@@ -9,8 +9,7 @@ import { simpleConfiguration } from '../../../../../machines/raft/configuration.
 import type { SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
 import { inMemorySnapshots } from '../memory-snapshots.js';
-import { PortStore } from '../redis/port/store.js';
-import { WatchedGroup } from '../shards/replica.js';
+import { ShardedStore } from '../shards/sharded-store.js';
 import { smallLog } from '../small-log.js';
 import type { RemotePlan } from './plan.js';
 
@@ -28,7 +27,7 @@ export function startReplicas(sim: Simulation, { store, isSharded }: RemotePlan)
   const { sessionTtlMicros } = rsm;
   if (isSharded) {
     const create = (): KvMachine => new KvMachine();
-    const { names, controllers, operator } = new PortStore(sim, { ...store, create }, WatchedGroup);
+    const { names, controllers, operator } = new ShardedStore(sim, { ...store, create });
     const groups = Array.from({ length: store.groups + 1 }, (_, gid) => {
       return names.slice(gid * replicas, (gid + 1) * replicas);
     }).reverse();

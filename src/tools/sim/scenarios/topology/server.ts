@@ -40,7 +40,7 @@ import { SharedThread } from '../../shared-thread.js';
 import type { SimActor } from '../../sim-actor.js';
 import type { SimPorts } from '../../sim-ports.js';
 import { inMemorySnapshots } from '../memory-snapshots.js';
-import { SimEndpoint, SimThread } from '../redis/port/thread.js';
+import { SimEndpoint, SimThread } from '../sim-thread.js';
 import { smallLog } from '../small-log.js';
 import { checkDeletion } from './checks.js';
 import { type Cluster, newestState, type ReplicaRecord, restoresOf } from './cluster.js';

@@ -16,8 +16,8 @@ import {
 } from '../../../../../services/redis/store/pipeline.js';
 import type { CallingEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';
+import type { SimThread } from '../../sim-thread.js';
 import type { PortParts } from './port-process.js';
-import type { SimThread } from './thread.js';
 
 interface InjectedBug {
   readonly what: string;

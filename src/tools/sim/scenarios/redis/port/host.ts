@@ -7,9 +7,9 @@ import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
 import type { Simulation } from '../../../simulation.js';
+import { SimEndpoint, SimThread } from '../../sim-thread.js';
 import { type PortOptions, type PortParts, PortProcess } from './port-process.js';
 import { SimSocket, type SocketListener, type SocketOptions } from './socket.js';
-import { SimEndpoint, SimThread } from './thread.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;

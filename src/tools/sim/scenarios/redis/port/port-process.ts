@@ -25,7 +25,7 @@ import {
 } from '../../../../../services/redis/requests/store.js';
 import { type CallingEndpoint, RsmEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
 import { WatchedGroup } from '../../shards/replica.js';
-import type { SimThread } from './thread.js';
+import type { SimThread } from '../../sim-thread.js';
 
 export interface PortOptions {
   readonly controllers: readonly string[];

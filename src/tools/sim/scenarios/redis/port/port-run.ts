@@ -4,13 +4,15 @@
  * while still in flight.
  */
 import type { Prng } from '../../../../../runtime/random/prng.js';
+import { RedisMachine } from '../../../../../services/redis/store/redis-machine.js';
 import type { ScenarioRun, World } from '../../../scenario.js';
 import { checkHistories } from '../../kv/kv.js';
+import { randomStorePlan, ShardedStore, type StorePlan } from '../../shards/sharded-store.js';
+import { SMALL } from '../bugs.js';
 import { type HostPlan, PortHost } from './host.js';
 import type { PortParts } from './port-process.js';
 import { PubSubRound } from './pubsub.js';
 import { RespClient, type RespClientPlan } from './resp-client.js';
-import { PortStore, randomStorePlan, type StorePlan } from './store.js';
 import { Workload } from './workload.js';
 
 const MILLI = 1000;
@@ -23,7 +25,7 @@ const LOOK_MICROS = 50 * MILLI;
 export class PortRun {
   readonly #world: World;
   readonly #plan: StorePlan;
-  readonly #store: PortStore;
+  readonly #store: ShardedStore;
   readonly #hosts: readonly PortHost[];
   readonly #clients: readonly RespClient[];
   readonly #workload: Workload;
@@ -36,7 +38,9 @@ export class PortRun {
     const { sim, random } = world;
     this.#world = world;
     this.#plan = randomStorePlan(world);
-    this.#store = new PortStore(sim, this.#plan, parts.group);
+    const { replyBytesMax } = this.#plan;
+    const create = (): RedisMachine => new RedisMachine({ ...SMALL, replyBytesMax });
+    this.#store = new ShardedStore(sim, { ...this.#plan, create, group: parts.group });
     const fail = (invariant: string, detail: string): void => {
       if (sim.violations.length === 0) sim.violate(`port.${invariant}`, detail);
     };

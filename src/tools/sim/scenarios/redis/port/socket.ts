@@ -7,7 +7,7 @@ import type { Micros } from '../../../../../../actors/ports.js';
 import type { Prng } from '../../../../../runtime/random/prng.js';
 import type { ClientSocket } from '../../../../../services/redis/clients/client-socket.js';
 import type { Simulation } from '../../../simulation.js';
-import type { SimThread } from './thread.js';
+import type { SimThread } from '../../sim-thread.js';
 
 export interface SocketOptions {
   /** The mean one-way latency. */

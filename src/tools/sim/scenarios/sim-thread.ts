@@ -1,16 +1,16 @@
 /**
- * The simulated thread of a Redis front end: its event loop, clocks, randomness and network
- * endpoint. When it crashes, none of its pending callbacks run.
+ * A simulated thread for code that is not an actor, such as a client or the Redis front end: its
+ * event loop, clocks, randomness and network endpoint. After a crash, no pending callback runs.
  */
-import type { Envelope, Input, Micros, Outgoing } from '../../../../../../actors/ports.js';
-import type { Prng } from '../../../../../runtime/random/prng.js';
-import type { RequestNumbers } from '../../../../../runtime/router/request-numbers.js';
-import { ConclaveError, messageOf } from '../../../../../runtime/support/errors.js';
-import type { EventLoop, Timer } from '../../../../../runtime/support/event-loop.js';
-import type { CallingEndpoint } from '../../../../../store/clients/rsm-endpoint.js';
-import type { ScheduledEvent } from '../../../kernel.js';
-import type { Endpoint, Simulation } from '../../../simulation.js';
-import { EPOCH_MICROS } from '../../kv/options.js';
+import type { Envelope, Input, Micros, Outgoing } from '../../../../actors/ports.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import type { RequestNumbers } from '../../../runtime/router/request-numbers.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import type { EventLoop, Timer } from '../../../runtime/support/event-loop.js';
+import type { CallingEndpoint } from '../../../store/clients/rsm-endpoint.js';
+import type { ScheduledEvent } from '../kernel.js';
+import type { Endpoint, Simulation } from '../simulation.js';
+import { EPOCH_MICROS } from './kv/options.js';
 
 const MILLI = 1000;
 

@@ -1,30 +1,23 @@
 /**
- * The sharded store behind the simulated Redis front end: a controller and a few groups. The shards
- * hold the production keyspace and move while clients write.
+ * A sharded store for the scenarios that test clients and front ends: a controller and a few
+ * groups. The shards move while clients write.
  */
 
-import { DEFAULT_MOVER } from '../../../../../../actors/mover/mover.js';
-import type { Micros } from '../../../../../../actors/ports.js';
-import type { RsmOptions } from '../../../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../../../../machines/raft/configuration.js';
-import type { RaftOptions } from '../../../../../../machines/raft/state.js';
-import type { GroupId, GroupSpec } from '../../../../../../machines/shards/configuration.js';
-import { RedisMachine } from '../../../../../services/redis/store/redis-machine.js';
-import type { World } from '../../../scenario.js';
-import type { Simulation } from '../../../simulation.js';
-import { drawRaftOptions, EPOCH_MICROS } from '../../kv/options.js';
-import { type ClockFaults, WallClocks } from '../../kv/wall-clocks.js';
-import { partsOf } from '../../shards/bugs.js';
-import { ShardsChecker } from '../../shards/checker.js';
-import { ShardOperator } from '../../shards/operator.js';
-import {
-  type Cluster,
-  replicaPorts,
-  restoreCheckerOf,
-  type WatchedGroup,
-} from '../../shards/replica.js';
-import { SMALL } from '../bugs.js';
+import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
+import type { Micros } from '../../../../../actors/ports.js';
+import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
+import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
+import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
+import type { RaftOptions } from '../../../../../machines/raft/state.js';
+import type { GroupId, GroupSpec } from '../../../../../machines/shards/configuration.js';
+import type { World } from '../../scenario.js';
+import type { Simulation } from '../../simulation.js';
+import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
+import { type ClockFaults, WallClocks } from '../kv/wall-clocks.js';
+import { partsOf } from './bugs.js';
+import { ShardsChecker } from './checker.js';
+import { ShardOperator } from './operator.js';
+import { type Cluster, replicaPorts, restoreCheckerOf, WatchedGroup } from './replica.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -39,8 +32,13 @@ export interface StorePlan {
   readonly paceMicros: Micros;
   /** Larger replies are split into several. */
   readonly replyBytesMax: number;
-  /** Creates the content of a shard. Default: a Redis keyspace. */
-  readonly create?: Cluster['create'];
+}
+
+interface ShardedStoreOptions extends StorePlan {
+  /** Creates the content of a shard. */
+  readonly create: Cluster['create'];
+  /** Default: `WatchedGroup`. */
+  readonly group?: typeof WatchedGroup;
   /** Default: `replicaPorts`. */
   readonly portsOf?: typeof replicaPorts;
   /** Default: none. */
@@ -64,13 +62,13 @@ export function randomStorePlan({ random, nodes }: World): StorePlan {
   };
 }
 
-/** Checks only the shard moves. The Redis clients check the replies. */
+/** Checks only the shard moves. The scenario's clients check the replies. */
 class MovesChecker extends ShardsChecker {
   override operated(): void {}
   override advanced(): void {}
 }
 
-export class PortStore {
+export class ShardedStore {
   readonly controllers: readonly string[];
   readonly names: readonly string[];
   readonly operator: ShardOperator | undefined;
@@ -78,8 +76,8 @@ export class PortStore {
   readonly #checker: MovesChecker;
   readonly #groups: readonly GroupId[];
 
-  constructor(sim: Simulation, plan: StorePlan, group: typeof WatchedGroup) {
-    const { shards, rsm } = plan;
+  constructor(sim: Simulation, plan: ShardedStoreOptions) {
+    const { shards, rsm, create, group = WatchedGroup } = plan;
     const { sessionTtlMicros } = rsm;
     const groups = Array.from({ length: plan.groups + 1 }, (_, gid): GroupSpec => {
       return { gid, servers: namesOf(gid, plan.replicas), weight: 1 };
@@ -89,7 +87,6 @@ export class PortStore {
     this.names = groups.flatMap(({ servers }) => servers);
     this.#checker = new MovesChecker(sim, sessionTtlMicros, () => 0);
     const mover = { controllers: this.controllers, ...DEFAULT_MOVER, loadMicros: 0 };
-    const { replyBytesMax, create = () => new RedisMachine({ ...SMALL, replyBytesMax }) } = plan;
     const parts = { ...partsOf(undefined), group };
     const clocks = new WallClocks(sim, this.names, plan.clockFaults ?? 'none');
     this.clocks = clocks;
@@ -117,7 +114,12 @@ export class PortStore {
     return this.#groups.map((gid) => `group ${gid}: ${states(gid)}`).join('; ');
   }
 
-  #spawn(sim: Simulation, servers: readonly string[], cluster: Cluster, plan: StorePlan): void {
+  #spawn(
+    sim: Simulation,
+    servers: readonly string[],
+    cluster: Cluster,
+    plan: ShardedStoreOptions,
+  ): void {
     const { options, rsm, portsOf = replicaPorts } = plan;
     const configuration = simpleConfiguration({ voters: servers, learners: [] });
     const input: RsmSpawnInput = { options, configuration, rsm };
