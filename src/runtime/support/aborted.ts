@@ -50,12 +50,13 @@ export function abortable<T>(
   what: string,
   signal: AbortSignal | undefined,
   work: () => Promise<T>,
+  promises: PromiseConstructor = Promise,
 ): Promise<T> {
   if (signal === undefined) return work();
   if (signal.aborted) {
-    return Promise.reject(interrupted(`${what} was aborted before it began`, signal));
+    return promises.reject(interrupted(`${what} was aborted before it began`, signal));
   }
-  return new Promise((resolve, reject) => {
+  return new promises((resolve, reject) => {
     const working = work();
     const abort = (): void => {
       reject(interrupted(`${what} was aborted; it may still take effect`, signal));

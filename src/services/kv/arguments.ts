@@ -51,9 +51,17 @@ export function ttlMicrosOf(ttlMs: number): number {
   throw new ConclaveError('USAGE', `ttlMs must be a number of milliseconds above 0, not ${ttlMs}`);
 }
 
+/**
+ * With `Buffer`, short strings share a pooled buffer. `TextEncoder` allocates one for each, and is
+ * used only when the simulator runs in a browser.
+ */
+const utf8Of: (text: string) => Uint8Array =
+  typeof Buffer === 'undefined'
+    ? (text) => new TextEncoder().encode(text)
+    : (text) => Buffer.from(text);
+
 export function bytesOf(value: Value): Uint8Array {
-  // Short strings share a pooled buffer. `TextEncoder` would allocate one for each.
-  if (typeof value === 'string') return Buffer.from(wellFormed(value, BINARY_HINT));
+  if (typeof value === 'string') return utf8Of(wellFormed(value, BINARY_HINT));
   if (value instanceof Uint8Array) return value;
   throw new ConclaveError('USAGE', `a value must be a string or a Uint8Array, not ${typeof value}`);
 }

@@ -25,8 +25,8 @@ import { encodeOperation, keysOf } from '../../../actors/kv/entry-commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
-import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
+import { runAsync, tryAsync } from '../../runtime/support/promises.js';
 import {
   failure,
   limitsOf,
@@ -43,6 +43,7 @@ import {
   ttlMicrosOf,
   type Value,
 } from './arguments.js';
+import type { ClerkRuntime } from './clerk-runtime.js';
 import { Election } from './election.js';
 import { textOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing, type ReadValue } from './entries/listing.js';
@@ -50,7 +51,7 @@ import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
 import { type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
 import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
-import { LockHub, LockSession } from './lock-session.js';
+import { type LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
 import { SourceIterator } from './source-iterator.js';
 import {
@@ -97,13 +98,14 @@ export type PutIfResult =
 
 /** The services that a store provides to its clerks. */
 export interface ClerkHost {
+  readonly runtime: ClerkRuntime;
   /** Throws while the store refuses writes that add data. */
   readonly assertCapacity?: () => void;
   /** See `StoreAccess.lastShortage`. */
   readonly lastShortage?: (() => Error | undefined) | undefined;
   /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
   readonly limitsValues?: () => boolean;
-  readonly locks?: LockHub;
+  readonly locks: LockHub;
   /** Whether every server has the operations that use revisions; default true. */
   readonly isUpgraded?: () => boolean;
   readonly watch?: OpenWatch;
@@ -126,15 +128,17 @@ export class Clerk {
   readonly #options: ClerkOptions;
   readonly #host: ClerkHost;
   readonly #locks: LockSession;
+  readonly #Promise: PromiseConstructor;
 
-  constructor(router: KeyRouter, options: ClerkOptions = {}, host: ClerkHost = {}) {
+  constructor(router: KeyRouter, options: ClerkOptions, host: ClerkHost) {
     const { timeoutMs = Number.POSITIVE_INFINITY } = options;
     if (!(timeoutMs > 0)) throw usage(`timeoutMs must be above 0, not ${timeoutMs}`);
     this.#storeRouter = router;
     this.#router = new SharedRouter(router);
     this.#options = options;
     this.#host = host;
-    this.#locks = new LockSession(host.locks ?? new LockHub(), () => this.#router.close());
+    this.#Promise = host.runtime.Promise;
+    this.#locks = new LockSession(host.locks, () => this.#router.close());
   }
 
   /** Reads a value as a string. Resolves with null if the key does not exist. */
@@ -194,20 +198,23 @@ export class Clerk {
    * Sets a value if the key has `version`. Version 0 requires that the key does not exist. Versions
    * start again after a delete, so use `atomic` for a key that may be deleted.
    */
-  async putIf(
+  putIf(
     key: string,
     value: Value,
     version: number,
     options?: RequestOptions,
   ): Promise<PutIfResult> {
-    const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
-    const limits = limitsOf('putIf', options, this.#options.timeoutMs);
-    const client = this.#router.of(key);
-    const outcome = await client.ask('once', bytes, ...limits);
-    if (outcome.ok) return decodeWrite(this.#accepted(outcome.result));
-    const { closeReason } = client;
-    if (outcome.isUnknown && closeReason === undefined) return { ok: false, error: 'maybe' };
-    throw withCloseReason(failure(outcome, 'once'), closeReason);
+    return tryAsync(this.#Promise, () => {
+      const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
+      const limits = limitsOf('putIf', options, this.#options.timeoutMs);
+      const client = this.#router.of(key);
+      return client.ask('once', bytes, ...limits).then((outcome): PutIfResult => {
+        if (outcome.ok) return decodeWrite(this.#accepted(outcome.result));
+        const { closeReason } = client;
+        if (outcome.isUnknown && closeReason === undefined) return { ok: false, error: 'maybe' };
+        throw withCloseReason(failure(outcome, 'once'), closeReason);
+      });
+    });
   }
 
   /** Deletes a key. Resolves with whether it existed. */
@@ -215,7 +222,8 @@ export class Clerk {
   delete(key: string, options?: RequestOptions, collection?: unknown): Promise<boolean> {
     // `map` and `forEach` pass an index or a key, and then their collection.
     if (VERSION_TYPES.has(typeof options) && !(Symbol.iterator in Object(collection))) {
-      return Promise.reject(usage('delete takes no version: for a conditional delete, use atomic'));
+      const message = 'delete takes no version: for a conditional delete, use atomic';
+      return this.#Promise.reject(usage(message));
     }
     const command = () => encodeDelete(checkedName(key));
     return this.#ask('delete', key, options, 'once', command, decodeDeleted);
@@ -228,11 +236,11 @@ export class Clerk {
    * const entry = await clerk.getEntry('config/db'); // { key, value, revision } or null
    * const image = await clerk.getEntry('logo', { bytes: true }); // the value is a Uint8Array
    */
-  async getEntry<Bytes extends boolean = false>(
+  getEntry<Bytes extends boolean = false>(
     key: string,
     options?: EntryOptions<Bytes>,
   ): Promise<Entry<ReadValue<Bytes>> | null> {
-    return (await this.#entries('getEntry', [key], options))[0] ?? null;
+    return this.#entries('getEntry', [key], options).then((entries) => entries[0] ?? null);
   }
 
   /**
@@ -241,11 +249,11 @@ export class Clerk {
    * @example
    * const [a, b] = await clerk.getEntries(['{bank}a', '{bank}b']);
    */
-  async getEntries<Bytes extends boolean = false>(
+  getEntries<Bytes extends boolean = false>(
     keys: readonly string[],
     options?: EntryOptions<Bytes>,
   ): Promise<(Entry<ReadValue<Bytes>> | null)[]> {
-    return await this.#entries('getEntries', keys, options);
+    return this.#entries('getEntries', keys, options);
   }
 
   /**
@@ -258,14 +266,16 @@ export class Clerk {
    *   puts: [{ key: 'name/sam', value: 'user 1' }],
    * });
    */
-  async atomic(transaction: Transaction, options?: RequestOptions): Promise<{ ok: boolean }> {
-    this.#assertUpgraded('atomic');
-    const operation = atomicOperation(transaction);
-    const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
-    if (operation.puts.length > 0) this.#host.assertCapacity?.();
-    const decode = (result: Uint8Array) => ({ ok: this.#accepted(result)[0] === OK });
-    const limits = limitsOf('atomic', options, this.#options.timeoutMs);
-    return await client.result('once', encodeOperation(operation), decode, ...limits);
+  atomic(transaction: Transaction, options?: RequestOptions): Promise<{ ok: boolean }> {
+    return tryAsync(this.#Promise, () => {
+      this.#assertUpgraded('atomic');
+      const operation = atomicOperation(transaction);
+      const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
+      if (operation.puts.length > 0) this.#host.assertCapacity?.();
+      const decode = (result: Uint8Array) => ({ ok: this.#accepted(result)[0] === OK });
+      const limits = limitsOf('atomic', options, this.#options.timeoutMs);
+      return client.result('once', encodeOperation(operation), decode, ...limits);
+    });
   }
 
   /**
@@ -283,7 +293,7 @@ export class Clerk {
       checkOptions('list', options, { prefix: 0, after: 0, limit: 0, ...ENTRY_OPTIONS });
       const { prefix = '', limit, bytes, timeoutMs = this.#options.timeoutMs } = options;
       const after = options.after === undefined ? undefined : checkedKey(options.after);
-      const ports = { router: this.#router, loop: THREAD_LOOP, timeoutMs };
+      const ports = { router: this.#router, loop: this.#host.runtime.loop, timeoutMs };
       return new Listing(ports, { prefix: checkedKey(prefix), after, limit, bytes }, onReady);
     });
   }
@@ -316,10 +326,13 @@ export class Clerk {
    * me.signal.addEventListener('abort', () => console.log('no longer registered'));
    * await me.close();
    */
-  async keepAlive(key: string, value: Value, options: KeepAliveOptions = {}): Promise<KeptKey> {
-    this.#assertUpgraded('keepAlive');
-    const context = this.#lockContext(this.#writable(key));
-    return await keepKey({ key, value, options }, context, (result) => this.#accepted(result));
+  keepAlive(key: string, value: Value, options: KeepAliveOptions = {}): Promise<KeptKey> {
+    return tryAsync(this.#Promise, () => {
+      this.#assertUpgraded('keepAlive');
+      const context = this.#lockContext(this.#writable(key));
+      const accepted = (result: Uint8Array) => this.#accepted(result);
+      return runAsync(this.#Promise, keepKey({ key, value, options }, context, accepted));
+    });
   }
 
   /** Returns a handle to the named lock, without acquiring it. */
@@ -340,9 +353,8 @@ export class Clerk {
    * Ends the clerk. Pending operations reject with `CLOSED` at once. Resolves when its locks
    * and leaderships are released, or after 2 s if the store does not answer. Never rejects.
    */
-  async close(): Promise<void> {
-    await this.#locks.close();
-    this.#storeRouter.close();
+  close(): Promise<void> {
+    return this.#locks.close().then(() => this.#storeRouter.close());
   }
 
   [Symbol.dispose](): void {
@@ -358,6 +370,7 @@ export class Clerk {
       client: this.#router.of(name),
       storeClient: this.#storeRouter.of(name),
       session: this.#locks,
+      runtime: this.#host.runtime,
       watch: this.#watch,
       timeoutMs: this.#options.timeoutMs,
     };
@@ -381,10 +394,16 @@ export class Clerk {
     keys: readonly string[],
     options: EntryOptions<Bytes> | undefined,
   ): Promise<(Entry<ReadValue<Bytes>> | null)[]> {
-    this.#assertUpgraded(method);
-    warnOfUnknownOptions(method, options, ENTRY_OPTIONS);
-    const timeoutMs = options?.timeoutMs ?? this.#options.timeoutMs;
-    return readEntries({ router: this.#router, loop: THREAD_LOOP, timeoutMs }, keys, options);
+    return tryAsync(this.#Promise, () => {
+      this.#assertUpgraded(method);
+      warnOfUnknownOptions(method, options, ENTRY_OPTIONS);
+      const timeoutMs = options?.timeoutMs ?? this.#options.timeoutMs;
+      return readEntries(
+        { router: this.#router, loop: this.#host.runtime.loop, timeoutMs },
+        keys,
+        options,
+      );
+    });
   }
 
   #putCommand(key: string, value: Value, ttlMs: number | undefined): Uint8Array {
@@ -433,8 +452,8 @@ export class Clerk {
   }
 
   /**
-   * Sends a request. Invalid arguments cause a rejection, not an exception. The method is not
-   * `async`, because that would allocate one more promise.
+   * Sends a request. Invalid arguments cause a rejection, not an exception. The method does not
+   * use `tryAsync`, because that would allocate one more closure.
    */
   #ask<T>(
     method: string,
@@ -449,7 +468,7 @@ export class Clerk {
       const limits = limitsOf(method, options, this.#options.timeoutMs);
       return this.#router.of(key).result(kind, bytes, decode, limits[0], limits[1]);
     } catch (error) {
-      return Promise.reject<T>(error);
+      return this.#Promise.reject<T>(error);
     }
   }
 }

@@ -7,10 +7,10 @@
 import { lockKey } from '../../../actors/kv/key-order.js';
 import { type Abortable, signalOf } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
-import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import type { EventLoop } from '../../runtime/support/event-loop.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
-import { performance } from '../../runtime/support/timers.js';
-import type { BaseClient, RequestOptions } from '../../store/clients/base-client.js';
+import { type AsyncBody, awaited, runAsync, tryAsync } from '../../runtime/support/promises.js';
+import type { RequestOptions } from '../../store/clients/base-client.js';
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
 import { msToRenewal, Renewer } from './entries/renewer.js';
@@ -43,14 +43,24 @@ const TTL_MS = 5_000;
  * A leader's lock. Its renewals ignore the clerk's timeout, because the TTL already limits them.
  */
 class LeaderLock extends Lock {
+  readonly #loop: EventLoop;
+
+  constructor(name: string, context: LockContext) {
+    super(name, context);
+    this.#loop = context.runtime.loop;
+  }
+
   protected override renewalMs(): undefined {
     return undefined;
   }
 
   /** The TTL counts from the request, so a grant that arrives late is renewed before it is used. */
-  protected override async granted(held: HeldLock, ttlMs: number): Promise<HeldLock | undefined> {
-    const isFresh = msToRenewal(held.untilMs - performance.now(), ttlMs) > 0;
-    return isFresh || (await held.renew()) ? held : undefined;
+  protected override granted(
+    held: HeldLock,
+    ttlMs: number,
+  ): Promise<HeldLock | undefined> | HeldLock {
+    const isFresh = msToRenewal(held.untilMs - this.#loop.elapsedMs(), ttlMs) > 0;
+    return isFresh ? held : held.renew().then((isHeld) => (isHeld ? held : undefined));
   }
 }
 
@@ -72,18 +82,21 @@ export class Election {
   }
 
   /** Waits until this candidate becomes the leader. */
-  async campaign(options: CampaignOptions): Promise<Leadership> {
-    refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
-    const { value, ttlMs = TTL_MS, signal } = options;
-    if (typeof value !== 'string') throw usage(`value must be a string, not ${typeof value}`);
-    const held = await this.#lock.acquire({ ttlMs, owner: value, signal });
-    return new Leadership(held, value, ttlMs, this.#context.client);
+  campaign(options: CampaignOptions): Promise<Leadership> {
+    return tryAsync(this.#context.runtime.Promise, () => {
+      refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
+      const { value, ttlMs = TTL_MS, signal } = options;
+      if (typeof value !== 'string') throw usage(`value must be a string, not ${typeof value}`);
+      const acquired = this.#lock.acquire({ ttlMs, owner: value, signal });
+      return acquired.then((held) => new Leadership(held, value, ttlMs, this.#context));
+    });
   }
 
   /** The current leader, or null if there is none. */
-  async leader(options?: RequestOptions): Promise<Leader | null> {
-    const holder = await this.#lock.holder(options);
-    return holder && { value: holder.owner, token: holder.token };
+  leader(options?: RequestOptions): Promise<Leader | null> {
+    return this.#lock.holder(options).then((holder) => {
+      return holder && { value: holder.owner, token: holder.token };
+    });
   }
 
   /**
@@ -138,20 +151,26 @@ export class Leadership implements Leader {
     held: HeldLock,
     value: string,
     ttlMs: number,
-    client?: Pick<BaseClient, 'onClose'> & Partial<Pick<BaseClient, 'closeReason'>>,
+    { runtime, client }: Pick<LockContext, 'runtime' | 'client'>,
   ) {
     this.value = value;
     this.token = held.token;
     this.#held = held;
-    const renew = async (done: (isHeld: boolean) => void): Promise<void> => {
-      const isHeld = await held.renew(ttlMs).catch(() => false);
-      done(isHeld);
-      // The renewal succeeded after this leader stepped down. Free the lock for the next one.
-      if (isHeld && !this.isLeading) await held.release().catch(() => false);
+    const { loop } = runtime;
+    const renew = (done: (isHeld: boolean) => void): void => {
+      void runAsync(runtime.Promise, this.#renew(ttlMs, done));
     };
-    const remainingMs = (): number => held.untilMs - performance.now();
-    this.#renewer = new Renewer({ subject: 'its lock', ttlMs, remainingMs, renew }, THREAD_LOOP);
-    this.#signal = leaseSignal(this.#renewer, `'${value}' is no longer the leader`, client);
+    const remainingMs = (): number => held.untilMs - loop.elapsedMs();
+    this.#renewer = new Renewer({ subject: 'its lock', ttlMs, remainingMs, renew }, loop);
+    const outcome = `'${value}' is no longer the leader`;
+    this.#signal = leaseSignal(this.#renewer, outcome, runtime, client);
+  }
+
+  *#renew(ttlMs: number, done: (isHeld: boolean) => void): AsyncBody<void> {
+    const isHeld = yield* awaited(this.#held.renew(ttlMs).catch(() => false));
+    done(isHeld);
+    // The renewal succeeded after this leader stepped down. Free the lock for the next one.
+    if (isHeld && !this.isLeading) yield* awaited(this.#held.release().catch(() => false));
   }
 
   /**
@@ -171,9 +190,9 @@ export class Leadership implements Leader {
   }
 
   /** Steps down, so that the next candidate becomes leader. */
-  async resign(options?: RequestOptions): Promise<void> {
+  resign(options?: RequestOptions): Promise<void> {
     this.#renewer.end('it has resigned');
-    await this.#held.release(options);
+    return this.#held.release(options).then(() => {});
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -37,6 +37,7 @@ export {
 } from '../replicated/start-replicated.js';
 export type { Value } from './arguments.js';
 export type { Clerk, ClerkOptions, PutIfResult, PutOptions } from './clerk.js';
+export type { StoreClerkOptions } from './clerk-factory.js';
 export type { CampaignOptions, Election, Leader, Leadership } from './election.js';
 export type { Entry, KeyListOptions, ReadValue, ValueOptions } from './entries/listing.js';
 export type { Change, WatchOptions } from './entries/watcher.js';
@@ -46,7 +47,6 @@ export { type KvServer, type KvServerOptions, startKvServer } from './start-kv-s
 export {
   connectStore,
   type KvStore,
-  type StoreClerkOptions,
   type StoreOptions,
   startStore,
 } from './start-store.js';

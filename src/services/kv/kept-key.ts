@@ -1,9 +1,8 @@
 /** `Clerk.keepAlive`: a key that exists for as long as its owner runs. */
 import { decodePutRevision, encodeOperation } from '../../../actors/kv/entry-commands.js';
-import { elapsedMs } from '../../runtime/host/clock.js';
 import { abortable, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
+import { type AsyncBody, awaited } from '../../runtime/support/promises.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
 import { KeyLease } from './entries/key-lease.js';
@@ -38,29 +37,28 @@ export interface KeptKey {
 }
 
 const TTL_MS = 5_000;
-/** Keys also age while the machine is suspended, and only the process clock counts that time. */
-const LOOP = { ...THREAD_LOOP, elapsedMs };
 
 /** `accepted` throws if a result says that the write was refused. */
-export async function keepKey(
+export function* keepKey(
   { key, value, options }: { key: string; value: Value; options: KeepAliveOptions },
   context: LockContext,
   accepted: (result: Uint8Array) => Uint8Array,
-): Promise<KeptKey> {
+): AsyncBody<KeptKey> {
   checkOptions('keepAlive', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+  const { runtime, client } = context;
   const { ttlMs = TTL_MS, timeoutMs = context.timeoutMs } = options;
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
   const command = encodeOperation({ type: 'put', ...write, value: bytesOf(value) });
-  const askedMs = elapsedMs();
-  const result = await context.client.result('once', command, accepted, timeoutMs, signal);
+  const askedMs = runtime.elapsedMs();
+  const result = yield* awaited(client.result('once', command, accepted, timeoutMs, signal));
   const revision = decodePutRevision(result);
-  const lease = new KeyLease({ ...write, revision, askedMs }, context.storeClient, LOOP);
+  const lease = new KeyLease({ ...write, revision, askedMs }, context.storeClient, runtime);
   // The TTL counts from the request, so a put that was answered late is renewed before it is used.
-  const leftMs = Math.min(ttlMs, askedMs + (timeoutMs ?? Infinity) - elapsedMs());
-  const renew = () => new Promise<boolean>((resolve) => lease.renew(resolve, leftMs));
+  const leftMs = Math.min(ttlMs, askedMs + (timeoutMs ?? Infinity) - runtime.elapsedMs());
+  const renew = () => new runtime.Promise<boolean>((resolve) => lease.renew(resolve, leftMs));
   const isFresh = msToRenewal(lease.remainingMs(), ttlMs) > 0;
-  if (!isFresh && !(await abortable('keepAlive', signal, renew))) {
+  if (!isFresh && !(yield* awaited(abortable('keepAlive', signal, renew, runtime.Promise)))) {
     const message = `'${key}' was put, but not renewed in time: retry, or raise ttlMs or timeoutMs`;
     throw new ConclaveError('TIMEOUT', message);
   }
@@ -70,11 +68,11 @@ export async function keepKey(
 function startRenewing(
   key: string,
   lease: KeyLease,
-  { client, session }: LockContext,
+  { client, session, runtime }: LockContext,
 ): Omit<KeptKey, 'key' | 'revision'> {
-  const renewer = new Renewer(lease, LOOP);
-  const signal = leaseSignal(renewer, `'${key}' is no longer kept alive`, client);
-  const released = new Promise<void>((resolve) => {
+  const renewer = new Renewer(lease, runtime.loop);
+  const signal = leaseSignal(renewer, `'${key}' is no longer kept alive`, runtime, client);
+  const released = new runtime.Promise<void>((resolve) => {
     // After any end, a late renewal could otherwise keep the key for another TTL.
     signal.addEventListener('abort', () => lease.release(RELEASE_MS_MAX, () => resolve()));
   }).then(() => session.delete(claim));

@@ -1,6 +1,6 @@
 /** The `signal` of a leadership or of a key that is kept alive. */
-import { processClock } from '../../runtime/host/clock.js';
 import type { BaseClient } from '../../store/clients/base-client.js';
+import type { ClerkRuntime } from './clerk-runtime.js';
 import type { Renewer } from './entries/renewer.js';
 
 /**
@@ -10,16 +10,17 @@ import type { Renewer } from './entries/renewer.js';
 export function leaseSignal(
   renewer: Renewer,
   outcome: string,
-  client?: Pick<BaseClient, 'onClose'> & Partial<Pick<BaseClient, 'closeReason'>>,
+  runtime: ClerkRuntime,
+  client: BaseClient,
 ): AbortSignal {
   const controller = new AbortController();
   const unsubscribes = [
-    client?.onClose(() => renewer.end(client.closeReason?.message ?? 'its clerk was closed')),
+    client.onClose(() => renewer.end(client.closeReason?.message ?? 'its clerk was closed')),
     // Timers do not count a suspension, so they would end or renew the lease too late.
-    processClock.onResume(renewer.poll),
+    runtime.onResume(renewer.poll),
   ];
   renewer.onEnd = (why) => {
-    for (const unsubscribe of unsubscribes) unsubscribe?.();
+    for (const unsubscribe of unsubscribes) unsubscribe();
     controller.abort(new DOMException(`${outcome}: ${why}`, 'AbortError'));
   };
   checkOnRead(controller.signal, () => renewer.check());

@@ -6,7 +6,6 @@
  * background until it has left the queue, or has released a lock that was granted too late.
  */
 
-import { randomUUID } from 'node:crypto';
 import {
   decodeAcquired,
   decodeShortageResult,
@@ -17,16 +16,17 @@ import {
   encodeWait,
   type WaitOutcome,
 } from '../../../actors/kv/commands.js';
-import { elapsedMs } from '../../runtime/host/clock.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import type { Timer } from '../../runtime/support/event-loop.js';
+import { type AsyncBody, awaited, runAsync } from '../../runtime/support/promises.js';
 import {
   type BaseClient,
   TIMEOUT_MS_MAX,
   withCloseReason,
 } from '../../store/clients/base-client.js';
 import { shortageError } from '../../store/replicas/shortage.js';
+import type { ClerkRuntime } from './clerk-runtime.js';
 import type { LockClaim, LockSession } from './lock-session.js';
 
 /** A waiter's queue entry expires after the lock's TTL, clamped to these bounds. */
@@ -53,10 +53,11 @@ export interface AttemptOptions<Held> {
   /** The store's client, which stays open while the clerk closes. */
   readonly client: BaseClient;
   readonly session: LockSession;
+  readonly runtime: ClerkRuntime;
   /**
    * Creates the caller's handle for a granted lock. Returns undefined if the lock is already lost.
    */
-  readonly hold: (token: number, askedMs: number) => Promise<Held | undefined>;
+  readonly hold: (token: number, askedMs: number) => Promise<Held | undefined> | Held;
 }
 
 export class LockAttempt<Held> implements LockClaim {
@@ -64,7 +65,8 @@ export class LockAttempt<Held> implements LockClaim {
   /** Resolves with undefined only if the attempt does not wait. */
   readonly result: Promise<Held | undefined>;
   readonly #options: AttemptOptions<Held>;
-  readonly #ticket = randomUUID();
+  readonly #runtime: ClerkRuntime;
+  readonly #ticket: string;
   readonly #endMs: number;
   readonly #placeMs: number;
   /** Settles when the attempt has no more requests in flight. Undefined until it has sent one. */
@@ -74,18 +76,20 @@ export class LockAttempt<Held> implements LockClaim {
   #isSettled = false;
   readonly #unsubscribes: (() => void)[] = [];
   /** The timeout of the request in flight, or the pause before the next request. */
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #endPause: (() => void) | undefined;
   /** A notification has arrived since the last request was sent. */
   #isNotified = false;
   #hasQueued = false;
 
   constructor(options: AttemptOptions<Held>) {
-    const { name, signal, session, client, timeoutMs, ttlMicros } = options;
+    const { name, signal, session, client, timeoutMs, ttlMicros, runtime } = options;
     this.#options = options;
-    this.#endMs = elapsedMs() + timeoutMs;
+    this.#runtime = runtime;
+    this.#ticket = runtime.randomUUID();
+    this.#endMs = this.#runtime.elapsedMs() + timeoutMs;
     this.#placeMs = Math.min(Math.max(Math.ceil(ttlMicros / 1000), PLACE_MS_MIN), PLACE_MS_MAX);
-    this.result = new Promise((resolve, reject) => {
+    this.result = new runtime.Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
@@ -103,75 +107,77 @@ export class LockAttempt<Held> implements LockClaim {
     );
   }
 
-  async abandon(): Promise<void> {
+  abandon(): Promise<unknown> {
     const { name, client } = this.#options;
     const error = new ConclaveError('CLOSED', `the clerk was closed; '${name}' is not held`);
     this.#cancel(withCloseReason(error, client.closeReason));
-    await this.#running;
+    return this.#running ?? this.#runtime.Promise.resolve();
   }
 
   #start(): void {
-    this.#running = this.#run()
+    this.#running = runAsync(this.#runtime.Promise, this.#run())
       .catch((error: unknown) => this.#settle(() => this.#reject(error)))
       .finally(() => this.#options.session.delete(this));
   }
 
-  async #run(): Promise<void> {
-    const { name, client, isWaiting, timeoutMs, hold } = this.#options;
+  *#run(): AsyncBody<void> {
+    const { name, isWaiting, timeoutMs, hold } = this.#options;
     for (;;) {
-      const askedMs = elapsedMs();
+      const askedMs = this.#runtime.elapsedMs();
       this.#isNotified = false;
-      const outcome = await this.#ask();
+      const outcome = yield* this.#ask();
       if (outcome.isHeld) {
         const { token } = outcome.holder;
-        const held = this.#isSettled ? undefined : await hold(token, askedMs);
-        if (this.#isSettled) return void (await client.ask('once', encodeRelease(name, token)));
+        const held = this.#isSettled ? undefined : yield* awaited(hold(token, askedMs));
+        if (this.#isSettled) return yield* this.#cleanUp(encodeRelease(name, token));
         if (held !== undefined) return this.#settle(() => this.#resolve(held));
-      } else if (isWaiting) await this.#pause(outcome.expiresInMicros);
+      } else if (isWaiting) yield* this.#pause(outcome.expiresInMicros);
       if (!isWaiting) return this.#settle(() => this.#resolve(undefined));
-      if (elapsedMs() >= this.#endMs) {
+      if (this.#runtime.elapsedMs() >= this.#endMs) {
         this.#cancel(new ConclaveError('TIMEOUT', `'${name}' was not free within ${timeoutMs} ms`));
       }
       if (this.#isSettled && !this.#hasQueued) return;
-      if (this.#isSettled) return void (await client.ask('once', encodeLeave(name, this.#ticket)));
+      if (this.#isSettled) return yield* this.#cleanUp(encodeLeave(name, this.#ticket));
       this.#armTimeout();
     }
   }
 
-  async #ask(): Promise<WaitOutcome> {
+  *#cleanUp(command: Uint8Array): AsyncBody<void> {
+    yield* awaited(this.#options.client.ask('once', command));
+  }
+
+  *#ask(): AsyncBody<WaitOutcome> {
     const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
     if (!isWaiting || !session.hub.canQueue) {
       const command = encodeAcquire(name, owner, ttlMicros);
-      const { isHeld, holder } = await client.result(
-        'once',
-        command,
-        unlessRefused(decodeAcquired),
-      );
+      const acquired = client.result('once', command, unlessRefused(decodeAcquired));
+      const { isHeld, holder } = yield* awaited(acquired);
       return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
     }
     this.#hasQueued = true;
     const place = { ticket: this.#ticket, address: session.hub.address };
     const placeMicros = 1000 * this.#placeMs;
     const command = encodeWait(name, { ...place, placeMicros, owner, ttlMicros });
-    return client.result('once', command, unlessRefused(decodeWaited));
+    return yield* awaited(client.result('once', command, unlessRefused(decodeWaited)));
   }
 
   /** Waits for a notification, the holder's expiry, the next heartbeat or the caller's timeout. */
-  async #pause(expiresInMicros: number): Promise<void> {
-    clearTimeout(this.#timer);
+  *#pause(expiresInMicros: number): AsyncBody<void> {
+    this.#runtime.loop.cancel(this.#timer);
     if (this.#isSettled || this.#isNotified) return;
     const pauseMs = Math.min(
       this.#placeMs / HEARTBEATS_PER_PLACE,
-      this.#endMs - elapsedMs(),
+      this.#endMs - this.#runtime.elapsedMs(),
       expiresInMicros > 0 ? expiresInMicros / 1000 : Number.POSITIVE_INFINITY,
     );
-    await new Promise<void>((resolve) => {
+    const pause = new this.#runtime.Promise<void>((resolve) => {
       this.#endPause = resolve;
       // Node's timers may fire up to a millisecond early.
-      this.#timer = setTimeout(resolve, Math.max(0, Math.ceil(pauseMs)) + 1);
+      this.#timer = this.#runtime.loop.after(Math.max(0, Math.ceil(pauseMs)) + 1, resolve);
     });
+    yield* awaited(pause);
     this.#endPause = undefined;
-    clearTimeout(this.#timer);
+    this.#runtime.loop.cancel(this.#timer);
   }
 
   #notified(): void {
@@ -182,12 +188,14 @@ export class LockAttempt<Held> implements LockClaim {
   /** Limits the wait for the next answer. */
   #armTimeout(): void {
     const { name, isWaiting, timeoutMs } = this.#options;
-    const leftMs = isWaiting ? Math.max(ANSWER_MS_MIN, this.#endMs - elapsedMs()) : timeoutMs;
-    clearTimeout(this.#timer);
+    const leftMs = isWaiting
+      ? Math.max(ANSWER_MS_MIN, this.#endMs - this.#runtime.elapsedMs())
+      : timeoutMs;
+    this.#runtime.loop.cancel(this.#timer);
     if (leftMs > TIMEOUT_MS_MAX) return;
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#runtime.loop.after(leftMs, () => {
       this.#cancel(new ConclaveError('TIMEOUT', `the request timed out; '${name}' is not held`));
-    }, leftMs);
+    });
   }
 
   #cancel(error: ConclaveError): void {
@@ -201,7 +209,7 @@ export class LockAttempt<Held> implements LockClaim {
 
   #settle(answerCaller: () => void): void {
     this.#isSettled = true;
-    clearTimeout(this.#timer);
+    this.#runtime.loop.cancel(this.#timer);
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
     answerCaller();
   }

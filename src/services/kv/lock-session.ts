@@ -3,8 +3,10 @@
  * released and the waiters leave their queues, so that other clients need not wait for an expiry.
  */
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
-import { performance, sleep } from '../../runtime/support/timers.js';
+import type { Timer } from '../../runtime/support/event-loop.js';
+import { type AsyncBody, awaited, runAsync } from '../../runtime/support/promises.js';
 import type { Notifications } from '../../store/store-access.js';
+import type { ClerkRuntime } from './clerk-runtime.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
 export const RELEASE_MS_MAX = 2_000;
@@ -26,6 +28,7 @@ export interface LockClaim {
  * @internal
  */
 export class LockHub {
+  readonly runtime: ClerkRuntime;
   /** The sessions that have claims. */
   readonly sessions = new Set<LockSession>();
   readonly #waiters = new Map<string, () => void>();
@@ -35,7 +38,8 @@ export class LockHub {
   #isClosed = false;
 
   /** Without notifications, waiters rely on their heartbeats. */
-  constructor(notifications?: Notifications) {
+  constructor(runtime: ClerkRuntime, notifications?: Notifications) {
+    this.runtime = runtime;
     this.#notifications = notifications;
   }
 
@@ -74,9 +78,10 @@ export class LockHub {
   }
 
   /** Closes the clerks that have claims. Never rejects. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.sessions].map((session) => session.close()));
+    const closed = [...this.sessions].map((session) => session.close());
+    return this.runtime.Promise.all(closed).then(() => {});
   }
 }
 
@@ -116,26 +121,30 @@ export class LockSession {
 
   /** Gives up all claims. Never rejects. */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= runAsync(this.hub.runtime.Promise, this.#close());
     return this.#closing;
   }
 
-  async #close(): Promise<void> {
+  *#close(): AsyncBody<void> {
     this.#isClosed = true;
     this.#onClose();
     this.prune();
     if (this.#claims.size > 0) {
-      const timeout = new AbortController();
-      const abandoned = Promise.allSettled([...this.#claims].map((claim) => claim.abandon()));
-      await Promise.race([abandoned, sleep(RELEASE_MS_MAX, timeout)]);
-      timeout.abort();
+      const { runtime } = this.hub;
+      const abandoned = runtime.Promise.allSettled([...this.#claims].map((it) => it.abandon()));
+      let timer: Timer | undefined;
+      const timeout = new runtime.Promise<void>((resolve) => {
+        timer = runtime.loop.after(RELEASE_MS_MAX, resolve);
+      });
+      yield* awaited(runtime.Promise.race([abandoned, timeout]));
+      runtime.loop.cancel(timer);
     }
     this.hub.sessions.delete(this);
   }
 
   /** Forgets the locks that their holders have left to expire. Returns true if claims remain. */
   prune(): boolean {
-    const nowMs = performance.now();
+    const nowMs = this.hub.runtime.loop.elapsedMs();
     for (const claim of this.#claims) if (claim.untilMs < nowMs) this.#claims.delete(claim);
     this.#pruneSize = Math.max(PRUNE_SIZE_MIN, 2 * this.#claims.size);
     return this.#claims.size > 0;

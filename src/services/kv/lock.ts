@@ -3,7 +3,6 @@
  * log time unless it is renewed. Callers of `acquire` get the lock in the order in which their
  * requests reach the store.
  */
-import { randomUUID } from 'node:crypto';
 import {
   decodeHolder,
   decodeWasHeld,
@@ -12,12 +11,13 @@ import {
   encodeRenew,
   type Holder,
 } from '../../../actors/kv/commands.js';
-import { elapsedMs, processClock } from '../../runtime/host/clock.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { hasCode } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { tryAsync } from '../../runtime/support/promises.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
 import { ttlMicrosOf } from './arguments.js';
+import type { ClerkRuntime } from './clerk-runtime.js';
 import { GUARANTEED_SHARE } from './entries/renewer.js';
 import type { OpenWatch } from './entries/watcher.js';
 import { ANSWER_MS_MIN, LockAttempt } from './lock-attempt.js';
@@ -64,6 +64,7 @@ export interface LockContext {
   /** The store's client, which stays open to release locks while the clerk closes. */
   readonly storeClient: BaseClient;
   readonly session: LockSession;
+  readonly runtime: ClerkRuntime;
   readonly watch: OpenWatch;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
@@ -83,30 +84,35 @@ const OPTIONS = { ttlMs: 0, timeoutMs: 0, signal: 0, owner: 0, releaseOnClose: 0
 export class Lock {
   readonly name: string;
   readonly #context: LockContext;
-  readonly #owner = randomUUID();
+  readonly #owner: string;
 
   constructor(name: string, context: LockContext) {
     this.name = name;
     this.#context = context;
+    this.#owner = context.runtime.randomUUID();
   }
 
   /** Waits in the lock's queue, and takes the lock when it is the caller's turn. */
-  async acquire(options: AcquireOptions = {}): Promise<HeldLock> {
-    return (await this.#attempt(options, true, options.timeoutMs)) as HeldLock;
+  acquire(options: AcquireOptions = {}): Promise<HeldLock> {
+    return this.#try(() => this.#attempt(options, true, options.timeoutMs) as Promise<HeldLock>);
   }
 
   /** Takes the lock if it has no holder and no waiter. */
-  async tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
-    const own = options.timeoutMs;
-    const timeoutMs = own === undefined ? this.#context.timeoutMs : Math.max(ANSWER_MS_MIN, own);
-    return await this.#attempt(options, false, timeoutMs);
+  tryAcquire(options: AcquireOptions = {}): Promise<HeldLock | undefined> {
+    return this.#try(() => {
+      const own = options.timeoutMs;
+      const timeoutMs = own === undefined ? this.#context.timeoutMs : Math.max(ANSWER_MS_MIN, own);
+      return this.#attempt(options, false, timeoutMs);
+    });
   }
 
   /** The current holder, or null. */
-  async holder(options?: RequestOptions): Promise<Holder | null> {
+  holder(options?: RequestOptions): Promise<Holder | null> {
     const { client, timeoutMs } = this.#context;
-    const limits = limitsOf('holder', options, timeoutMs);
-    return await client.result('read', encodeHolder(this.name), decodeHolder, ...limits);
+    return this.#try(() => {
+      const limits = limitsOf('holder', options, timeoutMs);
+      return client.result('read', encodeHolder(this.name), decodeHolder, ...limits);
+    });
   }
 
   /** The timeout of a renewal, or undefined for none. */
@@ -119,10 +125,14 @@ export class Lock {
     return held;
   }
 
+  #try<T>(start: () => Promise<T>): Promise<T> {
+    return tryAsync(this.#context.runtime.Promise, start);
+  }
+
   #attempt(options: AcquireOptions, isWaiting: boolean, timeoutMs = Number.POSITIVE_INFINITY) {
     refuseMisspelt('a lock', options, OPTIONS);
     const { ttlMs = TTL_MS, owner = this.#owner, releaseOnClose = true } = options;
-    const { storeClient: client, session } = this.#context;
+    const { storeClient: client, session, runtime } = this.#context;
     return new LockAttempt({
       name: this.name,
       owner,
@@ -132,46 +142,53 @@ export class Lock {
       signal: signalOf(options),
       client,
       session,
-      hold: async (token, askedMs) => {
+      runtime,
+      hold: (token, askedMs) => {
         const endMs = askedMs + GUARANTEED_SHARE * ttlMs;
         return this.granted(this.#held(token, endMs, ttlMs, releaseOnClose), ttlMs);
       },
     }).result;
   }
 
-  /** `endMs` is a value of `elapsedMs()`. */
+  /** `endMs` is a value of `ClerkRuntime.elapsedMs`. */
   #held(token: number, endMs: number, ttlMs: number, releaseOnClose: boolean): HeldLock {
-    const { client, storeClient, session, timeoutMs } = this.#context;
+    const { client, storeClient, session, runtime, timeoutMs } = this.#context;
     const release = encodeRelease(this.name, token);
     let isReleased = false;
     const held = {
       token,
       get untilMs() {
-        return endMs - processClock.suspendedMicros() / 1000;
+        return endMs - runtime.suspendedMs();
       },
-      renew: async (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> => {
-        const askedMs = elapsedMs();
-        const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
-        const limits = limitsOf('renew', options, this.renewalMs());
-        // A duplicate only extends the lock, and a `plain` command overtakes queued writes.
-        const isHeld = await client.result('plain', command, decodeWasHeld, ...limits);
-        const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
-        if (isHeld && !session.isClosed) endMs = Math.max(endMs, renewedMs);
-        return isHeld;
-      },
-      release: async (options?: RequestOptions): Promise<boolean> => {
-        const limits = limitsOf('release', options, timeoutMs);
-        const wasHeld = await client.result('once', release, decodeWasHeld, ...limits);
-        session.delete(claim);
-        isReleased = true;
-        return wasHeld;
-      },
-      [Symbol.asyncDispose]: async (): Promise<void> => {
-        try {
-          if (!isReleased) await held.release();
-        } catch (error) {
-          if (!hasCode(error, 'CLOSED')) throw error;
-        }
+      renew: (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> =>
+        this.#try(() => {
+          const askedMs = runtime.elapsedMs();
+          const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
+          const limits = limitsOf('renew', options, this.renewalMs());
+          // A duplicate only extends the lock, and a `plain` command overtakes queued writes.
+          return client.result('plain', command, decodeWasHeld, ...limits).then((isHeld) => {
+            const renewedMs = askedMs + GUARANTEED_SHARE * nextMs;
+            if (isHeld && !session.isClosed) endMs = Math.max(endMs, renewedMs);
+            return isHeld;
+          });
+        }),
+      release: (options?: RequestOptions): Promise<boolean> =>
+        this.#try(() => {
+          const limits = limitsOf('release', options, timeoutMs);
+          return client.result('once', release, decodeWasHeld, ...limits).then((wasHeld) => {
+            session.delete(claim);
+            isReleased = true;
+            return wasHeld;
+          });
+        }),
+      [Symbol.asyncDispose]: (): Promise<void> => {
+        if (isReleased) return runtime.Promise.resolve();
+        return held.release().then(
+          () => {},
+          (error: unknown) => {
+            if (!hasCode(error, 'CLOSED')) throw error;
+          },
+        );
       },
     };
     const claim: LockClaim = {
@@ -179,7 +196,7 @@ export class Lock {
         return held.untilMs;
       },
       abandon: () => {
-        endMs = Math.min(endMs, elapsedMs());
+        endMs = Math.min(endMs, runtime.elapsedMs());
         return storeClient.ask('once', release);
       },
     };

@@ -55,7 +55,7 @@ class OwnClient extends BaseClient {
   #isClosed = false;
 
   constructor(shared: BaseClient) {
-    super();
+    super(shared.Promise);
     this.#shared = shared;
   }
 

@@ -41,23 +41,24 @@ export class SourceIterator<T> implements AsyncIterableIterator<T> {
     // Most items are ready, and then the call need not be queued.
     try {
       const value = this.#calls.length === 0 ? this.#source?.take() : undefined;
-      if (value !== undefined) return Promise.resolve({ done: false, value });
+      if (value !== undefined) return this.#client.Promise.resolve({ done: false, value });
     } catch (error) {
       this.#end(error);
     }
-    return new Promise((resolve, reject) => {
+    return new this.#client.Promise((resolve, reject) => {
       this.#calls.push({ resolve, reject });
       this.#serve();
     });
   }
 
-  async return(): Promise<IteratorResult<T>> {
+  return(): Promise<IteratorResult<T>> {
     this.#end(undefined);
-    return DONE;
+    return this.#client.Promise.resolve(DONE);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  [Symbol.asyncDispose](): Promise<void> {
     this.#end(undefined);
+    return this.#client.Promise.resolve();
   }
 
   readonly #serve = (): void => {

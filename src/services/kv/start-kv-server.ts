@@ -19,6 +19,7 @@ import { type OpenWatch, Watcher } from './entries/watcher.js';
 import { groupRouter, type KeyRouter } from './key-router.js';
 import type { SingleInput } from './kv-single.js';
 import { LockHub } from './lock-session.js';
+import { THREAD_RUNTIME } from './thread-runtime.js';
 
 const SERVER = 'kv-server';
 const MODULE = new URL('./kv-single.js', import.meta.url);
@@ -71,7 +72,7 @@ export class KvServer {
 
   constructor(system: ActorSystem, sessionTtlMicros: number) {
     this.#system = system;
-    this.#locks = new LockHub(notificationsOf(system));
+    this.#locks = new LockHub(THREAD_RUNTIME, notificationsOf(system));
     this.#sessionTtlMicros = sessionTtlMicros;
   }
 
@@ -84,7 +85,8 @@ export class KvServer {
   clerk(options: ClerkOptions = {}): Clerk {
     warnOfUnknownOptions('clerk', options, { timeoutMs: 0, reads: 0 });
     const router = this.#newRouter(`clerk-${this.#clerks.length + 1}`);
-    const clerk = new Clerk(router, options, { locks: this.#locks, watch: this.#watch });
+    const host = { runtime: THREAD_RUNTIME, locks: this.#locks, watch: this.#watch };
+    const clerk = new Clerk(router, options, host);
     this.#clerks.push(clerk);
     return clerk;
   }

@@ -1,8 +1,6 @@
 /** `startStore()`: the key/value store, replicated on worker threads, in one group or in shards. */
 
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { type Abortable, abortableStart, signalOf } from '../../runtime/support/aborted.js';
-import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
 import {
@@ -19,12 +17,10 @@ import {
 import type { StoreAccess } from '../../store/store-access.js';
 import { StoreHandle } from '../../store/store-handle.js';
 import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.js';
-import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
-import { WatchHub } from './entries/watch-hub.js';
-import { type OpenWatch, Watcher } from './entries/watcher.js';
-import { type KeyRouter, shardRouter } from './key-router.js';
+import type { Clerk } from './clerk.js';
+import { ClerkFactory, type StoreClerkOptions } from './clerk-factory.js';
 import { KV_CONTENT } from './kv-content.js';
-import { LockHub } from './lock-session.js';
+import { THREAD_RUNTIME } from './thread-runtime.js';
 
 /** The options of `startStore`. */
 export interface StoreOptions
@@ -104,17 +100,6 @@ export async function connectStore(options: ConnectOptions): Promise<KvStore> {
   });
 }
 
-/** The options of `KvStore.clerk`. */
-export interface StoreClerkOptions extends ClerkOptions {
-  /**
-   * Gives the clerk its own network endpoint, so that `store.network` can disconnect it alone.
-   * Endpoints, including the shared one, are named `client-1`, `client-2`, … in order of creation.
-   * Each endpoint batches its own requests, so many such clerks are slower. Watches always use the
-   * shared endpoint. Default false.
-   */
-  readonly ownEndpoint?: boolean;
-}
-
 /**
  * A running replicated key/value store. It creates clerks and controls its replicas.
  *
@@ -126,29 +111,14 @@ export interface StoreClerkOptions extends ClerkOptions {
  */
 export class KvStore extends StoreHandle {
   readonly #store: StoreAccess;
-  readonly #host: ClerkHost;
-  /** The router that all clerks share, except those with their own endpoint. */
-  #shared: KeyRouter | undefined;
-  #watches: WatchHub | undefined;
+  readonly #clerks: ClerkFactory;
 
   /** @internal */
   constructor(store: StoreAccess) {
     super(store);
-    const locks = new LockHub(store);
     this.#store = store;
-    const { assertCapacity, lastShortage } = store;
-    const isUpgraded = () => store.clusterVersion() > CLUSTER_VERSION_3;
-    const limitsValues = () => store.isCluster && isUpgraded();
-    const watch: OpenWatch = (options, onReady) => {
-      this.#watches ??= new WatchHub(this.#sharedRouter(), store, THREAD_LOOP);
-      return new Watcher(this.#watches, options, onReady);
-    };
-    this.#host = { assertCapacity, lastShortage, limitsValues, locks, isUpgraded, watch };
-    const releaseLocks = () => {
-      const [hasLocks, released] = [locks.sessions.size > 0, locks.close()];
-      return hasLocks ? released : undefined;
-    };
-    store.onClose({ beforeHandOver: releaseLocks });
+    this.#clerks = new ClerkFactory(store, THREAD_RUNTIME);
+    store.onClose({ beforeHandOver: () => this.#clerks.releaseLocks() });
   }
 
   /**
@@ -156,18 +126,7 @@ export class KvStore extends StoreHandle {
    * the store releases their locks.
    */
   clerk(options: StoreClerkOptions = {}): Clerk {
-    refuseMisspelt('clerk', options, { timeoutMs: true, reads: true, ownEndpoint: true });
-    const { ownEndpoint = false, ...rest } = options;
-    return new Clerk(ownEndpoint ? this.#newRouter() : this.#sharedRouter(), rest, this.#host);
-  }
-
-  #newRouter(): KeyRouter {
-    return shardRouter(this.#store.client(), this.#store.shards);
-  }
-
-  #sharedRouter(): KeyRouter {
-    this.#shared ??= { ...this.#newRouter(), close: () => {} };
-    return this.#shared;
+    return this.#clerks.clerk(options);
   }
 
   /**

@@ -91,7 +91,8 @@ export function readEntries<Bytes extends boolean>(
   const shard = commonShard(keys, ports.router.shards);
   const aborted = () => interrupted('the request was aborted', signal);
   if (signal?.aborted) throw aborted();
-  return new Promise((resolve, reject) => {
+  const client = ports.router.shard(shard);
+  return new client.Promise((resolve, reject) => {
     const unsubscribe = onAbort(signal, () => {
       cancel();
       reject(aborted());

@@ -5,7 +5,6 @@ import { COMMAND_BYTES_MAX } from '../../../actors/rsm/wire.js';
 import { type Abortable, interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, type ErrorCode } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
-import { queueMicrotask } from '../../runtime/support/timers.js';
 
 /** The longest delay that a Node.js timer supports. */
 export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -40,9 +39,15 @@ export interface Pending {
 
 /** @internal */
 export abstract class BaseClient<P extends Pending = Pending> {
+  /** The class of this client's promises. The simulator has its own; see `promises.ts`. */
+  readonly Promise: PromiseConstructor;
   readonly #closeListeners = new Set<() => void>();
   #hasClosed = false;
   #closeReason: ConclaveError | undefined;
+
+  constructor(promises: PromiseConstructor = Promise) {
+    this.Promise = promises;
+  }
 
   /** Set if a failure has closed the client. Its `CLOSED` errors then give this reason. */
   get closeReason(): ConclaveError | undefined {
@@ -73,7 +78,7 @@ export abstract class BaseClient<P extends Pending = Pending> {
     timeoutMs?: number,
     signal?: AbortSignal,
   ): Promise<Outcome> {
-    return new Promise((resolve, reject) => {
+    return new this.Promise((resolve, reject) => {
       if (signal === undefined) {
         this.requestWithin(kind, bytes, timeoutMs, resolve);
         return;
@@ -107,7 +112,7 @@ export abstract class BaseClient<P extends Pending = Pending> {
         throw withCloseReason(failure(outcome, kind), this.closeReason);
       });
     }
-    return new Promise((resolve, reject) => {
+    return new this.Promise((resolve, reject) => {
       this.requestWithin(kind, bytes, timeoutMs, (outcome) => {
         if (!outcome.ok) {
           reject(withCloseReason(failure(outcome, kind), this.closeReason));
@@ -125,7 +130,7 @@ export abstract class BaseClient<P extends Pending = Pending> {
   /** Calls the listener when the client closes. Returns a function that unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener);
-    if (this.#hasClosed) queueMicrotask(() => this.notifyClosed());
+    if (this.#hasClosed) void this.Promise.resolve().then(() => this.notifyClosed());
     return () => this.#closeListeners.delete(listener);
   }
 

@@ -34,6 +34,8 @@ export interface RsmEndpointOptions {
   readonly requestEnded?: ClientHost['requestEnded'];
   /** Default: the event loop of this thread. */
   readonly loop?: EventLoop;
+  /** See `BaseClient.Promise`; default: the native class. */
+  readonly Promise?: PromiseConstructor;
 }
 
 const BACKOFF = { pauseMicrosMin: 5_000, pauseMicrosMax: 100_000 } as const;
@@ -49,8 +51,8 @@ class ShardClient extends BaseClient<Request> {
   readonly client: Client;
   readonly #shard: Shard;
 
-  constructor(client: Client, shard: Shard) {
-    super();
+  constructor(client: Client, shard: Shard, promises: PromiseConstructor | undefined) {
+    super(promises);
     this.client = client;
     this.#shard = shard;
   }
@@ -74,7 +76,7 @@ export class RsmEndpoint extends ShardClient {
   /** `now` is the clock of the endpoint's system, in microseconds. */
   constructor(endpoint: CallingEndpoint, now: () => number, options: RsmEndpointOptions) {
     const host = new ThreadClientHost(endpoint, now, options);
-    super(host.client, UNSHARDED);
+    super(host.client, UNSHARDED, options.Promise);
     this.#host = host;
     endpoint.onNotice?.(({ type, node }) => {
       if (type === 'elected') this.client.leaderElected(node);
@@ -82,7 +84,7 @@ export class RsmEndpoint extends ShardClient {
   }
 
   shard(shard: Shard): BaseClient {
-    const client = this.#shards.get(shard) ?? new ShardClient(this.client, shard);
+    const client = this.#shards.get(shard) ?? new ShardClient(this.client, shard, this.Promise);
     client.setCloseReason(this.closeReason);
     this.#shards.set(shard, client);
     return client;

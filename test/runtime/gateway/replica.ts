@@ -6,6 +6,8 @@ import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import type { ActorSystem } from '../../../src/index.js';
 import { Clerk } from '../../../src/services/kv/clerk.js';
 import { groupRouter } from '../../../src/services/kv/key-router.js';
+import { LockHub } from '../../../src/services/kv/lock-session.js';
+import { THREAD_RUNTIME } from '../../../src/services/kv/thread-runtime.js';
 import { RsmEndpoint } from '../../../src/store/clients/rsm-endpoint.js';
 
 export const SERVERS = ['a', 'b', 'c'] as const;
@@ -43,5 +45,6 @@ export function clientOf(system: ActorSystem, nodes = SERVERS.map(replicaOf)) {
   const { sessionTtlMicros } = DEFAULT_RSM_OPTIONS;
   const endpoint = system.endpoint('clerk');
   const client = new RsmEndpoint(endpoint, () => system.now(), { nodes, sessionTtlMicros });
-  return { client, clerk: new Clerk(groupRouter(client)) };
+  const host = { runtime: THREAD_RUNTIME, locks: new LockHub(THREAD_RUNTIME) };
+  return { client, clerk: new Clerk(groupRouter(client), {}, host) };
 }

@@ -9,6 +9,7 @@ import { Clerk } from '../../../src/services/kv/clerk.js';
 import { Election, Leadership } from '../../../src/services/kv/election.js';
 import { Lock, type LockContext } from '../../../src/services/kv/lock.js';
 import { LockHub, LockSession } from '../../../src/services/kv/lock-session.js';
+import { THREAD_RUNTIME } from '../../../src/services/kv/thread-runtime.js';
 import { BaseClient } from '../../../src/store/clients/base-client.js';
 
 interface Asked {
@@ -21,7 +22,7 @@ interface Asked {
 /** A store without a majority: it executes all that was sent when it heals, given up or not. */
 class CutStore extends BaseClient<Asked> {
   readonly sent: Asked[] = [];
-  readonly #hub = new LockHub();
+  readonly #hub = new LockHub(THREAD_RUNTIME);
   readonly #machine = new KvMachine({ notify: ({ ticket }) => this.#hub.wake(ticket) });
   #index = 0;
   #isCut = false;
@@ -43,12 +44,13 @@ class CutStore extends BaseClient<Asked> {
 
   context(timeoutMs?: number): LockContext {
     const session = new LockSession(this.#hub);
-    return { client: this, storeClient: this, session, timeoutMs, watch: () => assert.fail() };
+    const watch = () => assert.fail();
+    return { client: this, storeClient: this, session, runtime: THREAD_RUNTIME, timeoutMs, watch };
   }
 
   clerk(): Clerk {
     const router = { of: () => this, shards: 1, shard: () => this, close: () => {} };
-    return new Clerk(router, {}, { locks: this.#hub });
+    return new Clerk(router, {}, { runtime: THREAD_RUNTIME, locks: this.#hub });
   }
 
   nextSent(): Promise<void> {
@@ -166,7 +168,7 @@ test('election: a renewal that arrives after the leadership has ended is release
   const clock = clockOf(t);
   const held = await new Lock('a', store.context()).acquire({ ttlMs: 600_000 });
   clock.pass(300_000);
-  const leadership = new Leadership(held, 'me', 600_000);
+  const leadership = new Leadership(held, 'me', 600_000, store.context());
   store.cut();
   await store.nextSent();
   clock.pass(300_000);
@@ -242,7 +244,7 @@ test('lock: close releases a grant in flight, and keeps a lock on request', asyn
 });
 
 test('lock: the hub forgets clerks whose locks have expired, and keeps the others', async (t) => {
-  const hub = new LockHub();
+  const hub = new LockHub(THREAD_RUNTIME);
   let releases = 0;
   const abandon = async () => releases++;
   new LockSession(hub).add({ untilMs: Number.POSITIVE_INFINITY, abandon });

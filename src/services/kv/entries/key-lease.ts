@@ -14,7 +14,7 @@ export interface KeyGrant {
   readonly key: string;
   readonly revision: number;
   readonly ttlMicros: number;
-  /** When the put was requested, by `EventLoop.elapsedMs`. */
+  /** When the put was requested, by the lease's clock. */
   readonly askedMs: number;
 }
 
@@ -23,25 +23,25 @@ export class KeyLease implements Lease {
   readonly ttlMs: number;
   readonly #grant: KeyGrant;
   readonly #client: BaseClient;
-  readonly #loop: EventLoop;
+  readonly #clock: Pick<EventLoop, 'elapsedMs'>;
   /** When the last confirmed put or renewal was requested. */
   #askedMs: number;
   #renewal: Pending | undefined;
 
-  constructor(grant: KeyGrant, client: BaseClient, loop: EventLoop) {
+  constructor(grant: KeyGrant, client: BaseClient, clock: Pick<EventLoop, 'elapsedMs'>) {
     this.ttlMs = grant.ttlMicros / 1000;
     this.#grant = grant;
     this.#client = client;
-    this.#loop = loop;
+    this.#clock = clock;
     this.#askedMs = grant.askedMs;
   }
 
   remainingMs(): number {
-    return this.#askedMs + GUARANTEED_SHARE * this.ttlMs - this.#loop.elapsedMs();
+    return this.#askedMs + GUARANTEED_SHARE * this.ttlMs - this.#clock.elapsedMs();
   }
 
   renew(done: (isHeld: boolean) => void, timeoutMs = this.ttlMs): void {
-    const askedMs = this.#loop.elapsedMs();
+    const askedMs = this.#clock.elapsedMs();
     const command = encodeOperation({ type: 'renew', ...this.#grant });
     // A duplicate only extends the key's life, and a `plain` command overtakes queued writes.
     this.#renewal = this.#client.requestWithin('plain', command, timeoutMs, (outcome) => {
