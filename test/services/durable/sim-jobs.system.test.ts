@@ -8,6 +8,7 @@ import {
   DEQUEUE,
   encodeRequest,
   type RequestOf,
+  type View,
 } from '../../../actors/durable/protocol.js';
 import { durableScenario, type Workflow } from '../../../src/entry/durable.js';
 import {
@@ -16,14 +17,19 @@ import {
   type JobSupervisor,
 } from '../../../src/services/durable/definition.js';
 import type { HostPorts } from '../../../src/services/durable/ports.js';
+import { stateOf } from '../../../src/services/durable/record/header.js';
+import { storedWorkOf } from '../../../src/services/durable/xstate/record.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import type { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { simulate, type World } from '../../../src/tools/sim/index.js';
 import { checkSeeds } from '../../tools/sim/seed-batch.js';
 
 const ORDERS = 30;
-const ATTEMPTS = 3;
-const BACKOFF_MS = 2_000;
+/** The delay after each failed attempt. The last would be 9 s without `maxMs`. */
+const BACKOFFS_MS = [1_000, 3_000, 4_000];
+const ATTEMPTS = BACKOFFS_MS.length + 1;
+/** The error that is not retried. */
+const FRAUD = 'fraud';
 
 const order = setup({ actors: { charge: fromPromise(async () => {}) } }).createMachine({
   initial: 'paying',
@@ -42,13 +48,14 @@ const workflow: Workflow = {
   retries: {
     charge: {
       maxAttempts: ATTEMPTS,
-      backoff: { initialMs: BACKOFF_MS, factor: 1 },
+      backoff: { initialMs: 1_000, factor: 3, maxMs: 4_000 },
       timeoutMs: 1_000,
+      isRetryable: (error) => (error as Error).message !== FRAUD,
     },
   },
   stubs: {
     charge: ({ random }) => {
-      if (random() < 0.4) throw new Error('unavailable');
+      if (random() < 0.5) throw new Error(random() < 0.1 ? FRAUD : 'unavailable');
     },
   },
   finalCheck: (all) => all.length === ORDERS && all.every((it) => it.snapshot.value !== 'paying'),
@@ -64,9 +71,14 @@ type Bug = (ports: HostPorts) => Partial<HostPorts>;
 
 /** The checks apply to attempts, which are named by their instance and their number. */
 class JobsChecker {
-  readonly failedMs = new Map<string, number>();
+  /** The instances that have had an error which must not be retried. */
+  readonly declinable = new Set<string>();
   /** The processes that have run a first attempt. */
   readonly workers = new Set<string>();
+  /** When each attempt first had an error that must be retried. */
+  readonly #retriedMs = new Map<string, number>();
+  /** The number of each instance's latest attempt. */
+  readonly attempts = new Map<string, number>();
   readonly #started = new Set<string>();
   readonly #keys = new Map<string, string>();
   readonly #world: World;
@@ -94,21 +106,34 @@ class JobsChecker {
     const { attempt, idempotencyKey, reject } = job;
     const key = instanceKeyOf(job);
     const name = `${key} ${attempt}`;
-    const earliestMs = (this.failedMs.get(`${key} ${attempt - 1}`) ?? Infinity) + BACKOFF_MS;
     if (attempt === 1) this.workers.add(address);
-    else if (loop.unixMs() < earliestMs) sim.violate('jobs', `${name} started early`);
-    if (attempt > ATTEMPTS) sim.violate('jobs', `${name} exceeds maxAttempts`);
+    else this.#checkRetry(job, loop.unixMs());
     if (isCalm && this.#started.has(name)) sim.violate('jobs', `${name} ran twice`);
     if ((this.#keys.get(key) ?? idempotencyKey) !== idempotencyKey) {
       sim.violate('jobs', `${name} has a new key`);
     }
     this.#started.add(name);
+    this.attempts.set(key, Math.max(attempt, this.attempts.get(key) ?? 0));
     this.#keys.set(key, idempotencyKey);
     job.reject = (error) => {
       sim.sometimes((error as Error).name);
-      if (!this.failedMs.has(name)) this.failedMs.set(name, loop.unixMs());
+      const isFinal = attempt === ATTEMPTS || (error as Error).message === FRAUD;
+      if (isFinal) this.declinable.add(key);
+      else if (!this.#retriedMs.has(name)) this.#retriedMs.set(name, loop.unixMs());
+      if (isFinal) sim.sometimes(attempt === ATTEMPTS ? 'last attempt' : FRAUD);
       reject.call(job, error);
     };
+  }
+
+  #checkRetry(job: Job, nowMs: number): void {
+    const { sim } = this.#world;
+    const key = instanceKeyOf(job);
+    const name = `${key} ${job.attempt}`;
+    const failedMs = this.#retriedMs.get(`${key} ${job.attempt - 1}`);
+    const backoffMs = BACKOFFS_MS[job.attempt - 2];
+    if (backoffMs === undefined) sim.violate('jobs', `${name} exceeds maxAttempts`);
+    else if (failedMs === undefined) sim.violate('jobs', `${name} follows no retryable error`);
+    else if (nowMs < failedMs + backoffMs) sim.violate('jobs', `${name} started early`);
   }
 }
 
@@ -137,8 +162,16 @@ class JobsRun extends DurableRun {
 
   protected override committed(commit: RequestOf<typeof COMMIT>): void {
     super.committed(commit);
+    // `concurrency` or a fault may delay a retry, so only its stored timer shows a long backoff.
+    const backoffMs = BACKOFFS_MS[(this.#checker.attempts.get(commit.key) ?? 0) - 1];
+    const view = { record: commit.record, committedMicros: 0 } as View;
+    for (const { delayMicros } of stateOf(commit.record) ? storedWorkOf(view).timers : []) {
+      const delayMs = delayMicros / 1000;
+      if (delayMs > (backoffMs ?? Infinity))
+        this.fail('jobs', `${commit.key} waits for ${delayMs} ms`);
+    }
     if (commit.state !== 'declined') return;
-    if (this.#checker.failedMs.has(`${commit.key} ${ATTEMPTS}`)) this.sim.sometimes('declined');
+    if (this.#checker.declinable.has(commit.key)) this.sim.sometimes('declined');
     else this.fail('jobs', `${commit.key} received an error before its last attempt`);
   }
 }
@@ -154,7 +187,14 @@ function run(seed: number, bug?: Bug) {
 }
 
 test('sim: retries and backlogs keep their guarantees under faults', async (t) => {
-  const reached = ['dequeue', 'declined', 'TimeoutError', 'durable.faults.crash'];
+  const reached = [
+    'dequeue',
+    'declined',
+    'last attempt',
+    FRAUD,
+    'TimeoutError',
+    'durable.faults.crash',
+  ];
   checkSeeds(t, { seeds: Number(process.env['SEEDS'] ?? 8), run, reached });
 });
 
@@ -167,16 +207,40 @@ function changingJobs(change: (job: Job, ports: HostPorts) => unknown): Bug {
   });
 }
 
-function retryingAfter(delayMs: number | undefined): Bug {
-  return changingJobs(({ supervisor }) =>
-    Object.assign(supervisor as JobSupervisor, { retryDelayMs: () => delayMs }),
-  );
+/** `change` receives the correct delay, which is undefined if the error must not be retried. */
+function retryingAfter(
+  change: (delayMs: number | undefined, error: Error, attempt: number) => number | undefined,
+): Bug {
+  return changingJobs((job) => {
+    const supervisor = job.supervisor as JobSupervisor;
+    const correct = supervisor.retryDelayMs.bind(supervisor);
+    supervisor.retryDelayMs = (error) => change(correct(error), error as Error, job.attempt);
+  });
 }
 
 const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
-  ['a retry has no backoff', /started early/, retryingAfter(0)],
-  ['retries never end', /exceeds maxAttempts/, retryingAfter(BACKOFF_MS)],
-  ['the first error reaches the machine', /before its last attempt/, retryingAfter(undefined)],
+  ['a retry has no backoff', /started early/, retryingAfter((ms) => ms && 0)],
+  ['the backoff does not grow', /3 started early/, retryingAfter((ms) => ms && 1_000)],
+  [
+    'the backoff exceeds maxMs',
+    /waits for \d+ ms/,
+    retryingAfter((ms) => (ms === 4_000 ? 9_000 : ms)),
+  ],
+  [
+    'retries never end',
+    /exceeds maxAttempts/,
+    retryingAfter((ms, error) => (error.message === FRAUD ? ms : (ms ?? 4_000))),
+  ],
+  [
+    'isRetryable is ignored',
+    /follows no retryable error/,
+    retryingAfter((ms, _, attempt) => ms ?? BACKOFFS_MS[attempt - 1]),
+  ],
+  [
+    'the first error reaches the machine',
+    /before its last attempt/,
+    retryingAfter(() => undefined),
+  ],
   [
     'each attempt has its own key',
     /has a new key/,

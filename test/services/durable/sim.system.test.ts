@@ -125,6 +125,16 @@ const workflow: Workflow<{ node: typeof node }> = {
     }),
 };
 
+/** The machine has no `onError`, so an error that is not retried fails the run. */
+const FAILING_WORK: Partial<typeof workflow> = {
+  retries: { work: { maxAttempts: 1_000, backoff: { initialMs: 200, maxMs: 3_000 } } },
+  stubs: {
+    work: ({ random }) => {
+      if (random() < 0.4) throw new Error('unavailable');
+    },
+  },
+};
+
 /** Random crashes rarely fall between two commits, so this run also crashes holders of locks. */
 class LockCrashRun extends DurableRun {
   #crashesLeft = 6;
@@ -148,11 +158,14 @@ class LockCrashRun extends DurableRun {
 test('sim: events, messages, timers and jobs keep their guarantees under faults', async (t) => {
   const totals = new Map<string, number>();
   for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 40); seed++) {
-    const repeatActions = seed % 4 === 0;
-    const scenario = { ...durableScenario({ ...workflow, repeatActions }), hasSmallLimits: true };
+    const variant = {
+      ...workflow,
+      repeatActions: seed % 4 === 0,
+      ...(seed % 7 < 3 && FAILING_WORK),
+    };
+    const scenario = { ...durableScenario(variant), hasSmallLimits: true };
     if (seed % 5 === 0) {
-      scenario.start = (world) =>
-        new LockCrashRun(world, { ...workflow, repeatActions } as unknown as Workflow);
+      scenario.start = (world) => new LockCrashRun(world, variant as unknown as Workflow);
     }
     const { violations, counters } = simulate({ scenario, seed, nodes: 1 + (seed % 3) });
     t.same(violations, [], `seed ${seed}`);
