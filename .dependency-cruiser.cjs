@@ -30,12 +30,12 @@ const NOT_PURE = [
 const PORT = [
   // The simulator also runs the code that wakes a sleeping replica.
   '^src/(store/replicas/thread/(keepalives|wake-ups)|runtime/(host/notices|support/periodic))[.]',
-  '^src/runtime/(support/(aborted|addresses|content-kinds|event-loop|fake-timers|misspelt|timers)|gateway/majority-clock)[.]',
+  '^src/runtime/(support/(aborted|addresses|content-kinds|event-loop|fake-timers|misspelt|promises|timers)|gateway/majority-clock)[.]',
   '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
   '^src/runtime/gateway/(frames|place|transport)[.]',
   '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
-  '^src/(store/topology/configuration-cache|services/kv/(key-router|operation-check))[.]',
-  '^src/services/kv/entries/',
+  '^src/store/topology/configuration-cache[.]',
+  '^src/services/kv/(?!(index|kv-[a-z]+|start-[a-z-]+|thread-runtime)[.])',
   '^src/store/replicas/thread/publishing-work[.]',
   '^src/services/redis/(dispatch|requests)/',
   '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|group-status|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',

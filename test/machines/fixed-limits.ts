@@ -77,6 +77,7 @@ const ALLOCATION = `
   actors/codec/byte-strings.ts PIECE
   actors/codec/bytes.ts BRIEF_BYTES_MAX SLAB_BYTES
   src/runtime/router/server-address.ts CACHED_MAX
+  src/services/kv/lock-session.ts PRUNE_SIZE_MIN
   src/services/redis/protocol/fresh-bytes.ts SHORT_BYTES_MAX
   src/services/redis/protocol/reply-writer.ts SCRATCH_BYTES_MAX SCRATCH_BYTES_MIN
   src/services/redis/store/keyspace/key-index.ts SLOTS_MIN USED_MAX

@@ -68,13 +68,12 @@ test('browser: the simulator bundles without node: and runs in a bare page', asy
   t.notMatch(text, /from ?["']node:|require\(["']node:/);
   t.notMatch(text, /\beval\(|new Function\(/, 'a strict content-security policy allows it');
   // Only the globals of a browser page: no process, require or Buffer.
-  const page: Record<string, unknown> = { TextEncoder, TextDecoder };
+  const page: Record<string, unknown> = { TextEncoder, TextDecoder, AbortController, DOMException };
   runInNewContext(text, page);
   const run = runInNewContext(
-    `const OPTIONS = ${JSON.stringify(OPTIONS)};
-    [typeof process, typeof require, typeof Buffer].join() + ' ' +
+    `[typeof process, typeof require, typeof Buffer].join() + ' ' +
       sim.SCENARIOS.flatMap((scenario) => ${JSON.stringify(SEEDS)}.map(
-        (seed) => sim.simulate({ scenario, ...OPTIONS, seed }).traceHash)).join()`,
+        (seed) => sim.simulate({ scenario, ...${JSON.stringify(OPTIONS)}, seed }).traceHash)).join()`,
     page,
   ) as string;
   t.equal(run, `undefined,undefined,undefined ${FIRST.join()}`);

@@ -1,4 +1,4 @@
-/** Injected bugs for the `entries` scenario. Each replaces a production class with a subclass. */
+/** Injected bugs for the `entries` scenario. Each changes one production class or request. */
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
@@ -13,15 +13,22 @@ import {
 } from '../../../../../actors/kv/entry-commands.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import type { ApplyContext, ReadContext } from '../../../../../actors/rsm/state-machine.js';
-import { KeyLease } from '../../../../services/kv/entries/key-lease.js';
 import { type Subscriber, WatchHub } from '../../../../services/kv/entries/watch-hub.js';
+import type { BaseClient } from '../../../../store/clients/base-client.js';
+
+export type SendRequest = BaseClient['requestWithin'];
 
 export interface EntriesBug {
   readonly what: string;
   readonly caughtBy: readonly string[];
   readonly machine?: typeof KvMachine;
   readonly hub?: typeof WatchHub;
-  readonly lease?: typeof KeyLease;
+  /** Wraps the function through which a clerk sends its requests. */
+  readonly send?: (send: SendRequest) => SendRequest;
+}
+
+function typeOf(bytes: Uint8Array): EntryOperation['type'] | undefined {
+  return isEntryOperation(bytes) ? decode(ENTRY_OPERATION, bytes).type : undefined;
 }
 
 /** Returns a state machine that replaces some fields in each operation of one type. */
@@ -144,20 +151,10 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
   'renewal-assumed': {
     what: 'An owner counts on a renewal that the store has not confirmed.',
     caughtBy: ['S125'],
-    lease: class extends KeyLease {
-      #isRenewing = false;
-
-      override remainingMs(): number {
-        return super.remainingMs() + (this.#isRenewing ? this.ttlMs : 0);
-      }
-
-      override renew(done: (isHeld: boolean) => void): void {
-        this.#isRenewing = true;
-        super.renew((isHeld) => {
-          this.#isRenewing = false;
-          done(isHeld);
-        });
-      }
+    send: (send) => (kind, bytes, timeoutMs, done) => {
+      if (typeOf(bytes) !== 'renew') return send(kind, bytes, timeoutMs, done);
+      done({ ok: true, result: Uint8Array.of(OK), isRepeated: false });
+      return send(kind, bytes, timeoutMs, () => {});
     },
   },
   'renews-later-owner': {
@@ -171,5 +168,24 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     what: 'An owner deletes its key on close, although another client has written it since.',
     caughtBy: ['S125'],
     machine: rewriting('atomic', ({ puts }) => (puts.length === 0 ? { checks: [] } : {})),
+  },
+  'atomic-without-session': {
+    what: 'A clerk sends a transaction without a session, so a retry executes again.',
+    caughtBy: ['S14', 'S15'],
+    send: (send) => (kind, bytes, timeoutMs, done) =>
+      send(typeOf(bytes) === 'atomic' ? 'plain' : kind, bytes, timeoutMs, done),
+  },
+  'query-ignores-timeout': {
+    what: 'A clerk waits for a page of entries without a timeout.',
+    caughtBy: ['S126'],
+    send: (send) => (kind, bytes, timeoutMs, done) =>
+      send(kind, bytes, kind === 'read' && typeOf(bytes) ? undefined : timeoutMs, done),
+  },
+  'watch-stays-subscribed': {
+    what: 'A watch that has ended keeps its subscription.',
+    caughtBy: ['L12'],
+    hub: class extends WatchHub {
+      override remove(): void {}
+    },
   },
 };

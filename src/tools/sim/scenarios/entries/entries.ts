@@ -1,6 +1,6 @@
 /**
- * Scenario `entries`: clients watch, list, transact and keep keys alive under all faults, while
- * they crash too. In half of the seeds, the store is sharded.
+ * Scenario `entries`: the production clerks write, watch, list, transact, lock and keep keys alive
+ * under all faults, while their processes crash too. In half of the seeds, the store is sharded.
  */
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
@@ -9,10 +9,11 @@ import { ENTRIES_BUGS } from './bugs.js';
 import { EntriesClient } from './client.js';
 import { ExpiryChecker } from './expiry-checker.js';
 import { randomPlan, SECOND } from './plan.js';
-import type { EntriesWorld } from './process.js';
 import { startReplicas } from './replicas.js';
 import { Timeline } from './timeline.js';
 import { checkTransactions } from './transaction-model.js';
+import type { EntriesWorld } from './world.js';
+import { WriteChecker } from './write-checker.js';
 
 /** The store must recover within this many election timeouts after the faults stop. */
 const RECOVERY_TIMEOUTS = 60;
@@ -23,15 +24,20 @@ export const entriesScenario: Scenario = {
   defaultNodes: 3,
   ...injectedBugs(ENTRIES_BUGS),
   rareStates: [
+    'entries: a client shut down',
     'entries: a cursor expired',
     'entries: a former owner tried to renew a key',
+    'entries: a kept key ended: it was closed',
+    'entries: a kept key ended: its clerk was closed',
+    'entries: a kept key ended: the key was lost',
+    'entries: a kept key ended: the key was not renewed in time',
     'entries: a key expired',
+    'entries: a key was kept for twice its TTL',
+    'entries: a leadership was kept for twice its TTL',
     'entries: a transfer met a conflict',
     'entries: a transfer succeeded',
     'entries: a watch resumed after synced',
     'entries: a watch resumed before synced',
-    'entries: the key was lost',
-    'entries: the key was not renewed in time',
   ],
   start,
 };
@@ -52,7 +58,10 @@ function start(given: World): ScenarioRun {
     bug,
     nodes,
     expiries,
+    writes: new WriteChecker(timeline),
     history: [],
+    endpointCount: 0,
+    shortageCount: 0,
     isHealed: false,
   };
   const clients = Array.from({ length: random.uniform(2, 3) }, (_, at) => {

@@ -2,9 +2,13 @@
  * Checks, in the simulator's true time, when keys with a TTL disappear (S95, S125, L23). Only its
  * owner deletes such a key, so any other deletion counts as an expiry.
  */
+import { stringOf } from '../../../../../actors/codec/byte-strings.js';
+import type { EntryOperation, OperationOf } from '../../../../../actors/kv/entry-commands.js';
 import type { Simulation } from '../../simulation.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
-import type { KeyWrite, Timeline } from './timeline.js';
+import { MILLI } from './plan.js';
+import { fromUtf8 } from './text.js';
+import type { Timeline } from './timeline.js';
 
 /** The documented allowance for drift, and the drift under the fault class `clock`. */
 const STATED_PACE = 1.001;
@@ -19,6 +23,8 @@ export interface Lifetime {
   /** Whether the owner is running, and its signal is not aborted. */
   isKept: () => boolean;
   isReleased: boolean;
+  /** When the value was deleted or overwritten, or Infinity. */
+  endedAt: number;
 }
 
 interface ReplicaClocks {
@@ -37,25 +43,35 @@ export class ExpiryChecker {
     this.#sim = sim;
     this.#timeline = timeline;
     this.#replicas = replicas;
-    timeline.onDelete = (entry) => this.#deleted(entry);
+    timeline.listeners.push((before, after) => {
+      const lifetime = this.#lifetimes.get(before?.value);
+      if (before === undefined || lifetime === undefined) return;
+      lifetime.endedAt = sim.now;
+      if (after === undefined && !lifetime.isReleased) this.expired(before.key, lifetime);
+    });
   }
 
   /** Call this before the put. */
-  track(value: string, ttlMicros: number): Lifetime {
-    const lifetime = { ttlMicros, askedAt: this.#sim.now, isKept: () => false, isReleased: false };
+  track(value: string, ttlMs = 0): Lifetime {
+    const lifetime = {
+      ttlMicros: MILLI * ttlMs,
+      askedAt: this.#sim.now,
+      isKept: () => false,
+      isReleased: false,
+      endedAt: Infinity,
+    };
     this.#lifetimes.set(value, lifetime);
     return lifetime;
   }
 
-  /** Call this before a renewal, and call the returned function if the store confirms it. */
-  renewing(key: string, value: string): () => void {
-    const askedAt = this.#sim.now;
-    const isOwner = this.#timeline.of(key).latest.entries.get(key)?.value === value;
-    if (!isOwner) this.#sim.sometimes('entries: a former owner tried to renew a key');
-    return () => {
-      if (!isOwner) this.#timeline.fail('S125', `a former owner has renewed '${key}'`);
-      (this.#lifetimes.get(value) as Lifetime).askedAt = askedAt;
-    };
+  /** Takes a request that a clerk sends. Call the returned function if the store confirms it. */
+  requested(operation: EntryOperation): (() => void) | undefined {
+    if (operation.type === 'renew') return this.#renewing(operation);
+    if (operation.type !== 'put' && operation.type !== 'atomic') return undefined;
+    for (const put of operation.type === 'put' ? [operation] : operation.puts) {
+      this.#checkTtl(put, this.#lifetimes.get(stringOf(put.value)));
+    }
+    return undefined;
   }
 
   /** Names a key that has yet to expire, if there is one. */
@@ -65,10 +81,33 @@ export class ExpiryChecker {
     return entry && `L23: '${entry.key}' has not expired`;
   }
 
-  #deleted({ key, value }: KeyWrite): void {
-    const sim = this.#sim;
+  #renewing(renewal: OperationOf<'renew'>): () => void {
+    const askedAt = this.#sim.now;
+    const key = fromUtf8(renewal.key);
+    const { versions, latest } = this.#timeline.of(key);
+    const put = versions.findLast((it) => it.entries.get(key)?.revision === renewal.revision);
+    const value = put?.entries.get(key)?.value;
     const lifetime = this.#lifetimes.get(value);
-    if (lifetime === undefined || lifetime.isReleased) return;
+    this.#checkTtl(renewal, lifetime);
+    const isOwner = latest.entries.get(key)?.value === value;
+    if (!isOwner) this.#sim.sometimes('entries: a former owner tried to renew a key');
+    return () => {
+      if (!isOwner) this.#timeline.fail('S125', `a former owner has renewed '${key}'`);
+      if (lifetime !== undefined) lifetime.askedAt = askedAt;
+    };
+  }
+
+  /** An outage may delay an expiry, so only the request shows a TTL that is a little too long. */
+  #checkTtl(request: { key: string; ttlMicros: number }, lifetime: Lifetime | undefined): void {
+    const expected = lifetime?.ttlMicros ?? 0;
+    if (request.ttlMicros === expected) return;
+    const asked = `a clerk gives '${fromUtf8(request.key)}' a TTL of ${request.ttlMicros} µs`;
+    this.#timeline.fail('S126', `${asked} instead of ${expected} µs`);
+  }
+
+  /** Checks the time at which a value ended, given that its owner did not release it. */
+  expired(key: string, lifetime: Lifetime): void {
+    const sim = this.#sim;
     const { askedAt, ttlMicros, isKept } = lifetime;
     sim.sometimes('entries: a key expired');
     if (ttlMicros === 0) this.#timeline.fail('S95', `'${key}' expired without a TTL`);
@@ -76,7 +115,7 @@ export class ExpiryChecker {
     if ((this.#replicas.clocks.checker?.jumpAllowedAt ?? -1) >= askedAt) return;
     if (isKept()) this.#timeline.fail('S125', `'${key}' was deleted before its signal aborted`);
     const hasDrift = this.#replicas.names.some((name) => sim.actor(name).clock.now() !== sim.now);
-    const ageMicros = sim.now - askedAt;
+    const ageMicros = lifetime.endedAt - askedAt;
     if (ageMicros * STATED_PACE * (hasDrift ? FAULT_PACE : 1) >= ttlMicros) return;
     this.#timeline.fail('S95', `'${key}' expired after ${ageMicros} of its ${ttlMicros} µs`);
   }

@@ -1,5 +1,4 @@
 /** The keys of the `entries` scenario, and the random parameters of one run. */
-import { lockKey } from '../../../../../actors/kv/key-order.js';
 import type { World } from '../../scenario.js';
 import { withSleep } from '../raft/sleep.js';
 import { randomStorePlan, type StorePlan } from '../shards/sharded-store.js';
@@ -7,18 +6,23 @@ import { randomStorePlan, type StorePlan } from '../shards/sharded-store.js';
 export const MILLI = 1000;
 export const SECOND = 1_000_000;
 
-/** The keys that each activity writes. Some are prefixes of others, to test the ends of pages. */
+/**
+ * The keys that each activity writes. Some are prefixes of others, to test the ends of pages. Some
+ * are not ASCII, and two of those sort differently in UTF-8 and in UTF-16.
+ */
 export const KEYS = {
-  write: ['a/1', 'a/10', 'a/100', 'a/2', 'a/20', 'a/3', 'b/1', 'b/10', 'b/2'],
-  transact: ['{reg}1', '{reg}2', '{reg}3'],
-  transfer: ['{bank}1', '{bank}2', '{bank}3'],
-  expire: ['ttl/1', 'ttl/2', 'ttl/3', '{ttl}1', '{ttl}2', '{ttl}3', '{ttl}4'],
-  keepAlive: ['live/1', 'live/2'],
+  write: ['a/1', 'a/1.', 'a/10', 'a/2', 'a/2.', 'a/3', 'é/1', 'é/\uff5e', 'é/\u{1d11e}'],
+  transact: ['{reg}1', '{reg}2', '{reg}é'],
+  transfer: ['{bänk}1', '{bänk}2', '{bänk}3'],
+  expire: ['ttl/1', 'ttl/2', 'ttl/é', '{ttl}1', '{ttl}2', '{ttl}3', '{ttl}4'],
+  keepAlive: ['live/1', 'live/é'],
 } as const;
 export const ALL_KEYS: readonly string[] = Object.values(KEYS).flat();
-export const LOCK = 'leader';
-export const LOCK_KEY = lockKey(LOCK);
-export const PREFIXES = ['', '', 'a/', 'a/1', 'b/', '{', '{bank}', '{ttl}', 'live/', 'unused/'];
+export const LOCK = 'clé';
+/** The timeline has the lock's holder under this key. */
+export const LOCK_KEY = `lock ${LOCK}`;
+export const PREFIXES = ['', '', 'a/', 'a/1', 'é/', '{', '{bänk}', '{ttl}', 'live/', 'unused/'];
+export const TTLS_MS = [50, 300, 1500];
 
 const ACTIVITIES = [
   'write',
@@ -34,6 +38,12 @@ export type Activity = (typeof ACTIVITIES)[number];
 export interface EntriesPlan {
   readonly store: StorePlan;
   readonly isSharded: boolean;
+  readonly isCalm: boolean;
+  /** In a cluster, a clerk limits the size of the values that it appends to. */
+  readonly isCluster: boolean;
+  /** Whether replies to commands are lost or late, and whether full servers refuse writes. */
+  readonly disturbsReplies: boolean;
+  readonly hasShortages: boolean;
   /** Every client runs a loop for each of these. */
   readonly activities: readonly Activity[];
   /** The mean pause in a loop. */
@@ -41,7 +51,7 @@ export interface EntriesPlan {
   /** The timeout of an operation, and of each of its network requests. */
   readonly timeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** The mean time between the crashes of a client. */
+  /** The mean time between the restarts of a client. */
   readonly uptimeMicros: number;
 }
 
@@ -50,11 +60,17 @@ export function randomPlan(world: World): EntriesPlan {
   const store = randomStorePlan(world);
   const isSharded = random.bernoulli(1, 2);
   const layout = isSharded ? { groups: 2 } : { shards: 1, replicas: nodes };
-  const activities = random.shuffle(ACTIVITIES).slice(0, random.uniform(2, 4));
+  const activities = new Set(random.shuffle(ACTIVITIES).slice(0, random.uniform(2, 5)));
+  // A list needs enough keys to fill several pages.
+  if (activities.has('list')) activities.add('write');
   return {
     store: { ...store, ...layout, options: withSleep(store, world) },
     isSharded,
-    activities,
+    isCalm: world.isCalm === true,
+    isCluster: random.bernoulli(1, 2),
+    disturbsReplies: random.bernoulli(2, 3),
+    hasShortages: random.bernoulli(1, 2),
+    activities: [...activities],
     thinkMicros: random.pick([200, 600, 1500]) * MILLI,
     timeoutMs: random.pick([1000, 10_000]),
     requestTimeoutMs: random.pick([100, 500, 2000]),

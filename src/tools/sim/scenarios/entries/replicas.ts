@@ -6,6 +6,7 @@ import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { decode } from '../../../../../actors/codec/schema.js';
 import { decodeHolder, encodeHolder, OK } from '../../../../../actors/kv/commands.js';
 import { encodeOperation, type KeyRecord, PAGE } from '../../../../../actors/kv/entry-commands.js';
+import { lockNameIn } from '../../../../../actors/kv/key-order.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { WatchPublisher } from '../../../../../actors/kv/watch-publisher.js';
 import { rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
@@ -25,13 +26,14 @@ import { type Cluster, replicaPorts as shardedPorts } from '../shards/replica.js
 import { ShardedStore } from '../shards/sharded-store.js';
 import type { EntriesBug } from './bugs.js';
 import { ALL_KEYS, type EntriesPlan, LOCK, LOCK_KEY } from './plan.js';
+import { fromUtf8, toUtf8 } from './text.js';
 import type { KeyWrite, Timeline } from './timeline.js';
 
 /** Small chunks let the state change during a snapshot or a move. */
 const SNAPSHOT_SIZES = { wholeBytesMax: 200, chunkBytes: 200 };
 /** At time 0, a read also returns the keys that are overdue. */
 const TIME_ZERO = { index: 0, timeMicros: 0, nowMicros: 0 };
-const GET_ALL = encodeOperation({ type: 'get', keys: ALL_KEYS }).slice();
+const GET_ALL = encodeOperation({ type: 'get', keys: ALL_KEYS.map(toUtf8) }).slice();
 
 export interface StoreWorld {
   readonly sim: Simulation;
@@ -114,7 +116,7 @@ function observedMachine(
     const result = read(GET_ALL, TIME_ZERO);
     if (result?.[0] !== OK) return;
     const { history, revision, records } = decode(PAGE, result.subarray(1));
-    const entries = new Map(records.map((record) => [record.key, writeOf(record)]));
+    const entries = new Map(records.map(writeOf).map((entry) => [entry.key, entry]));
     const holder = decodeHolder(read(encodeHolder(LOCK), TIME_ZERO) as Uint8Array);
     if (holder !== null) {
       entries.set(LOCK_KEY, { key: LOCK_KEY, value: `${holder.token} ${holder.owner}`, revision });
@@ -134,5 +136,6 @@ function observedMachine(
 }
 
 function writeOf({ type, key, value, revision }: KeyRecord): KeyWrite {
-  return { key, value: type === 'delete' ? undefined : stringOf(value), revision };
+  const text = lockNameIn(key) === undefined ? fromUtf8(key) : LOCK_KEY;
+  return { key: text, value: type === 'delete' ? undefined : stringOf(value), revision };
 }

@@ -3,17 +3,22 @@
  * The states come from reading all keys after each command, so they do not depend on the change log
  * or on paging.
  */
+import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import { shardOfKey } from '../../../../services/kv/entries/keys.js';
 import type { Simulation } from '../../simulation.js';
 import { ReplicaChecker } from '../kv/store-checker.js';
 import { LOCK, LOCK_KEY } from './plan.js';
+import { toUtf8 } from './text.js';
 
-/** A put, or a delete if `value` is undefined. */
+/** A put, or a delete if `value` is undefined. The key is text, and the value a byte string. */
 export interface KeyWrite {
   readonly key: string;
   readonly value?: string | undefined;
   readonly revision: number;
 }
+
+/** Receives a change of a key. A missing key is undefined. */
+type ChangeListener = (before: KeyWrite | undefined, after: KeyWrite | undefined) => void;
 
 export interface ShardVersion {
   readonly revision: number;
@@ -44,7 +49,8 @@ export class Timeline extends ReplicaChecker {
   readonly shards: readonly ShardTimeline[];
   /** Every value that a key has had. */
   readonly values = new Set<string | undefined>();
-  onDelete: (entry: KeyWrite) => void = () => {};
+  readonly listeners: ChangeListener[] = [];
+  readonly #shardsOfKeys = new Map<string, ShardTimeline>();
   /** The highest revision of each key, including the deleted keys. */
   readonly #highest = new Map<string, number>();
 
@@ -54,8 +60,10 @@ export class Timeline extends ReplicaChecker {
   }
 
   of(key: string): ShardTimeline {
-    const shard = shardOfKey(key === LOCK_KEY ? LOCK : key, this.shards.length);
-    return this.shards[shard] as ShardTimeline;
+    return getOrAdd(this.#shardsOfKeys, key, () => {
+      const shard = shardOfKey(toUtf8(key === LOCK_KEY ? LOCK : key), this.shards.length);
+      return this.shards[shard] as ShardTimeline;
+    });
   }
 
   /** Returns a function that gives the versions of a key's shard from this call on. */
@@ -105,8 +113,13 @@ export class Timeline extends ReplicaChecker {
   }
 
   #add(shard: ShardTimeline, version: ShardVersion): void {
-    for (const [key, entry] of shard.latest.entries) {
-      if (!version.entries.has(key)) this.onDelete(entry);
+    const before = shard.latest.entries;
+    const after = version.entries;
+    // The first version has the keys that were written before the timeline started.
+    const keys = shard.versions.length === 0 ? [] : new Set([...before.keys(), ...after.keys()]);
+    for (const key of keys) {
+      if (isSameEntry(before.get(key), after.get(key))) continue;
+      for (const listener of this.listeners) listener(before.get(key), after.get(key));
     }
     shard.versions.push(version);
   }

@@ -4,6 +4,7 @@ import { HISTORY_BYTES_MAX } from '../../../../../actors/kv/entry-commands.js';
 import { PREFIX_BYTES_MAX, PREFIXES_MAX } from '../../../../../actors/kv/prefix-cover.js';
 import type { Change } from '../../../../services/kv/entries/watcher.js';
 import { ALL_KEYS, LOCK_KEY } from './plan.js';
+import { toUtf8 } from './text.js';
 import {
   describeWrite,
   isSameEntry,
@@ -15,6 +16,7 @@ import {
 
 /** The size of a change in the log, apart from its key and value. */
 const CHANGE_BYTES = 17;
+const KEY_BYTES_MAX = Math.max(...[...ALL_KEYS, LOCK_KEY].map((key) => toUtf8(key).length));
 
 /** The watcher's progress in one shard. */
 interface ShardProgress {
@@ -57,20 +59,34 @@ export class WatchChecker {
   received(change: Change): void {
     this.cursor = change.cursor;
     if (change.type === 'synced') this.#synced();
-    // The key of a lock is not valid UTF-8, so its text differs.
-    else this.#changed(this.prefix === LOCK_KEY ? { ...change, key: LOCK_KEY } : change);
+    else this.#changed(change);
+  }
+
+  /** `Election.watch` yields no revisions and no `synced`, so this infers them. */
+  receivedLeader(value: string | null): void {
+    const shard = this.#timeline.of(LOCK_KEY);
+    const previous = this.#copy.get(LOCK_KEY);
+    if (value !== null) {
+      const grant = shard.versions.find(({ entries }) => entries.get(LOCK_KEY)?.value === value);
+      this.#changed({ key: LOCK_KEY, value, revision: grant?.revision ?? 0 });
+    } else if (this.isSynced) {
+      const next = shard.changesAfter(previous?.revision ?? 0).find(({ key }) => key === LOCK_KEY);
+      if (previous?.value === undefined) this.#report('yielded null twice in a row');
+      this.#changed({ key: LOCK_KEY, revision: next?.revision ?? 0 });
+    }
+    if (!this.isSynced) this.#synced();
   }
 
   /** A cursor may expire only if a change that the watcher needs can have left the log. */
   expired(): void {
     const bytesMax = HISTORY_BYTES_MAX() * Math.min(1, 2 / this.#progress.size);
     // With small limits, the store cannot remember exactly which keys the dropped changes had.
-    const isExact = PREFIXES_MAX() > ALL_KEYS.length && PREFIX_BYTES_MAX() >= LOCK_KEY.length;
+    const isExact = PREFIXES_MAX() > ALL_KEYS.length && PREFIX_BYTES_MAX() >= KEY_BYTES_MAX;
     for (const [shard, { keys, seen }] of this.#progress) {
       // The log drops whole blocks.
       let bytes = BLOCK_BYTES();
       for (const { key, value = '' } of shard.changesAfter(seen).toReversed()) {
-        bytes += CHANGE_BYTES + key.length + value.length;
+        bytes += CHANGE_BYTES + toUtf8(key).length + value.length;
         const mayBeDropped = bytes > bytesMax || value.length > bytesMax / 4;
         if (mayBeDropped && (!isExact || keys.includes(key))) return;
       }

@@ -1,33 +1,19 @@
 /** One round of each activity of a client in the `entries` scenario. */
-import { bytesOf } from '../../../../../actors/codec/byte-strings.js';
-import {
-  decodeAcquired,
-  encodeAcquire,
-  encodeAppend,
-  encodeDelete,
-  encodePut,
-  encodeRelease,
-  OK,
-} from '../../../../../actors/kv/commands.js';
-import {
-  decodePutRevision,
-  encodeOperation,
-  type Page,
-} from '../../../../../actors/kv/entry-commands.js';
-import { ConclaveError } from '../../../../runtime/support/errors.js';
-import { KeyLease } from '../../../../services/kv/entries/key-lease.js';
-import { shardOfKey } from '../../../../services/kv/entries/keys.js';
-import { type Entry, entryIn, Listing } from '../../../../services/kv/entries/listing.js';
-import { queryPage } from '../../../../services/kv/entries/query.js';
-import { msToRenewal, Renewer } from '../../../../services/kv/entries/renewer.js';
-import { type Coroutine, waitFor } from '../coroutine.js';
+import type { Entry } from '../../../../services/kv/entries/listing.js';
+import type { Coroutine } from '../coroutine.js';
+import { CheckedCall, hadNoEffect } from './checked-clerk.js';
+import { CheckedIterator } from './checked-iterator.js';
+import { KeyCalls, type ReadEntry } from './key-calls.js';
+import { keepAlive, lead, lock } from './lease-workload.js';
 import { listChecker } from './list-checker.js';
-import { type Activity, ALL_KEYS, KEYS, LOCK, MILLI, PREFIXES } from './plan.js';
-import { type ClientProcess, ReadySignal } from './process.js';
+import { type Activity, ALL_KEYS, KEYS, MILLI, PREFIXES, TTLS_MS } from './plan.js';
+import type { ClientProcess } from './process.js';
+import { storedValue } from './text.js';
 import type { KeyValues, ModelTransaction } from './transaction-model.js';
 
-const TTLS_MICROS = [50 * MILLI, 300 * MILLI, 1500 * MILLI];
 const NANOS = 1000;
+/** A list is cheap, and has many combinations of options. */
+const LISTS_PER_ROUND = 3;
 
 export const WORKLOAD: Readonly<Record<Activity, (client: ClientProcess) => Coroutine>> = {
   write,
@@ -35,185 +21,144 @@ export const WORKLOAD: Readonly<Record<Activity, (client: ClientProcess) => Coro
   transfer,
   expire,
   keepAlive,
-  list,
-  lock,
+  *list(client) {
+    for (let left = LISTS_PER_ROUND; left > 0 && !client.isStopping; left--) yield* list(client);
+  },
+  lock: (client) => (client.random.bernoulli(2, 3) ? lock(client) : lead(client)),
 };
 
-/** A missing key has the value null and revision 0. */
-interface ReadEntry extends Omit<Entry, 'value'> {
-  readonly value: string | null;
-}
-
-/** Uses the commands of earlier releases, which also run before a shard counts revisions. */
+/** Mostly uses the methods of earlier releases, which also run before a shard counts revisions. */
 function* write(client: ClientProcess): Coroutine {
   const { random } = client;
-  for (const key of someOf(client, KEYS.write).slice(0, 3)) {
-    const value = bytesOf(client.uniqueValue());
-    const put = encodePut(key, value);
-    yield* client.send(
-      key,
-      random.pick([put, put, encodeAppend(key, value, false), encodeDelete(key)]),
-    );
+  const calls = new KeyCalls(client);
+  const put = (key: string) => calls.put(key, random.bernoulli(1, 6) ? '' : client.uniqueValue());
+  function* putIf(key: string): Coroutine {
+    const version = yield* calls.getVersioned(key);
+    if (version !== undefined) yield* calls.putIf(key, random.pick([version, version, 0, 2]));
   }
+  for (const key of client.someOf(KEYS.write).slice(0, 3)) {
+    yield* random.pick<() => Coroutine<unknown>>([
+      () => put(key),
+      () => put(key),
+      () => putIf(key),
+      () => calls.append(key),
+      () => calls.fetchAppend(key),
+      () => calls.delete(key),
+    ])();
+    if (random.bernoulli(1, 2))
+      yield* random.bernoulli(1, 2) ? calls.get(key) : calls.getBytes(key);
+  }
+  if (random.bernoulli(1, 2)) yield* calls.atomicAcrossTags(random.shuffle(KEYS.write).slice(0, 2));
 }
 
 /** Reads some keys, and later writes some. Both operations enter the history. */
 function* transact(client: ClientProcess): Coroutine {
   const { random, world } = client;
   const { sim, history, plan } = world;
+  const calls = new KeyCalls(client);
   const begin = (value: ModelTransaction, calledAt: number) => {
     const operation = { client: client.name, op: 'atomic', key: '', value, call: NANOS * calledAt };
     const at = history.push({ ...operation, result: null, return: null }) - 1;
-    return ({ passed }: { passed: boolean }): void => {
-      history[at] = { ...operation, result: { ok: true, value: passed }, return: NANOS * sim.now };
+    return (value: ModelTransaction, { passed }: { passed: boolean }): void => {
+      const result = { ok: true, value: passed } as const;
+      history[at] = { ...operation, value, result, return: NANOS * sim.now };
     };
   };
   const calledAt = sim.now;
-  const read = yield* getEntries(client, someOf(client, KEYS.transact));
+  const read = yield* calls.getEntries(client.someOf(KEYS.transact));
   if (read === undefined) return;
-  begin({ checks: valuesOf(read), writes: {} }, calledAt)({ passed: true });
+  const reading = { checks: valuesOf(read), writes: {} };
+  begin(reading, calledAt)(reading, { passed: true });
   yield* client.sleep(plan.thinkMicros / 2);
   const checks = read.slice(0, random.uniform(0, read.length));
-  const writes = someOf(client, KEYS.transact).map((key) => {
-    return { key, value: random.bernoulli(1, 4) ? null : client.uniqueValue() };
-  });
-  const end = begin({ checks: valuesOf(checks), writes: valuesOf(writes) }, sim.now);
-  const outcome = yield* client.send(KEYS.transact[0], encodeWrites(checks, valuesOf(writes)));
-  if (outcome.ok) end({ passed: outcome.result[0] === OK });
+  const writes = valuesOf(
+    client.someOf(KEYS.transact).map((key) => {
+      return { key, value: random.bernoulli(1, 4) ? null : client.uniqueValue() };
+    }),
+  );
+  const writing = { checks: valuesOf(checks), writes };
+  const end = begin(writing, sim.now);
+  const result = yield* calls.atomic({ checks, writes });
+  if (result.ok) end(writing, { passed: result.value });
+  else if (hadNoEffect(result.error)) end({ checks: {}, writes: {} }, { passed: true });
 }
 
-/** The balances may be negative, and add up to 0. An empty account has no key. */
+/**
+ * The balances may be negative, and add up to 0. An empty account has no key. The text after a
+ * balance makes the value unique.
+ */
 function* transfer(client: ClientProcess): Coroutine {
   const { sim, timeline, plan } = client.world;
-  const accounts = yield* getEntries(client, client.random.shuffle(KEYS.transfer));
+  const calls = new KeyCalls(client);
+  const accounts = yield* calls.getEntries(client.random.shuffle(KEYS.transfer));
   if (accounts === undefined) return;
-  const total = accounts.reduce((sum, { value }) => sum + Number(value), 0);
+  const balanceOf = ({ value }: ReadEntry): number => Number.parseInt(value ?? '0', 10);
+  const total = accounts.reduce((sum, account) => sum + balanceOf(account), 0);
   if (total !== 0) timeline.fail('S124', `${client.name} read a total of ${total} instead of 0`);
   yield* client.sleep(plan.thinkMicros / 2);
-  const pair = accounts.slice(0, 2);
-  const writes = pair.map(({ key, value }, at) => {
-    const balance = Number(value) + (at === 0 ? -1 : 1);
-    return { key, value: balance === 0 ? null : String(balance) };
+  const checks = accounts.slice(0, 2);
+  const writes = checks.map((account, at) => {
+    const balance = balanceOf(account) + (at === 0 ? -1 : 1);
+    return { key: account.key, value: balance === 0 ? null : `${balance} ${client.uniqueName()}` };
   });
-  const outcome = yield* client.send(KEYS.transfer[0], encodeWrites(pair, valuesOf(writes)));
-  if (outcome.ok)
-    sim.sometimes(
-      `entries: a transfer ${outcome.result[0] === OK ? 'succeeded' : 'met a conflict'}`,
-    );
+  const result = yield* calls.atomic({ checks, writes: valuesOf(writes) });
+  if (!result.ok) return;
+  sim.sometimes(`entries: a transfer ${result.value ? 'succeeded' : 'met a conflict'}`);
 }
 
 /** Sets or removes a TTL. Keys with a hash tag are written together, so they expire together. */
 function* expire(client: ClientProcess): Coroutine {
-  const keys = someOf(client, KEYS.expire);
+  const calls = new KeyCalls(client);
+  const keys = client.someOf(KEYS.expire);
   const [key = ''] = keys;
-  const value = client.uniqueValue();
-  const ttlMicros = client.random.pick([0, ...TTLS_MICROS]);
-  const written = key.startsWith('{') ? keys.filter((it) => it.startsWith('{')) : [key];
-  const writes = Object.fromEntries(written.map((it) => [it, value]));
-  client.world.expiries.track(value, ttlMicros);
-  yield* client.send(key, encodeWrites([], writes, ttlMicros));
-}
-
-/** Takes the steps of `Clerk.keepAlive`, whose promises cannot run in virtual time. */
-function* keepAlive(client: ClientProcess): Coroutine {
-  const { random, loop, router, timeoutMs } = client;
-  const { sim, expiries, bug } = client.world;
-  const key = random.pick(KEYS.keepAlive);
-  const value = client.uniqueValue();
-  const ttlMicros = random.pick(TTLS_MICROS);
-  const lifetime = expiries.track(value, ttlMicros);
-  const askedMs = loop.elapsedMs();
-  const outcome = yield* client.send(key, encodeWrites([], { [key]: value }, ttlMicros));
-  if (!outcome.ok) return;
-  const grant = { key, ttlMicros, askedMs, revision: decodePutRevision(outcome.result) };
-  const lease = new (bug?.lease ?? KeyLease)(grant, router.of(key), loop);
-  const renew = lease.renew.bind(lease);
-  lease.renew = (done) => {
-    const confirm = expiries.renewing(key, value);
-    renew((isHeld) => {
-      if (isHeld) confirm();
-      done(isHeld);
-    });
+  const ttlMs = client.random.pick([undefined, ...TTLS_MS]);
+  const newValue = (): string => {
+    const value = client.uniqueValue();
+    client.world.expiries.track(value, ttlMs);
+    return value;
   };
-  const isFresh = msToRenewal(lease.remainingMs(), lease.ttlMs) > 0;
-  if (!isFresh && !(yield* waitFor(lease.renew))) return;
-  const renewer = new Renewer(lease, loop);
-  lifetime.isKept = () => !loop.isOver;
-  loop.after(random.below(3 * lease.ttlMs), () => renewer.end('the key was closed'));
-  const why = yield* waitFor<string>((resume) => {
-    renewer.onEnd = resume;
-  });
-  sim.sometimes(`entries: ${why}`);
-  lifetime.isReleased = true;
-  yield (resume) => lease.release(timeoutMs, resume);
+  if (!key.startsWith('{')) yield* calls.put(key, newValue(), ttlMs);
+  else {
+    const writes = keys.filter((it) => it.startsWith('{')).map((it) => [it, newValue()]);
+    yield* calls.atomic({
+      checks: [],
+      writes: Object.fromEntries(writes),
+      ...(ttlMs && { ttlMs }),
+    });
+  }
 }
 
 function* list(client: ClientProcess): Coroutine {
-  const { random, router, loop, world } = client;
+  const { random, world } = client;
+  const prefix = random.pick([undefined, ...PREFIXES]);
+  const nearKeys = ALL_KEYS.filter((key) => key.startsWith(prefix ?? ''));
   const range = {
-    prefix: random.pick(PREFIXES),
-    after: random.bernoulli(1, 3) ? random.pick(ALL_KEYS) : undefined,
-    limit: random.bernoulli(1, 3) ? random.uniform(1, 6) : undefined,
+    prefix,
+    after: random.bernoulli(1, 3) ? random.pick([...nearKeys, random.pick(ALL_KEYS)]) : undefined,
+    limit: random.bernoulli(1, 3) ? random.uniform(0, 6) : undefined,
   };
+  const bytes = random.pick([undefined, true]);
   const check = listChecker(world.timeline, range);
-  const ready = new ReadySignal(loop);
-  const listing = new Listing({ router, loop }, range, ready.notify);
+  const clerk = client.pickClerk();
+  const call = new CheckedCall(clerk, 'list');
+  const entries = clerk.clerk.list({ ...range, ...call.options, bytes });
+  const iterator = new CheckedIterator(client, call, entries);
   const listed: Entry[] = [];
-  while (!listing.isDone && listed.length <= ALL_KEYS.length) {
-    const entry = listing.take();
-    if (entry === undefined) yield* ready.wait();
-    else listed.push(entry);
+  // At times the caller leaves its loop early.
+  const countMax = random.bernoulli(1, 8) ? 1 : ALL_KEYS.length;
+  let isComplete = false;
+  while (!isComplete && listed.length <= countMax) {
+    const result = yield* iterator.read((entry) => {
+      listed.push({ ...entry, value: storedValue(entry.value, bytes) });
+    });
+    if (!result.ok) break;
+    isComplete = result.value;
     if (random.bernoulli(1, 8)) yield* client.sleep(100 * MILLI);
   }
-  listing.close();
-  check(listed);
-}
-
-/** Changes the holder of the lock, as the candidates of an election do. */
-function* lock(client: ClientProcess): Coroutine {
-  const ttlMicros = client.random.pick(TTLS_MICROS);
-  const outcome = yield* client.send(LOCK, encodeAcquire(LOCK, client.name, ttlMicros));
-  if (!outcome.ok) return;
-  const { isHeld, holder } = decodeAcquired(outcome.result);
-  yield* client.sleep(ttlMicros / 2);
-  if (isHeld) yield* client.send(LOCK, encodeRelease(LOCK, holder.token));
-}
-
-/** Returns undefined after a timeout. */
-function* getEntries(
-  client: ClientProcess,
-  keys: readonly string[],
-): Coroutine<ReadEntry[] | undefined> {
-  const shard = shardOfKey(keys[0] ?? '', client.router.shards);
-  const page = yield* waitFor<Page | ConclaveError>((resume) =>
-    queryPage(client, shard, { type: 'get', keys }, resume),
-  );
-  if (page instanceof ConclaveError) {
-    if (page.code === 'TIMEOUT') return undefined;
-    throw page;
-  }
-  const found = page.records.map((it) => entryIn(it, { bytes: false }));
-  return keys.map((key) => found.find((it) => it.key === key) ?? { key, value: null, revision: 0 });
-}
-
-/** A single write without checks becomes a put or a delete, and anything else a transaction. */
-function encodeWrites(checks: readonly ReadEntry[], writes: KeyValues, ttlMicros = 0): Uint8Array {
-  const deletes = Object.keys(writes).filter((key) => writes[key] === null);
-  const puts = Object.entries(writes).flatMap(([key, value]) => {
-    return value === null ? [] : { key, value: bytesOf(value), ttlMicros };
-  });
-  if (checks.length + puts.length + deletes.length > 1) {
-    return encodeOperation({ type: 'atomic', checks, puts, deletes });
-  }
-  const [put] = puts;
-  if (put === undefined) return encodeDelete(deletes[0] ?? '');
-  return ttlMicros === 0 ? encodePut(put.key, put.value) : encodeOperation({ type: 'put', ...put });
+  yield* iterator.end();
+  check(listed, { isComplete });
 }
 
 function valuesOf(entries: readonly Omit<ReadEntry, 'revision'>[]): KeyValues {
   return Object.fromEntries(entries.map(({ key, value }) => [key, value]));
-}
-
-function someOf({ random }: ClientProcess, keys: readonly string[]): string[] {
-  return random.shuffle(keys).slice(0, random.uniform(1, keys.length));
 }
