@@ -50,17 +50,26 @@ export function checkState(snapshot: RaftSnapshot, before?: RaftSnapshot): strin
   return withSubject(context, wrong);
 }
 
+type RestoredNodes = Pick<ReadonlySet<string>, 'has'>;
+
 /** The checks below return sentences without a subject. This inserts the node's name. */
 function withSubject({ id }: RaftContext, wrong: string | undefined): string | undefined {
   return wrong?.replace(': ', () => `: ${id} `);
 }
 
-/** Checks the change between two states of the same incarnation. */
-export function checkDelta(before: RaftSnapshot, after: RaftSnapshot): string | undefined {
-  return withSubject(after.context, checkChange(before.context, after.context));
+/**
+ * Checks the change between two states of the same incarnation. `restored` names the nodes that
+ * have received an old copy of their disk. A leader may lower their match index (`forgetMatch`).
+ */
+export function checkDelta(
+  before: RaftSnapshot,
+  after: RaftSnapshot,
+  restored?: RestoredNodes,
+): string | undefined {
+  return withSubject(after.context, checkChange(before.context, after.context, restored));
 }
 
-function checkChange(a: RaftContext, b: RaftContext): string | undefined {
+function checkChange(a: RaftContext, b: RaftContext, restored?: RestoredNodes): string | undefined {
   if (b.currentTerm < a.currentTerm) {
     return `S7: went back from term ${a.currentTerm} to term ${b.currentTerm}`;
   }
@@ -76,7 +85,7 @@ function checkChange(a: RaftContext, b: RaftContext): string | undefined {
     return `S10: went back from snapshot ${a.log.snapshot.index} to ${b.log.snapshot.index}`;
   }
   if (isSameTerm && a.leader !== null && b.leader !== null) {
-    return checkLeaderState(a, b, a.leader, b.leader);
+    return checkLeaderState(a, b, a.leader, b.leader, restored);
   }
   return undefined;
 }
@@ -229,6 +238,7 @@ function checkLeaderState(
   b: RaftContext,
   before: LeaderState,
   after: LeaderState,
+  restored?: RestoredNodes,
 ): string | undefined {
   if (a.log !== b.log) {
     const { lastIndex } = a.log;
@@ -248,7 +258,7 @@ function checkLeaderState(
     const id = entry[0];
     const { matchIndex } = entry[1];
     const now = progressOf(after, id);
-    if (now !== undefined && now.matchIndex < matchIndex) {
+    if (now !== undefined && now.matchIndex < matchIndex && !restored?.has(id)) {
       return `S27: lowered its match index for ${id} from ${matchIndex} to ${now.matchIndex}`;
     }
   }

@@ -1,8 +1,6 @@
 /** Runs a user's state machine on simulated Raft replicas, under all faults. */
 import { encode } from '../../../actors/codec/positional.js';
 import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
-import { rsmActor } from '../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
 import { DEFAULT_OPTIONS } from '../../../machines/raft/state.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
@@ -12,6 +10,7 @@ import { decodeStructured, encodeStructured } from '../../services/replicated/st
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import { CLIENT_PAUSES } from '../sim/scenarios/kv/clients.js';
 import { inMemoryReplica } from '../sim/scenarios/memory-snapshots.js';
+import { CheckedGroup } from '../sim/scenarios/raft/checked-group.js';
 import { connectClient } from '../sim/scenarios/sim-client.js';
 import {
   type Call,
@@ -99,13 +98,14 @@ function start(
   const run: SharedRun = { sim, calls, load, zoneOf, outcomes: [], snapshots: [] };
   const maxRaftState = random.pick([-1, 500, 5000]);
   const rsm = { ...DEFAULT_RSM_OPTIONS, epochMicros: 1000 * START_MS, maxRaftState };
-  const configuration = simpleConfiguration({ voters: nodes, learners: [] });
-  const input = { options: DEFAULT_OPTIONS, configuration, rsm };
   const ports = inMemoryReplica(
     rsm,
     (it) => new CheckedMachine(run, it.name, it.stream('machine')),
   );
-  for (const name of nodes) sim.spawn(name, { definition: rsmActor }, { input, ports });
+  new CheckedGroup(sim, { voters: nodes }).spawn({
+    input: { options: DEFAULT_OPTIONS, rsm },
+    ports,
+  });
   const settings = { nodes, ...CLIENT_PAUSES, sessionTtlMicros: rsm.sessionTtlMicros };
   const { client } = connectClient(sim, CLIENT, { settings, requestMicros: SECOND / 2 });
   // The client makes one call at a time, so the operations apply in the generator's order.

@@ -129,9 +129,9 @@ function answerOf<T>(promise: Promise<T>): Pending<T | undefined> {
 }
 
 function reportOf(item: Applied): Report {
-  const { index: at, term } = item;
+  const { index: at } = item;
   if (item.type === 'snapshot') return { type: 'restored', at, ...readSnapshot(item.bytes) };
   const { command: bytes } = item;
   const command = bytes === null ? undefined : decodeCommand(bytes);
-  return { type: 'applied', at, term, bytes, command };
+  return { type: 'applied', at, command };
 }

@@ -7,13 +7,9 @@ import { LogCache } from '../../../../actors/log-cache.js';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../actors/rsm/replicated.js';
 import { DEFAULT_RSM_OPTIONS, Rsm, type RsmOptions } from '../../../../actors/rsm/rsm.js';
-import { type RsmPorts, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
+import type { RsmPorts } from '../../../../actors/rsm/rsm-actor.js';
 import { singleActor, singlePorts } from '../../../../actors/rsm/single-actor.js';
 import type { StateMachine } from '../../../../actors/rsm/state-machine.js';
-import {
-  type Configuration,
-  simpleConfiguration,
-} from '../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../machines/raft/state.js';
 import type { LabSettings } from '../../../runtime/router/link-settings.js';
 import type { SimPorts } from '../../sim/index.js';
@@ -22,7 +18,7 @@ import { KvChecker } from '../../sim/scenarios/kv/checker.js';
 import { type Checkers, replicaPorts } from '../../sim/scenarios/kv/replica.js';
 import { replicaData } from '../../sim/scenarios/kv/replica-data.js';
 import { inMemorySnapshots } from '../../sim/scenarios/memory-snapshots.js';
-import { RaftChecker } from '../../sim/scenarios/raft/checker.js';
+import { CheckedGroup } from '../../sim/scenarios/raft/checked-group.js';
 import { stateIn } from '../../sim/scenarios/raft/service.js';
 import { LabNetwork } from '../lab-network.js';
 import { type BedOptions, type LabTest, labTest, type TestName } from '../lab-test.js';
@@ -116,38 +112,31 @@ class KvBed {
   #spawnReplicas({ checksInvariants }: BedOptions): void {
     const { names } = this.lab;
     const { machine, options } = this.#plan;
-    const configuration = simpleConfiguration({ voters: names, learners: [] });
-    const isWatched = checksInvariants && machine === undefined;
-    const checkers = isWatched ? this.#checkers(configuration) : undefined;
-    const make = checkers === undefined ? this.#plainPorts() : this.#checkedPorts(checkers);
-    const input = { options: { ...LAB_OPTIONS, ...options }, configuration, rsm: this.#rsm };
-    const definition = machine === undefined ? this.#broken.definition : rsmActor;
-    for (const name of names) {
-      const ports: SimPorts = (context) => {
-        const made = make(context);
-        this.#ports.set(name, made as unknown as RsmPorts);
-        this.services.set(name, (made as unknown as RsmPorts).service);
-        return made;
-      };
-      const observe = checkers?.raft.observerOf(name);
-      this.#world.sim.spawn(name, { definition }, { input, ports, ...(observe && { observe }) });
-      checkers?.raft.watchDisk(name);
-    }
-  }
-
-  #checkers(initial: Configuration): Checkers {
     const { sim } = this.#world;
-    const { names } = this.lab;
-    const kv = new KvChecker(sim, this.#rsm);
-    return { raft: new RaftChecker(sim, { names, initial, stateIn }), kv, sometimes: () => {} };
+    const checksStore = checksInvariants && machine === undefined;
+    const group = new CheckedGroup(sim, {
+      voters: names,
+      ...(checksStore && { stateIn }),
+      isMuted: !checksInvariants,
+    });
+    group.spawn({
+      ...(machine === undefined && { definition: this.#broken.definition }),
+      input: { options: { ...LAB_OPTIONS, ...options }, rsm: this.#rsm },
+      ports: checksStore ? this.#checkedPorts() : this.#plainPorts(),
+      onStart: (name, ports) => {
+        this.#ports.set(name, ports);
+        this.services.set(name, ports.service as Rsm);
+      },
+    });
   }
 
-  #checkedPorts(checkers: Checkers): SimPorts {
-    const clockOf = (name: string) => this.#world.sim.actor(name).clock.now();
-    return replicaPorts(checkers, this.#rsm, this.#broken.parts, clockOf);
+  #checkedPorts(): SimPorts {
+    const { sim } = this.#world;
+    const checkers = { kv: new KvChecker(sim, this.#rsm), sometimes: () => {} };
+    return replicaPorts(sim, checkers, this.#rsm, this.#broken.parts);
   }
 
-  /** No invariants are checked, so only the tests' own checks can fail. */
+  /** These ports check none of the store's invariants. */
   #plainPorts(): SimPorts {
     const { parts } = this.#broken;
     const { sessionTtlMicros } = this.#rsm;

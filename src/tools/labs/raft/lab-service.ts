@@ -28,8 +28,6 @@ export type Report =
   | {
       readonly type: 'applied';
       readonly at: number;
-      readonly term: number;
-      readonly bytes: Uint8Array | null;
       /** Undefined for an entry of Raft's own. */
       readonly command: Command | undefined;
     }
@@ -39,7 +37,6 @@ export type Report =
       /** The index that the snapshot itself names. */
       readonly namedAt: number;
       readonly commands: readonly Command[];
-      readonly state: number;
     };
 
 export interface LabServicePlan {
@@ -60,11 +57,11 @@ export class LabService implements RaftService {
     this.#plan = plan;
   }
 
-  apply(at: number, term: number, bytes: Uint8Array | null): void {
+  apply(at: number, _term: number, bytes: Uint8Array | null): void {
     const command = bytes === null ? undefined : decodeCommand(bytes);
     this.#state = foldEntry(this.#state, at, bytes);
     if (command !== undefined) this.#commands.push(command);
-    this.#plan.report({ type: 'applied', at, term, bytes, command });
+    this.#plan.report({ type: 'applied', at, command });
     const { snapshotEvery } = this.#plan;
     const index = this.#commands.length;
     if (command === undefined || snapshotEvery === 0 || (index + 1) % snapshotEvery !== 0) return;
@@ -75,7 +72,7 @@ export class LabService implements RaftService {
     const { namedAt, state, commands } = readSnapshot(bytes);
     this.#state = state;
     this.#commands = [...commands];
-    this.#plan.report({ type: 'restored', at, namedAt, commands, state });
+    this.#plan.report({ type: 'restored', at, namedAt, commands });
   }
 }
 

@@ -4,20 +4,19 @@
  * event.
  */
 
+import type { LogCache } from '../../../../actors/log-cache.js';
 import { decodeProposeResult } from '../../../../actors/raft/clients.js';
 import { commandOf } from '../../../../actors/raft/entries.js';
 import { defineRaftActor, raftActor, raftPorts } from '../../../../actors/raft/raft-actor.js';
-import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
 import { createRaftMachine } from '../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../../machines/raft/reducers.js';
-import type { SimPorts } from '../../sim/index.js';
 import { RAFT_BUGS, raftDefinition } from '../../sim/scenarios/raft/bugs/index.js';
-import { RaftChecker } from '../../sim/scenarios/raft/checker.js';
+import { CheckedGroup } from '../../sim/scenarios/raft/checked-group.js';
 import { LabNetwork } from '../lab-network.js';
 import { type BedOptions, type LabTest, labTest } from '../lab-test.js';
 import type { SimWorld } from '../sim-world.js';
 import { LAB_BUGS } from './lab-bugs.js';
-import { LabService } from './lab-service.js';
+import { LabService, readSnapshot } from './lab-service.js';
 import { RaftLab } from './raft-lab.js';
 import {
   LAB_OPTIONS,
@@ -47,8 +46,6 @@ export function raftTest(
   return { ...labTest({ lab: 'raft', part, name }, bed), plan, script };
 }
 
-type NodePorts = ReturnType<typeof raftPorts>;
-
 /** The production server, or one with an injected bug from the labs or the simulator. */
 function serverWith(bug: string | undefined) {
   if (bug === undefined) return { definition: raftActor, options: LAB_OPTIONS };
@@ -66,55 +63,33 @@ function serverWith(bug: string | undefined) {
 class RaftBed {
   readonly lab: RaftLab;
   readonly #world: SimWorld;
-  readonly #oracle: RaftChecker | undefined;
-  readonly #snapshotEvery: number;
-  /** The ports of the running servers, by address. */
-  readonly #ports = new Map<string, NodePorts>();
+  /** The logs of the running servers, by address. */
+  readonly #logs = new Map<string, LogCache>();
   /** `term.at` → the index that the labs would have answered to `Start`. */
   readonly #indices = new Map<string, number>();
 
   constructor(world: SimWorld, plan: RaftLabPlan, { bug, checksInvariants }: BedOptions) {
     const names = serverNames(plan);
     this.#world = world;
-    this.#snapshotEvery = plan.snapshotEvery ?? 0;
-    const initial = simpleConfiguration({ voters: names, learners: [] });
-    this.#oracle = checksInvariants ? new RaftChecker(world.sim, { names, initial }) : undefined;
     const network = new LabNetwork(world.network, networkOf(plan));
     this.lab = new RaftLab(world, network, names, (term, at) => this.#indices.get(`${term}.${at}`));
     this.#watchProposals();
-    this.#spawn(bug);
-  }
-
-  #spawn(bug: string | undefined): void {
-    const { names } = this.lab;
-    const configuration = simpleConfiguration({ voters: names, learners: [] });
     const { definition, options } = serverWith(bug);
-    const input = { options, configuration };
-    for (const [server, name] of names.entries()) {
-      const ports = this.#portsOf(server);
-      const observe = this.#oracle?.observerOf(name);
-      this.#world.sim.spawn(name, { definition }, { input, ports, ...(observe && { observe }) });
-      this.#oracle?.watchDisk(name);
-    }
-  }
-
-  #portsOf(server: number): SimPorts {
-    return ({ name, incarnation, complete }) => {
-      const service = new LabService({
-        snapshotEvery: this.#snapshotEvery,
-        report: (report) => {
-          if (report.type === 'applied') {
-            const { at: index, term, bytes: command } = report;
-            this.#oracle?.applied(name, incarnation, { index, term, command });
-          } else this.#oracle?.restored(name, incarnation, report.at, report.state);
-          this.lab.reported(server, report);
-        },
-        snapshot: (index, bytes) => complete('service', { type: 'snapshotTaken', index, bytes }),
-      });
-      const ports = raftPorts(service);
-      this.#ports.set(name, ports);
-      return ports;
-    };
+    const stateIn = (bytes: Uint8Array): number => readSnapshot(bytes).state;
+    new CheckedGroup(world.sim, { voters: names, stateIn, isMuted: !checksInvariants }).spawn({
+      definition,
+      input: { options },
+      ports: ({ name, complete }) =>
+        raftPorts(
+          new LabService({
+            snapshotEvery: plan.snapshotEvery ?? 0,
+            report: (report) => this.lab.reported(names.indexOf(name), report),
+            snapshot: (index, bytes) =>
+              complete('service', { type: 'snapshotTaken', index, bytes }),
+          }),
+        ),
+      onStart: (name, { log }) => this.#logs.set(name, log),
+    });
   }
 
   /**
@@ -127,7 +102,7 @@ class RaftBed {
       const result = decodeProposeResult(payload);
       if (!result.isLeader) return;
       const server = this.lab.names.indexOf(from);
-      const { log } = this.#ports.get(from) as NodePorts;
+      const log = this.#logs.get(from) as LogCache;
       let index = this.lab.appliedBy(server);
       log.forEach(this.lab.appliedAt(server) + 1, result.index, (_, entry) => {
         if (commandOf(entry) !== null) index++;

@@ -1,19 +1,19 @@
 /**
  * The simulated fixture for the sharded store labs: a controller and groups of three on the labs'
- * network, with the invariants of the `shards` scenario (S15, S18, S20–S23).
+ * network, with the invariants of Raft and of the `shards` scenario (S15, S18, S20–S23).
  */
 import { KvMachine } from '../../../../actors/kv/kv-machine.js';
 import { DEFAULT_MOVER } from '../../../../actors/mover/mover.js';
 import { DEFAULT_RSM_OPTIONS, type RsmOptions } from '../../../../actors/rsm/rsm.js';
-import { type RsmPorts, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
+import type { RsmPorts } from '../../../../actors/rsm/rsm-actor.js';
 import {
   emptyConfiguration,
   type GroupId,
   type Shard,
 } from '../../../../machines/shards/configuration.js';
 import type { LabSettings } from '../../../runtime/router/link-settings.js';
-import type { SimPorts } from '../../sim/index.js';
+import { CheckedGroup } from '../../sim/scenarios/raft/checked-group.js';
+import { stateIn } from '../../sim/scenarios/raft/service.js';
 import { partsOf, SHARDS_BUGS } from '../../sim/scenarios/shards/bugs.js';
 import { ShardsChecker } from '../../sim/scenarios/shards/checker.js';
 import { Overview } from '../../sim/scenarios/shards/overview.js';
@@ -69,13 +69,15 @@ class ShardBed {
   readonly overview: Overview;
   readonly #world: SimWorld;
   readonly #net: LabNetwork;
+  readonly #isMuted: boolean;
   readonly #shared: Omit<Cluster, 'gid'>;
   readonly #ports = new Map<string, Pick<RsmPorts, 'snapshots'>>();
 
-  constructor(world: SimWorld, plan: ShardLabPlan, { bug }: BedOptions) {
+  constructor(world: SimWorld, plan: ShardLabPlan, { bug, checksInvariants }: BedOptions) {
     const { shards, shardOf, controllers, unreliable = false, maxRaftState = -1 } = plan;
     const rsm: RsmOptions = { ...DEFAULT_RSM_OPTIONS, epochMicros: EPOCH_MICROS, maxRaftState };
     this.#world = world;
+    this.#isMuted = !checksInvariants;
     this.#net = new LabNetwork(world.network, { ...NETWORK, unreliable });
     const names = Array.from({ length: controllers }, (_, at) => `c${at + 1}`);
     this.overview = new Overview([], emptyConfiguration(shards));
@@ -115,17 +117,11 @@ class ShardBed {
     checker: ShardsChecker = this.#shared.checker,
   ): LabCluster {
     const { rsm } = this.#shared;
-    const configuration = simpleConfiguration({ voters: names, learners: [] });
-    const make = replicaPorts({ ...this.#shared, gid, checker });
-    const input = { options: LAB_OPTIONS, configuration, rsm };
-    for (const name of names) {
-      const ports: SimPorts = (context) => {
-        const made = make(context);
-        this.#ports.set(name, made as unknown as RsmPorts);
-        return made;
-      };
-      this.#world.sim.spawn(name, { definition: rsmActor }, { input, ports });
-    }
+    new CheckedGroup(this.#world.sim, { voters: names, stateIn, isMuted: this.#isMuted }).spawn({
+      input: { options: LAB_OPTIONS, rsm },
+      ports: replicaPorts({ ...this.#shared, gid, checker }),
+      onStart: (name, ports) => this.#ports.set(name, ports),
+    });
     return new LabCluster(this.#world, this.#net, names);
   }
 }

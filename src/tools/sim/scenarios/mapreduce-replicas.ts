@@ -13,14 +13,12 @@ import {
   type ReplicatedJobInput,
 } from '../../../../actors/mapreduce/replicated-job.js';
 import type { RsmOptions } from '../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { World } from '../scenario.js';
 import type { Endpoint, Simulation } from '../simulation.js';
 import { CLIENT_PAUSES } from './kv/clients.js';
 import { drawRaftOptions, EPOCH_MICROS } from './kv/options.js';
 import { inMemoryReplica } from './memory-snapshots.js';
+import { CheckedGroup } from './raft/checked-group.js';
 import { RestoreChecker } from './restore/checker.js';
 import { jobSubject } from './restore/subjects.js';
 import { connectClient } from './sim-client.js';
@@ -46,25 +44,16 @@ export function spawnReplicas(
     sessionTtlMicros: 3600 * SECOND,
   };
   const options = { ...drawRaftOptions(random, false), uncommittedBytesMax: 64 << 20 };
-  const configuration = simpleConfiguration({ voters: REPLICAS, learners: [] });
-  const input: RsmSpawnInput = { options, configuration, rsm };
   const of = { ...job, startedMicros: EPOCH_MICROS };
-  for (const name of REPLICAS) {
-    sim.spawn(
-      name,
-      { definition: rsmActor },
-      {
-        input,
-        ports: inMemoryReplica(rsm, () => new ReplicatedJob(of, observe)),
-        observe: ({ before, after }) => {
-          const leads = (state: unknown) => (state as RaftSnapshot).context.leader !== null;
-          if (before !== undefined && !leads(before) && leads(after)) {
-            sim.sometimes('mapreduce: a replica took the coordinator over');
-          }
-        },
-      },
-    );
-  }
+  new CheckedGroup(sim, { voters: REPLICAS }).spawn({
+    input: { options, rsm },
+    ports: inMemoryReplica(rsm, () => new ReplicatedJob(of, observe)),
+    observe: ({ before, after }) => {
+      if (before?.context.leader === null && after.context.leader !== null) {
+        sim.sometimes('mapreduce: a replica took the coordinator over');
+      }
+    },
+  });
   new CoordinatorProxy(sim, coordinator, rsm.sessionTtlMicros);
 }
 

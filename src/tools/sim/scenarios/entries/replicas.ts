@@ -9,15 +9,13 @@ import { encodeOperation, type KeyRecord, PAGE } from '../../../../../actors/kv/
 import { lockNameIn } from '../../../../../actors/kv/key-order.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { WatchPublisher } from '../../../../../actors/kv/watch-publisher.js';
-import { rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import { PublishingWork } from '../../../../store/replicas/thread/publishing-work.js';
 import type { SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
 import { CORRECT_PARTS, replicaPorts } from '../kv/replica.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
-import { RaftChecker } from '../raft/checker.js';
+import { CheckedGroup } from '../raft/checked-group.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource } from '../raft/sleep.js';
 import { RestoreChecker } from '../restore/checker.js';
@@ -72,27 +70,20 @@ function startGroup(world: StoreWorld, wakes: WakeSource): EntriesStore {
   const { options, rsm, replicas } = plan.store;
   const names = Array.from({ length: replicas }, (_, at) => `n${at + 1}`);
   const clocks = new WallClocks(sim, names, randomClockFaults(sim, bug));
-  const configuration = simpleConfiguration({ voters: names, learners: [] });
+  const group = new CheckedGroup(sim, { voters: names, stateIn });
   const subject = kvSubject(() => new Sessions(rsm.sessionTtlMicros));
   const checkers = {
-    raft: new RaftChecker(sim, { names, initial: configuration, stateIn }),
     kv: { applied: () => {}, snapshot: timeline.snapshot.bind(timeline) },
     restores: new RestoreChecker(sim, 'the store', subject),
     sometimes: (what: string) => sim.sometimes(what),
   };
-  const clockOf = (name: string): number => sim.actor(name).clock.now();
   const ports = wakes.connect((context) => {
     const publisher = new WatchPublisher();
     const machine = (): KvMachine => observedMachine(world, 0, publisher);
     const parts = { ...CORRECT_PARTS, machine, work: new PublishingWork(undefined, publisher) };
-    return replicaPorts(checkers, rsm, parts, clockOf, clocks)(context);
+    return replicaPorts(sim, checkers, rsm, parts, clocks)(context);
   });
-  const input = { options, configuration, rsm };
-  for (const name of names) {
-    const observe = checkers.raft.observerOf(name);
-    sim.spawn(name, { definition: rsmActor }, { input, ports, observe });
-    checkers.raft.watchDisk(name);
-  }
+  group.spawn({ input: { options, rsm }, ports });
   return { names, clocks };
 }
 

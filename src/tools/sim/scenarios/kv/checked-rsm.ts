@@ -1,6 +1,6 @@
 /**
- * Wraps a replica's service with checkers, for any state machine. The Raft checker sees what it
- * applies and restores, and the time checkers see its timestamps.
+ * Wraps a replica's service with checkers, for any state machine. Its snapshots include the Raft
+ * checker's hash of the log, and the time checkers see its timestamps.
  */
 
 import { concatenate } from '../../../../../actors/codec/bytes.js';
@@ -25,7 +25,6 @@ import type { Sessions } from '../../../../../actors/rsm/sessions.js';
 import type { ReplayBudget } from '../../../../../actors/rsm/snapshot-rule.js';
 import type { StateMachine } from '../../../../../actors/rsm/state-machine.js';
 import type { SimPortContext } from '../../sim-ports.js';
-import type { RaftChecker } from '../raft/checker.js';
 import { foldEntry } from '../raft/state-hash.js';
 import { Effects } from './effects.js';
 import type { NeverEarlyChecker } from './never-early.js';
@@ -80,8 +79,6 @@ const IS_OF_SERVICE = /^rsm/;
 export interface CheckedParts extends RsmParts {
   readonly replicated: ObservedReplicated;
   readonly options: RsmOptions;
-  /** Without it, Raft's invariants are not checked. */
-  readonly raft?: RaftChecker | undefined;
   /** Undefined: the wall clock follows the replica's own, and its time is not checked. */
   readonly clocks?: WallClocks | undefined;
   /** Identifies the log in a run with several groups. */
@@ -93,7 +90,6 @@ export abstract class CheckedRsm extends Rsm {
   protected readonly context: SimPortContext;
   readonly #log: LogCache;
   readonly #maxRaftState: number;
-  readonly #raft: RaftChecker | undefined;
   readonly #neverEarly: NeverEarlyChecker | undefined;
   readonly #clocks: WallClocks | undefined;
   readonly #logName: string;
@@ -102,7 +98,7 @@ export abstract class CheckedRsm extends Rsm {
   #fold = 0;
 
   constructor(
-    { replicated, options, raft, clocks, logName = 'the log', ...parts }: CheckedParts,
+    { replicated, options, clocks, logName = 'the log', ...parts }: CheckedParts,
     host: RsmHost,
     context: SimPortContext,
   ) {
@@ -117,7 +113,6 @@ export abstract class CheckedRsm extends Rsm {
     this.context = context;
     this.#log = host.log;
     this.#maxRaftState = options.maxRaftState;
-    this.#raft = raft;
   }
 
   /** The hash of the log up to the last entry. */
@@ -148,7 +143,7 @@ export abstract class CheckedRsm extends Rsm {
     for (const event of events) {
       if (event.type !== 'propose' || !this.leads || !this.isCurrent) continue;
       const problem = this.#stamps.proposed(event, this.replicated.lastApplied);
-      if (problem !== undefined) this.#raft?.fail('S46', `${this.context.name} ${problem}`);
+      if (problem !== undefined) this.#fail('S46', problem);
     }
     return rest;
   }
@@ -174,19 +169,15 @@ export abstract class CheckedRsm extends Rsm {
   }
 
   override apply(index: number, term: number, command: Uint8Array | null): void {
-    const { name, incarnation } = this.context;
     this.#fold = foldEntry(this.#fold, index, command);
-    this.#raft?.applied(name, incarnation, { index, term, command });
     this.#neverEarly?.committed(this.#logName, index, term);
     super.apply(index, term, command);
   }
 
   override restoreFrom(index: number, term: number, source: SnapshotSource): void {
-    const { name, incarnation } = this.context;
     const [fold, state] = decode(source.read(0, source.sizeBytes)) as [number, Uint8Array];
     this.#fold = fold;
     super.restoreFrom(index, term, memorySource(state));
-    this.#raft?.restored(name, incarnation, index, fold);
   }
 
   override elected(term: number): void {
@@ -199,8 +190,11 @@ export abstract class CheckedRsm extends Rsm {
   override resigned(): void {
     super.resigned();
     const { waiterCount } = this;
-    if (waiterCount === 0) return;
-    this.#raft?.fail('L12', `${this.context.name} stepped down, but kept ${waiterCount} requests`);
+    if (waiterCount > 0) this.#fail('L12', `stepped down, but kept ${waiterCount} requests`);
+  }
+
+  #fail(invariant: string, problem: string): void {
+    this.context.kernel.violate(`raft.${invariant}`, `${this.context.name} ${problem}`);
   }
 
   /** The clocks that this replica uses for TTLs, by name. */

@@ -4,13 +4,12 @@
  * executes the committed log too. After the faults stop, every client must get its reply.
  */
 
-import type { RsmSpawnInput } from '../../../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import { type Model, models, verify } from '../../../checker/index.js';
 import type { HistoryOperation } from '../../history.js';
 import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
-import { RaftChecker } from '../raft/checker.js';
+import { CheckedGroup } from '../raft/checked-group.js';
+import type { RaftChecker } from '../raft/checker.js';
 import { RaftOperator } from '../raft/clients.js';
 import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { HintSource } from '../raft/hints.js';
@@ -94,16 +93,16 @@ class KvRun {
     const usualFaults = isFaultFree || isLab ? 'none' : randomClockFaults(world.sim, bug);
     const clockFaults = needs === 'clocks' ? 'wrong' : usualFaults;
     this.#wallClocks = new WallClocks(world.sim, this.#names, isIdle ? 'scripted' : clockFaults);
-    const initial = simpleConfiguration({ voters: this.#names, learners: [] });
     this.#beginTogether = beginsTogether(world.sim, bug);
-    this.#raft = new RaftChecker(world.sim, {
-      names: this.#names,
-      initial,
+    // These bugs must be caught by a client's stale read, without the help of Raft's checker.
+    const isMuted = needs === 'leases' || needs === 'sleep';
+    const group = new CheckedGroup(world.sim, {
+      voters: this.#names,
       stateIn,
       isFaultFree,
+      isMuted,
     });
-    // These bugs must be caught by a client's stale read, without the help of Raft's checker.
-    if (needs === 'leases' || needs === 'sleep') this.#raft.fail = () => {};
+    this.#raft = group.checker;
     this.#kv = new KvChecker(world.sim, rsm);
     world.sim.mark(JSON.stringify({ ...options, ...rsm, ...load }));
     if (needs === 'lateAnswers') this.#targetedFaults = this.#createTargetedFaults();
@@ -112,7 +111,7 @@ class KvRun {
     if (hasHints && !isLab && !isIdle && world.isCalm !== true)
       this.#hints.sendDuringFaults(world, options);
     this.#wakes = new WakeSource(world.sim, options);
-    this.#spawn(bug);
+    this.#spawn(group, bug);
     const quiet = { ...load, slots: 0 };
     this.#manualClient = new ManualKvClient({
       sim: world.sim,
@@ -172,35 +171,29 @@ class KvRun {
     });
   }
 
-  #spawn(bug: string | undefined): void {
+  #spawn(group: CheckedGroup, bug: string | undefined): void {
     const { sim, random } = this.#world;
     const { options, rsm } = this.#plan;
     const { parts, definition, TwinSessions } = partsOf(bug);
     const sometimes = (what: string): void => sim.sometimes(what);
     const subject = kvSubject(() => new TwinSessions(rsm.sessionTtlMicros));
     const restores = new RestoreChecker(sim, 'the store', subject);
-    const checkers = { raft: this.#raft, kv: this.#kv, restores, sometimes };
-    const clockOf = (name: string): number => sim.actor(name).clock.now();
+    const checkers = { kv: this.#kv, restores, sometimes };
     const beginTogether = this.#beginTogether;
     const given = { ...parts, yieldsAtStartup: beginTogether };
-    const ports = replicaPorts(checkers, rsm, given, clockOf, this.#wallClocks);
-    const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
-    const input: RsmSpawnInput = { options, configuration, rsm, beginTogether };
-    for (const name of this.#names) {
-      const watched = this.#wakes.connect((context) => {
-        const made = ports(context);
-        this.#services.set(name, made['service'] as WatchedRsm);
-        return made;
-      });
-      const observe = this.#raft.observerOf(name, (step) => {
+    const ports = replicaPorts(sim, checkers, rsm, given, this.#wallClocks);
+    group.spawn({
+      definition,
+      input: { options, rsm, beginTogether },
+      ports: this.#hints.connect(this.#wakes.connect(ports)),
+      onStart: (name, { service }) => this.#services.set(name, service as WatchedRsm),
+      observe: (step) => {
         this.#targetedFaults?.observe(step);
         const old = this.#hints.latest;
-        this.#hints.observe(name, step.after);
-        if (old && old !== this.#hints.latest) this.#schedules?.leaderChanged(old.name, name);
-      });
-      sim.spawn(name, { definition }, { input, ports: this.#hints.connect(watched), observe });
-      this.#raft.watchDisk(name);
-    }
+        this.#hints.observe(step.name, step.after);
+        if (old && old !== this.#hints.latest) this.#schedules?.leaderChanged(old.name, step.name);
+      },
+    });
     const count = this.#plan.clients ?? random.uniform(2, 5);
     for (let at = 1; at <= count; at++) {
       this.#addClient(`c${at}`, random.shuffle(this.#names), bug, this.#plan.load);

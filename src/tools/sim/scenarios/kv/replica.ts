@@ -12,7 +12,7 @@ import type { StateMachine } from '../../../../../actors/rsm/state-machine.js';
 import type { TimeKeeper } from '../../../../../actors/rsm/time-keeper.js';
 import { Waiters } from '../../../../../actors/rsm/waiters.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
-import type { RaftChecker } from '../raft/checker.js';
+import type { Simulation } from '../../simulation.js';
 import type { RestoreChecker } from '../restore/checker.js';
 import { smallLog } from '../small-log.js';
 import {
@@ -31,7 +31,6 @@ const DIGEST_ENTRIES = 32;
 const PACE: Pace = { sliceBytes: 400, wholeBytesMax: 150 };
 
 export interface Checkers {
-  readonly raft: RaftChecker;
   readonly kv: Pick<KvChecker, 'applied' | 'snapshot'>;
   readonly restores?: RestoreChecker;
   readonly sometimes: (what: string) => void;
@@ -151,14 +150,9 @@ export class WatchedRsm extends CheckedRsm {
     const sessions = parts.sessions(options.sessionTtlMicros, replica);
     const replicated = new WatchedReplicated(parts.machine(replica), sessions, replica);
     const waiters = parts.waiters(replica);
-    const { raft } = replica.checkers;
     const pace = { ...PACE, yieldsAtStartup: parts.yieldsAtStartup ?? false };
     const time = parts.time?.(replicated, options, replica);
-    super(
-      { replicated, options, pace, waiters, time, raft, clocks: replica.wallClocks },
-      host,
-      context,
-    );
+    super({ replicated, options, pace, waiters, time, clocks: replica.wallClocks }, host, context);
     this.replica = replica;
     this.#watched = replicated;
   }
@@ -197,16 +191,16 @@ export const CORRECT_PARTS: ReplicaParts = {
 };
 
 export function replicaPorts(
+  sim: Simulation,
   checkers: Checkers,
   options: RsmOptions,
   parts: ReplicaParts,
-  clockOf: (name: string) => number,
   wallClocks?: WallClocks,
 ): SimPorts {
   return (context) => {
     const { name } = context;
     const log = smallLog(context.archive);
-    const clock = () => options.epochMicros + clockOf(name);
+    const clock = () => options.epochMicros + sim.actor(name).clock.now();
     const checkState = (index: number, whole: Uint8Array) => service.checkSnapshot(index, whole);
     const snapshots = new SnapshotStore();
     const host: RsmHost = {

@@ -1,9 +1,10 @@
 /**
  * The cluster checker of the Raft scenarios. It observes every step, sent message, durable record
  * and applied entry, and keeps its own list of committed entries (the ledger). Each check names its
- * invariant and examines only what the step changed.
+ * invariant and examines only what the step changed. `CheckedGroup` connects it to the nodes.
  */
 import type { Observation } from '../../../../../actors/actor.js';
+import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import {
   type Configuration,
   isQuorum,
@@ -14,6 +15,7 @@ import { effectiveConfiguration, termAt } from '../../../../../machines/raft/log
 import { progressOf } from '../../../../../machines/raft/replication.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
 import { MICROS_PER_TICK } from '../../../../runtime/storage/sync-meter.js';
+import type { DiskCopy } from '../../disk.js';
 import type { Simulation } from '../../simulation.js';
 import { Configurations } from './configuration-steps.js';
 import { Contacts } from './contacts.js';
@@ -35,13 +37,14 @@ import type { LedgerEntry, Watched } from './watched.js';
 export type { LedgerEntry, Watched } from './watched.js';
 
 export interface RaftCheckerOptions {
-  readonly names: readonly string[];
   /** The initial members. */
   readonly initial: Configuration;
   /** Extracts the state hash from a snapshot. Without it, snapshot contents are not checked. */
   readonly stateIn?: (bytes: Uint8Array) => number;
   /** Set if the run has no faults; see `fault-free.ts`. */
   readonly isFaultFree?: boolean | undefined;
+  /** Discards all violations, to test whether another check catches an injected bug on its own. */
+  readonly isMuted?: boolean;
 }
 
 type Entry = DurableEntry & { readonly node: string; readonly prevTerm: number | undefined };
@@ -49,10 +52,13 @@ type Entry = DurableEntry & { readonly node: string; readonly prevTerm: number |
 export class RaftChecker implements DurableWatcher {
   readonly sim: Simulation;
   readonly nodes = new Map<string, Watched>();
+  /** See `WatchedCluster.lostDisks`. */
+  readonly lostDisks = new Map<string, DurableView[]>();
   readonly contacts: Contacts;
   /** While this is set, the group must have no election. */
   isFaultFree: boolean;
   readonly #stateIn: RaftCheckerOptions['stateIn'];
+  readonly #isMuted: boolean;
   readonly #sent: SentMessages;
   readonly #retention = new RetentionCheck();
   readonly #leases: Leases;
@@ -69,35 +75,31 @@ export class RaftChecker implements DurableWatcher {
   readonly #dropped: (() => void)[] = [];
   #wrong: string | undefined;
 
-  constructor(sim: Simulation, { names, initial, stateIn, isFaultFree }: RaftCheckerOptions) {
+  constructor(sim: Simulation, { initial, stateIn, isFaultFree, isMuted }: RaftCheckerOptions) {
     this.sim = sim;
     this.#stateIn = stateIn;
     this.isFaultFree = isFaultFree === true;
+    this.#isMuted = isMuted === true;
     this.contacts = new Contacts(this);
     this.#sent = new SentMessages(this, this.contacts);
     this.#leases = new Leases(this);
     this.#configurations = new Configurations(initial);
-    for (const name of names) {
-      const view = new DurableView(name);
-      this.nodes.set(name, {
-        name,
-        view,
-        incarnation: 0,
-        snapshot: undefined,
-        before: undefined,
-        applied: 0,
-        state: 0,
-      });
-    }
     sim.watchSends((envelope) => this.#sent.sent(envelope));
     sim.invariant('raft', () => this.#check());
   }
 
-  /**
-   * Returns the `observe` option for spawning a node. `then` runs after the checks of each step.
-   */
-  observerOf(name: string, then?: (step: Step) => void): (observation: Observation) => void {
-    const node = this.of(name);
+  /** Returns the `observe` option for spawning the node. `then` runs after each step's checks. */
+  addNode(name: string, then?: (step: Step) => void): (observation: Observation) => void {
+    const node: Watched = {
+      name,
+      view: new DurableView(name),
+      incarnation: 0,
+      snapshot: undefined,
+      before: undefined,
+      applied: 0,
+      state: 0,
+    };
+    this.nodes.set(name, node);
     return (observation) => {
       const { before, event, after, effects } = observation;
       const step = { name, before, event, after, effects } as Step;
@@ -108,8 +110,16 @@ export class RaftChecker implements DurableWatcher {
 
   /** Starts watching the disk of a node that has just been spawned. */
   watchDisk(name: string): void {
-    const { view } = this.of(name);
-    this.sim.disk(name).watch((record) => view.take(record, this));
+    const node = this.of(name);
+    this.sim.disk(name).watch((record) => node.view.take(record, this));
+  }
+
+  /** Gives a dead node an old copy of its disk, and lets the checks expect that loss. */
+  putBack(name: string, copy: DiskCopy): void {
+    this.sim.disk(name).putBack(copy);
+    const node = this.of(name);
+    getOrAdd(this.lostDisks, name, () => []).push(node.view);
+    node.view = DurableView.of(name, copy.durable);
   }
 
   /** The highest index that any node has committed. */
@@ -166,14 +176,12 @@ export class RaftChecker implements DurableWatcher {
   /** A node's machine has taken a step, and is about to perform its effects. */
   #stepped(node: Watched, step: Step): void {
     const { before, after } = step;
-    if (before === undefined) {
-      this.#incarnationOf(step.name, this.sim.actor(step.name).incarnation);
-    }
+    if (before === undefined) this.#running(step.name);
     node.before = before;
     node.snapshot = after;
     if (this.#touched.at(-1) !== node) this.#touched.push(node);
     this.#wrong ??=
-      checkStep(step, node.view) ??
+      checkStep(step, node.view, this.lostDisks) ??
       this.#configurations.check(before?.context, after.context) ??
       this.#retention.check(step);
     if (roleOf(after) === 'leader') this.#checkLeader(after.context, before);
@@ -209,9 +217,8 @@ export class RaftChecker implements DurableWatcher {
       const view = this.nodes.get(peer)?.view;
       // The leader of a later term may have replaced the follower's entry.
       if (view === undefined || view.currentTerm > currentTerm) continue;
-      if (matchIndex <= view.snapshotIndex) continue;
       const term = termAt(log, matchIndex);
-      if (term !== undefined && view.termAt(matchIndex) !== term) {
+      if (term !== undefined && !this.#hasSynced(peer, matchIndex, term)) {
         this.fail(
           'S27',
           `leader ${id} counts ${peer} as having entry ${matchIndex} of term ${term},`,
@@ -254,10 +261,9 @@ export class RaftChecker implements DurableWatcher {
   /** Checks an entry that a node applies (S5, S11). */
   applied(
     name: string,
-    incarnation: number,
     entry: { readonly index: number; readonly term: number; readonly command: Uint8Array | null },
   ): void {
-    const node = this.#incarnationOf(name, incarnation);
+    const node = this.#running(name);
     const { index, term, command } = entry;
     if (index !== node.applied + 1) {
       this.fail('S11', `${name} applied entry ${index} when entry ${node.applied + 1} was next`);
@@ -279,14 +285,15 @@ export class RaftChecker implements DurableWatcher {
   }
 
   /** Checks a snapshot that a node restores, at startup or from the leader (S18). */
-  restored(name: string, incarnation: number, index: number, state: number): void {
-    const node = this.#incarnationOf(name, incarnation);
+  restored(name: string, index: number, read: () => Uint8Array): void {
+    const node = this.#running(name);
     if (index < node.applied) {
       this.fail(
         'S11',
         `${name} restored a snapshot at index ${index} after it had applied entry ${node.applied}`,
       );
     }
+    const state = this.#stateIn?.(read()) ?? this.#ledger[index]?.state ?? Number.NaN;
     this.#checkSnapshotState(`${name} restored`, index, state);
     node.applied = index;
     node.state = state;
@@ -304,8 +311,10 @@ export class RaftChecker implements DurableWatcher {
     );
   }
 
-  #incarnationOf(name: string, incarnation: number): Watched {
+  /** Returns the node, after resetting its applied state if it has restarted. */
+  #running(name: string): Watched {
     const node = this.of(name);
+    const { incarnation } = this.sim.actor(name);
     if (node.incarnation !== incarnation) {
       node.incarnation = incarnation;
       node.applied = 0;
@@ -324,9 +333,15 @@ export class RaftChecker implements DurableWatcher {
     this.#configurations.committed(index, entry.term);
   }
 
+  /** Whether the node's disk has the entry, or had it before it was replaced by an old copy. */
+  #hasSynced(name: string, index: number, term: number): boolean {
+    if (this.nodes.get(name)?.view.holds(index, term)) return true;
+    return this.lostDisks.get(name)?.some((view) => view.holds(index, term)) === true;
+  }
+
   /** A committed entry must be on the disks of a quorum (S6). */
   #checkQuorumHolds({ name, snapshot, before }: Watched, index: number, term: number): void {
-    const holds = (id: string) => this.nodes.get(id)?.view.holds(index, term) === true;
+    const holds = (id: string) => this.#hasSynced(id, index, term);
     // The step may have committed under one configuration and then appended the next.
     for (const it of [before, snapshot]) {
       if (it !== undefined && isQuorum(effectiveConfiguration(it.context.log), holds)) return;
@@ -360,14 +375,18 @@ export class RaftChecker implements DurableWatcher {
   #checkNoRivalCanWin(name: string, index: number, term: number): void {
     const voters = this.#configurations.onlyVoters();
     if (voters === undefined) return;
-    const views = voters.map((id) => this.of(id).view);
+    // A member that has not started yet has an empty disk.
+    const views = voters.map((id) => this.nodes.get(id)?.view ?? new DurableView(id));
     for (const view of views) {
-      if (view.holds(index, term)) continue;
+      if (this.#hasSynced(view.node, index, term)) continue;
       const { lastTerm, lastIndex } = view;
+      const isNotAhead = (other: DurableView): boolean =>
+        (lastTerm - other.lastTerm || lastIndex - other.lastIndex) >= 0;
       let votes = 0;
       for (const other of views) {
-        const own = other.lastTerm;
-        if (lastTerm > own || (lastTerm === own && lastIndex >= other.lastIndex)) votes++;
+        // A node must vote as if it still had the entries that it has lost (`meetsVoteFloor`).
+        if (isNotAhead(other) && (this.lostDisks.get(other.node)?.every(isNotAhead) ?? true))
+          votes++;
       }
       if (votes <= views.length / 2) continue;
       this.fail(
@@ -477,7 +496,7 @@ export class RaftChecker implements DurableWatcher {
     // A violation has the name of its invariant: `raft.S6`.
     const [, id = 'S28', detail = this.#wrong] = /^([SL]\d+b?): (.*)$/s.exec(this.#wrong) ?? [];
     this.#wrong = undefined;
-    this.sim.violate(`raft.${id}`, detail);
+    if (!this.#isMuted) this.sim.violate(`raft.${id}`, detail);
     return undefined;
   }
 }

@@ -70,6 +70,15 @@ export class DurableView {
     this.node = node;
   }
 
+  /** Returns the view of a disk with these records. */
+  static of(node: string, records: readonly Uint8Array[]): DurableView {
+    const view = new DurableView(node);
+    const ignore = (): void => {};
+    const watcher = { stored: ignore, dropped: ignore, hardState: ignore, snapshot: ignore };
+    for (const record of records) view.take(record, watcher);
+    return view;
+  }
+
   get lastIndex(): number {
     return Math.max(this.#lastIndex, this.snapshotIndex);
   }

@@ -9,7 +9,6 @@
  * The scenarios `raft` and `kv` deliver the same hints under all other faults.
  */
 import { defineRaftActor, raftPorts } from '../../../../../actors/raft/raft-actor.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
 import { leaseEnd } from '../../../../../machines/raft/reads.js';
@@ -19,6 +18,7 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { type RaftBugs, right } from './bugs/raft-bug.js';
+import { CheckedGroup } from './checked-group.js';
 import { HintSource, type Tenure } from './hints.js';
 
 const MILLI = 1000;
@@ -44,7 +44,7 @@ const BUGS: RaftBugs = {
   },
   'wrong-hint-cuts-lease': {
     what: 'a follower takes a reset connection as proof that the leader is dead',
-    caughtBy: ['S29'],
+    caughtBy: ['S29', 'S32'],
     under: { leaseReads: true },
     reducers: { suspectLeader: right.replaceLeader },
   },
@@ -88,13 +88,12 @@ class FailoverRun {
     const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
     const leaseReads = random.bernoulli(1, 2);
     this.#options = { ...DEFAULT_OPTIONS, ...TIMINGS, leaseReads, ...bug?.under };
-    const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
-    const input = { options: this.#options, configuration };
-    const ports = this.#hints.connect(() => raftPorts({ apply: () => {}, restore: () => {} }));
-    for (const name of this.#names) {
-      const observe = ({ after }: { after: unknown }) => this.#observe(name, after as RaftSnapshot);
-      sim.spawn(name, { definition }, { input, ports, observe });
-    }
+    new CheckedGroup(sim, { voters: this.#names }).spawn({
+      definition,
+      input: { options: this.#options },
+      ports: this.#hints.connect(() => raftPorts({ apply: () => {}, restore: () => {} })),
+      observe: ({ name, after }) => this.#observe(name, after),
+    });
     sim.after(SETTLE_MICROS, () => this.#sendFalseHints(FALSE_HINTS));
   }
 

@@ -11,6 +11,7 @@ import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { isOutdated, surveyOf } from '../../../../../machines/raft/lost-entries.js';
 import type { DiskCopy } from '../../disk.js';
 import type { World } from '../../scenario.js';
+import type { RaftChecker } from './checker.js';
 
 const MILLI = 1000;
 const SURVEY_MICROS = 50 * MILLI;
@@ -18,11 +19,11 @@ const SURVEY_MICROS = 50 * MILLI;
 export const MOVE_BUGS = {
   'moved-copy-votes': {
     what: 'a server that has moved with an old copy of its disk votes at once',
-    caughtBy: ['S5', 'S28'],
+    caughtBy: ['S4', 'S5', 'S8', 'S28'],
   },
   'survey-of-majority': {
     what: 'a server that has moved votes once it has surveyed a majority that includes itself',
-    caughtBy: ['S5', 'S28'],
+    caughtBy: ['S4', 'S5', 'S8', 'S28'],
   },
 } as const;
 
@@ -31,11 +32,13 @@ export class MovedCopies {
   readonly flags: ReadonlyMap<string, number[]>;
   readonly #world: World;
   readonly #nodes: readonly string[];
+  readonly #checker: RaftChecker;
   /** The only node that ever uses an old copy. Two copies could hold no trace of an entry. */
   #copy: { readonly node: string; readonly disk: DiskCopy } | undefined;
   #isOver = false;
 
-  constructor(world: World, nodes: readonly string[]) {
+  constructor(world: World, nodes: readonly string[], checker: RaftChecker) {
+    this.#checker = checker;
     this.#world = world;
     this.#nodes = nodes;
     this.flags = new Map(nodes.map((node) => [node, [0]]));
@@ -80,7 +83,7 @@ export class MovedCopies {
   #move(node: string, disk: DiskCopy | undefined): void {
     const { sim } = this.#world;
     sim.kill(node);
-    if (disk !== undefined) sim.disk(node).putBack(disk);
+    if (disk !== undefined) this.#checker.putBack(node, disk);
     if (!this.#world.hasBug('moved-copy-votes')) this.flags.get(node)?.fill(1);
     sim.restart(node);
   }

@@ -5,22 +5,17 @@
  * node that lacks committed entries.
  *
  * Before that notice nothing can protect the entries, so the follower is cut off from the third
- * node until then. The checker of the scenario `raft` is not used: it assumes that disks never lose
- * synced writes.
+ * node until then.
  *
  * In half of the seeds the copy runs at a new address instead, which is safe (`moved-copies.ts`).
  */
-import type { Observation } from '../../../../../actors/actor.js';
-import { decode, encode } from '../../../../../actors/codec/positional.js';
+import { encode } from '../../../../../actors/codec/positional.js';
 import {
   defineRaftActor,
   type RaftService,
   raftPorts,
 } from '../../../../../actors/raft/raft-actor.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
-import type { RaftEvent } from '../../../../../machines/raft/messages.js';
 import { DEFAULT_OPTIONS, type RaftContext } from '../../../../../machines/raft/state.js';
 import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
 import type { DiskCopy } from '../../disk.js';
@@ -28,8 +23,12 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { SimPortContext } from '../../sim-ports.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { changeLeader, type RaftBugs, right } from './bugs/raft-bug.js';
+import { CheckedGroup } from './checked-group.js';
+import type { RaftChecker } from './checker.js';
 import { MOVE_BUGS, MovedCopies } from './moved-copies.js';
+import { stateIn } from './service.js';
 import { foldEntry } from './state-hash.js';
+import type { Step } from './targeted-faults.js';
 
 const MILLI = 1000;
 const NODES = ['n1', 'n2', 'n3'] as const;
@@ -53,7 +52,7 @@ const BUGS: RaftBugs = {
   },
   'votes-without-lost-entries': {
     what: 'a follower that has lost entries votes based on its shortened log',
-    caughtBy: ['S5'],
+    caughtBy: ['S4', 'S5'],
     reducers: {
       acceptAppend: (context, { lostIndex: _, ...event }) => right.acceptAppend(context, event),
     },
@@ -92,8 +91,7 @@ interface Episode {
 
 class OldDiskRun {
   readonly #world: World;
-  /** The state after each index, as the first node to apply it has computed it. */
-  readonly #states: number[] = [0];
+  readonly #checker: RaftChecker;
   readonly #moves: MovedCopies | undefined;
   #awaitsNotice: Episode | undefined;
   #isOver = false;
@@ -103,25 +101,23 @@ class OldDiskRun {
     const { sim, random } = world;
     const bug = Object.entries(BUGS).find(([name]) => world.hasBug(name))?.[1];
     const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
-    const input = {
-      // Small messages, so that the follower needs many of them to catch up.
-      options: { ...DEFAULT_OPTIONS, appendBytesMax: 64 },
-      configuration: simpleConfiguration({ voters: NODES, learners: [] }),
-    };
+    // Small messages, so that the follower needs many of them to catch up.
+    const options = { ...DEFAULT_OPTIONS, appendBytesMax: 64 };
+    const group = new CheckedGroup(sim, { voters: NODES, stateIn });
+    this.#checker = group.checker;
     const snapshotEvery = random.pick([20, 200, Number.POSITIVE_INFINITY] as const);
     const hasMoves =
       Object.keys(MOVE_BUGS).some((name) => world.hasBug(name)) ||
       (bug === undefined && sim.stream('moves').bernoulli(1, 2));
-    this.#moves = hasMoves ? new MovedCopies(world, NODES) : undefined;
+    this.#moves = hasMoves ? new MovedCopies(world, NODES, group.checker) : undefined;
     const contexts = new Map<string, SimPortContext>();
     for (const name of NODES) {
       const ports = (context: SimPortContext) => {
         contexts.set(name, context);
-        return raftPorts(this.#service(context, snapshotEvery));
+        return raftPorts(hashingService(context, snapshotEvery));
       };
-      const own = { ...input, mayBeOutdated: this.#moves?.flags.get(name) };
-      const observe = (it: Observation): void => this.#observe(name, it);
-      sim.spawn(name, { definition }, { input: own, ports, observe });
+      const input = { options, mayBeOutdated: this.#moves?.flags.get(name) ?? [0] };
+      group.spawn({ definition, input, ports, observe: (step) => this.#observe(step) }, [name]);
     }
     this.#moves?.start((node, event) => contexts.get(node)?.complete('survey', event));
     if (world.isCalm !== true && !hasMoves) this.#backUp();
@@ -142,33 +138,11 @@ class OldDiskRun {
   }
 
   get #committed(): number {
-    return this.#states.length - 1;
+    return this.#checker.committed;
   }
 
   #contextOf(name: string): RaftContext | undefined {
-    return this.#world.sim.state<RaftSnapshot>(name)?.context;
-  }
-
-  /** A state machine that hashes its entries, and checks that all nodes compute the same hashes. */
-  #service({ name, complete }: SimPortContext, snapshotEvery: number): RaftService {
-    let state = 0;
-    return {
-      apply: (index, term, command) => {
-        state = foldEntry(state ^ term, index, command);
-        this.#states[index] ??= state;
-        if (this.#states[index] !== state) {
-          this.#world.sim.violate(
-            'raft.S5',
-            `${name} applied entry ${index} of term ${term}, but another entry was committed there`,
-          );
-        }
-        if (index % snapshotEvery !== 0) return;
-        complete('service', { type: 'snapshotTaken', index, bytes: encode(state) });
-      },
-      restore: (_index, _term, bytes) => {
-        state = decode(bytes) as number;
-      },
-    };
+    return this.#checker.contextOf(name);
   }
 
   #propose(): void {
@@ -217,18 +191,17 @@ class OldDiskRun {
       this.#cut(victim, [third]);
       sim.kernel.choices.require('fault', victim, 'gets an old copy of its disk');
       sim.kill(victim);
-      sim.disk(victim).putBack(copy);
+      this.#checker.putBack(victim, copy);
       this.#later(random.uniform(0, 80) * MILLI, () => sim.restart(victim));
       if (killsLeader) this.#awaitsNotice = episode;
     }
     this.#awaitCatchUp(episode, this.#committed, sim.now + CATCH_UP_MICROS);
   }
 
-  #observe(name: string, { event }: Observation): void {
+  #observe({ name, event }: Step): void {
     const episode = this.#awaitsNotice;
-    const received = event as RaftEvent;
-    if (episode?.victim !== name || received.type !== 'appendEntries') return;
-    if (received.lostIndex === undefined) return;
+    if (episode?.victim !== name || event.type !== 'appendEntries') return;
+    if (event.lostIndex === undefined) return;
     this.#awaitsNotice = undefined;
     const { sim } = this.#world;
     this.#later(0, () => {
@@ -262,4 +235,19 @@ class OldDiskRun {
       network.cut(other, name);
     }
   }
+}
+
+/** A state machine whose state is the checker's hash of the applied entries. */
+function hashingService({ complete }: SimPortContext, snapshotEvery: number): RaftService {
+  let state = 0;
+  return {
+    apply: (index, _term, command) => {
+      state = foldEntry(state, index, command);
+      if (index % snapshotEvery !== 0) return;
+      complete('service', { type: 'snapshotTaken', index, bytes: encode([state]) });
+    },
+    restore: (_index, _term, bytes) => {
+      state = stateIn(bytes);
+    },
+  };
 }

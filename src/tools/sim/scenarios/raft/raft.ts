@@ -4,13 +4,13 @@
  * checked after each step. After the faults stop, a stable leader must emerge and all logs must
  * converge.
  */
-import { NO_MEMBERS, simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../../machines/raft/invariants.js';
 import type { FaultTargets, Scenario, ScenarioRun, World } from '../../scenario.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { RAFT_BUGS, raftDefinition } from './bugs/index.js';
 import { SLEEP_BUGS } from './bugs/sleeping.js';
-import { RaftChecker } from './checker.js';
+import { CheckedGroup } from './checked-group.js';
+import type { RaftChecker } from './checker.js';
 import { RaftClient, RaftOperator } from './clients.js';
 import { withConditions } from './conditions.js';
 import { DiskUsage } from './disk-usage.js';
@@ -110,14 +110,16 @@ class RaftRun {
     this.#world = world;
     this.#plan = plan;
     this.#names = Array.from({ length: world.nodes }, (_, i) => `n${i + 1}`);
-    const members = this.#names.slice(0, plan.members);
-    const configuration = simpleConfiguration({ voters: members, learners: [] });
     sim.mark(JSON.stringify(plan));
     this.#losses = drawLosses(sim, plan, this.#names);
     const { severed, expendable, doomed, spared } = this.#losses;
     if (severed !== undefined) sim.sever(...severed);
-    const watched = { names: this.#names, initial: configuration, stateIn: wholeStateIn };
-    this.#checker = new RaftChecker(sim, { ...watched, isFaultFree: plan.isFaultFree });
+    const group = new CheckedGroup(sim, {
+      voters: this.#names.slice(0, plan.members),
+      stateIn: wholeStateIn,
+      isFaultFree: plan.isFaultFree,
+    });
+    this.#checker = group.checker;
     this.#replies = new PendingReplies(this.#checker);
     this.#diskUsage = new DiskUsage(this.#checker);
     if (plan.checksTiming === true) this.#timeouts = new ElectionTimeouts(this.#checker);
@@ -139,9 +141,7 @@ class RaftRun {
     const bug = bugOf(world);
     const skipsFollowers = bug === 'sleeps-through-failure';
     this.#wakes = new WakeSource(sim, plan.options, { severed, skipsFollowers });
-    for (const name of this.#names) {
-      this.#spawn(name, members.includes(name) ? configuration : NO_MEMBERS, bug);
-    }
+    this.#spawn(group, bug);
     if (plan.options.reserveMicros > 0 && !plan.isFaultFree) slowSomeDisks(sim, this.#names);
     const parts = { sim, checker: this.#checker, nodes: this.#names, random };
     const clients = plan.load.paceMicros === 0 ? [] : ['client-1', 'client-2'];
@@ -180,23 +180,21 @@ class RaftRun {
     };
   }
 
-  #spawn(name: string, configuration: typeof NO_MEMBERS, bug: string | undefined): void {
-    const { sim } = this.#world;
+  #spawn(group: CheckedGroup, bug: string | undefined): void {
     const { options, service } = this.#plan;
     const { definition, files } = raftDefinition(bug);
-    sim.spawn(
-      name,
-      { definition },
+    group.spawn(
       {
-        input: { options, configuration },
+        definition,
+        input: { options },
         ports: this.#wakes.connect(this.#hints.connect(hashService(this.#checker, service))),
-        observe: this.#checker.observerOf(name, (step) => this.#observe(step)),
+        observe: (step) => this.#observe(step),
         ...(files && { files }),
         meter: RAFT_BUGS[bug ?? '']?.meter,
       },
+      this.#names,
     );
-    this.#checker.watchDisk(name);
-    this.#diskUsage.watch(name);
+    for (const name of this.#names) this.#diskUsage.watch(name);
   }
 
   #observe(step: Step): void {

@@ -103,7 +103,9 @@ export class SentMessages {
       this.#votes.set(name, votes);
     }
     const before = votes.get(term);
-    if (before !== undefined && before !== candidate) {
+    // A node may lose its vote for itself with its disk. No other node can count that vote.
+    const isLost = before === name && this.#checker.lostDisks.has(name);
+    if (before !== undefined && before !== candidate && !isLost) {
       this.#checker.fail('S8', `${name} voted for ${before} and ${candidate} in term ${term}`);
     }
     votes.set(term, candidate);
@@ -147,6 +149,8 @@ export class SentMessages {
     const { term, offset, lastIndex } = message;
     const context = this.#checker.contextOf(name);
     if (offset > 0 || context?.currentTerm !== term) return;
+    // A follower that has lost entries needs another snapshot, although it finished the last one.
+    if (this.#checker.lostDisks.has(to)) return;
     // A service that is behind goes on taking snapshots when nothing new is committed.
     const committed = service?.appliedAt ?? this.#checker.committed;
     const now = this.#checker.sim.actor(name).clock.now();

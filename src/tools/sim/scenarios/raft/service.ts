@@ -78,7 +78,7 @@ const SLICE = { chunkBytes: 2000, entries: 21, pauseMicros: 2000 } as const;
 export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
   const { pieceBytes = PIECE_BYTES } = plan;
   return (context) => {
-    const { name, incarnation } = context;
+    const { name } = context;
     const report = (detail: string) => checker.fail('S26', name, detail);
     const files = new CheckedFiles(context.openSnapshots(BLOCK_BYTES), report);
     const log = smallLog(context.archive);
@@ -99,15 +99,12 @@ export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
         end: () => own.restore(index, term, concatenate(chunks)),
       });
     };
-    // The checker receives each entry immediately, even if the service is still catching up.
     const service: RaftService = {
       apply: (index, term, command) => {
-        checker.applied(name, incarnation, { index, term, command });
         if (backlog.isEmpty) own.apply(index, term, command);
         else backlog.add(index, term);
       },
       restore: (index, term, bytes) => {
-        checker.restored(name, incarnation, index, wholeStateIn(bytes));
         if (plan.isPaced === true) restoreInSlices(index, term);
         else own.restore(index, term, bytes);
       },

@@ -11,8 +11,6 @@
  * Other scenarios run the detector under all other faults (`withSilenceDetector`).
  */
 import { defineRaftActor, raftPorts } from '../../../../../actors/raft/raft-actor.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
 import {
   changeContext,
@@ -24,8 +22,10 @@ import type { Scenario, ScenarioRun, World } from '../../scenario.js';
 import type { Endpoint } from '../../simulation.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { type RaftBugs, right } from './bugs/raft-bug.js';
+import { CheckedGroup } from './checked-group.js';
 import { TIMINGS } from './failover.js';
 import { runSteps, type Steps } from './steps.js';
+import type { Step } from './targeted-faults.js';
 import { millis } from './watched.js';
 
 const MILLI = 1000;
@@ -103,14 +103,13 @@ class SilenceRun {
     this.#client = sim.endpoint('client', () => {});
     const bug = Object.entries(BUGS).find(([name]) => world.hasBug(name))?.[1];
     const definition = defineRaftActor(createRaftMachine({ ...right, ...bug?.reducers }));
-    const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
-    const input = { options: CLUSTER_OPTIONS, configuration, beginTogether: true };
+    const input = { options: CLUSTER_OPTIONS, beginTogether: true };
     const ports = () => raftPorts({ apply: () => {}, restore: () => {} });
-    const observe = ({ after }: { after: unknown }): void => {
-      const { leader, id: name, currentTerm: term } = (after as RaftSnapshot).context;
+    const observe = ({ after }: Step): void => {
+      const { leader, id: name, currentTerm: term } = after.context;
       if (leader !== null && term > this.#leader.term) this.#leader = { name, term };
     };
-    for (const name of this.#names) sim.spawn(name, { definition }, { input, ports, observe });
+    new CheckedGroup(sim, { voters: this.#names }).spawn({ definition, input, ports, observe });
     runSteps(sim, this.#write());
     runSteps(sim, this.#script());
   }

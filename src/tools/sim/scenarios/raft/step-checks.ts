@@ -14,11 +14,15 @@ import type { WatchedCluster } from './watched.js';
 const REQUESTS = ['appendEntries', 'installSnapshot', 'requestVote', 'preVote'];
 
 /** Returns a violation, prefixed with the invariant's id, or undefined. */
-export function checkStep(step: Step, view: DurableView): string | undefined {
+export function checkStep(
+  step: Step,
+  view: DurableView,
+  restored: ReadonlyMap<string, unknown>,
+): string | undefined {
   const { before, after } = step;
   if (before === undefined) return checkState(after) ?? checkRestart(after.context, view);
   return (
-    checkDelta(before, after) ??
+    checkDelta(before, after, restored) ??
     checkState(after, before) ??
     checkVote(step) ??
     checkTerms(step) ??

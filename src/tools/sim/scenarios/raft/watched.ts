@@ -19,7 +19,7 @@ export interface LedgerEntry {
 /** The checker's observations of one node. */
 export interface Watched {
   readonly name: string;
-  readonly view: DurableView;
+  view: DurableView;
   incarnation: number;
   /** The machine states after and before the node's latest step. */
   snapshot: RaftSnapshot | undefined;
@@ -38,6 +38,11 @@ export interface Watched {
 export interface WatchedCluster {
   readonly sim: Simulation;
   readonly nodes: ReadonlyMap<string, Watched>;
+  /**
+   * For each node that has received an old copy of its disk, the contents that it has lost. A
+   * leader relies on the node's earlier acknowledgements until it detects the loss.
+   */
+  readonly lostDisks: ReadonlyMap<string, readonly DurableView[]>;
   readonly committed: number;
   of(name: string): Watched;
   snapshotOf(name: string): RaftSnapshot | undefined;

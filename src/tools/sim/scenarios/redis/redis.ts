@@ -6,9 +6,7 @@
  */
 
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { Scripts } from '../../../../services/redis/store/scripts/evaluate.js';
 import type { HistoryOperation } from '../../history.js';
@@ -20,7 +18,7 @@ import { lagging, unanswered } from '../kv/liveness.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
 import { CORRECT_PARTS, replicaPorts, type WatchedRsm } from '../kv/replica.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
-import { RaftChecker } from '../raft/checker.js';
+import { CheckedGroup } from '../raft/checked-group.js';
 import { stateIn } from '../raft/service.js';
 import { WakeSource, withSleep } from '../raft/sleep.js';
 import { RestoreChecker } from '../restore/checker.js';
@@ -80,7 +78,7 @@ function start(world: World): ScenarioRun {
 class RedisRun {
   readonly #world: World;
   readonly #names: readonly string[];
-  readonly #raft: RaftChecker;
+  readonly #group: CheckedGroup;
   readonly #redis: RedisChecker;
   readonly #clientChecks: ClientCheckers;
   readonly #options: RaftOptions;
@@ -107,8 +105,7 @@ class RedisRun {
       sessionTtlMicros: random.pick([3, 3600] as const) * SECOND,
     };
     this.#plan = { ...this.#randomPlan(), hasScripts: scripts !== undefined };
-    const initial = simpleConfiguration({ voters: this.#names, learners: [] });
-    this.#raft = new RaftChecker(sim, { names: this.#names, initial, stateIn });
+    this.#group = new CheckedGroup(sim, { voters: this.#names, stateIn });
     this.#redis = new RedisChecker(
       sim,
       this.#rsm.sessionTtlMicros,
@@ -158,25 +155,14 @@ class RedisRun {
   #spawn(machine: (typeof CORRECT_PARTS)['machine'], restores: RestoreChecker): void {
     const { sim, random } = this.#world;
     const sometimes = (what: string): void => sim.sometimes(what);
-    const checkers = { raft: this.#raft, kv: this.#redis, restores, sometimes };
-    const clockOf = (name: string): number => sim.actor(name).clock.now();
+    const checkers = { kv: this.#redis, restores, sometimes };
     const parts = { ...CORRECT_PARTS, machine };
     const wakes = new WakeSource(sim, this.#options);
-    const ports = wakes.connect(
-      replicaPorts(checkers, this.#rsm, parts, clockOf, this.#wallClocks),
-    );
-    const configuration = simpleConfiguration({ voters: this.#names, learners: [] });
-    const input: RsmSpawnInput = { options: this.#options, configuration, rsm: this.#rsm };
-    for (const name of this.#names) {
-      const watched: typeof ports = (context) => {
-        const made = ports(context);
-        this.#services.set(name, made['service'] as WatchedRsm);
-        return made;
-      };
-      const observe = this.#raft.observerOf(name);
-      sim.spawn(name, { definition: rsmActor }, { input, ports: watched, observe });
-      this.#raft.watchDisk(name);
-    }
+    this.#group.spawn({
+      input: { options: this.#options, rsm: this.#rsm },
+      ports: wakes.connect(replicaPorts(sim, checkers, this.#rsm, parts, this.#wallClocks)),
+      onStart: (name, { service }) => this.#services.set(name, service as WatchedRsm),
+    });
     const { sessionTtlMicros } = this.#rsm;
     for (let at = random.uniform(2, 4); at > 0; at--) {
       const settings = { nodes: random.shuffle(this.#names), ...CLIENT_PAUSES, sessionTtlMicros };

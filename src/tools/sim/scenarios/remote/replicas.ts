@@ -3,12 +3,11 @@ import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../../actors/rsm/replicated.js';
 import { Rsm } from '../../../../../actors/rsm/rsm.js';
-import { rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
 import { inMemorySnapshots } from '../memory-snapshots.js';
+import { CheckedGroup } from '../raft/checked-group.js';
 import { ShardedStore } from '../shards/sharded-store.js';
 import { smallLog } from '../small-log.js';
 import type { RemotePlan } from './plan.js';
@@ -40,7 +39,6 @@ export function startReplicas(sim: Simulation, { store, isSharded }: RemotePlan)
     return { log, snapshots: new SnapshotStore(), service };
   };
   const voters = Array.from({ length: replicas }, (_, at) => `n${at + 1}`);
-  const input = { options, configuration: simpleConfiguration({ voters, learners: [] }), rsm };
-  for (const name of voters) sim.spawn(name, { definition: rsmActor }, { input, ports });
+  new CheckedGroup(sim, { voters }).spawn({ input: { options, rsm }, ports });
   return { groups: [voters], controllers: undefined, shards: 1, sessionTtlMicros };
 }

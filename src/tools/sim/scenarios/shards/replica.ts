@@ -42,7 +42,6 @@ import {
 } from '../kv/checked-rsm.js';
 import { foldResult, NO_EFFECTS } from '../kv/effects.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
-import type { RaftChecker } from '../raft/checker.js';
 import { RestoreChecker } from '../restore/checker.js';
 import { shardsSubject } from '../restore/subjects.js';
 import { smallLog } from '../small-log.js';
@@ -67,8 +66,6 @@ export interface ShardParts {
 export interface Cluster {
   /** 0: the controller. */
   readonly gid: GroupId;
-  /** Without it, Raft's invariants are not checked. */
-  readonly raft?: RaftChecker;
   readonly checker: ShardsChecker;
   readonly rsm: RsmOptions;
   readonly shards: number;
@@ -236,9 +233,9 @@ export class ShardsRsm extends CheckedRsm {
   readonly #cluster: Cluster;
 
   constructor(machine: StateMachine, cluster: Cluster, host: RsmHost, context: SimPortContext) {
-    const { rsm: options, raft, pace, clocks, gid } = cluster;
+    const { rsm: options, pace, clocks, gid } = cluster;
     const replicated = new GroupReplicated(machine, new Sessions(options.sessionTtlMicros));
-    super({ replicated, options, raft, pace, clocks, logName: `group ${gid}` }, host, context);
+    super({ replicated, options, pace, clocks, logName: `group ${gid}` }, host, context);
     this.#cluster = cluster;
   }
 

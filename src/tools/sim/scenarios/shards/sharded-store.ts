@@ -6,14 +6,14 @@
 import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
-import { simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { GroupId, GroupSpec } from '../../../../../machines/shards/configuration.js';
 import type { World } from '../../scenario.js';
 import type { Simulation } from '../../simulation.js';
 import { drawRaftOptions, EPOCH_MICROS } from '../kv/options.js';
 import { type ClockFaults, WallClocks } from '../kv/wall-clocks.js';
+import { CheckedGroup } from '../raft/checked-group.js';
+import { stateIn } from '../raft/service.js';
 import { partsOf } from './bugs.js';
 import { ShardsChecker } from './checker.js';
 import { ShardOperator } from './operator.js';
@@ -77,7 +77,7 @@ export class ShardedStore {
   readonly #groups: readonly GroupId[];
 
   constructor(sim: Simulation, plan: ShardedStoreOptions) {
-    const { shards, rsm, create, group = WatchedGroup } = plan;
+    const { shards, options, rsm, create, group = WatchedGroup, portsOf = replicaPorts } = plan;
     const { sessionTtlMicros } = rsm;
     const groups = Array.from({ length: plan.groups + 1 }, (_, gid): GroupSpec => {
       return { gid, servers: namesOf(gid, plan.replicas), weight: 1 };
@@ -91,7 +91,11 @@ export class ShardedStore {
     const clocks = new WallClocks(sim, this.names, plan.clockFaults ?? 'none');
     this.clocks = clocks;
     const shared = { checker: this.#checker, rsm, shards, mover, parts, create, clocks };
-    for (const { gid, servers } of groups) this.#spawn(sim, servers, { gid, ...shared }, plan);
+    for (const { gid, servers: voters } of groups) {
+      const cluster: Cluster = { gid, ...shared };
+      const ports = portsOf(cluster, restoreCheckerOf(sim, cluster));
+      new CheckedGroup(sim, { voters, stateIn }).spawn({ input: { options, rsm }, ports });
+    }
     this.operator = new ShardOperator('op1', sim, {
       groups: groups.slice(1),
       shards,
@@ -112,19 +116,6 @@ export class ShardedStore {
   describe(): string {
     const states = (gid: GroupId) => this.#checker.statesOf(gid).map(({ value }) => value);
     return this.#groups.map((gid) => `group ${gid}: ${states(gid)}`).join('; ');
-  }
-
-  #spawn(
-    sim: Simulation,
-    servers: readonly string[],
-    cluster: Cluster,
-    plan: ShardedStoreOptions,
-  ): void {
-    const { options, rsm, portsOf = replicaPorts } = plan;
-    const configuration = simpleConfiguration({ voters: servers, learners: [] });
-    const input: RsmSpawnInput = { options, configuration, rsm };
-    const ports = portsOf(cluster, restoreCheckerOf(sim, cluster));
-    for (const name of servers) sim.spawn(name, { definition: rsmActor }, { input, ports });
   }
 }
 

@@ -7,10 +7,8 @@
  */
 
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import type { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
-import { NO_MEMBERS, simpleConfiguration } from '../../../../../machines/raft/configuration.js';
 import {
   emptyConfiguration,
   type GroupId,
@@ -27,7 +25,7 @@ import { checkHistories } from '../kv/kv.js';
 import { lagging, unanswered } from '../kv/liveness.js';
 import { replicaData } from '../kv/replica-data.js';
 import { randomClockFaults, WallClocks } from '../kv/wall-clocks.js';
-import { RaftChecker } from '../raft/checker.js';
+import { CheckedGroup } from '../raft/checked-group.js';
 import { isFaultFreeSeed, NO_FAULTS, withoutFaults } from '../raft/fault-free.js';
 import { stateIn } from '../raft/service.js';
 import { withSilenceDetector } from '../raft/silence.js';
@@ -182,43 +180,32 @@ class ShardsRun {
   }
 
   #spawn(): void {
-    const mover = { controllers: this.#controllers, ...this.#plan.mover };
-    const parts = this.#parts;
+    const { sim } = this.#world;
+    const { options, rsm, shards, history, pace, isFaultFree } = this.#plan;
+    const shared = {
+      checker: this.#checker,
+      rsm,
+      shards,
+      history,
+      pace,
+      mover: { controllers: this.#controllers, ...this.#plan.mover },
+      parts: this.#parts,
+      create: smallContent,
+      clocks: this.#wallClocks,
+    };
     for (const members of this.#members) {
       const { gid, names } = members;
-      const initial = simpleConfiguration({ voters: specOf(members).servers, learners: [] });
-      const { rsm, shards, history, pace, isFaultFree } = this.#plan;
-      const raft = new RaftChecker(this.#world.sim, { names, initial, stateIn, isFaultFree });
-      const checker = this.#checker;
-      const sizes = { shards, history, pace };
-      const shared = { checker, rsm, ...sizes, mover, parts, create: smallContent };
-      this.#spawnMembers(members, { gid, raft, clocks: this.#wallClocks, ...shared });
-    }
-  }
-
-  #spawnMembers(members: Replicas, cluster: Cluster & { readonly raft: RaftChecker }): void {
-    const { sim } = this.#world;
-    const { names } = members;
-    const initialMembers = specOf(members).servers;
-    const configuration = simpleConfiguration({ voters: initialMembers, learners: [] });
-    const { options, rsm } = this.#plan;
-    const ports = this.#wakes.connect(replicaPorts(cluster, restoreCheckerOf(sim, cluster)));
-    for (const name of names) {
-      const watched: typeof ports = (context) => {
-        const made = ports(context);
-        this.#services.set(name, made['service'] as ShardsRsm);
-        return made;
-      };
-      const observe = cluster.raft.observerOf(name);
-      const isInitialMember = initialMembers.includes(name);
-      const input: RsmSpawnInput = {
-        options,
-        configuration: isInitialMember ? configuration : NO_MEMBERS,
-        rsm,
-      };
-      const actor = sim.spawn(name, { definition: rsmActor }, { input, ports: watched, observe });
-      this.#replicas.push({ gid: cluster.gid, actor, wasAlive: true });
-      cluster.raft.watchDisk(name);
+      const cluster: Cluster = { gid, ...shared };
+      new CheckedGroup(sim, { voters: specOf(members).servers, stateIn, isFaultFree }).spawn(
+        {
+          input: { options, rsm },
+          ports: this.#wakes.connect(replicaPorts(cluster, restoreCheckerOf(sim, cluster))),
+          onStart: (name, { service }) => this.#services.set(name, service as ShardsRsm),
+        },
+        names,
+      );
+      for (const name of names)
+        this.#replicas.push({ gid, actor: sim.actor(name), wasAlive: true });
     }
   }
 

@@ -8,9 +8,10 @@ import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import type { GroupId } from '../../../../../machines/shards/configuration.js';
-import type { StoreLayout } from '../../../../../machines/topology/layout.js';
+import type { GroupLayout, StoreLayout } from '../../../../../machines/topology/layout.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { Simulation } from '../../simulation.js';
+import { CheckedGroup } from '../raft/checked-group.js';
 import { RestoreChecker } from '../restore/checker.js';
 import { shardsSubject } from '../restore/subjects.js';
 import type { TopologyBug } from './bugs.js';
@@ -30,7 +31,8 @@ export interface ReplicaRecord {
   /** The most advanced state of any of its incarnations. */
   readonly states: Replicated[];
   mover: Mover | undefined;
-  /** All replicas of a generation share this checker. */
+  /** All replicas of a generation share these two. */
+  readonly raft: CheckedGroup;
   readonly restores: RestoreChecker;
 }
 
@@ -59,14 +61,19 @@ export interface Cluster<Server = ServerRecord> {
   readonly network: Address[];
 }
 
-/** Returns the restore checker of a group's generation, and creates it for the first replica. */
-export function restoresOf(cluster: Cluster, gid: GroupId, generation: string): RestoreChecker {
+/** Returns the checkers of a group's generation, and creates them for the first replica. */
+export function checkersOf(
+  cluster: Cluster,
+  { gid, founders }: GroupLayout,
+): Pick<ReplicaRecord, 'generation' | 'raft' | 'restores'> {
+  const [generation = ''] = founders;
   const { sim, replicas, shards, rsm } = cluster;
   const peer = [...replicas.values()].find((it) => it.gid === gid && it.generation === generation);
-  if (peer !== undefined) return peer.restores;
+  if (peer !== undefined) return peer;
   const create = (): KvMachine => new KvMachine({ wholeBytesMax: 100, chunkBytes: 100 });
   const subject = shardsSubject({ gid, shards, create, sessionTtlMicros: rsm.sessionTtlMicros });
-  return new RestoreChecker(sim, `group ${gid} (${generation})`, subject);
+  const restores = new RestoreChecker(sim, `group ${gid} (${generation})`, subject);
+  return { generation, raft: new CheckedGroup(sim, { voters: founders }), restores };
 }
 
 /** The state that has applied the most entries among these replicas. */

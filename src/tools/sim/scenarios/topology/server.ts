@@ -18,12 +18,10 @@ import { type AdminRequest, encodeAdminRequest } from '../../../../../actors/raf
 import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
 import { Replicated } from '../../../../../actors/rsm/replicated.js';
 import { Rsm } from '../../../../../actors/rsm/rsm.js';
-import { type RsmSpawnInput, rsmActor } from '../../../../../actors/rsm/rsm-actor.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import { Announcer } from '../../../../../actors/shards/announcer.js';
 import { ControllerMachine } from '../../../../../actors/shards/controller-machine.js';
 import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
-import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
 import {
   allGroups,
   committedVoters,
@@ -43,7 +41,7 @@ import { inMemorySnapshots } from '../memory-snapshots.js';
 import { SimEndpoint, SimThread } from '../sim-thread.js';
 import { smallLog } from '../small-log.js';
 import { checkDeletion } from './checks.js';
-import { type Cluster, newestState, type ReplicaRecord, restoresOf } from './cluster.js';
+import { type Cluster, checkersOf, newestState, type ReplicaRecord } from './cluster.js';
 
 const MILLI = 1000;
 const CLIENT_REQUEST_MS = 500;
@@ -300,8 +298,8 @@ export class SimServer {
 
   #spawn(group: GroupLayout, name: Address): void {
     const cluster = this.#cluster;
-    const { sim, options, rsm } = cluster;
-    const generation = group.founders[0] ?? '';
+    const { options, rsm } = cluster;
+    const { generation, raft, restores } = checkersOf(cluster, group);
     const replica: ReplicaRecord = {
       name,
       gid: group.gid,
@@ -311,22 +309,21 @@ export class SimServer {
       lastIndex: 0,
       states: [],
       mover: undefined,
-      restores: restoresOf(cluster, group.gid, generation),
+      raft,
+      restores,
     };
     cluster.replicas.set(name, replica);
-    const input: RsmSpawnInput = { options, configuration: firstConfiguration(group, name), rsm };
-    sim.spawn(
-      name,
-      { definition: rsmActor },
+    raft.spawn(
       {
-        input,
+        input: { options, configuration: firstConfiguration(group, name), rsm },
         thread: this.thread,
         ports: this.#ports(replica),
         requestNumbers: () => this.#nextNumbers(name),
         observe: ({ after }) => {
-          replica.lastIndex = (after as RaftSnapshot).context.log.lastIndex;
+          replica.lastIndex = after.context.log.lastIndex;
         },
       },
+      [name],
     );
     this.#copyLinks(name);
     for (const list of [this.actors, this.names, cluster.actors, cluster.network]) list.push(name);
