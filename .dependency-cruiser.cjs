@@ -20,7 +20,7 @@ const PURE = [
 const NOT_PURE = [
   '^src/tools/checker/public[.]',
   '^src/runtime/router/thread-',
-  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
+  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|full-transfers|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
 ].join('|');
 
 /**

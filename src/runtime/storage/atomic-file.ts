@@ -4,11 +4,12 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { SYNCS_DIRECTORIES, SYNCS_WRITERS_ONLY } from '../platform/system.js';
 import { codeOf } from '../support/errors.js';
 import { queueMicrotask } from '../support/timers.js';
+import { writeFully } from './full-transfers.js';
 import { removeFile, renameFile } from './held-files.js';
 import { ioThreads } from './io-threads.js';
 
@@ -26,7 +27,7 @@ export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode
   const fd = openSync(temporary, 'wx', mode);
   let isOpen = true;
   try {
-    for (const chunk of chunks) writeWhole(fd, chunk);
+    for (const chunk of chunks) writeFully(fd, chunk);
     fsyncSync(fd);
     isOpen = false;
     closeSync(fd);
@@ -124,9 +125,4 @@ export function closeAfterUse(fd: number): void {
   } catch {
     // The system releases the descriptor even if it reports an error.
   }
-}
-
-function writeWhole(fd: number, bytes: Uint8Array): void {
-  let done = 0;
-  while (done < bytes.length) done += writeSync(fd, bytes, done, bytes.length - done);
 }

@@ -15,9 +15,7 @@ import {
   ftruncateSync,
   openSync,
   readdirSync,
-  readSync,
   type Stats,
-  writeSync,
 } from 'node:fs';
 import { basename, join, sep } from 'node:path';
 import { codeOf, isDiskFull } from '../support/errors.js';
@@ -25,6 +23,7 @@ import { performance, setTimeout } from '../support/timers.js';
 import { closeAfterUse, syncDirectory, syncDirectorySoon } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { freeBytesNow } from './free-space.js';
+import { readFully, writeFully } from './full-transfers.js';
 import { removeFile, renameFile } from './held-files.js';
 import { ioThreads } from './io-threads.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
@@ -83,12 +82,7 @@ class NodeFile implements SegmentFile {
 
   read(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    let done = 0;
-    while (done < length) {
-      const count = readSync(this.#fd, bytes, done, length - done, offset + done);
-      if (count === 0) break;
-      done += count;
-    }
+    readFully(this.#fd, bytes, offset);
     return bytes;
   }
 
@@ -385,15 +379,6 @@ export class NodeFiles implements LogFiles {
     spare.state = 'abandoned';
     removeFile(spare.path);
     if (wasReady) closeSync(spare.fd);
-  }
-}
-
-function writeFully(fd: number, bytes: Uint8Array, offset: number): void {
-  let done = 0;
-  while (done < bytes.length) {
-    const count = writeSync(fd, bytes, done, bytes.length - done, offset + done);
-    if (count === 0) throw new Error(`wrote 0 of ${bytes.length - done} bytes`);
-    done += count;
   }
 }
 

@@ -6,9 +6,10 @@
  *     record  kind 1 · length 4 · `length` bytes
  */
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { PassThrough, pipeline } from 'node:stream';
 import type { Watermarks } from '../../../actors/rsm/backup-protocol.js';
+import { readFully } from '../../runtime/storage/full-transfers.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
 import { nextTurn } from '../../runtime/support/timers.js';
@@ -244,14 +245,9 @@ export class BackupReader {
 
   /** Returns fewer than `length` bytes only at the end of the file. The next read reuses them. */
   #read(position: number, length: number): Buffer {
-    let done = 0;
-    for (let count = 1; done < length && count > 0; done += count) {
-      const from = done;
-      count = this.#guard(() => {
-        return readSync(this.#fd, this.#buffer, from, length - from, position + from);
-      });
-    }
-    return this.#buffer.subarray(0, done);
+    const buffer = this.#buffer.subarray(0, length);
+    const count = this.#guard(() => readFully(this.#fd, buffer, position));
+    return buffer.subarray(0, count);
   }
 
   #guard<T>(run: () => T): T {

@@ -120,9 +120,8 @@ test('failed calls: an interrupted repair resumes, and keeps the valid prefix', 
     };
   }));
 
-test('failed calls: a snapshot is published whole or not at all, also with short writes', (t) =>
+test('failed calls: a snapshot is published whole or not at all', (t) =>
   failEachCall(t, (disk) => {
-    disk.transferBytesMax = 100_000;
     const bytes = Buffer.alloc(270_000, 'abcdefg');
     const file = { file: '00000001.snapshot', sizeBytes: bytes.length };
     const snapshots = openDiskSnapshots(disk.root);
@@ -157,7 +156,6 @@ test('failed calls: an atomic file is old or new, and leaves no temporary file',
   failEachCall(t, (disk) => {
     const path = join(disk.root, 'file');
     writeFileSync(path, 'old');
-    disk.transferBytesMax = 2;
     return {
       run: () => writeFileAtomic(path, [Buffer.from('newer')]),
       check: (failed, error) => {

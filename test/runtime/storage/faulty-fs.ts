@@ -22,8 +22,8 @@ export class FaultyFs {
   readonly descriptors = new Set<unknown>();
   /** Returns the error code with which a call fails, if any. */
   fault: (name: string, target: unknown) => string | undefined = () => undefined;
-  /** Longer reads and writes transfer only this many bytes. */
-  transferBytesMax = Infinity;
+  /** Returns the number of bytes that a read or write of `length` bytes transfers. */
+  transfer: (length: number) => number = (length) => length;
   freeBytes = 2 ** 40;
   /** Replaces the contents of files and directories, by path. */
   contents = new Map<unknown, unknown>();
@@ -37,6 +37,12 @@ export class FaultyFs {
     current = this;
     ioThreads.urgent = (call, done) => void this.#background.push({ call, done });
     ioThreads.bulk = ioThreads.urgent;
+  }
+
+  /** Splits each read and write into three calls, of which the first two are short. */
+  shortenTransfers(): void {
+    let count = 0;
+    this.transfer = (length) => (++count % 3 === 0 ? length : Math.ceil(length / 2));
   }
 
   /** Runs background calls until none is left, and returns their number. */
@@ -78,9 +84,10 @@ export class FaultyFs {
     if (code !== undefined) throw Object.assign(new Error(`injected ${code}`), { code });
     if (name.endsWith('syncSync')) return undefined;
     if (name === 'statfsSync') return { bsize: 1, blocks: 2 ** 40, bavail: this.freeBytes };
-    if (/^(read|write)Sync/.test(name)) args[3] = Math.min(Number(args[3]), this.transferBytesMax);
+    if (/^(read|write)Sync/.test(name)) args[3] = this.transfer(Number(args[3]));
     if (name === 'writevSync') {
-      args[1] = [Buffer.concat(args[1] as Uint8Array[]).subarray(0, this.transferBytesMax)];
+      const bytes = Buffer.concat(args[1] as Uint8Array[]);
+      args[1] = [bytes.subarray(0, this.transfer(bytes.length))];
     }
     this.#isInCall = true;
     try {
@@ -98,6 +105,21 @@ for (const name of Object.keys(fs).filter((it) => FALLIBLE.test(it) || INFALLIBL
   const real = FUNCTIONS[name] as FsFunction;
   FUNCTIONS[name] = (...args) => (current ? current.intercept(name, real, args) : real(...args));
 }
+
+// The calls of a file handle do not fail, but they can be short.
+const { open } = fs.promises;
+fs.promises.open = async (path, ...rest) => {
+  const disk = current;
+  const handle = await open(path, ...rest);
+  if (disk === undefined || !String(path).startsWith(disk.root)) return handle;
+  const methods = handle as unknown as Record<'read' | 'write', FsFunction>;
+  for (const name of ['read', 'write'] as const) {
+    const real = methods[name].bind(handle);
+    methods[name] = (bytes, offset, length, position) =>
+      real(bytes, offset, disk.transfer(Number(length)), position);
+  }
+  return handle;
+};
 syncBuiltinESMExports();
 
 interface Workload {
@@ -106,11 +128,15 @@ interface Workload {
   check(failed: string | undefined, error: unknown): unknown;
 }
 
-/** Runs a workload once for each of its file operations, which fails, and once without a fault. */
+/**
+ * Runs a workload once for each of its file operations, which fails, and once without a fault.
+ * Reads and writes are short in every run.
+ */
 export async function failEachCall(t: Test, prepare: (disk: FaultyFs) => Workload): Promise<void> {
   const root = t.testdir();
   for (let at = 0; ; at++) {
     const disk = new FaultyFs(join(root, String(at)));
+    disk.shortenTransfers();
     const { run, check } = prepare(disk);
     const calls: string[] = [];
     disk.fault = (name) => (calls.push(name) === at + 1 ? 'EIO' : undefined);

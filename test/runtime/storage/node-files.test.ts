@@ -1,20 +1,30 @@
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { fstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'tap';
 import { SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
 import { openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
 import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
+import { nextTurn } from '../../../src/runtime/support/timers.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
+
+/** Waits until a preallocation has finished or failed. It pauses after each short write. */
+async function preallocated(disk: FaultyFs, sizeBytes: number): Promise<void> {
+  const signal = AbortSignal.timeout(30_000);
+  while ([...disk.descriptors].some((fd) => fstatSync(fd as number).size < sizeBytes)) {
+    assert(!signal.aborted, 'the preallocation stalls');
+    if (disk.drain() === 0) await nextTurn();
+  }
+}
 
 test('node files: a failed preallocation is harmless, and a finished one is used once', (t) =>
   failEachCall(t, (disk) => {
     const files = new NodeFiles(disk.root);
     return {
-      run: () => {
+      run: async () => {
         for (const sizeBytes of [1000, 2000, 1500]) {
           files.prepare(sizeBytes);
-          disk.drain();
+          await preallocated(disk, sizeBytes);
         }
       },
       check: (failed, error) => {
@@ -63,7 +73,7 @@ test('node files: a queued sync keeps its descriptor, and fails after a close', 
 
 test('node files: a discarded snapshot stops after the write in flight', async (t) => {
   const disk = new FaultyFs(t.testdir());
-  disk.transferBytesMax = 1000;
+  disk.shortenTransfers();
   const writer = openDiskSnapshots(disk.root).create(true);
   writer.append(new Uint8Array(400_000));
   writer.whenWritten(() => t.fail('the callback of a discarded snapshot has run'));
@@ -94,7 +104,7 @@ test('node files: a nearly full disk still takes writes and deletions', async (t
   file.write(2, Uint8Array.of(3));
   file.write(0, Uint8Array.of(4));
   t.same([...file.read(0, 4)], [4, 2, 3, 0], 'growth never overwrites data');
-  disk.transferBytesMax = 0;
+  disk.transfer = () => 0;
   t.throws(() => file.write(0, Uint8Array.of(1)), /wrote 0 of 1/);
 });
 

@@ -3,8 +3,9 @@
  * updates it with cheap plain stores, and the actor polls it. The memory outlives the thread, so
  * after a crash it identifies the record that caused the crash.
  */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import type { JobSpec, Progress, RecordId } from '../../../../machines/mapreduce/job-spec.js';
+import { writeFully } from '../../../runtime/storage/full-transfers.js';
 import type { FrequentKey } from '../sort/frequent-key.js';
 
 /** Progress is polled ten times per task timeout, but the interval stays within these bounds. */
@@ -123,7 +124,7 @@ export class ProgressWriter {
   }
 
   #keepPosition(): void {
-    if (this.#file !== undefined) writeSync(this.#file, this.#cells, 0, undefined, 0);
+    if (this.#file !== undefined) writeFully(this.#file, new Uint8Array(this.#cells.buffer), 0);
   }
 }
 

@@ -1,4 +1,5 @@
 /** The thread that writes status lines for Hadoop Streaming. See external/hadoop-status.ts. */
+// biome-ignore lint/style/noRestrictedImports: a pipe takes a short line whole or not at all.
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
 import { performance, setInterval } from '../../../runtime/support/timers.js';

@@ -2,8 +2,8 @@
  * Detects and converts UTF-8 files whose lines end in CR alone. One LF anywhere in a file makes its
  * CRs data, so the decision is made for the whole file, before the file is split.
  */
-import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;
@@ -14,8 +14,8 @@ export function hasCrLineEndings(fd: number, sizeBytes: number): boolean {
   const buffer = Buffer.allocUnsafe(Math.min(BLOCK_BYTES, sizeBytes));
   let hasReturn = false;
   for (let position = 0; position < sizeBytes; ) {
-    const wanted = Math.min(buffer.length, sizeBytes - position);
-    const block = buffer.subarray(0, readSync(fd, buffer, 0, wanted, position));
+    const wanted = buffer.subarray(0, sizeBytes - position);
+    const block = buffer.subarray(0, readFully(fd, wanted, position));
     if (block.length === 0) break;
     if (block.includes(LINE_FEED)) return false;
     hasReturn ||= block.includes(CARRIAGE_RETURN);

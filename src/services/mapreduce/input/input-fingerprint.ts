@@ -7,9 +7,10 @@
  * only. Inode numbers are not compared: some shared file systems report different ones to each
  * machine.
  */
-import { fstatSync, readSync } from 'node:fs';
+import { fstatSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { InputFingerprint } from '../../../../machines/mapreduce/job-spec.js';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { BadInputError } from '../attempt-errors.js';
 
 /**
@@ -70,12 +71,7 @@ function checksumOf(fd: number, sizeBytes: number, sampleBytes: number): number 
   let checksum = 0;
   for (let index = 0; index < blocks; index++) {
     const position = Math.floor((sizeBytes - block.length) * (index / Math.max(1, blocks - 1)));
-    for (let filled = 0; filled < block.length; ) {
-      const count = readSync(fd, block, 0, block.length - filled, position + filled);
-      if (count === 0) break;
-      checksum = crc32(block.subarray(0, count), checksum);
-      filled += count;
-    }
+    checksum = crc32(block.subarray(0, readFully(fd, block, position)), checksum);
   }
   return checksum;
 }

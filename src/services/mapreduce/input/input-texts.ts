@@ -10,13 +10,13 @@ import {
   createWriteStream,
   fstatSync,
   openSync,
-  readSync,
   statSync,
 } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../../runtime/support/errors.js';
 import { detectCompression } from '../../../runtime/text/compression.js';
 import {
@@ -99,7 +99,7 @@ function inspect(
   try {
     const fingerprint = takeFingerprint(fd, filesCount);
     const { sizeBytes } = fingerprint;
-    const head = HEAD.subarray(0, readSync(fd, HEAD, 0, HEAD_BYTES, 0));
+    const head = HEAD.subarray(0, readFully(fd, HEAD, 0));
     if (fstatSync(fd).size < listed.sizeBytes) throw inputChanged(listed.file, 'it was truncated');
     // Files in /proc report a size of 0, and files in /sys report a wrong size.
     if (head.length !== Math.min(sizeBytes, HEAD_BYTES)) return { input: listed, isPlain: false };

@@ -2,7 +2,8 @@
  * Chooses the key boundaries between `sort`'s output files by sampling evenly spaced lines of the
  * input. The same input always gives the same boundaries.
  */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { compareStrings } from '../sort/key-order.js';
 import type { InputFile } from './inputs.js';
@@ -38,7 +39,7 @@ function takeSamples(inputs: readonly InputFile[], wanted: number): string[] {
       try {
         const fd = openSync(path, 'r');
         for (; due < sizeBytes; due += step) {
-          const count = readSync(fd, block, 0, BLOCK_BYTES, due);
+          const count = readFully(fd, block, due);
           const line = firstLine(block.subarray(0, count), due === 0);
           if (line !== undefined) samples.push(line);
         }

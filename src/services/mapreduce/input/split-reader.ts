@@ -3,15 +3,14 @@
  * owns the lines that start in it. Each line therefore belongs to exactly one split, and the
  * planner can cut a file without looking for line boundaries.
  */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync } from 'node:fs';
 import type { Split } from '../../../../machines/mapreduce/job-spec.js';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
 import { BadInputError, IoError } from '../attempt-errors.js';
 import { inputChanged, requireUnchanged } from './input-fingerprint.js';
 
 const LINE_FEED = 10;
-/** The maximum size of one `read` system call. */
-const READ_BYTES_MAX = 1 << 30;
 
 export interface Chunk {
   /** Whole lines, valid until the next chunk. The file's last line may lack a line feed. */
@@ -37,13 +36,9 @@ function checkInput(split: Split, fd: number): void {
 }
 
 /** Fills `buffer` from `position`. The caller knows that the file had these bytes. */
-function readFully(split: Split, fd: number, buffer: Buffer, position: number): void {
-  for (let filled = 0; filled < buffer.length; ) {
-    const wanted = Math.min(READ_BYTES_MAX, buffer.length - filled);
-    const count = reading(split, () => readSync(fd, buffer, filled, wanted, position + filled));
-    if (count === 0) throw inputChanged(split.file, 'it was truncated');
-    filled += count;
-  }
+function fill(split: Split, fd: number, buffer: Buffer, position: number): void {
+  const count = reading(split, () => readFully(fd, buffer, position));
+  if (count < buffer.length) throw inputChanged(split.file, 'it was truncated');
 }
 
 /** Runs a file operation, and turns a system error into an IoError that names the input. */
@@ -65,7 +60,7 @@ export function readWhole(split: Split): Buffer {
   const fd = openInput(split);
   try {
     const bytes = reading(split, () => Buffer.allocUnsafeSlow(split.end - split.start));
-    readFully(split, fd, bytes, split.start);
+    fill(split, fd, bytes, split.start);
     checkInput(split, fd);
     return bytes;
   } finally {
@@ -154,7 +149,7 @@ export class ChunkReader {
     const end = Math.min(this.#buffer.length, this.#fileEnd - this.#base);
     if (end <= this.#filled) return;
     const free = this.#buffer.subarray(this.#filled, end);
-    readFully(this.#split, this.#fd, free, this.#base + this.#filled);
+    fill(this.#split, this.#fd, free, this.#base + this.#filled);
     this.#filled = end;
   }
 

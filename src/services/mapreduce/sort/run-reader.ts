@@ -1,7 +1,8 @@
 /** Reads one section of a sorted run as a stream of pairs, checking its length and checksum. */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { AttemptId, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { InputLostError } from '../attempt-errors.js';
 import { type RecordStream, VARINT_BYTES_MAX } from './record-stream.js';
 
@@ -102,7 +103,11 @@ export class SectionReader implements RecordStream {
     try {
       this.#fd ??= openSync(file.path, 'r');
       const position = file.offset + file.bytes - this.#unread;
-      count = readSync(this.#fd, this.bytes, this.#filled, wanted, position);
+      count = readFully(
+        this.#fd,
+        this.bytes.subarray(this.#filled, this.#filled + wanted),
+        position,
+      );
     } catch (error) {
       throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
     }

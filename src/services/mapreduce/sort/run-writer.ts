@@ -3,9 +3,10 @@
  * `varint key length, key, varint value length, value`. Each reduce task reads one section of each
  * map's output. The coordinator stores the length and CRC-32 of every section.
  */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import { writeFully } from '../../../runtime/storage/full-transfers.js';
 import { renameFile } from '../../../runtime/storage/held-files.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { IoError } from '../attempt-errors.js';
@@ -72,9 +73,7 @@ export class SectionFile {
     if (this.#used === 0) return;
     const bytes = this.#buffer.subarray(0, this.#used);
     this.#section.checksum = crc32(bytes, this.#section.checksum);
-    attempt(this.#temporary, () => {
-      for (let from = 0; from < bytes.length; ) from += writeSync(this.#fd, bytes, from);
-    });
+    attempt(this.#temporary, () => writeFully(this.#fd, bytes));
     this.#section.bytes += this.#used;
     this.#used = 0;
   }
