@@ -1,45 +1,11 @@
 /**
- * The import rules: machines ← actors ← src ← test, bench; the layers of src; and the code that
- * may run in a browser. `lint/folders.mjs` checks for loops between folders.
+ * The import rules: machines ← actors ← src ← test, bench; and the layers of src.
+ * `lint/folders.mjs` checks for loops between folders, and `lint/determinism.mjs` checks the
+ * imports of the code that runs in the simulator or in a browser.
  */
 
 /** Each layer of src/ imports only the layers before it. The entry points come last. */
 const LAYERS = ['runtime', 'store', 'services', 'tools'];
-
-/** The code that the simulator and the visualizer run. */
-const PURE = [
-  '^(machines|actors)/',
-  '^src/runtime/(random|router|storage|trace)/',
-  '^src/runtime/text/(detect-encoding|line-endings)[.]',
-  '^src/store/(bootstrap/introduction|identity/(rules|peer-watch)|replicas/lifecycle)[.]',
-  '^src/store/backup/(consistent-cut|restored-group)[.]',
-  '^src/services/redis/(store|lua)/',
-  '^src/tools/(sim|labs|checker|viz)/',
-  '^src/tools/replicated-sim/(fake-globals|time-zone)[.]',
-].join('|');
-const NOT_PURE = [
-  '^src/tools/checker/public[.]',
-  '^src/runtime/router/thread-',
-  '^src/runtime/storage/(atomic-file|data-directory|disk-[a-z-]+|file-modes|free-space|full-transfers|sync-mark|layout-file|lock-exclusive|lock-socket|make-directories|node-files|process-lock|retired-files|held-files|missing-files|plain-file|io-threads|io-worker|write-behind)[.]',
-].join('|');
-
-/**
- * The paths of a request through the Redis server and from a remote client, which the simulator
- * runs unchanged. Their types may name things that only threads have.
- */
-const PORT = [
-  // The simulator also runs the code that wakes a sleeping replica.
-  '^src/(store/replicas/thread/(keepalives|wake-ups)|runtime/(host/notices|support/periodic))[.]',
-  '^src/runtime/(support/(aborted|addresses|content-kinds|event-loop|fake-timers|misspelt|promises|timers)|gateway/majority-clock)[.]',
-  '^src/store/(clients/|replicas/shortage(-reporter)?[.]|topology/(pending-request|reconciler)[.])',
-  '^src/runtime/gateway/(frames|place|transport)[.]',
-  '^src/store/remote/(?!(attach-port|connect|node-ports|shared-store)[.])',
-  '^src/store/topology/configuration-cache[.]',
-  '^src/services/kv/(?!(index|kv-[a-z]+|start-[a-z-]+|thread-runtime)[.])',
-  '^src/store/replicas/thread/publishing-work[.]',
-  '^src/services/redis/(dispatch|requests)/',
-  '^src/services/redis/[a-z]+/(announced|arguments|client-(socket|state)|connection-commands|deferred-reply|error-counts|fresh-bytes|group-status|inline-command|limits|monitors|output-limit|port-services|pushes|reply-writer|request-parser|settings|subscription(s|-commands)|tracking(-commands)?)[.]',
-].join('|');
 
 module.exports = {
   forbidden: [
@@ -80,48 +46,6 @@ module.exports = {
       severity: 'error',
       from: { path: '^bench/' },
       to: { path: '^test/' },
-    },
-    {
-      name: 'pure-code-has-no-node',
-      comment: 'It runs in Node, in the simulator and in a browser page, unchanged.',
-      severity: 'error',
-      from: { path: PURE, pathNot: NOT_PURE },
-      to: { dependencyTypes: ['core'] },
-    },
-    {
-      name: 'pure-code-imports-pure-code',
-      comment:
-        'Its imports must run in the browser too. src/runtime/support/errors.ts has only plain classes, and the visualizer draws with src/tools/charts.',
-      severity: 'error',
-      from: { path: PURE, pathNot: NOT_PURE },
-      to: {
-        path: '^src/',
-        pathNot: `${PURE}|${PORT}|^src/(runtime/(support/(errors|long-task)|host/binding|chart-model/)|tools/charts/)`,
-      },
-    },
-    {
-      name: 'the-port-runs-in-the-simulator',
-      comment: 'What it needs of Node it takes from its ports: event-loop.ts, client-socket.ts.',
-      severity: 'error',
-      from: { path: PORT },
-      to: {
-        path: '^(src/|node:|node_modules/)',
-        pathNot: `${PURE}|${PORT}|^src/runtime/support/errors`,
-        dependencyTypesNot: ['type-only'],
-      },
-    },
-    {
-      name: 'pure-code-does-not-import-the-thread-router',
-      severity: 'error',
-      from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: NOT_PURE },
-    },
-    {
-      name: 'pure-code-imports-only-these-libraries',
-      comment: 'Pure code also runs in the visualizer, under a strict content security policy.',
-      severity: 'error',
-      from: { path: PURE, pathNot: NOT_PURE },
-      to: { path: 'node_modules/', pathNot: 'node_modules/xstate/' },
     },
     {
       name: 'no-cycles',

@@ -1,7 +1,6 @@
 /**
  * Part of `npm run check`: what the formatter leaves alone. Lines have at most 100 columns, comments
- * and strings included, and each source file opens with a comment that says what it is for. No module
- * of what the simulator runs keeps state: it would outlive a run, and make the 500th differ.
+ * and strings included, and each source file opens with a comment that says what it is for.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,10 +9,6 @@ const COLUMNS_MAX = 100;
 const FOLDERS = ['machines', 'actors', 'src', 'test', 'bench'];
 /** In tests only comments are measured: names are claims in one piece, strings hold programs. */
 const COMMENT = /^\s*(\/\/|\/?\*)/;
-/** Top-level statements begin in the first column; the formatter sees to that. */
-const MODULE_STATE = /^(export )?(let|var)\s/;
-const STATELESS =
-  /^(machines|actors|src\/(tools\/(sim|checker)|runtime\/(router|codec|random|storage|trace)))\//;
 /** Tests say what they are for by their names. */
 const NEEDS_HEADER = /^(?!.*\.test\.ts$)/;
 
@@ -32,9 +27,6 @@ for (const folder of FOLDERS) {
       if (columns > COLUMNS_MAX && isMeasured)
         problems.push(`${file}:${index + 1}: ${columns} columns`);
       if (BARE_OF.test(line)) problems.push(`${file}:${index + 1}: begins with 'Of': say of what`);
-      if (STATELESS.test(file) && MODULE_STATE.test(line)) {
-        problems.push(`${file}:${index + 1}: state of a module; keep it in an instance`);
-      }
     }
     const first = lines.find((line) => !line.startsWith('#!')) ?? '';
     if (NEEDS_HEADER.test(file) && !/^\/[*/]/.test(first)) {

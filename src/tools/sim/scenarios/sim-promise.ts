@@ -6,11 +6,6 @@
 import type { EventLoop } from '../../../runtime/support/event-loop.js';
 import type { Coroutine } from './coroutine.js';
 
-// biome-ignore lint/style/noRestrictedGlobals: no callback of a native promise is ever scheduled.
-const NativePromise = Promise;
-// biome-ignore lint/style/noRestrictedGlobals: production code declares its results with this type.
-export type ThreadPromise<T> = Promise<T>;
-
 const NATIVE_PROMISE =
   'the simulator cannot wait for a native promise: instead of an async function, use ' +
   'runtime/support/promises.ts';
@@ -30,7 +25,7 @@ export type Settled<T> =
  * The state of the native promise is unused. The inherited methods, such as `catch`, `finally` and
  * `all`, work because the language defines them in terms of the constructor and `then`.
  */
-class SimPromise<T> extends NativePromise<T> {
+class SimPromise<T> extends Promise<T> {
   /** Each subclass has the loop of one thread. */
   declare static readonly loop: PromiseLoop;
   readonly #class: typeof SimPromise;
@@ -55,7 +50,7 @@ class SimPromise<T> extends NativePromise<T> {
   override then<A = T, B = never>(
     onValue?: Handler<T, A>,
     onError?: Handler<unknown, B>,
-  ): ThreadPromise<A | B> {
+  ): Promise<A | B> {
     return new this.#class<A | B>((resolve, reject) => {
       this.subscribe((result) => {
         try {
@@ -80,7 +75,7 @@ class SimPromise<T> extends NativePromise<T> {
   #resolve(result: Settled<T | PromiseLike<T>>): void {
     if (this.#isResolved) return;
     this.#isResolved = true;
-    if (!result.ok || !(result.value instanceof NativePromise)) this.#settle(result as Settled<T>);
+    if (!result.ok || !(result.value instanceof Promise)) this.#settle(result as Settled<T>);
     else if (result.value instanceof SimPromise) result.value.subscribe((it) => this.#settle(it));
     else this.#settle({ ok: false, error: new Error(NATIVE_PROMISE) });
   }
@@ -103,13 +98,13 @@ export function promiseClassOf(loop: PromiseLoop): PromiseConstructor {
 }
 
 /** Lets a coroutine wait for a promise of a simulated thread. */
-export function* settled<T>(promise: ThreadPromise<T>): Coroutine<Settled<T>> {
+export function* settled<T>(promise: Promise<T>): Coroutine<Settled<T>> {
   if (!(promise instanceof SimPromise)) throw new Error(NATIVE_PROMISE);
   return yield (resume) => promise.subscribe(resume);
 }
 
 /** Like `settled`, for a promise that must not reject. */
-export function* fulfilled<T>(promise: ThreadPromise<T>): Coroutine<T> {
+export function* fulfilled<T>(promise: Promise<T>): Coroutine<T> {
   const result = yield* settled(promise);
   if (result.ok) return result.value;
   throw result.error;

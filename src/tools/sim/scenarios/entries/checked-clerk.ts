@@ -8,7 +8,7 @@ import { RELEASE_MS_MAX } from '../../../../services/kv/lock-session.js';
 import type { RequestOptions } from '../../../../store/clients/base-client.js';
 import { millis } from '../../choices.js';
 import type { Coroutine } from '../coroutine.js';
-import { fulfilled, type Settled, settled, type ThreadPromise } from '../sim-promise.js';
+import { fulfilled, type Settled, settled } from '../sim-promise.js';
 import { MILLI } from './plan.js';
 import type { ProcessContext } from './world.js';
 
@@ -65,7 +65,7 @@ export class CheckedCall {
   }
 
   /** Waits for a promise that the call has just returned, and checks how and when it settles. */
-  *wait<T>(promise: ThreadPromise<T>): Coroutine<Settled<T>> {
+  *wait<T>(promise: Promise<T>): Coroutine<Settled<T>> {
     const { name, world } = this.#clerk.process;
     const calledAt = world.sim.now;
     const result = yield* settled(promise);
@@ -139,7 +139,7 @@ export class CheckedClerk {
   /** `start` calls a method with the options that it is given, which are often none. */
   call<T>(
     method: string,
-    start: (clerk: Clerk, options: RequestOptions | undefined) => ThreadPromise<T>,
+    start: (clerk: Clerk, options: RequestOptions | undefined) => Promise<T>,
     rules?: CallRules,
   ): Coroutine<Settled<T>> {
     const call = new CheckedCall(this, method, rules);
@@ -154,7 +154,7 @@ export class CheckedClerk {
   }
 
   /** Waits for a `close` that must delete these kept keys, unless the store does not answer. */
-  *release(close: () => ThreadPromise<void>, keptKeys: ReadonlyMap<string, string>): Coroutine {
+  *release(close: () => Promise<void>, keptKeys: ReadonlyMap<string, string>): Coroutine {
     const { name, world } = this.process;
     const { sim, timeline } = world;
     const calledAt = sim.now;

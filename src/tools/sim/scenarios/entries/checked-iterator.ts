@@ -1,6 +1,6 @@
 /** Consumes an iterator of a clerk in all the ways that a caller may. */
 import type { Coroutine } from '../coroutine.js';
-import { fulfilled, type Settled, settled, type ThreadPromise } from '../sim-promise.js';
+import { fulfilled, type Settled, settled } from '../sim-promise.js';
 import type { CheckedCall } from './checked-clerk.js';
 import type { ProcessContext } from './world.js';
 
@@ -43,7 +43,7 @@ export class CheckedIterator<T> {
     pending.catch(() => {});
     const ended = random.bernoulli(1, 2) ? iterator.return?.() : iterator[Symbol.asyncDispose]();
     const endedAt = world.sim.now;
-    yield* fulfilled(ended as ThreadPromise<unknown>);
+    yield* fulfilled(ended as Promise<unknown>);
     yield* settled(pending);
     const { done } = yield* fulfilled(iterator.next());
     if (done === true && world.sim.now === endedAt) return;

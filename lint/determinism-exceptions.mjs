@@ -1,0 +1,124 @@
+/** The exceptions to the rules of `determinism.mjs`. */
+
+/**
+ * These modules wrap the real clocks, timers and files, so the rules do not apply inside them.
+ * Instead, each name that simulated code imports from one of them needs an exception below.
+ */
+export const HOST_MODULES = [
+  'src/runtime/support/event-loop.ts',
+  'src/runtime/support/fake-timers.ts',
+  'src/runtime/support/periodic.ts',
+  'src/runtime/support/timers.ts',
+  'src/runtime/support/user-module.ts',
+];
+
+/**
+ * An exception allows only its `names`, and all other rules still apply to its `files`. For
+ * example, a file that may use `Promise` may not read a clock. An unused exception is an error.
+ */
+export const EXCEPTIONS = [
+  {
+    reason: 'It is the default event loop, and the simulator passes its own.',
+    names: ['THREAD_LOOP'],
+    files: [
+      'src/services/redis/clients/client-state.ts',
+      'src/services/redis/dispatch/connection.ts',
+      'src/services/redis/dispatch/execution.ts',
+      'src/services/redis/requests/store.ts',
+      'src/store/clients/rsm-endpoint.ts',
+    ],
+  },
+  {
+    reason: 'The simulator calls the variants with callbacks, or passes its own promise class.',
+    names: ['Promise'],
+    files: [
+      'src/runtime/support/aborted.ts',
+      'src/services/redis/requests/store.ts',
+      'src/store/clients/base-client.ts',
+      'src/store/remote/remote-store.ts',
+    ],
+  },
+  {
+    reason: "The simulator's promise class extends Promise, but schedules no native callback.",
+    names: ['Promise'],
+    files: ['src/tools/sim/scenarios/sim-promise.ts'],
+  },
+  {
+    reason: 'These files convert a given time to or from a Date, and read no clock.',
+    names: ['Date'],
+    files: [
+      'src/services/durable/instance/local-state.ts',
+      'src/services/durable/record/history.ts',
+      'src/services/replicated/structured-reader.ts',
+      'src/services/replicated/structured-writer.ts',
+    ],
+  },
+  {
+    reason: 'These files use Buffer for speed if it exists, with the same results.',
+    names: ['Buffer'],
+    files: [
+      'src/runtime/gateway/frames.ts',
+      'src/services/kv/arguments.ts',
+      'src/services/redis/protocol/fresh-bytes.ts',
+    ],
+  },
+  {
+    reason: 'These files look up a class or a warning function that some runtimes lack.',
+    names: ['globalThis'],
+    files: [
+      'src/runtime/gateway/frames.ts',
+      'src/runtime/support/misspelt.ts',
+      'src/services/replicated/structured-format.ts',
+    ],
+  },
+  {
+    reason: "These files replace the clock and the random numbers that a user's code sees.",
+    names: ['Date', 'Math.random', 'globalThis'],
+    files: ['src/services/durable/xstate/origins.ts', 'src/tools/replicated-sim/fake-globals.ts'],
+  },
+  {
+    reason: 'These files give each simulated replica a fixed time zone.',
+    names: ['Date', 'Intl'],
+    files: ['src/tools/replicated-sim/fake-globals.ts', 'src/tools/replicated-sim/time-zone.ts'],
+  },
+  {
+    reason: "Only real time can stop a user's `migrate` function that never returns.",
+    names: ['Script', 'createContext', 'performance', 'module state'],
+    files: ['src/services/durable/xstate/timed-migrate.ts'],
+  },
+  {
+    reason: "It copies the values of a user's generator, which may change them later.",
+    names: ['structuredClone'],
+    files: ['src/tools/replicated-sim/scenario.ts'],
+  },
+  {
+    reason: 'It only prints a warning.',
+    names: ['process'],
+    files: ['src/services/durable/record/values.ts'],
+  },
+  {
+    reason: 'Its counter only paces a progress callback that the simulator does not set.',
+    names: ['module state'],
+    files: ['src/runtime/support/long-task.ts'],
+  },
+  {
+    reason: 'Only the start of a real store calls `abortableStart`.',
+    names: ['assertRealTimers'],
+    files: ['src/runtime/support/aborted.ts'],
+  },
+  {
+    reason: 'Only a real replica calls `loadStateMachine`.',
+    names: ['Promise', 'UserModule'],
+    files: ['src/services/replicated/plain-machine.ts'],
+  },
+  {
+    reason: 'Only a real replica has the shared counter that shows that its thread runs.',
+    names: ['Atomics', 'periodically'],
+    files: ['src/store/replicas/thread/wake-ups.ts'],
+  },
+  {
+    reason: 'The public checker has a timeout. The simulator calls `verify` instead.',
+    names: ['performance'],
+    files: ['src/tools/checker/public.ts'],
+  },
+];
