@@ -16,6 +16,7 @@ const DECLARATIONS = new Declarations(ROOT, [
   'src/services/durable/options.ts',
   'src/services/durable/api/start-durable.ts',
   'src/services/kv/clerk.ts',
+  'src/services/kv/clerk-factory.ts',
   'src/services/kv/start-store.ts',
   'src/services/mapreduce/options.ts',
   'src/services/raft/cluster-options.ts',
