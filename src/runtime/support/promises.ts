@@ -30,6 +30,11 @@ export function runAsync<T>(promises: PromiseConstructor, body: AsyncBody<T>): P
   });
 }
 
+/** `promises.resolve(value)` for hot paths. V8 inlines the call only on the constant `Promise`. */
+export function resolved<T>(promises: PromiseConstructor, value: T): Promise<T> {
+  return promises === Promise ? Promise.resolve(value) : promises.resolve(value);
+}
+
 /** Returns the promise of `start`. If `start` throws, returns a rejected promise instead. */
 export function tryAsync<T>(promises: PromiseConstructor, start: () => Promise<T>): Promise<T> {
   try {

@@ -4,6 +4,7 @@
  */
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
+import { resolved } from '../../runtime/support/promises.js';
 import { type BaseClient, withCloseReason } from '../../store/clients/base-client.js';
 import type { Source } from './entries/query.js';
 
@@ -41,7 +42,7 @@ export class SourceIterator<T> implements AsyncIterableIterator<T> {
     // Most items are ready, and then the call need not be queued.
     try {
       const value = this.#calls.length === 0 ? this.#source?.take() : undefined;
-      if (value !== undefined) return this.#client.Promise.resolve({ done: false, value });
+      if (value !== undefined) return resolved(this.#client.Promise, { done: false, value });
     } catch (error) {
       this.#end(error);
     }

@@ -169,6 +169,17 @@ test('watchers share each push, and send no request while they follow', async (t
   t.equal(store.requestCount, requestCount + 1, 'the hub follows a shard that has moved');
 });
 
+test('a watcher may change the bytes that it has received', async (t) => {
+  const store = new ScriptedStore();
+  const watchers = [0, 1].map(() => new Watcher(store.hub, { bytes: true }, () => {}));
+  store.deliverAll();
+  for (const watcher of watchers) t.equal(watcher.take()?.type, 'synced');
+  store.put('k', 'v');
+  store.deliverAll();
+  watchers[0]?.take()?.value?.fill(0);
+  t.equal(stringOf(watchers[1]?.take()?.value as Uint8Array), 'v');
+});
+
 test('a stalled client gets a bounded backlog, and catches up from the log', async (t) => {
   withLimitValues({ 'kv.pushCreditBytes': 1000 }, () => {
     const store = new ScriptedStore();
