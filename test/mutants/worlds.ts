@@ -14,6 +14,7 @@ const BUILDERS = [
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
   /^raft\/failover\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|schedules|move-replayer|members|operator)\.ts$/,
+  /^shards\/sharded-store\.ts$/,
   /^entries\/(entries|client|process|replicas|workload)\.ts$/,
   /^(journal|remote|topology)\//,
   // It recognizes the system's state machines with `instanceof`, so it needs the same classes.
