@@ -35,7 +35,11 @@ const SCRIPTS = [
     output: 'dist/bundles/serve.cjs',
   },
   { name: 'lua', inputs: /^src\//, output: 'dist/lua/lua5.1.wasm' },
-  { name: 'tap', output: 'dist/test/node_modules/tap/package.json' },
+  {
+    name: 'tap',
+    inputs: /^test\/(tap-module|strict-comparisons)\.ts$/,
+    output: 'dist/test/node_modules/tap/package.json',
+  },
 ];
 
 const exists = (path) => existsSync(ROOT + path);

@@ -3,6 +3,7 @@
  * and `/etc/hosts`. The namespaces have no outside connectivity and disappear with their last
  * process.
  */
+// Own process: a test file restarts itself in the namespaces.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 

@@ -1,12 +1,12 @@
 /**
- * Runs one test file in a child process. If the file hangs, it gets the signal that makes tap print
- * the running test and the open handles. If it crashes, its output is reported.
+ * Runs tests in a child process. If the process hangs, it gets the signal that makes tap print the
+ * running test and the open handles. If it crashes, its output is reported.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 import { envWithoutCertificates } from './extra-certificates.js';
-import { type FileReport, readReport } from './tap-report.js';
+import { type Ended, type FileReport, readReport } from './tap-report.js';
 
 /** For tap's last words, and for what is to be closed. */
 const GRACE_MS = 15_000;
@@ -30,13 +30,22 @@ export function endAll(): void {
   for (const leader of groups) endGroup(leader);
 }
 
+export function endAllOnSignal(): void {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.once(signal, () => {
+      endAll();
+      process.exit(1);
+    });
+  }
+}
+
 export interface FileRun extends FileReport {
   readonly seconds: number;
   /** The output of tap. */
   readonly tap: string;
 }
 
-interface RunOptions {
+export interface RunOptions {
   readonly cwd?: string;
   /** Additional environment variables. */
   readonly env?: NodeJS.ProcessEnv;
@@ -44,7 +53,7 @@ interface RunOptions {
   readonly signal?: AbortSignal;
 }
 
-/** `silentMs`: for how long a test may say nothing before it counts as hung. */
+/** Runs one file alone. It counts as hung when it has printed nothing for `silentMs`. */
 export async function runFile(
   path: string,
   name: string,
@@ -52,6 +61,16 @@ export async function runFile(
   options: RunOptions = {},
 ): Promise<FileRun> {
   const began = performance.now();
+  const ended = await runProcess(path, silentMs, options);
+  const seconds = (performance.now() - began) / 1000;
+  return { ...readReport({ ...ended, name }), tap: ended.tap, seconds };
+}
+
+export async function runProcess(
+  path: string,
+  silentMs: number,
+  options: RunOptions,
+): Promise<Omit<Ended, 'name'>> {
   const child = spawn(process.execPath, [BEFORE, path], {
     // The end of a file that takes too long is up to this one alone.
     env: { ...envWithoutCertificates(), ...options.env, TAP_TIMEOUT: '0' },
@@ -89,6 +108,5 @@ export async function runFile(
   clearTimeout(timer);
   if (problem === '' && signal !== null) problem = `killed by ${signal}`;
   if (problem === '' && code !== 0) problem = `exit code ${code}`;
-  const report = readReport({ name, tap, problem, stderr });
-  return { ...report, tap, seconds: (performance.now() - began) / 1000 };
+  return { tap, problem, stderr };
 }

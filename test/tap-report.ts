@@ -80,3 +80,25 @@ export function readReport({ name, tap, problem, stderr }: Ended): FileReport {
     failures,
   };
 }
+
+export interface BatchReport {
+  /** The result of the process. Each file counts as one test. */
+  readonly whole: FileReport;
+  /** The files that have finished. */
+  readonly files: (FileReport & { name: string; tap: string; seconds: number })[];
+}
+
+/** A subtest at the top level: its indented output, and its result with any diagnostics. */
+const SUBTEST = /^# Subtest: (.*)\n([\s\S]*?)^(ok|not ok) \d+ - .*?(?:# time=([\d.]+)(m?s))?$/gm;
+
+/** Parses the output of a batch, in which each file is a subtest. */
+export function readBatchReport(ended: Ended): BatchReport {
+  const files = [...ended.tap.matchAll(SUBTEST)].map((match) => {
+    const [, name = '', indented = '', verdict, time = '0', unit] = match;
+    const tap = indented.replace(/^ {4}/gm, '');
+    const problem = verdict === 'ok' ? '' : 'exit code 1';
+    const seconds = Number(time) / (unit === 's' ? 1 : 1000);
+    return { ...readReport({ name, tap, problem, stderr: ended.stderr }), name, tap, seconds };
+  });
+  return { whole: readReport(ended), files };
+}

@@ -10,7 +10,7 @@ import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 
 const IDLE_MS = Number(process.env['CONCLAVE_TEST_IDLE_MS'] ?? 60_000);
 
-if (isMainThread && /\.test\.m?js$/.test(process.argv[1] ?? '')) {
+if (isMainThread && /(\.test\.m?js|batch-process\.js)$/.test(process.argv[1] ?? '')) {
   const { t: file } = await import('tap');
   // After the import, because loading tap's own source maps would slow down every test file.
   process.setSourceMapsEnabled(process.env['CONCLAVE_TEST_SOURCE_MAPS'] === '1');

@@ -2,6 +2,7 @@
  * Intercepts this process's file operations in one directory. A test can fail any of them, decide
  * when background calls run, and find leaked descriptors. Syncs are skipped, because they are slow.
  */
+// Own process: this module replaces the functions of `node:fs`.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
