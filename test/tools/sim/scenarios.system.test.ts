@@ -1,7 +1,8 @@
 /**
- * Runs a few seeds of every scenario, and checks that each catches one injected bug. The larger
- * batches that reach the rare states are in separate files.
+ * Checks that the system suite runs seeds of every scenario, and that each catches an injected bug.
+ * Most scenarios have their own file, with enough seeds to reach their rare states.
  */
+import { readFileSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
 import { HAS_REPEATS } from '../../repeats.js';
@@ -10,18 +11,18 @@ file.setTimeout(0);
 
 const DURATION_MICROS = 5_000_000;
 
-/** How many seeds are run, and a bug that one of the first twenty sees. */
-const BATCHES: Readonly<Record<string, readonly [seeds: number, bug: string]>> = {
-  'exactly-once': [30, 'adds-twice'],
-  mapreduce: [15, 'reports-before-rename'],
+/** The number of seeds to run here or the file that runs them, and a bug that an early seed finds. */
+const BATCHES: Readonly<Record<string, readonly [seedsOrFile: number | string, bug: string]>> = {
+  'exactly-once': ['simulate', 'adds-twice'],
+  mapreduce: ['mapreduce', 'reports-before-rename'],
   pipeline: [30, 'acknowledges-early'],
-  raft: [10, 'A3-vote-before-disk'],
-  kv: [8, 'F7-sessions-not-saved'],
-  redis: [6, 'I4-numbered-executed-again'],
+  raft: ['raft', 'A3-vote-before-disk'],
+  kv: ['kv', 'F7-sessions-not-saved'],
+  redis: ['redis', 'I4-numbered-executed-again'],
   shards: [2, 'J2-early-copy'],
   servers: [4, 'D13-old-disk-serves'],
-  remote: [6, 'keeps-silent-server'],
-  entries: [4, 'watch-repeats-change'],
+  remote: ['remote', 'keeps-silent-server'],
+  entries: ['entries', 'watch-repeats-change'],
 };
 
 for (const scenario of SCENARIOS) {
@@ -29,11 +30,17 @@ for (const scenario of SCENARIOS) {
   const run = (seed: number, more = {}) =>
     simulate({ scenario, seed, durationMicros: DURATION_MICROS, ...more });
 
-  test(`${scenario.name}: ${seeds} seeds keep every invariant under all faults`, (t) => {
-    t.ok(seeds > 0, 'it has a batch');
-    for (let seed = 1; seed <= seeds; seed++) t.same(run(seed).violations, [], `SEED=${seed}`);
-    t.end();
-  });
+  if (typeof seeds === 'string') {
+    test(`${scenario.name}: ${seeds}.system.test.ts runs its seeds`, async (t) => {
+      const source = readFileSync(new URL(`${seeds}.system.test.js`, import.meta.url), 'utf8');
+      t.match(source, `'${scenario.name}'`);
+    });
+  } else {
+    test(`${scenario.name}: ${seeds} seeds keep every invariant under all faults`, async (t) => {
+      t.ok(seeds > 0, 'it has a batch');
+      for (let seed = 1; seed <= seeds; seed++) t.same(run(seed).violations, [], `SEED=${seed}`);
+    });
+  }
 
   // In the system suite, `all-bugs.system.test.ts` injects bugs into every scenario.
   if (!HAS_REPEATS) continue;
