@@ -1,7 +1,22 @@
-/** Builds earlier releases from the git history, and keeps the builds in `dist/releases`. */
+/**
+ * Builds earlier releases from the git history into `dist/releases`. The user's cache folder keeps a
+ * copy of each build for other clones.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { envWithCertificates } from '../extra-certificates.js';
 
@@ -18,6 +33,9 @@ export type Release = keyof typeof COMMITS;
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** It is inside the project, so that the release finds our `node_modules`. */
 const RELEASES = join(ROOT, 'dist', 'releases');
+const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'conclave-releases');
+/** The number of builds of each release in the cache. A build takes about 40 MB. */
+const CACHED_BUILDS_MAX = 3;
 const SOURCES = ['machines', 'actors', 'src', 'build', 'tsconfig.json', 'package.json'];
 /** A release bundles this development dependency. */
 const LUA = 'wasmoon-lua5.1';
@@ -34,37 +52,69 @@ export const skip: string | false =
 /** Returns the path of a built file of the release, such as `src/index.js`. */
 export function previousRelease(file: string, release: Release = '0.1.1'): string {
   const folder = join(RELEASES, COMMITS[release]);
-  if (!existsSync(folder)) build(folder, COMMITS[release]);
+  if (!existsSync(folder)) install(folder, COMMITS[release]);
   return join(folder, 'dist', file);
 }
 
-function build(folder: string, commit: string): void {
-  mkdirSync(RELEASES, { recursive: true });
-  const cwd = mkdtempSync(`${folder}-`);
-  const env = envWithCertificates();
-  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd, env });
+function install(folder: string, commit: string): void {
+  // A build contains code from our packages, and depends on the steps in this file.
+  const inputs = [join(ROOT, 'package-lock.json'), fileURLToPath(import.meta.url)];
+  const hash = createHash('sha256').update(inputs.map((path) => readFileSync(path)).join());
+  const cached = join(CACHE, commit, hash.digest('hex'));
+  const copy = (from: string) => (to: string) => {
+    cpSync(from, to, { recursive: true, verbatimSymlinks: true });
+  };
+  if (existsSync(cached)) {
+    createFolder(folder, copy(cached));
+    return;
+  }
+  createFolder(folder, (cwd) => build(cwd, commit));
   try {
-    execFileSync('git', ['archive', '-o', join(cwd, 'sources.tar'), commit, ...SOURCES], {
-      cwd: ROOT,
-    });
-    run('tar', '-xf', 'sources.tar');
-    const missing = missingDependencies(cwd);
-    if (missing.length > 0) {
-      // In a folder without the release's manifest, npm installs only the named packages.
-      run('npm', 'install', '--prefix', 'packages', ...INSTALL_FLAGS, ...missing);
-      renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
-    }
-    const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
-    run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
-    for (const script of BUILD_SCRIPTS) {
-      if (existsSync(join(cwd, 'build', script))) run(process.execPath, `build/${script}`);
-    }
-    renameSync(cwd, folder);
+    createFolder(cached, copy(folder));
+    removeOldEntries(dirname(cached));
+  } catch {
+    // Without a writable cache, the next clone builds the release again.
+  }
+}
+
+/** Creates a folder atomically, because test files in other processes may want it too. */
+function createFolder(folder: string, fill: (temporary: string) => void): void {
+  mkdirSync(dirname(folder), { recursive: true });
+  const temporary = mkdtempSync(`${folder}-`);
+  try {
+    fill(temporary);
+    renameSync(temporary, folder);
   } catch (error) {
-    // Another test file may have finished the same build first.
     if (!existsSync(folder)) throw error;
   } finally {
-    rmSync(cwd, { recursive: true, force: true });
+    rmSync(temporary, { recursive: true, force: true });
+  }
+}
+
+/** Clones with different packages have different entries, so the newest few are kept. */
+function removeOldEntries(folder: string): void {
+  const paths = readdirSync(folder).map((name) => join(folder, name));
+  paths.sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
+  for (const path of paths.slice(CACHED_BUILDS_MAX)) rmSync(path, { recursive: true });
+}
+
+function build(cwd: string, commit: string): void {
+  const env = envWithCertificates();
+  const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd, env });
+  const archive = join(cwd, 'sources.tar');
+  execFileSync('git', ['archive', '-o', archive, commit, ...SOURCES], { cwd: ROOT });
+  run('tar', '-xf', 'sources.tar');
+  rmSync(archive);
+  const missing = missingDependencies(cwd);
+  if (missing.length > 0) {
+    // In a folder without the release's manifest, npm installs only the named packages.
+    run('npm', 'install', '--prefix', 'packages', ...INSTALL_FLAGS, ...missing);
+    renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
+  }
+  const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
+  run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
+  for (const script of BUILD_SCRIPTS) {
+    if (existsSync(join(cwd, 'build', script))) run(process.execPath, `build/${script}`);
   }
 }
 
