@@ -13,12 +13,7 @@ export { mapReduce } from './services/mapreduce/job/job.js';
 export { recover } from './services/recovery/recover.js';
 export { startServer } from './services/redis/index.js';
 export { restore, verifyBackup } from './store/backup/restore.js';
-export type { LogRecord } from './store/telemetry/log.js';
-export {
-  startTelemetry,
-  type Telemetry,
-  type TelemetryOptions,
-} from './store/telemetry/telemetry.js';
+export { startTelemetry } from './store/telemetry/telemetry.js';
 export { simulate } from './tools/sim/simulate.js';
 
 // File tracers, as in a standalone build of Next.js, do not know that Node.js loads this instead.

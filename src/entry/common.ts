@@ -73,6 +73,8 @@ export type {
 export type { BackupInfo } from '../store/backup/backup-file.js';
 export type { RestoreOptions, VerifyOptions } from '../store/backup/restore.js';
 export type { BackupDestination } from '../store/backup/save-backup.js';
+export type { LogRecord } from '../store/telemetry/log.js';
+export type { Telemetry, TelemetryOptions } from '../store/telemetry/telemetry.js';
 export {
   type CheckOptions,
   type CheckResult,

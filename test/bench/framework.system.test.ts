@@ -166,7 +166,7 @@ test('bench: the JSON report describes the machine', async (t) => {
   const document = JSON.parse(written.join(''));
   t.match(document.machine, { cpu: String, cores: Number, memoryGB: Number, system: String });
   t.match(document.versions, { node: process.versions.node, xstate: /^5\./ });
-  t.match(document.benchmarks, [{ name: 'step', seed: 1, runs: 1, rows: [{ unit: 'µs' }] }]);
+  t.match(document.benchmarks, [{ name: 'step', seed: 1, runs: 1, rows: { 0: { unit: 'µs' } } }]);
 });
 
 test('bench statistics: even counts, percentiles by rank, and empty samples', async (t) => {

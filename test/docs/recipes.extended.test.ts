@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { Clerk } from '../../src/index.js';
 import { askServer } from '../../src/services/redis/admin/admin-client.js';
-import { Fleet, until } from '../store/bootstrap/fleet.js';
+import { Fleet } from '../store/bootstrap/fleet.js';
 import { open } from '../store/remote/servers.js';
+import { until } from '../until.js';
 import { ROOT } from './documents.js';
 import { examplesOf } from './examples.js';
 

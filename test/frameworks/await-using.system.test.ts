@@ -2,7 +2,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import ts from 'typescript';
-import { ActorSystem, RaftCluster, startDurable, startStore, visualize } from '../../src/index.js';
+import {
+  ActorSystem,
+  RaftCluster,
+  startDurable,
+  startStore,
+  visualize,
+} from '../../src/entry/lazy.js';
 import { ROOT } from '../installation/forms.js';
 import { machines } from '../store/remote/orders.js';
 

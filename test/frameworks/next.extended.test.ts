@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import tap, { type Test, test } from 'tap';
 import { packBuild, ROOT, run } from '../installation/forms.js';
-import { freePorts, until } from '../store/bootstrap/fleet.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
+import { until } from '../until.js';
 
 const PNPM = 'pnpm@12.31.0';
 const WEBPACK = 'webpack@5.114.4';

@@ -1,4 +1,5 @@
 /** Runs each project of `examples/` with its documented command, in a copy of the working tree. */
+// Own process: it passes ports to the examples in its environment.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,8 +8,9 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { envWithCertificates } from '../extra-certificates.js';
 import { HAS_REPEATS } from '../repeats.js';
-import { freePorts, until } from '../store/bootstrap/fleet.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
+import { until } from '../until.js';
 import { commitWorkingTree, copyInstallation, run } from './forms.js';
 
 file.setTimeout(0);

@@ -14,8 +14,9 @@ import { t as file, type Test, test } from 'tap';
 import { shardOf } from '../../actors/durable/protocol.js';
 import { getOrAdd } from '../../actors/get-or-add.js';
 import { ROOT } from '../docs/documents.js';
-import { Fleet, freePorts, until } from '../store/bootstrap/fleet.js';
+import { Fleet, freePorts } from '../store/bootstrap/fleet.js';
 import { conclave } from '../tools/cli/child.js';
+import { until } from '../until.js';
 
 file.setTimeout(0);
 

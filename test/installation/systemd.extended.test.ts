@@ -10,7 +10,8 @@ import {
 } from '../../src/runtime/gateway/make-certificates.js';
 import { ROOT } from '../libraries/install.js';
 import { WireClient } from '../services/redis/wire-client.js';
-import { askOn, freePorts, ServerProcess, until } from '../store/bootstrap/fleet.js';
+import { askOn, freePorts, ServerProcess } from '../store/bootstrap/fleet.js';
+import { until } from '../until.js';
 
 file.setTimeout(0);
 

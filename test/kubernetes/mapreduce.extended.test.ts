@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { until } from '../store/bootstrap/fleet.js';
 import { BOOKS, outputOf } from '../tools/cli/workshop.js';
+import { until } from '../until.js';
 import { type RunningScript, skip, TestCluster } from './cluster/cluster.js';
 import { buildNodeImage, imageFolder } from './cluster/image.js';
 

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { startStore } from '../../src/index.js';
+import { startStore } from '../../src/entry/lazy.js';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
 import { blocksUnder } from '../docs/procedures.js';
 import { IMAGE, skip, TestCluster } from './cluster/cluster.js';

@@ -5,8 +5,9 @@ import type { Test } from 'tap';
 import type { MeasuredServer } from '../../src/store/topology/server-report.js';
 import { commandsUnder } from '../docs/procedures.js';
 import { WireClient } from '../services/redis/wire-client.js';
-import { ask, type Fleet, until } from '../store/bootstrap/fleet.js';
+import { ask, type Fleet } from '../store/bootstrap/fleet.js';
 import { conclave, MAIN } from '../tools/cli/child.js';
+import { until } from '../until.js';
 import { Load } from './load.js';
 import { previousRelease, type Release } from './previous-release.js';
 

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
 import type { KvStore, StoreOptions } from '../../src/index.js';
-import { freePorts, until } from '../store/bootstrap/fleet.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave } from '../tools/cli/child.js';
+import { until } from '../until.js';
 import { previousRelease, skip } from './previous-release.js';
 
 file.setTimeout(0);
@@ -21,7 +22,7 @@ type Release = 'old' | 'new';
 
 function moduleOf(release: Release): string {
   if (release === 'old') return pathToFileURL(previousRelease('src/index.js')).href;
-  return new URL('../../src/index.js', import.meta.url).href;
+  return new URL('../../src/entry/lazy.js', import.meta.url).href;
 }
 
 /** Returns functions that start a server, and the log lines of all servers. */

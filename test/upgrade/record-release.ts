@@ -15,8 +15,9 @@ import { run } from '../installation/forms.js';
 import { LONG, order, range, TEN_YEARS_MS } from '../runtime/storage/released-contents.js';
 import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
 import { WireClient } from '../services/redis/wire-client.js';
-import { ServerProcess, until } from '../store/bootstrap/fleet.js';
+import { ServerProcess } from '../store/bootstrap/fleet.js';
 import { MAIN } from '../tools/cli/child.js';
+import { until } from '../until.js';
 import { COMMITS } from './previous-release.js';
 import { currentApi, formatApi } from './public-api.js';
 

@@ -1,5 +1,6 @@
 import { t as file, test } from 'tap';
-import { ask, Fleet, until } from '../store/bootstrap/fleet.js';
+import { ask, Fleet } from '../store/bootstrap/fleet.js';
+import { until } from '../until.js';
 import { NAMES } from './cluster.js';
 import { previousRelease, skip } from './previous-release.js';
 import { upgradeFrom } from './rolling.js';

@@ -1,7 +1,7 @@
 /** In release 0.2.0, `server.store` exposed internal classes. Their members must keep working. */
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
-import { startServer } from '../../src/index.js';
+import { startServer } from '../../src/entry/lazy.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { previousRelease, skip } from './previous-release.js';
 

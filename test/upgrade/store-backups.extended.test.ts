@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
-import { type KvStore, restore, startStore } from '../../src/index.js';
+import { type KvStore, restore, startStore } from '../../src/entry/lazy.js';
 import { previousRelease, skip } from './previous-release.js';
 import { checkRevisions } from './revisions.js';
 

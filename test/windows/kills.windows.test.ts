@@ -1,7 +1,7 @@
 /** Logs and snapshots on Windows, where an open file blocks renaming and deletion. */
 import { join } from 'node:path';
 import { test } from 'tap';
-import { startStore } from '../../src/index.js';
+import { startStore } from '../../src/entry/lazy.js';
 import { pathsBelow } from '../paths-below.js';
 import { killWriter } from '../runtime/system/writer-kills.js';
 

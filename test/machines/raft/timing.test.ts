@@ -56,7 +56,7 @@ test('raft: a node that detects silence late campaigns as soon as it has picked 
   const late = deliver({ type: 'electionTimer', now: 400_000, draw: 100_000 });
   t.same(late.effects, [{ type: 'setTimer', timer: 'election', delayMicros: 1 }]);
   const over = deliver({ type: 'electionTimer', now: 400_001, draw: 7 });
-  t.match(over.effects, [{ type: 'send', message: { type: 'preVote' } }]);
+  t.match(over.effects[0], { type: 'send', message: { type: 'preVote' } });
 });
 
 test('raft: the timer is reset when the deadline moves earlier, at boot and later', async (t) => {

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { t as file, test } from 'tap';
 import type { ServerEvent } from '../../../src/index.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { ECHO, pairOf, serverOf } from './pair.js';
 

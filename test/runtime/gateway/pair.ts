@@ -1,6 +1,6 @@
 /** Two connected test servers. Each is an actor system with a gateway. */
 import type { Test } from 'tap';
-import { ActorSystem, type ActorSystemOptions, type ServerEvent } from '../../../src/index.js';
+import { ActorSystem, type ActorSystemOptions, type ServerEvent } from '../../../src/entry/lazy.js';
 
 export const HERE = '127.0.0.1:0';
 export const ECHO = new URL('../../fixtures/echo-actor.js', import.meta.url);

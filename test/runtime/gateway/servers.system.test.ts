@@ -8,7 +8,7 @@ import { t as file, type Test, test } from 'tap';
 import type { Envelope } from '../../../actors/ports.js';
 import type { ActorSystem, SystemEvent } from '../../../src/index.js';
 import { cutting } from '../../cut-streams.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { Authority, NO_OPENSSL } from './certificates.js';
 import { ECHO, pairOf, serverOf } from './pair.js';
 import { wireTap } from './wire-tap.js';

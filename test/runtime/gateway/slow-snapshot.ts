@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import { Replicas } from '../../../src/store/replicas/replicas.js';
 import { SingleGroupLayout } from '../../../src/store/topology/group-layout.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { serverOf } from './pair.js';
 import { clientOf, replicaOf, spawnReplica } from './replica.js';
 import { wireTap } from './wire-tap.js';

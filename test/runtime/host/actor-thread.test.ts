@@ -4,6 +4,7 @@ import { ActorThread } from '../../../src/runtime/host/actor-thread.js';
 import type { RunningThread } from '../../../src/runtime/host/actor-thread-pool.js';
 import { Cell } from '../../../src/runtime/host/cell.js';
 import type { FromThread, ThreadBoot } from '../../../src/runtime/host/control-protocol.js';
+import { until } from '../../until.js';
 
 const SPECS = [{ name: 'a', module: 'nowhere' }];
 
@@ -136,7 +137,7 @@ test('actor thread: every restart waits until the previous incarnation has fully
   await new Promise((resolve) => setTimeout(resolve, 20));
   t.equal(pool.threads.length, 2, 'the supervisor’s restart, its pause long over');
   pool.last.end();
-  while (pool.threads.length < 3) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until(() => pool.threads.length >= 3);
   const over = cell.kill();
   pool.last.end();
   await over;

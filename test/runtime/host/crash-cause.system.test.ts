@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { ActorSystem, startReplicated } from '../../../src/index.js';
+import { ActorSystem, startReplicated } from '../../../src/entry/lazy.js';
 
 file.setTimeout(0);
 

@@ -4,6 +4,7 @@ import { StateSampler } from '../../../src/runtime/host/state-sampler.js';
 import { ThreadObserver } from '../../../src/runtime/host/thread-observer.js';
 import type { ThreadRouter } from '../../../src/runtime/router/thread-router.js';
 import { type EventBatch, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
+import { until } from '../../until.js';
 
 test('thread observer: the next batch waits until the previous one has been consumed', async (t) => {
   const router = { observer: undefined } as ThreadRouter;
@@ -26,12 +27,12 @@ test('thread observer: the next batch waits until the previous one has been cons
   t.equal(router.observer, observer);
   t.equal(observer.numberOfNext(), 3 * 2 ** 32 + 1, 'unique in the system');
   note('first');
-  while (batches.length < 1) await sleep(5);
+  await until(() => batches.length >= 1);
   note('second');
   await sleep(150);
   t.equal(batches.length, 1, 'the first is still on its way');
   isTaken = true;
-  while (batches.length < 2) await sleep(5);
+  await until(() => batches.length >= 2);
   isTaken = true;
   note('third');
   observer.stop();

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
-import { ActorSystem } from '../../../src/index.js';
+import { ActorSystem } from '../../../src/entry/lazy.js';
 import { TaskPool } from '../../../src/runtime/host/task-pool.js';
 
 file.setTimeout(0);
 
 const run = promisify(execFile);
-const LIBRARY = new URL('../../../src/index.js', import.meta.url).href;
+const LIBRARY = new URL('../../../src/entry/lazy.js', import.meta.url).href;
 const ECHO = new URL('../../fixtures/echo-actor.js', import.meta.url);
 
 const PROGRAM = `

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { startStore } from '../../../src/services/kv/start-store.js';
 import { diskSpaceReader } from '../../../src/store/replicas/disk-space.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 
 const POOL_THREADS = Number(process.env['UV_THREADPOOL_SIZE'] ?? 4);
 

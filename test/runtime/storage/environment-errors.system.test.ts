@@ -5,10 +5,11 @@ import fs, { chownSync, closeSync, mkdirSync, openSync, readdirSync, statSync } 
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { recover, restore, startStore } from '../../../src/index.js';
+import { recover, restore, startStore } from '../../../src/entry/lazy.js';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
-import { ask, freePorts, until } from '../../store/bootstrap/fleet.js';
+import { ask, freePorts } from '../../store/bootstrap/fleet.js';
 import { MAIN } from '../../tools/cli/child.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 

@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { recover } from '../../../src/index.js';
+import { recover } from '../../../src/entry/lazy.js';
 import { ask } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
 

@@ -2,9 +2,9 @@
 import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { type SystemEvent, startStore } from '../../../src/index.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { type SystemEvent, startStore } from '../../../src/entry/lazy.js';
 import { served } from '../../tools/cli/served.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 

@@ -3,10 +3,11 @@
 import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { RaftCluster, startServer, startStore } from '../../../src/index.js';
+import { RaftCluster, startServer, startStore } from '../../../src/entry/lazy.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
-import { ask, Fleet, until } from '../../store/bootstrap/fleet.js';
+import { ask, Fleet } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 

@@ -11,10 +11,10 @@ import {
   startDurable,
   startReplicated,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
 import { LONG, order, range } from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';

@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { startStore } from '../../../src/index.js';
+import { startStore } from '../../../src/entry/lazy.js';
 
 file.setTimeout(0);
 

@@ -6,7 +6,7 @@ import {
   startReplicated,
   startServer,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { refuseMisspelt } from '../../../src/runtime/support/misspelt.js';
 
 test('options: a typo is refused with a suggestion before anything starts', async (t) => {

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
-import { setTimeout } from 'node:timers/promises';
 import { test } from 'tap';
+import { until } from '../../until.js';
 import { scene, UNRULY } from './host-actors.js';
 
 const MEBIBYTE = 1024 * 1024;
@@ -10,7 +10,7 @@ test('host: an idle actor deletes its obsolete segments once the disk has space'
   const { system, tell, ask } = await scene(t, { dataDir });
   const untilOneSegment = async () => {
     const names = () => readdirSync(dataDir, { recursive: true, encoding: 'utf8' });
-    while (names().filter((it) => it.endsWith('.log')).length !== 1) await setTimeout(10);
+    await until(() => names().filter((it) => it.endsWith('.log')).length === 1);
   };
   await system.spawn({ name: 'a', module: UNRULY });
   await ask('a', 'write', 1, MEBIBYTE);

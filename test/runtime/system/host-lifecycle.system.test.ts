@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
+import { until } from '../../until.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
 
 file.setTimeout(0);
@@ -100,7 +101,7 @@ test('host: a failed spawn reports its cause and frees the name', async (t) => {
   });
   t.notOk(events.some((e) => e.type === 'exited' && e.restartInMs !== undefined));
   await system.spawn({ name: 'a', module: UNRULY });
-  t.match(await ask('a', 'ping'), ['a']);
+  t.match(await ask('a', 'ping'), ['a', Number]);
   t.match(await rejection(system.spawn({ name: 'watcher', module: UNRULY })), {
     code: 'NAME_IN_USE',
   });
@@ -253,7 +254,7 @@ test('host: spawns and kills at any instant leak no thread or port', async (t) =
   }
   t.ok(portCount() <= before.ports && threadCount() <= before.threads);
   await system.close();
-  while (portCount() > 0) await new Promise((resolve) => setTimeout(resolve, 20));
+  await until(() => portCount() <= 0);
 });
 
 /** Threads of this process as the system counts them; 0 where it does not say. */

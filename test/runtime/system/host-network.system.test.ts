@@ -253,5 +253,5 @@ test('host: a full mailbox drops and counts', async (t) => {
   while (arrived() < count) await system.stats('a');
   const [stats] = (await system.stats('a')).actors;
   t.equal(stats?.droppedCount, network.counters('watcher', 'a').refused);
-  t.match(await ask('a', 'ping'), ['a'], 'it keeps running');
+  t.match(await ask('a', 'ping'), ['a', Number], 'it keeps running');
 });

@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { t as file, test } from 'tap';
-import { startServer } from '../../../src/index.js';
+import { startServer } from '../../../src/entry/lazy.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
 import { makeClientCertificate } from '../../../src/runtime/gateway/make-certificates.js';
 import { askPlace } from '../../../src/runtime/gateway/questions.js';

@@ -10,6 +10,7 @@ import {
   unpackEvents,
 } from '../../../src/runtime/trace/event-ring.js';
 import type { TraceBody, TraceEvent } from '../../../src/runtime/trace/record.js';
+import { until } from '../../until.js';
 
 const NAMES = ['alice', 'bob'];
 const nameOf = (id: number): string | undefined => NAMES[id];
@@ -140,7 +141,7 @@ test('event hub: events of several threads are merged in order, with late ones l
   hub.take(batch(1_000_010, 1_000_030));
   hub.take(batch(1_000_005, 1_000_020, 5_000_000));
   now = 2_000_000;
-  while (received.length < 4) await new Promise((resolve) => setTimeout(resolve, 5));
+  await until(() => received.length >= 4);
   hub.take(batch(1_000_007));
   hub.close();
   hub.take(batch(6_000_000));

@@ -226,7 +226,7 @@ test('spawn: a warning reports a record with many copies of the context', async 
   const warnings = t.capture(process, 'emitWarning', () => {});
   const ref = await create(createMachine({ context: {}, on: { add: spawning(() => toggle()) } }));
   await Promise.all(Array.from({ length: 21 }, () => ref.send({ type: 'add' })));
-  t.match(warnings(), [{ args: [/'toggle'.*copy of the context.*define the logic once/] }]);
+  t.match(warnings.args(), [[/'toggle'.*copy of the context.*define the logic once/, Object]]);
 });
 
 class Money {

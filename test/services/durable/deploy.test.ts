@@ -155,7 +155,8 @@ test('a dry run changes nothing, and queries are right before the sweep', async 
     examples: [{ code: 'INCOMPATIBLE', id: 'bad' }],
   });
   const renamed = await old.checkDeploy({ machines: { cart: cart({}) } });
-  t.match(renamed, { total: 2, broken: 2, examples: [{ message: /no machine 'm'/ }] });
+  const missing = { message: /no machine 'm'/ };
+  t.match(renamed, { total: 2, broken: 2, examples: [missing, missing] });
   t.same((await old.count('m')).states, { open: 2 });
   await old.close();
   const durable = await startDurable({ ...store, ...next });

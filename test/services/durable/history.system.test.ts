@@ -4,8 +4,9 @@ import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import { createMachine } from 'xstate';
 import { connectDurable, type Durable, startDurable } from '../../../src/entry/durable.js';
-import { restore } from '../../../src/index.js';
-import { freePorts, until } from '../../store/bootstrap/fleet.js';
+import { restore } from '../../../src/entry/lazy.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { previousRelease, skip } from '../../upgrade/previous-release.js';
 
 file.setTimeout(0);

@@ -7,7 +7,8 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { freePorts, until } from '../../store/bootstrap/fleet.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { type AccountContext, HOLD_MS, type OrderContext } from './shop-machines.js';
 import type { Methods } from './shop-server.js';
 

@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { startDurable } from '../../../src/entry/durable.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 
 test('the sweep reaches an instance whose process closed right after creating it', async (t) => {
   const options = { dataDir: t.testdir(), attach: true, replicas: 1, leaseMs: 200 };

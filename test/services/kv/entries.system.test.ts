@@ -10,7 +10,7 @@ import {
   restore,
   startKvServer,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { open, startServers } from '../../store/remote/servers.js';
 
 file.setTimeout(0);

@@ -1,5 +1,6 @@
 import { t as file, test } from 'tap';
 import { startKvServer, startReplicated, startStore } from '../../../src/services/kv/index.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 
@@ -76,13 +77,13 @@ test('store: locks are exclusive, expire and have increasing tokens; an election
   t.ok(next.token > short.token, 'the lock ended by itself');
   t.equal(await short.renew(), false, 'a holder that was late has lost the lock');
 
-  for (let isRenewed = false; !isRenewed; ) {
-    const it = await a.election('renewed').campaign({ value: 'a', ttlMs: 600 });
-    await pause(900);
-    // If the machine stalled for that long, losing the leadership is correct.
-    isRenewed = it.isLeading;
-    await it.resign();
-  }
+  const renewed = await a.election('renewed').campaign({ value: 'a', ttlMs: 9000 });
+  const expiry = async () => (await b.lock('renewed').holder())?.untilMicros ?? 0;
+  const firstExpiry = await expiry();
+  await until(async () => (await expiry()) !== firstExpiry);
+  t.ok((await expiry()) > firstExpiry, 'a leader renews its lock in the background');
+  t.equal(renewed.isLeading, true);
+  await renewed.resign();
 
   const one = await a.election('boss').campaign({ value: 'a', ttlMs: 60_000 });
   t.same(await b.election('boss').leader(), { value: 'a', token: one.token });
@@ -92,7 +93,7 @@ test('store: locks are exclusive, expire and have increasing tokens; an election
   t.ok(two.token > one.token);
   t.equal(one.isLeading, false);
   for (const node of store.nodes) store.network.cut('client-2', node);
-  while (!two.signal.aborted) await pause(10);
+  await until(() => two.signal.aborted);
   t.same(await a.election('boss').leader(), { value: 'b', token: two.token }, 'it stops in time');
   const stop = new AbortController();
   const never = a.election('boss').campaign({ value: 'a', ttlMs: 600, signal: stop.signal });
@@ -203,7 +204,7 @@ for (const shards of [undefined, 2]) {
     const free = async (bytes: number): Promise<void> => {
       freeBytes = bytes;
       const before = told.length;
-      while (told.length === before) await pause(20);
+      await until(() => told.length !== before);
     };
     for (const key of ['a', 'b']) await clerk.put(key, '1');
     const lock = await clerk.lock('l').acquire();

@@ -162,6 +162,19 @@ test('lock: a misspelt option is refused', async (t) => {
   );
 });
 
+test('election: a renewal extends the leadership beyond its first TTL', async (t) => {
+  const store = new CutStore();
+  const clock = clockOf(t);
+  const held = await new Lock('a', store.context()).acquire({ ttlMs: 600_000 });
+  clock.pass(300_000);
+  const leadership = new Leadership(held, 'me', 600_000);
+  await store.nextSent();
+  await setImmediate();
+  clock.pass(400_000);
+  t.equal(leadership.isLeading, true);
+  await leadership.resign();
+});
+
 test('election: a renewal that arrives after the leadership has ended is released', async (t) => {
   const store = new CutStore();
   const election = new Election('a', store.context());

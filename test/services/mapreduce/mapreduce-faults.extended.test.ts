@@ -7,6 +7,7 @@ import { mapReduce } from '../../../src/services/mapreduce/job/job.js';
 import type { JobControl, MapReduceOptions } from '../../../src/services/mapreduce/options.js';
 import * as earlyExit from '../../fixtures/mapreduce/early-exit.js';
 import * as slow from '../../fixtures/mapreduce/slow.js';
+import { until } from '../../until.js';
 import { fixture, lines, prepare, sequential } from './mapreduce-jobs.js';
 
 file.setTimeout(0);
@@ -96,10 +97,6 @@ function statOf(pid: number): string[] {
   } catch {
     return [];
   }
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
 const proc = existsSync('/proc/self/stat') ? {} : { skip: 'there is no /proc' };

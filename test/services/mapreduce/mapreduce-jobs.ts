@@ -40,6 +40,7 @@ export function prepare(t: Test, app: string | URL, more: Partial<MapReduceOptio
   mkdirSync(base, { recursive: true });
   const out = join(base, 'out');
   process.env['MAPREDUCE_TEST_MARKS'] = join(base, 'marks');
+  t.teardown(() => delete process.env['MAPREDUCE_TEST_MARKS']);
   return { out, options: { app, out, taskTimeoutMs: WAIT_MS_MAX, reduces: 10, ...more, inputs } };
 }
 

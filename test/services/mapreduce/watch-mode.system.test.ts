@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { mapReduce } from '../../../src/index.js';
+import { mapReduce } from '../../../src/entry/lazy.js';
 import { scratchDirectory } from './engine.js';
 
 const APP = `
@@ -11,6 +11,7 @@ const APP = `
 test('a job with a module runs under node --watch', async (t) => {
   // Watch mode sets this variable. Child processes then report each module to their parent.
   process.env['WATCH_REPORT_DEPENDENCIES'] = '1';
+  t.teardown(() => delete process.env['WATCH_REPORT_DEPENDENCIES']);
   const folder = scratchDirectory(t);
   const [app, input, out] = [join(folder, 'app.mjs'), join(folder, 'in'), join(folder, 'out')];
   writeFileSync(app, APP);

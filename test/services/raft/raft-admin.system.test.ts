@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { RaftCluster } from '../../../src/index.js';
+import { RaftCluster } from '../../../src/entry/lazy.js';
 import { PATIENT } from './raft-systems.js';
 
 /** This node leads in that term, so any later leader has a different term. */

@@ -17,7 +17,7 @@ import {
   startServer,
   startStore,
   verifyBackup,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { unpackReleased } from '../../runtime/storage/released-data.js';
 import { copyDirectory, filesOf } from '../../store/backup/directories.js';
 import { conclave } from '../../tools/cli/child.js';

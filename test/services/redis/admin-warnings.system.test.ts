@@ -1,6 +1,6 @@
 /** An admin command that lowers fault tolerance says so. */
 import { t as file, test } from 'tap';
-import { startServer } from '../../../src/index.js';
+import { startServer } from '../../../src/entry/lazy.js';
 import { ask } from '../../store/bootstrap/fleet.js';
 import { conclave } from '../../tools/cli/child.js';
 

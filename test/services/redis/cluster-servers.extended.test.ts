@@ -5,7 +5,8 @@ import { Cluster } from 'ioredis';
 import { createCluster } from 'redis';
 import { t as file, test } from 'tap';
 import { isInstalled } from '../../../bench/systems/installed.js';
-import { ask, Fleet, until } from '../../store/bootstrap/fleet.js';
+import { ask, Fleet } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 

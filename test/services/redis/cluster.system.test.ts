@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { t as file, test } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
 import { checkLinearizable, models, type Operation } from '../../../src/tools/checker/public.js';
+import { until } from '../../until.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
@@ -110,7 +111,7 @@ test('cluster: the history of clients is linearizable while shards move', { skip
   /** Waits until the clients have received more replies. */
   const progress = async (more: number): Promise<void> => {
     const wanted = history.length + more;
-    while (history.length < wanted) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until(() => history.length >= wanted);
   };
   await progress(50);
   await change('move 11 1');

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { t as file, type Test, test } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
 import { blocksUnder, runCommand } from '../../docs/procedures.js';
-import { until } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { whyNoRedis } from './differential/servers.js';
 import { type Connected, redisIn } from './redis-process.js';
 import { WireClient } from './wire-client.js';

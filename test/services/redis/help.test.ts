@@ -9,7 +9,11 @@ test('HELP: each container command lists all its subcommands', (t) => {
     for (const name of spec.subcommands.keys()) {
       t.ok(name === 'help' || told.has(name.toUpperCase()), `${spec.name} ${name}`);
     }
-    t.match(helpOf(spec), [/^[A-Z]+ <subcommand> /, String, /^ {4}/], spec.name);
+    t.match(
+      (helpOf(spec) as string[]).slice(0, 3),
+      [/^[A-Z]+ <subcommand> /, String, /^ {4}/],
+      spec.name,
+    );
   }
   t.end();
 });

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { startServer } from '../../../src/index.js';
+import { startServer } from '../../../src/entry/lazy.js';
 
 test('serve: a new store has one group, or two in cluster mode, and keeps them', async (t) => {
   const groupsOf = async (options: object): Promise<number> => {

@@ -1,6 +1,7 @@
 import { t as file, test } from 'tap';
 import { packageVersion } from '../../../src/runtime/platform/package-version.js';
 import { startServer } from '../../../src/services/redis/index.js';
+import { until } from '../../until.js';
 import { asArray, type Shown, WireClient } from './wire-client.js';
 
 file.setTimeout(0);
@@ -126,15 +127,21 @@ test('Redis server: the commands of a connection', async (t) => {
   t.equal(await client.ask('SET', 'short', 'x', 'EX', '1000'), 'OK');
   const keyspace = /role:master\r\n(.*\r\n)*db0:keys=\d+,expires=1,/;
   t.match(await client.ask('INFO'), keyspace);
-  t.match(await client.ask('COMMAND', 'INFO', 'get'), [['get', 2, ['readonly', 'fast'], 1, 1, 1]]);
+  t.same(await client.ask('COMMAND', 'INFO', 'get'), [
+    ['get', 2, ['readonly', 'fast'], 1, 1, 1, ['@read', '@string', '@fast'], [], [], []],
+  ]);
   t.same(await client.ask('COMMAND', 'GETKEYS', 'MSET', 'a', '1', 'b', '2'), ['a', 'b']);
   t.equal(await client.ask('CLUSTER', 'KEYSLOT', 'foo{bar}'), 5061);
-  t.match(await client.ask('CLUSTER', 'SLOTS'), [[0, 16_383, ['127.0.0.1', server.port]]]);
+  t.match(await client.ask('CLUSTER', 'SLOTS'), [
+    [0, 16_383, ['127.0.0.1', server.port, String, []]],
+  ]);
   t.match(await client.ask('CLUSTER', 'INFO'), /^cluster_enabled:0\r\ncluster_state:ok\r\n/);
   t.equal(await client.ask('READONLY'), 'OK');
   t.equal(await client.ask('WAIT', '2', '0'), 2);
   const status = JSON.parse(String(await client.ask('CONCLAVE.STATUS')));
-  t.match(status, { groups: [{ group: 1, replicas: [{ node: 'g1n1' }, {}, {}] }, { group: 2 }] });
+  t.match(status, {
+    groups: [{ group: 1, replicas: [{ node: 'g1n1' }, Object, Object] }, { group: 2 }],
+  });
   const other = open();
   t.equal(await other.ask('PING'), 'PONG');
   const id = String(await other.ask('CLIENT', 'ID'));
@@ -247,7 +254,7 @@ test('Redis server: a client that disconnects leaks no connection or request', a
     return Number(connected) + Number(inFlight);
   };
   // This client and its question, which has no request to the store.
-  while ((await clients()) > 1 + 1) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until(async () => (await clients()) <= 1 + 1);
   t.pass('nothing is left of them');
   watcher.close();
 });

@@ -56,8 +56,8 @@ test('slow scripts: FUNCTION STATS names the function', async (t) => {
   await runner.ask('FUNCTION', 'LOAD', LIBRARY);
   runner.send('FCALL f 0 x\r\n');
   const [statistics, killed] = await whenBusy(other, ['FUNCTION STATS', 'FUNCTION KILL']);
-  const running = ['name', 'f', 'command', ['FCALL', 'f', '0', 'x'], 'duration_ms'];
-  t.match(statistics, ['running_script', running, 'engines']);
+  const running = ['name', 'f', 'command', ['FCALL', 'f', '0', 'x'], 'duration_ms', Number];
+  t.match(statistics, ['running_script', running, 'engines', Array]);
   t.equal(killed, 'OK');
 });
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { holdBackgroundCalls } from '../../runtime/storage/background-calls.js';
-import { ask, ServerProcess, until } from '../../store/bootstrap/fleet.js';
+import { ask, ServerProcess } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);

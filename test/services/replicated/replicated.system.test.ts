@@ -3,6 +3,7 @@ import { encode } from '../../../actors/codec/positional.js';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import { startReplicated } from '../../../src/services/kv/index.js';
 import { PlainMachine, resultOf } from '../../../src/services/replicated/plain-machine.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 
@@ -49,7 +50,7 @@ test('replicated: a bank that loses no money, whatever happens to its replicas',
   ]);
   await new Promise((resolve) => setTimeout(resolve, 300));
   bank.network.heal();
-  while (moved <= 50) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until(() => moved > 50);
   isOver = true;
   await Promise.all(tellers);
   for (const error of refused) t.match(error, { code: 'APP', message: /has \d+, not \d+/ });

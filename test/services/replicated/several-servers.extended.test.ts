@@ -12,7 +12,8 @@ import {
   startStore,
 } from '../../../src/services/kv/index.js';
 import { Authority, NO_OPENSSL } from '../../runtime/gateway/certificates.js';
-import { freePorts, until } from '../../store/bootstrap/fleet.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 

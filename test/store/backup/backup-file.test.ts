@@ -126,5 +126,5 @@ test('restore: it warns if the clock is behind the time of the backup', async (t
   const from = Readable.from([encoder.begin(header), encoder.shard(), ...encoder.end()]);
   const warnings = t.capture(process, 'emitWarning');
   await restore({ from, dataDir: join(t.testdir(), 'data') });
-  t.match(warnings.args(), [[/clock .* is behind .*2200-01-01/]]);
+  t.match(warnings.args(), [[/clock .* is behind .*2200-01-01/, { code: 'CONCLAVE_CLOCK' }]]);
 });

@@ -15,7 +15,7 @@ import {
   startServer,
   startStore,
   startTelemetry,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { CodeRecord } from '../../../src/services/replicated/code-record.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
@@ -274,6 +274,7 @@ test('recover: durable groups from different moments exchange messages again', a
   t.match(report?.warnings, [
     /were sent, but their effects are lost/,
     /steps that sent them are lost/,
+    /groups are not kept/,
   ]);
   await using bank = await startBank({ dataDir });
   await t.resolves(totalAfterRound(bank));

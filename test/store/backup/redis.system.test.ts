@@ -9,13 +9,14 @@ import { t as file, type Test, test } from 'tap';
 import { decodeBackupQuery } from '../../../actors/rsm/backup-protocol.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
-import { type RedisServerOptions, restore, startServer } from '../../../src/index.js';
+import { type RedisServerOptions, restore, startServer } from '../../../src/entry/lazy.js';
 import { RedisServer } from '../../../src/services/redis/server/serve-redis.js';
 import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
 import { BackupReader, verifyFile } from '../../../src/store/backup/backup-file.js';
 import { type BackupSubject, backUp } from '../../../src/store/backup/take-backup.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { conclave } from '../../tools/cli/child.js';
+import { until } from '../../until.js';
 
 file.setTimeout(0);
 
@@ -124,7 +125,7 @@ test('restore: keys, expiry times and functions are kept, and versions only grow
   const info = await old.server.backup(from);
   t.match(info, { content: 'redis', shards: 8, sizeBytes: statSync(from).size });
   t.equal(statSync(from).mode & 0o777, 0o600);
-  while ((await old.wire.ask('EXISTS', 'brief')) === 1) await delay(20);
+  await until(async () => (await old.wire.ask('EXISTS', 'brief')) !== 1);
   /** Rewrites an old key, a new key and a key of an unused database, and returns the versions. */
   const versionsIn = async (wire: WireClient): Promise<number[]> => {
     const versions: number[] = [];

@@ -10,12 +10,13 @@ import {
   startReplicated,
   startServer,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import type { MeasuredServer } from '../../../src/store/topology/server-report.js';
 import { readStoreLayout } from '../../../src/store/topology/sharded-layout.js';
 import { commandsUnder, runCommand } from '../../docs/procedures.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, askOn, freePorts, ServerProcess, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, askOn, freePorts, ServerProcess } from './fleet.js';
 
 file.setTimeout(0);
 

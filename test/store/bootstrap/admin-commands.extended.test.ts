@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import type { ServerReport } from '../../../src/store/topology/server-report.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 

@@ -1,7 +1,8 @@
 /** Keeps a running server from storing a new layout, as a full disk does. */
 import { mkdirSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Fleet, type ServerProcess, until } from './fleet.js';
+import { until } from '../../until.js';
+import type { Fleet, ServerProcess } from './fleet.js';
 
 /** Resolves with a function that lets the server store layouts again. */
 export async function blockLayout(fleet: Fleet, name: string): Promise<() => Promise<void>> {

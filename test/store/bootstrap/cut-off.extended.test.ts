@@ -5,7 +5,7 @@ import { t as file, type Test, test } from 'tap';
 import { enterOwnNetwork } from '../../own-network.js';
 import { NO_OPENSSL } from '../../runtime/gateway/certificates.js';
 import { masterOfRedisPy, whyNoRedisPy } from '../../services/redis/redis-py.js';
-import { until } from './fleet.js';
+import { until } from '../../until.js';
 import { Machines, NAMES, type Name, PASSWORD as password } from './machines.js';
 
 const skip = enterOwnNetwork() || NO_OPENSSL || whyNoRedisPy();

@@ -5,7 +5,8 @@ import { t as file, test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import type { ServerReport } from '../../../src/store/topology/server-report.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 import { Writers } from './writers.js';
 
 file.setTimeout(0);

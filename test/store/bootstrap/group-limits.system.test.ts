@@ -8,9 +8,10 @@ import {
   startReplicated,
   startServer,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, freePorts, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, freePorts } from './fleet.js';
 
 file.setTimeout(0);
 

@@ -1,7 +1,8 @@
 /** Health checks and status output while servers start and stop. */
 import { t as file, test } from 'tap';
 import { conclave } from '../../tools/cli/child.js';
-import { Fleet, freePorts, ServerProcess, until } from './fleet.js';
+import { until } from '../../until.js';
+import { Fleet, freePorts, ServerProcess } from './fleet.js';
 
 file.setTimeout(0);
 

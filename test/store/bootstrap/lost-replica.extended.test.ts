@@ -1,7 +1,8 @@
 /** A replica that lost its disk has forgotten its votes, so it must never run again. */
 import { t as file, test } from 'tap';
 import { type Shown, WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 

@@ -3,7 +3,8 @@ import { rmSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import type { ServerReport } from '../../../src/store/topology/server-report.js';
 import { conclave } from '../../tools/cli/child.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { enterOwnNetwork } from '../../own-network.js';
 import { NO_OPENSSL } from '../../runtime/gateway/certificates.js';
-import { until } from './fleet.js';
+import { until } from '../../until.js';
 import { Machines } from './machines.js';
 import { Writers } from './writers.js';
 

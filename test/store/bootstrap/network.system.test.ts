@@ -5,7 +5,7 @@
 import { t as file, test } from 'tap';
 import { enterOwnNetwork } from '../../own-network.js';
 import { NO_OPENSSL } from '../../runtime/gateway/certificates.js';
-import { until } from './fleet.js';
+import { until } from '../../until.js';
 import { Machines, NAMES } from './machines.js';
 import { Writers } from './writers.js';
 

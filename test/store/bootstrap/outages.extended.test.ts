@@ -4,7 +4,8 @@ import { t as file, type Test, test } from 'tap';
 import { askPlace } from '../../../src/runtime/gateway/questions.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, freePorts, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet, freePorts } from './fleet.js';
 import { Writers } from './writers.js';
 
 file.setTimeout(0);

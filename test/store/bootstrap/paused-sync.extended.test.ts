@@ -5,7 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { holdBackgroundCalls } from '../../runtime/storage/background-calls.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 

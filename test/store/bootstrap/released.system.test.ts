@@ -4,7 +4,8 @@ import { t as file, test } from 'tap';
 import type { ServerReport } from '../../../src/store/topology/server-report.js';
 import { unpackReleased } from '../../runtime/storage/released-data.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from './fleet.js';
 import { Writers } from './writers.js';
 
 file.setTimeout(0);

@@ -5,7 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, freePorts, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet, freePorts } from './fleet.js';
 
 export const NAMES = ['a', 'b', 'c'] as const;
 const HOST = '127.0.0.1';

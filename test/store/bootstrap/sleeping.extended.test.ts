@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { t as file, test } from 'tap';
 import { enterOwnNetwork } from '../../own-network.js';
 import { NO_OPENSSL } from '../../runtime/gateway/certificates.js';
-import { until } from './fleet.js';
+import { until } from '../../until.js';
 import { Machines, NAMES, type Name } from './machines.js';
 
 const skip = enterOwnNetwork() || NO_OPENSSL;

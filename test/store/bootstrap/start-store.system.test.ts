@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startStore } from '../../../src/index.js';
+import { startStore } from '../../../src/entry/lazy.js';
 import { freePorts } from './fleet.js';
 
 file.setTimeout(0);

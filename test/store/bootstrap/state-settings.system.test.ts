@@ -2,8 +2,9 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { startStore } from '../../../src/index.js';
-import { freePorts, until } from './fleet.js';
+import { startStore } from '../../../src/entry/lazy.js';
+import { until } from '../../until.js';
+import { freePorts } from './fleet.js';
 
 file.setTimeout(0);
 

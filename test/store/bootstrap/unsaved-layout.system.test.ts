@@ -1,7 +1,8 @@
 /** A server joins while another cannot store the new layout, as on a full disk. */
 import { t as file, test } from 'tap';
+import { until } from '../../until.js';
 import { blockLayout } from './block-layout.js';
-import { ask, Fleet, until } from './fleet.js';
+import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { t as file, type Test, test } from 'tap';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask as askAt, Fleet, type ServerProcess, until } from './fleet.js';
+import { until } from '../../until.js';
+import { ask as askAt, Fleet, type ServerProcess } from './fleet.js';
 
 file.setTimeout(0);
 

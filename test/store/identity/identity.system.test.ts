@@ -4,7 +4,8 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { conclave } from '../../tools/cli/child.js';
-import { ask, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask, freePorts, ServerProcess } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
 

@@ -1,7 +1,8 @@
 /** A follower's data directory is replaced by a copy that was taken while the follower ran. */
 import { cpSync, lstatSync } from 'node:fs';
 import { t as file, test } from 'tap';
-import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
 

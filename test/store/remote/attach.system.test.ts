@@ -3,7 +3,7 @@ import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } fro
 import { join } from 'node:path';
 import { test } from 'tap';
 import { createMachine } from 'xstate';
-import { connectDurable, startDurable, startStore } from '../../../src/index.js';
+import { connectDurable, startDurable, startStore } from '../../../src/entry/lazy.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import { VERSION_FILE } from '../../../src/runtime/storage/data-directory.js';
 import { readAttachPort } from '../../../src/store/remote/attach-port.js';

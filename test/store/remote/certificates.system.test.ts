@@ -1,7 +1,7 @@
 import { copyFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { connectDurable } from '../../../src/index.js';
+import { connectDurable } from '../../../src/entry/lazy.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
 import { makeClientCertificate } from '../../../src/runtime/gateway/make-certificates.js';
 import { parsePlace } from '../../../src/runtime/gateway/place.js';

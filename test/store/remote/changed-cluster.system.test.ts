@@ -9,7 +9,7 @@ import {
   restore,
   startDurable,
   startStore,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { open, startServers } from './servers.js';
 

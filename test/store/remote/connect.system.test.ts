@@ -2,11 +2,12 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { connectDurable, connectStore, startTelemetry } from '../../../src/index.js';
+import { connectDurable, connectStore, startTelemetry } from '../../../src/entry/lazy.js';
 import { clientFrame, TO_SERVER } from '../../../src/store/remote/client-protocol.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { conclave } from '../../tools/cli/child.js';
-import { Fleet, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { Fleet, freePorts, ServerProcess } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { open, startServers } from './servers.js';
 

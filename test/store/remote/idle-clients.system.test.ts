@@ -1,10 +1,11 @@
 import { type Test, test } from 'tap';
-import { connectStore } from '../../../src/index.js';
+import { connectStore } from '../../../src/entry/lazy.js';
 import type { ClientAcceptor } from '../../../src/runtime/gateway/client-tunnel.js';
 import { KV_CONTENT } from '../../../src/services/kv/kv-content.js';
 import { clientFrame, TO_SERVER } from '../../../src/store/remote/client-protocol.js';
 import { ownStore } from '../../../src/store/remote/shared-store.js';
-import { freePorts, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { freePorts } from '../bootstrap/fleet.js';
 
 const PING = Buffer.from(clientFrame(TO_SERVER, { type: 'ping' }));
 

@@ -1,5 +1,5 @@
 import { type Test, test } from 'tap';
-import { type StoreOptions, startDurable, startStore } from '../../../src/index.js';
+import { type StoreOptions, startDurable, startStore } from '../../../src/entry/lazy.js';
 import type { Transport } from '../../../src/runtime/gateway/transport.js';
 import { Durable } from '../../../src/services/durable/api/start-durable.js';
 import { DURABLE_CONTENT } from '../../../src/services/durable/durable-content.js';
@@ -10,7 +10,7 @@ import { CALL_BYTES_MAX, CALLS_MAX } from '../../../src/store/remote/client-prot
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { type Handshake, ServerConnection } from '../../../src/store/remote/server-connection.js';
 import { ownOrAttach, type SharedContent } from '../../../src/store/remote/shared-store.js';
-import { until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
 import { machines } from './orders.js';
 
 const MIB = 2 ** 20;

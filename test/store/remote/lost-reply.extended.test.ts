@@ -1,8 +1,9 @@
 /** A write is committed, its reply is lost, and the client retries after other clients' traffic. */
 import { type Test, test } from 'tap';
-import { connectStore, type KvStore, startStore } from '../../../src/index.js';
+import { connectStore, type KvStore, startStore } from '../../../src/entry/lazy.js';
 import { wireTap } from '../../runtime/gateway/wire-tap.js';
-import { freePorts, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { freePorts } from '../bootstrap/fleet.js';
 
 const UNKNOWN = { code: 'TIMEOUT', message: /session expired.*may have taken effect/ };
 

@@ -1,7 +1,12 @@
 /** Starts a cluster of key/value stores in the test's process, and connects clients to it. */
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { connectStore, type KvStore, type StoreOptions, startStore } from '../../../src/index.js';
+import {
+  connectStore,
+  type KvStore,
+  type StoreOptions,
+  startStore,
+} from '../../../src/entry/lazy.js';
 import { freePorts } from '../bootstrap/fleet.js';
 
 /** The server at index `n` has the name `s<n>`, and a data directory of that name in `folder`. */

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { startStore } from '../../../src/services/kv/start-store.js';
-import { until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
 
 const MB = 1024 * 1024;
 

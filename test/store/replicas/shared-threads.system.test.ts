@@ -7,7 +7,8 @@ import { startStore } from '../../../src/services/kv/index.js';
 import { pairOf } from '../../runtime/gateway/pair.js';
 import { holdBackgroundCalls } from '../../runtime/storage/background-calls.js';
 import { type Shown, WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from '../bootstrap/fleet.js';
 import { KEY_OF_1, KEY_OF_2 } from '../topology/two-keys.js';
 
 file.setTimeout(0);

@@ -13,7 +13,7 @@ import {
   startServer,
   startStore,
   startTelemetry,
-} from '../../../src/index.js';
+} from '../../../src/entry/lazy.js';
 import {
   makeAuthority,
   makeServerCertificate,
@@ -21,7 +21,8 @@ import {
 import { Lifecycle } from '../../../src/store/replicas/lifecycle.js';
 import { type CheckedReplicas, ReplicaHealth } from '../../../src/store/replicas/replica-health.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask } from '../bootstrap/fleet.js';
 import { sumIn, valuesIn } from './scrape.js';
 
 file.setTimeout(0);

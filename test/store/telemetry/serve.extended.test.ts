@@ -14,7 +14,8 @@ import {
 import { ROOT } from '../../docs/documents.js';
 import { blocksUnder, commandsUnder } from '../../docs/procedures.js';
 import { conclave } from '../../tools/cli/child.js';
-import { ask, Fleet, freePorts, ServerProcess, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet, freePorts, ServerProcess } from '../bootstrap/fleet.js';
 import { sumIn, valuesIn } from './scrape.js';
 
 file.setTimeout(0);

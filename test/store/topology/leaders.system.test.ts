@@ -1,8 +1,9 @@
 /** Leader balancing between real servers. */
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startStore } from '../../../src/index.js';
-import { freePorts, until } from '../bootstrap/fleet.js';
+import { startStore } from '../../../src/entry/lazy.js';
+import { until } from '../../until.js';
+import { freePorts } from '../bootstrap/fleet.js';
 
 file.setTimeout(0);
 

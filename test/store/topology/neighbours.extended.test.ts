@@ -6,7 +6,8 @@ import { t as file, test } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
 import { holdBackgroundCalls } from '../../runtime/storage/background-calls.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { ask, Fleet, until } from '../bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ask, Fleet } from '../bootstrap/fleet.js';
 import { KEY_OF_1, KEY_OF_2 } from './two-keys.js';
 
 file.setTimeout(0);

@@ -40,7 +40,7 @@ test('bench: lists the benchmarks, and rejects unknown names before measuring', 
     conclave(['bench', 'reads', '--option', 'clients=7000']),
   ]);
   t.match(list, { code: 0, stderr: '', stdout: /^step +the cost of an event/m });
-  t.match(JSON.parse(json.stdout), { benchmarks: [{ name: 'step' }] });
+  t.match(JSON.parse(json.stdout), { benchmarks: { 0: { name: 'step' } } });
   t.match(name, {
     code: 2,
     stdout: '',

@@ -4,8 +4,9 @@ import { type Test, test } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { connectDurable, instanceRef, startDurable } from '../../../src/entry/durable.js';
 import { scratchDirectory } from '../../services/mapreduce/engine.js';
-import { Fleet, until } from '../../store/bootstrap/fleet.js';
+import { Fleet } from '../../store/bootstrap/fleet.js';
 import { makeCertificates } from '../../store/remote/processes.js';
+import { until } from '../../until.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
 

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
+import { until } from '../../until.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
 import { BOOKS, outputOf, workshop } from './workshop.js';
@@ -112,7 +113,7 @@ export const reduce = () => '';`,
   t.equal(killed.signal, 'SIGKILL');
   const pid = Number(readFileSync(join(cwd, 'begun'), 'utf8'));
   // If the process survives, this waits until the test times out.
-  while (isAlive(pid)) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until(() => !isAlive(pid));
   t.notOk(isAlive(pid));
 });
 

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
-import { startServer, verifyBackup } from '../../../src/index.js';
+import { startServer, verifyBackup } from '../../../src/entry/lazy.js';
 import { conclave, MAIN } from './child.js';
 
 file.setTimeout(0);

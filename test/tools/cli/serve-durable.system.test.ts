@@ -2,9 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { test } from 'tap';
 import { assign, createMachine, fromPromise } from 'xstate';
-import { connectDurable, startTelemetry } from '../../../src/index.js';
-import { Fleet, freePorts, until } from '../../store/bootstrap/fleet.js';
+import { connectDurable, startTelemetry } from '../../../src/entry/lazy.js';
+import { Fleet, freePorts } from '../../store/bootstrap/fleet.js';
 import { sumIn, valuesIn } from '../../store/telemetry/scrape.js';
+import { until } from '../../until.js';
 import { conclave } from './child.js';
 
 function fail(): never {
@@ -57,7 +58,7 @@ test('serve --durable', async (t) => {
     const migrate = `export const migrate = {
       cart: ({ context }) => (console.log('migrating'), { value: 'active', context }),
     };`;
-    t.match(await check(renamed), { code: 1, total: 3, broken: 3, examples: [{ id: '1' }] });
+    t.match(await check(renamed), { code: 1, total: 3, broken: 3, examples: { 0: { id: '1' } } });
     t.match(await check(renamed + migrate, 'cart'), { code: 0, total: 1, upgraded: 1, broken: 0 });
     t.match(await check('process.exit(0)'), { error: { code: 'INPUT' } });
     t.equal((await caller.get('cart', '1').send({ type: 'add' })).value, 'open');

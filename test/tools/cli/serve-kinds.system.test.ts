@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { test } from 'tap';
-import { connectDurable, connectStore } from '../../../src/index.js';
+import { connectDurable, connectStore } from '../../../src/entry/lazy.js';
 import { ask, Fleet, freePorts, ServerProcess } from '../../store/bootstrap/fleet.js';
 import { machines } from '../../store/remote/orders.js';
 import { conclave } from './child.js';

@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { until } from '../../until.js';
 import { conclave } from '../cli/child.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 
@@ -17,7 +18,7 @@ test(
     t.teardown(() => stop());
     const browser = await openBrowser(t);
     const waitFor = async (pattern: RegExp): Promise<string> => {
-      while (!pattern.test(said)) await new Promise((resolve) => setTimeout(resolve, 50));
+      await until(() => pattern.test(said));
       return pattern.exec(said)?.[1] ?? '';
     };
     const page = await openPage(t, browser, await waitFor(/live in the visualizer: (\S+)/));

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { type Test, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
+import { until } from '../../until.js';
 import { served } from '../cli/served.js';
 import { inChromium, openBrowser, openPage, PAGE } from '../viz/chromium.js';
 
@@ -19,8 +20,8 @@ async function watched(t: Test, ...more: readonly string[]) {
 const TOLD = { state: 'attached' } as const;
 
 /** Playwright's own way would need `eval`, which the page forbids. */
-async function until(page: Page, expression: string): Promise<void> {
-  while (!(await page.evaluate(expression))) await page.waitForTimeout(50);
+function untilInPage(page: Page, expression: string): Promise<void> {
+  return until(() => page.evaluate(expression));
 }
 
 test('live page: see a leader, kill it, see the next one', inChromium, async (t) => {
@@ -133,7 +134,7 @@ test('live page: shows message contents and the consistency verdict', inChromium
   await leader.click();
   await page.keyboard.press('k');
   await page.locator(`.node.leader[data-actor^="g1"]:not([data-actor="${name}"])`).waitFor();
-  await until(page, 'conclave.player.histories.kv.length > 60');
+  await untilInPage(page, 'conclave.player.histories.kv.length > 60');
   await page.getByRole('button', { name: 'Check linearizability' }).click();
   await page.locator('#tab-figures').click();
   await page.locator('.verdict', { hasText: /kv: \d+ operations, linearizable/ }).waitFor();

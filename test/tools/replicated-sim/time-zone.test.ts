@@ -1,3 +1,4 @@
+// Own process: it replaces `Date` and `Intl`.
 import { test } from 'tap';
 import { fakeGlobals } from '../../../src/tools/replicated-sim/fake-globals.js';
 import { TimeZone } from '../../../src/tools/replicated-sim/time-zone.js';

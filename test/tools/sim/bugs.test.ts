@@ -70,8 +70,8 @@ test('injected bugs: a retired bug or scenario is accepted with a warning', (t) 
   t.equal(retired.traceHash, simulate(options).traceHash, 'nothing is injected');
   t.same(simulate({ scenario: 'fuzzers/node', seed: 1 }).violations, []);
   t.match(warnings.args(), [
-    [/'B9-looks-from-the-start' is retired/],
-    [/'drills.node' is retired/],
+    [/'B9-looks-from-the-start' is retired/, { code: 'CONCLAVE_RETIRED' }],
+    [/'drills.node' is retired/, { code: 'CONCLAVE_RETIRED' }],
   ]);
   t.end();
 });

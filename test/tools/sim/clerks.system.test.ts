@@ -1,3 +1,4 @@
+// Own process: it replaces the timers before the product loads.
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { virtualRandom } from './virtual-timers.js';

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { ActorSystem, visualize, writeTrace } from '../../../src/index.js';
+import { ActorSystem, visualize, writeTrace } from '../../../src/entry/lazy.js';
 import { type ChartModel, chartModel } from '../../../src/tools/charts/index.js';
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';

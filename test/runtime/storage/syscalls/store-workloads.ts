@@ -1,7 +1,7 @@
 /** Workloads that run whole stores, with their threads. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type KvStore, recover, restore, startStore } from '../../../../src/index.js';
+import { type KvStore, recover, restore, startStore } from '../../../../src/entry/lazy.js';
 import { openDiskLog } from '../../../../src/runtime/storage/disk-log.js';
 import { syncMarkOf } from '../../../../src/runtime/storage/sync-mark.js';
 import { agreeAfterPowerFailure } from '../../../../src/store/replicas/power-failure-recovery.js';

@@ -417,7 +417,7 @@ test('takeover: the retries during an outage do not accumulate timers', async (t
 test('takeover: a failed migration is reported', async (t) => {
   const { cluster, next } = await beforeTakeover();
   await deploy(cluster, next, { migrate: { m: boom } });
-  t.match(cluster.errors, [{ message: /boom/ }]);
+  t.match(cluster.errors[0], { message: /boom/ });
 });
 
 test('takeover: at cluster version 2, it uses only the operations of that version', async (t) => {
