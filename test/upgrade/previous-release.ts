@@ -27,6 +27,7 @@ export const COMMITS = {
   '0.1.1': 'ee09b06c',
   '0.2.0': '1916c732',
   '0.3.0': 'e779ca13',
+  '0.4.0': '97d1adbc',
 } as const;
 export type Release = keyof typeof COMMITS;
 
