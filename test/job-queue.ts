@@ -1,4 +1,4 @@
-/** Runs jobs a few at a time. The longest start first, so that no long job runs alone at the end. */
+/** Runs jobs a few at a time. The longest start first, so that none runs alone at the end. */
 
 export interface Job {
   readonly expectedSeconds: number;

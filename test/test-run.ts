@@ -13,7 +13,7 @@ import { COMPILED, nameOf, SILENT_MS, type Suite, suiteOf } from './suites.js';
  */
 const BATCH_SECONDS: Record<Suite, number> = {
   quick: 25,
-  system: 30,
+  system: 100,
   extended: 0,
   windows: 0,
   long: 0,

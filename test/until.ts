@@ -10,7 +10,7 @@ interface UntilOptions {
 }
 
 /**
- * Resolves when `isMet` returns true. At the deadline it rejects, also if a call of `isMet` is still
+ * Resolves when `isMet` returns true. At the deadline it rejects, also if a call of `isMet` is
  * pending. The error has the source of the condition, and the stack of the caller.
  */
 export async function until(

@@ -1,6 +1,6 @@
 /**
- * Builds earlier releases from the git history into `dist/releases`. The user's cache folder keeps a
- * copy of each build for other clones.
+ * Builds earlier releases from the git history into `dist/releases`. The user's cache folder keeps
+ * a copy of each build for other clones.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -1,3 +1,4 @@
+// Own process: it replaces `Date.now`.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';

@@ -4,7 +4,7 @@ import { ROOT } from '../../suites.js';
 
 /**
  * Returns 0 to 3: `BUG_QUARTER` if it is set, and otherwise a value from the number of commits. Any
- * four commits in a row therefore check all bugs. Sources without git history get the first quarter.
+ * four commits in a row therefore check all bugs. Without git, the result is 0.
  */
 export function bugQuarter(): number {
   const given = process.env['BUG_QUARTER'];

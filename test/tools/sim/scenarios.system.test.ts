@@ -11,7 +11,7 @@ file.setTimeout(0);
 
 const DURATION_MICROS = 5_000_000;
 
-/** The number of seeds to run here or the file that runs them, and a bug that an early seed finds. */
+/** The number of seeds to run here or the file that runs them, and a bug that is easy to find. */
 const BATCHES: Readonly<Record<string, readonly [seedsOrFile: number | string, bug: string]>> = {
   'exactly-once': ['simulate', 'adds-twice'],
   mapreduce: ['mapreduce', 'reports-before-rename'],
