@@ -167,7 +167,7 @@ test('election: a renewal extends the leadership beyond its first TTL', async (t
   const clock = clockOf(t);
   const held = await new Lock('a', store.context()).acquire({ ttlMs: 600_000 });
   clock.pass(300_000);
-  const leadership = new Leadership(held, 'me', 600_000);
+  const leadership = new Leadership(held, 'me', 600_000, store.context());
   await store.nextSent();
   await setImmediate();
   clock.pass(400_000);
