@@ -33,6 +33,7 @@ export const EXCEPTIONS = [
     names: ['Promise'],
     files: [
       'src/runtime/support/aborted.ts',
+      'src/runtime/support/promises.ts',
       'src/services/redis/requests/store.ts',
       'src/store/clients/base-client.ts',
       'src/store/remote/remote-store.ts',
