@@ -16,6 +16,9 @@ const SIMULATOR =
   /^(machines|actors|src\/tools\/(sim|labs|checker)|src\/services\/redis\/(store|lua))\//;
 /** The simulations of users' code run only in Node.js. */
 const NODE_SIMULATOR = /^src\/tools\/(durable|replicated)-sim\//;
+/** The simulator does not load these files. They order, store and trace the messages of threads. */
+const THREAD_PARTS =
+  /^src\/runtime\/(router\/(held-)?frames?\.|storage\/memory-|trace\/(event-ring|trace-file))/;
 /** The visualizer's imports must run in a browser, but need not be deterministic. */
 const VISUALIZER = /^src\/tools\/viz\//;
 
@@ -149,8 +152,8 @@ function* searchFile(file) {
   }
 }
 
-const simulated = loadedBy(SIMULATOR, NODE_SIMULATOR);
-const inBrowser = loadedBy(SIMULATOR, VISUALIZER);
+const simulated = loadedBy(SIMULATOR, NODE_SIMULATOR, THREAD_PARTS);
+const inBrowser = loadedBy(SIMULATOR, VISUALIZER, THREAD_PARTS);
 
 function findProblems() {
   const onlyInBrowser = [...inBrowser.keys()].filter((file) => !simulated.has(file));
