@@ -61,7 +61,9 @@ const quickTests: Job = {
     await runQuickTests('npm test -- --jobs 1');
     for (const folder of otherNodes) {
       const env = { ...process.env, PATH: folder + delimiter + process.env['PATH'] };
-      await runQuickTests(`node --version && npm test -- --jobs 1 ${repeated}`, env);
+      // If the folder had no `node`, the tests would pass with the default one.
+      const version = `"${folder}/node" --version`;
+      await runQuickTests(`${version} && npm test -- --jobs 1 ${repeated}`, env);
     }
   },
 };
