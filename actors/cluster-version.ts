@@ -5,7 +5,7 @@
  */
 
 /** The newest version that this release supports. A new store starts at this version. */
-export const CLUSTER_VERSION = 4;
+export const CLUSTER_VERSION = 5;
 
 /**
  * The version of releases 0.1.0 and 0.1.1. Every code path that exists only for a cluster at this
@@ -24,6 +24,12 @@ export const CLUSTER_VERSION_2 = 2;
  * an older one mentions this constant.
  */
 export const CLUSTER_VERSION_3 = 3;
+
+/**
+ * The version of release 0.4.0. Every code path that exists only for a cluster at this version or
+ * an older one mentions this constant.
+ */
+export const CLUSTER_VERSION_4 = 4;
 
 /** Whether servers and groups must poll: an earlier release announces no changes or elections. */
 export function mustPoll(clusterVersion: number): boolean {

@@ -1,8 +1,12 @@
 /**
- * The differences between the current protocol and those of releases 0.2.0 and 0.3.0. A
+ * The differences between the current protocol and those of earlier releases. A
  * host uses an older dialect until a rolling upgrade has replaced the last server of that release.
  */
-import { CLUSTER_VERSION_2, CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import {
+  CLUSTER_VERSION_2,
+  CLUSTER_VERSION_3,
+  CLUSTER_VERSION_4,
+} from '../../../actors/cluster-version.js';
 import { withEnvelope } from '../../../actors/durable/messages.js';
 import {
   COMMIT,
@@ -40,6 +44,8 @@ export interface Dialect {
   readonly listsOverdue: boolean;
   /** Whether shards keep the order of deploys. */
   readonly ordersDeploys: boolean;
+  /** Whether an operator can list the processes of each deploy, and roll a deploy back. */
+  readonly listsDeploys: boolean;
   /** Whether shards keep the jobs that wait for `concurrency`, so that any worker can take them. */
   readonly hasBacklogs: boolean;
   /** Returns the stored form of a message from the shard `from`. */
@@ -59,6 +65,7 @@ const CURRENT: Dialect = {
   listsOwned: true,
   listsOverdue: true,
   ordersDeploys: true,
+  listsDeploys: true,
   hasBacklogs: true,
   envelop: withEnvelope,
   commit: TRACKED_COMMIT,
@@ -66,8 +73,10 @@ const CURRENT: Dialect = {
   poll: TRACKED_POLL,
 };
 
+const RELEASE_0_4: Dialect = { ...CURRENT, listsDeploys: false };
+
 const RELEASE_0_3: Dialect = {
-  ...CURRENT,
+  ...RELEASE_0_4,
   undoesCalls: false,
   listsOwned: false,
   listsOverdue: false,
@@ -105,5 +114,6 @@ const RELEASE_0_2: Dialect = {
 export function dialectOf(ports: { clusterVersion(): number }): Dialect {
   const version = ports.clusterVersion();
   if (version <= CLUSTER_VERSION_2) return RELEASE_0_2;
-  return version <= CLUSTER_VERSION_3 ? RELEASE_0_3 : CURRENT;
+  if (version <= CLUSTER_VERSION_3) return RELEASE_0_3;
+  return version <= CLUSTER_VERSION_4 ? RELEASE_0_4 : CURRENT;
 }
