@@ -37,7 +37,7 @@ const STATUS = {
   USAGE: 400,
   NOT_FOUND: 404,
   FINISHED: 409,
-  EVENT_IGNORED: 409, // The order's state does not accept the event.
+  EVENT_IGNORED: 409, // The order's state does not accept the event, or the order has failed.
   LIMIT: 429,
   CLOSED: 503,
   INCOMPATIBLE: 503, // During a deploy, a new process must handle this request.

@@ -41,7 +41,7 @@ export const ERROR_CODES = {
   NOT_FOUND: 'The durable instance does not exist.',
   STEP_FAILED:
     'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
-  EVENT_IGNORED: 'The event of a strict send takes no transition in the durable instance.',
+  EVENT_IGNORED: 'A strict send takes no transition, or a failed durable instance ignores a send.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance does not fit the machine, or this process is outdated.',

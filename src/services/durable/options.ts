@@ -61,6 +61,8 @@ export interface MachineOptions<M extends Machines = Machines> {
   readonly upgradesPerSecond?: number;
   /** How long finished instances are kept, in general or per machine; default: forever. */
   readonly expireAfterMs?: number | { readonly [Name in keyof M]?: number };
+  /** The same for failed instances. `Infinity` keeps them; default: `expireAfterMs`. */
+  readonly expireFailedAfterMs?: number | { readonly [Name in keyof M]?: number };
   /** Keeps the recent steps of each instance, for `ref.history()`; default false. */
   readonly history?: boolean | HistoryOptions;
   /** A process that is silent for this long loses its jobs to other processes; default 5,000. */
@@ -94,6 +96,7 @@ export const MACHINE_OPTIONS: NamesOf<MachineOptions> = {
   migrate: 0,
   upgradesPerSecond: 0,
   expireAfterMs: 0,
+  expireFailedAfterMs: 0,
   history: 0,
   leaseMs: 0,
   maxAttempts: 0,
@@ -118,7 +121,7 @@ const MIB = 1024 * 1024;
 
 /** Throws `USAGE`. */
 export function settingsOf(options: MachineOptions): HostSettings {
-  const { machines, migrate = {}, expireAfterMs = {}, onError, onStep } = options;
+  const { machines, migrate = {}, onError, onStep } = options;
   if (Array.isArray(machines)) {
     throw usage(
       "the option 'machines' must be an object, not an array, because each instance is stored " +
@@ -156,10 +159,7 @@ export function settingsOf(options: MachineOptions): HostSettings {
   const migrations = perMachine('migrate', migrate, machines, 'a function', (it) => {
     return typeof it === 'function';
   });
-  const expiries =
-    typeof expireAfterMs === 'number'
-      ? Object.fromEntries(entries.map(([name]) => [name, expireAfterMs]))
-      : expireAfterMs;
+  const expireAfterMs = expiriesOf('expireAfterMs', options);
   const leaseMs = integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000);
   return {
     definitions: new Map(
@@ -175,9 +175,8 @@ export function settingsOf(options: MachineOptions): HostSettings {
         },
       ]),
     ),
-    expireAfterMs: perMachine('expireAfterMs', expiries, machines, 'a number from 0', (it) => {
-      return typeof it === 'number' && it >= 0;
-    }),
+    expireAfterMs,
+    expireFailedAfterMs: new Map([...expireAfterMs, ...expiriesOf('expireFailedAfterMs', options)]),
     history: historyOf(options.history ?? false),
     concurrency: concurrencyOf(options.concurrency ?? {}, actors),
     retries: retriesOf(options.retries ?? {}, actors),
@@ -191,6 +190,19 @@ export function settingsOf(options: MachineOptions): HostSettings {
     maxPending: integer('maxPending', options.maxPending ?? 100_000, 1, 100_000_000),
     maxRecordBytes: integer('maxRecordBytes', options.maxRecordBytes ?? MIB, 1, 4 * MIB),
   };
+}
+
+function expiriesOf(
+  option: 'expireAfterMs' | 'expireFailedAfterMs',
+  options: MachineOptions,
+): ReadonlyMap<string, number> {
+  const { machines, [option]: given = {} } = options;
+  const expiries =
+    typeof given === 'number'
+      ? Object.fromEntries(Object.keys(machines).map((name) => [name, given]))
+      : given;
+  const isDuration = (it: unknown): boolean => typeof it === 'number' && it >= 0;
+  return perMachine(option, expiries, machines, 'a number from 0', isDuration);
 }
 
 function repeatActionsOf({

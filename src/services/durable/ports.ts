@@ -56,6 +56,7 @@ export interface RetryPolicy extends NamedPromise {
 export interface HostSettings {
   readonly definitions: ReadonlyMap<string, Definition>;
   readonly expireAfterMs: ReadonlyMap<string, number>;
+  readonly expireFailedAfterMs: ReadonlyMap<string, number>;
   readonly concurrency: readonly ConcurrencyLimit[];
   readonly retries: readonly RetryPolicy[];
   readonly upgradesPerSecond: number;

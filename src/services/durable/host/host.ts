@@ -327,6 +327,7 @@ export class Host implements InstanceOwner {
       history: this.#settings.history,
       maxRecordBytes: this.#settings.maxRecordBytes,
       expireAfterMs: this.#settings.expireAfterMs.get(machineOf(key)) ?? Infinity,
+      expireFailedAfterMs: this.#settings.expireFailedAfterMs.get(machineOf(key)) ?? Infinity,
     });
     this.#active.set(key, instance);
     return instance;

@@ -31,9 +31,15 @@ export interface Receipt {
   readonly term: number;
 }
 
+/** How long the shard keeps an instance that is done, and one that has failed. */
+export interface Expiry {
+  readonly expireAfterMs: number;
+  readonly expireFailedAfterMs: number;
+}
+
 export function commitOf(
   host: LinkOwner,
-  { expireAfterMs, history }: DraftOptions & { readonly expireAfterMs: number },
+  { expireAfterMs, expireFailedAfterMs, history }: DraftOptions & Expiry,
   batch: Batch,
   checks: Pick<Commit, 'conflicts' | 'isRefusable' | 'beforeMicros'>,
 ): Commit {
@@ -42,8 +48,10 @@ export function commitOf(
   const isFinished = tree?.isFinished ?? false;
   let timerAtMicros = Infinity;
   let timerInMicros = Infinity;
-  if (isFinished) timerInMicros = Math.ceil(1000 * expireAfterMs);
-  else if (hold?.type === 'locked') timerInMicros = hold.forMicros;
+  if (isFinished) {
+    const hasFailed = tree?.snapshot.status === 'error';
+    timerInMicros = Math.ceil(1000 * (hasFailed ? expireFailedAfterMs : expireAfterMs));
+  } else if (hold?.type === 'locked') timerInMicros = hold.forMicros;
   else if (hold?.type === 'backoff') timerAtMicros = hold.untilMicros;
   else if (hold === undefined) {
     if (pending.length > 0) timerInMicros = 0;

@@ -27,14 +27,13 @@ import type { ActorTree } from '../xstate/actor-tree.js';
 import type { Observers } from '../xstate/observers.js';
 import { loadTree, saveTree } from '../xstate/record.js';
 import type { Call } from './calls.js';
-import type { Commit, Proposal, Receipt } from './commit.js';
+import type { Commit, Expiry, Proposal, Receipt } from './commit.js';
 import type { Draft } from './draft.js';
 import { loadUnchanged } from './outdated-host.js';
 import type { BatchOptions } from './steps.js';
 import { Subscribers } from './subscribers.js';
 
-export interface InstanceOptions extends BatchOptions {
-  readonly expireAfterMs: number;
+export interface InstanceOptions extends BatchOptions, Expiry {
   readonly observers: Observers;
 }
 

@@ -80,8 +80,8 @@ function compare(
   // The newer code may have a fix, so this host must not count or end a failure.
   let hasFailure = resumes || type === 'abandoned' || type === 'upgrade';
   try {
-    hasFailure ||=
-      Batch.run(options, view, tree, requests, 'postpone', Infinity).lifecycle.errors.length > 0;
+    const run = (): Batch => Batch.run(options, view, tree, requests, 'postpone', Infinity);
+    hasFailure ||= run().lifecycle.errors.some(({ code }) => code !== 'EVENT_IGNORED');
   } catch {
     hasFailure = true;
   }

@@ -104,7 +104,12 @@ export class Steps {
     const what = `the event '${event.type}'`;
     // A finished instance ignores the event. Its key stays unused, for a resend after `retry()`.
     if (tree.isFinished) {
-      return isStrict && { error: eventIgnored(key, what, tree.snapshot), ranActions: false };
+      const { snapshot } = tree;
+      if (isStrict) return { error: eventIgnored(key, what, snapshot), ranActions: false };
+      // The send resolves, so its caller may not notice that the event is lost.
+      if (snapshot.status === 'error')
+        this.lifecycle.errors.push(eventIgnored(key, what, snapshot));
+      return undefined;
     }
     this.hasEvents = true;
     const failure = draft.step(what, (it) => it.send(event), { isStrict });

@@ -220,8 +220,8 @@ test('promises: a rejection that no state handles is stored as the error', async
   t.match(await ref.getSnapshot(), { status: 'error', error: { message: 'boom' } });
   await ref.send({ type: 'late' });
   await cluster.advance(60_000);
-  t.equal(cluster.errors.length, 1, 'the failure is reported once');
-  t.match(cluster.errors[0], { code: 'INSTANCE_FAILED', cause: { message: 'boom' } });
+  const failure = { code: 'INSTANCE_FAILED', cause: { message: 'boom' } };
+  t.match(cluster.errors, [failure, { code: 'EVENT_IGNORED' }], 'each is reported once');
 });
 
 test('create: an instance whose context throws is not created', async (t) => {

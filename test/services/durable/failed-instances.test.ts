@@ -1,0 +1,76 @@
+/** The expiry of failed instances, and the events that they ignore. */
+import { test } from 'tap';
+import { deploy, errorCodes, GO, Jobs, outcomeOf, type Untyped, untyped } from './fixtures.js';
+import { TestCluster } from './test-cluster.js';
+
+/** Creates the instances `done` and `failed`. */
+async function finish(options: Untyped = {}) {
+  const cluster = new TestCluster();
+  const jobs = new Jobs();
+  const machineWith = (on: object) =>
+    untyped.setup({ actors: { charge: jobs.promise } }).createMachine({
+      initial: 'paying',
+      on: { go: {}, ...on },
+      states: {
+        paying: { invoke: { id: 'charge', src: 'charge', onDone: 'paid' } },
+        paid: { type: 'final' },
+      },
+    });
+  const process = await deploy(cluster, machineWith({}), options);
+  const done = await process.create('done');
+  jobs.resolve('paid');
+  const failed = await process.create('failed');
+  await failed.send(GO, { idempotencyKey: 'used' });
+  jobs.reject(new Error('down'));
+  await cluster.advance();
+  cluster.errors.length = 0;
+  return { cluster, jobs, done, failed, machineWith };
+}
+
+test('expireFailedAfterMs applies to failed instances, and defaults to expireAfterMs', async (t) => {
+  const expireAfterMs = 1_000;
+  for (const [options, ...expected] of [
+    [{ expireAfterMs }, 'NOT_FOUND', 'NOT_FOUND'],
+    [{ expireAfterMs, expireFailedAfterMs: {} }, 'NOT_FOUND', 'NOT_FOUND'],
+    [{ expireAfterMs, expireFailedAfterMs: Infinity }, 'NOT_FOUND', 'ok'],
+    [{ expireAfterMs, expireFailedAfterMs: { m: 1_001 } }, 'NOT_FOUND', 'ok'],
+    [{ expireFailedAfterMs: 1_000 }, 'ok', 'NOT_FOUND'],
+  ]) {
+    const { cluster, done, failed } = await finish(options);
+    await cluster.advance(1_000);
+    const outcomes = await Promise.all([done.send(GO), failed.send(GO)].map(outcomeOf));
+    t.same(outcomes, expected, JSON.stringify(options));
+  }
+  for (const expireFailedAfterMs of [-1, Number.NaN, '1', null, { other: 1 }]) {
+    await t.rejects(finish({ expireFailedAfterMs }), { code: 'USAGE', message: /^expireFailed/ });
+  }
+});
+
+test('a failed instance that is kept can be retried later, and then expires', async (t) => {
+  const options = { expireAfterMs: 1_000, expireFailedAfterMs: Infinity };
+  const { cluster, jobs, failed } = await finish(options);
+  await cluster.advance(60_000);
+  await failed.retry();
+  await cluster.advance();
+  jobs.resolve('paid');
+  await cluster.advance(999);
+  t.equal((await failed.send(GO)).status, 'done');
+  await cluster.advance(1);
+  await t.rejects(failed.send(GO), { code: 'NOT_FOUND' });
+});
+
+test('only a plain send that a failed instance ignores is reported, and only once', async (t) => {
+  const { cluster, done, failed, machineWith } = await finish();
+  await done.send(GO);
+  await failed.send(GO, { idempotencyKey: 'used' });
+  await t.rejects(failed.send(GO, { strict: true }), { code: 'EVENT_IGNORED' });
+  t.same(cluster.errors, []);
+  // A process without a cached record takes the step twice.
+  t.equal((await cluster.start(machineWith({})).get('failed').send(GO)).status, 'error');
+  t.match(cluster.errors, [
+    { code: 'EVENT_IGNORED', id: 'failed', message: /'go' because it has failed; call retry/ },
+  ]);
+  await deploy(cluster, machineWith({ added: {} }));
+  t.equal(await outcomeOf(failed.send(GO)), 'ok', 'an outdated process does not refuse the send');
+  t.equal(errorCodes(cluster).filter((it) => it === 'EVENT_IGNORED').length, 2);
+});
