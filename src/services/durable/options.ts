@@ -6,7 +6,7 @@ import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.j
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { Migrate } from './definition.js';
-import type { HostSettings } from './ports.js';
+import type { HostSettings, RetryPolicy } from './ports.js';
 import type { Creation } from './record/address.js';
 import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from './record/history.js';
 import { copyOf, warnOnce } from './record/values.js';
@@ -35,12 +35,15 @@ export type Machines = Readonly<Record<string, AnyStateMachine>>;
 export interface RetryOptions {
   /** The number of attempts, including the first, up to 1,000; default 3. */
   readonly maxAttempts?: number;
-  /** The delays between attempts; default: 1 s at first, doubling up to 60 s. */
-  readonly backoff?: {
-    readonly initialMs?: number;
-    readonly factor?: number;
-    readonly maxMs?: number;
-  };
+  /**
+   * The delays between attempts; default: 1 s at first, doubling up to 60 s. A function receives
+   * the number of the failed attempt, from 1, and its error. It returns the delay in milliseconds,
+   * or undefined for the default delay.
+   */
+  readonly backoff?:
+    | { readonly initialMs?: number; readonly factor?: number; readonly maxMs?: number }
+    // biome-ignore lint/suspicious/noExplicitAny: a promise may reject with any value.
+    | ((attempt: number, error: any) => number | undefined);
   /** An attempt that runs this long is aborted with a `TimeoutError`; default: no limit. */
   readonly timeoutMs?: number;
   /** If it returns false, the machine receives the error at once; default: retry all errors. */
@@ -116,7 +119,7 @@ const NAME_LENGTH_MAX = 256;
 export const ATTEMPTS_MAX = 100;
 const MIGRATE_TIMEOUT_MS_MIN = 1_000;
 /** The longest delay of `setTimeout`. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
+export const DELAY_MS_MAX = 2 ** 31 - 1;
 const MIB = 1024 * 1024;
 
 /** Throws `USAGE`. */
@@ -288,16 +291,29 @@ function retriesOf(
     if (typeof isRetryable !== 'function' || types.isAsyncFunction(isRetryable)) {
       throw usage(`${option}.isRetryable must be a synchronous function`);
     }
-    checkObject(`${option}.backoff`, backoff, '{ initialMs: 1000 }');
-    refuseMisspelt(`${option}.backoff`, backoff, { initialMs: 0, factor: 0, maxMs: 0 });
-    const { initialMs = 1_000, factor = 2, maxMs = Math.max(60_000, initialMs) } = backoff;
-    integer(`${option}.backoff.initialMs`, initialMs, 0, DELAY_MS_MAX);
-    integer(`${option}.backoff.maxMs`, maxMs, 0, DELAY_MS_MAX);
-    if (!Number.isFinite(factor) || factor < 1) {
-      throw usage(`${option}.backoff.factor must be a number from 1, not ${String(factor)}`);
-    }
-    return { name, logics, maxAttempts, initialMs, factor, maxMs, timeoutMs, isRetryable };
+    const delays = backoffOf(`${option}.backoff`, backoff);
+    return { name, logics, maxAttempts, ...delays, timeoutMs, isRetryable };
   });
+}
+
+/** A function keeps the default delays, which apply if it returns no valid delay. */
+function backoffOf(
+  option: string,
+  backoff: NonNullable<RetryOptions['backoff']>,
+): Pick<RetryPolicy, 'initialMs' | 'factor' | 'maxMs' | 'backoff'> {
+  if (typeof backoff === 'function') {
+    if (types.isAsyncFunction(backoff)) throw usage(`${option} must be a synchronous function`);
+    return { ...backoffOf(option, {}), backoff };
+  }
+  checkObject(option, backoff, '{ initialMs: 1000 }, or a function of the attempt and the error');
+  refuseMisspelt(option, backoff, { initialMs: 0, factor: 0, maxMs: 0 });
+  const { initialMs = 1_000, factor = 2, maxMs = Math.max(60_000, initialMs) } = backoff;
+  integer(`${option}.initialMs`, initialMs, 0, DELAY_MS_MAX);
+  integer(`${option}.maxMs`, maxMs, 0, DELAY_MS_MAX);
+  if (!Number.isFinite(factor) || factor < 1) {
+    throw usage(`${option}.factor must be a number from 1, not ${String(factor)}`);
+  }
+  return { initialMs, factor, maxMs };
 }
 
 /** Several machines may use the same name for different logic. The result omits machines. */

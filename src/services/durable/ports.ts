@@ -48,6 +48,8 @@ export interface RetryPolicy extends NamedPromise {
   readonly initialMs: number;
   readonly factor: number;
   readonly maxMs: number;
+  /** The user's function, whose result is not validated yet. */
+  readonly backoff?: (attempt: number, error: unknown) => unknown;
   readonly timeoutMs: number | undefined;
   isRetryable(error: unknown): boolean;
 }

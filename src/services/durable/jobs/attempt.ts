@@ -1,10 +1,12 @@
 /** One run of a job. With the option `retries`, it has a timeout, and may ask for another run. */
 
+import { inspect } from 'node:util';
 import type { AnyEventObject } from 'xstate';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { Timer } from '../../../runtime/support/event-loop.js';
 import { instanceKeyOf, type Job, type JobSupervisor, type RunningJob } from '../definition.js';
 import { instanceError } from '../instance-errors.js';
+import { DELAY_MS_MAX } from '../options.js';
 import type { HostPorts, RetryPolicy } from '../ports.js';
 
 export class Attempt implements JobSupervisor, RunningJob {
@@ -53,16 +55,33 @@ export class Attempt implements JobSupervisor, RunningJob {
 
   retryDelayMs(error: unknown): number | undefined {
     if (this.#policy === undefined) return undefined;
-    const { name, maxAttempts, initialMs, factor, maxMs, isRetryable } = this.#policy;
+    const { name, maxAttempts, initialMs, factor, maxMs, isRetryable, backoff } = this.#policy;
     const { attempt } = this.#job;
     try {
       if (attempt >= maxAttempts || !isRetryable(error)) return undefined;
     } catch (cause) {
-      const key = instanceKeyOf(this.#job);
-      const message = `retries.${name}.isRetryable threw for ${key}: ${messageOf(cause)}`;
-      this.#ports.onError(instanceError(key, 'APP', message, { cause }));
+      this.#report(`retries.${name}.isRetryable threw`, cause);
       return undefined;
     }
-    return Math.min(maxMs, initialMs * factor ** (attempt - 1));
+    const defaultMs = Math.min(maxMs, initialMs * factor ** (attempt - 1));
+    try {
+      const delayMs = backoff?.(attempt, error);
+      return delayMs === undefined ? defaultMs : checkedDelay(delayMs);
+    } catch (cause) {
+      this.#report(`retries.${name}.backoff failed, so the default delay applies`, cause);
+      return defaultMs;
+    }
   }
+
+  #report(problem: string, cause: unknown): void {
+    const key = instanceKeyOf(this.#job);
+    const message = `${problem} for ${key}: ${messageOf(cause)}`;
+    this.#ports.onError(instanceError(key, 'APP', message, { cause }));
+  }
+}
+
+function checkedDelay(delayMs: unknown): number {
+  if (typeof delayMs === 'number' && delayMs >= 0 && delayMs <= DELAY_MS_MAX) return delayMs;
+  const given = inspect(delayMs, { depth: 0, maxStringLength: 40 });
+  throw new RangeError(`it must return milliseconds from 0 to ${DELAY_MS_MAX}, not ${given}`);
 }

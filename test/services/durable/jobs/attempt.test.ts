@@ -62,6 +62,48 @@ test('attempts share a key and an input, back off, and deliver only the last err
   t.same([await notesOf(process), cluster.errors], [['last'], []]);
 });
 
+test('a backoff function gets the attempt and the error, and may choose the default', async (t) => {
+  const backoff = t.captureFn((_: number, { message }: Error) => Number(message) || undefined);
+  const { cluster, jobs, process, reject } = await charging({ maxAttempts: 4, backoff });
+  for (const [message, delayMs] of Object.entries({ '90000': 90_000, down: 2_000, '7.0': 7 })) {
+    const runs = jobs.runs.length;
+    await reject(message, delayMs - 1);
+    t.equal(jobs.runs.length, runs);
+    await cluster.advance(1);
+    t.equal(jobs.runs.length, runs + 1);
+  }
+  await reject('last');
+  t.same(
+    backoff.calls.map(({ args }) => args[0]),
+    [1, 2, 3],
+  );
+  t.same([await notesOf(process), cluster.errors], [['last'], []]);
+});
+
+test('a faulty backoff function is reported, and loses neither the job nor its error', async (t) => {
+  const results = [
+    Number.NaN,
+    -1,
+    Infinity,
+    '5',
+    null,
+    5n,
+    Symbol(),
+    Object.create(null),
+    Promise.resolve(1),
+  ];
+  for (const backoff of [fail, ...results.map((it) => () => it)]) {
+    const { cluster, jobs, process, reject } = await charging({ maxAttempts: 2, backoff });
+    await reject('first', 999);
+    t.equal(jobs.runs.length, 1);
+    await cluster.advance(1);
+    await reject('second');
+    t.same([jobs.runs.length, await notesOf(process)], [2, ['second']]);
+    const message = backoff === fail ? /backoff failed.*a bug/ : /backoff failed.*must return/;
+    t.match(cluster.errors, [{ code: 'APP', id: '1', message }]);
+  }
+});
+
 test('the count and the deadline survive a crash, which is not an attempt', async (t) => {
   const { cluster, jobs, start, process, reject } = await charging({
     maxAttempts: 2,
@@ -182,6 +224,7 @@ test('invalid retries are refused', async (t) => {
     [{ charge: { maxAttempts: 0 } }, 'from 1 to 1000'],
     [{ charge: { timeoutMs: 2 ** 31 } }, 'timeoutMs must be'],
     [{ charge: { isRetryable: async () => false } }, 'synchronous'],
+    [{ charge: { backoff: async () => 1 } }, 'backoff must be a synchronous'],
     [{ charge: { backoff: 100 } }, 'backoff must be an object'],
     [{ charge: { backoff: { initialMs: -1 } } }, 'initialMs must be'],
     [{ charge: { backoff: { maxMs: '1s' } } }, 'maxMs must be'],
