@@ -63,6 +63,17 @@ test("each step becomes a span, and a send joins its caller's trace", async (t) 
   t.match(paid?.parentSpanContext, { traceId: request.traceId, spanId: request.spanId });
   t.match(timer?.status, { code: SpanStatusCode.ERROR, message: /a bug/ });
   t.equal(timer?.parentSpanContext, undefined);
+
+  for (const options of [{ history: { eventData: false } }, {}]) {
+    const ref = await new TestCluster().start(order, { ...options, onStep }).create('43');
+    const note = 'x'.repeat(options.history ? 1 : 20_000);
+    await trace.getTracer('test').startActiveSpan('request', async (span) => {
+      await ref.send(traced({ type: 'pay', note }));
+      await provider.forceFlush();
+      const parent = exporter.getFinishedSpans().at(-1)?.parentSpanContext;
+      t.equal(parent?.spanId, span.spanContext().spanId, 'a history would omit the event data');
+    });
+  }
 });
 
 /** Schedules a job for 02:30 in Berlin. `runs` has the UTC time at which each run started. */

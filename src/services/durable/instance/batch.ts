@@ -229,7 +229,7 @@ export class Batch {
       const failure = steps.take(step);
       if (failure !== undefined) {
         // Otherwise each read during a backoff would add the same failure to the history.
-        if (!lifecycle.counts(failure)) draft.recorder?.steps.splice(recorded);
+        if (!lifecycle.counts(failure)) draft.recorder?.discardFrom(recorded);
         lifecycle.stepFailed(step, failure);
         break;
       }

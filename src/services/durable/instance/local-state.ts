@@ -22,7 +22,7 @@ import { type JobHost, JobRunner } from '../jobs/job-runner.js';
 import { isOutdated, type Standing } from '../link/own-deploys.js';
 import type { ShardLink, Tenant } from '../link/shard-link.js';
 import { headerOf, stateOf } from '../record/header.js';
-import { decodeStepBody } from '../record/history.js';
+import { type CommittedStep, decodeStepBody } from '../record/history.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import type { Observers } from '../xstate/observers.js';
 import { loadTree, saveTree } from '../xstate/record.js';
@@ -212,11 +212,12 @@ export class LocalState {
 
   #reportSteps({ recorder }: Draft): void {
     const { onStep, key } = this.options;
-    if (onStep === undefined) return;
-    for (const body of recorder?.steps ?? NONE) {
+    if (onStep === undefined || recorder === undefined) return;
+    for (const [at, body] of recorder.steps.entries()) {
       const time = new Date(this.host.ports.loop.unixMs());
       const step = { machine: machineOf(key), id: idOf(key), time, ...decodeStepBody(body) };
-      this.subscribers.guarded('onStep', () => onStep(step));
+      Object.defineProperty(step, 'originalEvent', { value: recorder.events[at] });
+      this.subscribers.guarded('onStep', () => onStep(step as CommittedStep));
     }
   }
 

@@ -66,6 +66,11 @@ export interface CommittedStep extends Omit<HistoryStep, 'number'> {
   readonly id: string;
   /** The time of the commit's reply, by this process's clock. */
   readonly time: Date;
+  /**
+   * The event with all its data, whereas `event` has the form that a history stores. Do not modify
+   * it. The field is not enumerable, so a logged step omits it.
+   */
+  readonly originalEvent: AnyEventObject;
 }
 
 export const DEFAULT_HISTORY = { maxSteps: 100, maxBytes: 64 * 1024, eventData: true };

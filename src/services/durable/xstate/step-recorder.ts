@@ -39,6 +39,8 @@ interface OpenStep {
 /** @internal */
 export class StepRecorder {
   readonly steps: Uint8Array[] = [];
+  /** The event of each step in `steps`, for `onStep`. */
+  readonly events: AnyEventObject[] = [];
   sizeBytes = 0;
   readonly #options: Required<HistoryOptions>;
   #open: OpenStep | undefined;
@@ -95,6 +97,7 @@ export class StepRecorder {
     }
     this.#open = undefined;
     this.steps.push(body);
+    this.events.push(step.event);
     this.sizeBytes += body.length;
   }
 
@@ -109,6 +112,12 @@ export class StepRecorder {
   /** Ends the step without recording it. */
   cancel(): void {
     this.#open = undefined;
+  }
+
+  /** Discards the recorded steps from this position on. */
+  discardFrom(at: number): void {
+    this.steps.splice(at);
+    this.events.splice(at);
   }
 
   /** Records a step in which the machine handles no event. */
