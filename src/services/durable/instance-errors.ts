@@ -137,7 +137,7 @@ export function interruption(what: string): string {
   return `the step of ${what} was interrupted, and its plain actions may have run (${reason})`;
 }
 
-export function callUndone(key: string, what = 'the event with this key'): ConclaveError {
+export function callUndone(key: string, what = 'the call with this key'): ConclaveError {
   const cause = new ConclaveError('INTERRUPTED', interruption(what));
   const advice = 'to run them again, repeat the call with a new idempotency key';
   const message = `a call to ${key} was undone: ${cause.message}; ${advice}, or set repeatActions`;

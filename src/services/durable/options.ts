@@ -14,6 +14,7 @@ import { hasPlainActions } from './xstate/declared-actions.js';
 import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
 import { checkUnnamedInvokes } from './xstate/invoke-usage.js';
 import { isPromiseLogic } from './xstate/jobs.js';
+import type { StepRequest } from './xstate/pending-calls.js';
 import { checkXState } from './xstate/probe.js';
 
 /**
@@ -120,6 +121,8 @@ export const ATTEMPTS_MAX = 100;
 const MIGRATE_TIMEOUT_MS_MIN = 1_000;
 /** The longest delay of `setTimeout`. */
 export const DELAY_MS_MAX = 2 ** 31 - 1;
+/** With this prefix, a caller may use one idempotency key for a `create` and for a `send`. */
+const CREATION_KEY = '\0create ';
 const MIB = 1024 * 1024;
 
 /** Throws `USAGE`. */
@@ -379,6 +382,17 @@ export function checkedCreation(create: unknown): Creation | undefined {
     return { input: copyOf((create as Creation).input) };
   }
   throw usage("the option 'create' must be true, or hold the machine's input: { input }");
+}
+
+/** Returns the request of `create`, with a copy of its input. Throws `USAGE`. */
+export function checkedCreateRequest(
+  options: { readonly input?: unknown; readonly idempotencyKey?: string | undefined } | undefined,
+): StepRequest {
+  const request = { type: 'create', input: copyOf(options?.input) } as const;
+  const key = options?.idempotencyKey;
+  if (key === undefined) return request;
+  checkName('an idempotency key', key);
+  return { ...request, idempotencyKey: CREATION_KEY + key };
 }
 
 export function checkEvent(event: unknown): asserts event is AnyEventObject {

@@ -30,6 +30,7 @@ import { type Backend, call, checkTimeout, readerOf } from '../host/calls.js';
 import { Host } from '../host/host.js';
 import { Sweeper } from '../host/sweeper.js';
 import {
+  checkedCreateRequest,
   checkedKey,
   MACHINE_OPTIONS,
   type MachineOptions,
@@ -38,7 +39,6 @@ import {
   warnOfPlainActions,
 } from '../options.js';
 import type { HostPorts, HostSettings } from '../ports.js';
-import { copyOf } from '../record/values.js';
 import { shapeOf } from '../xstate/shape.js';
 import { addEmptyStates, type InstanceCounts } from './counts.js';
 import { executeCommand } from './delegation.js';
@@ -90,8 +90,10 @@ export interface ConnectDurableOptions<M extends Machines = Machines>
 }
 
 /** The options of `Durable.create`. `input` is required if the machine requires an input. */
-export type CreateOptions<Machine extends AnyStateMachine> = RequestOptions &
-  (undefined extends InputFrom<Machine>
+export type CreateOptions<Machine extends AnyStateMachine> = RequestOptions & {
+  /** If a crash has undone a `create` with this key, the call rejects, and runs no plain action. */
+  readonly idempotencyKey?: string | undefined;
+} & (undefined extends InputFrom<Machine>
     ? { readonly input?: InputFrom<Machine> }
     : { readonly input: InputFrom<Machine> });
 
@@ -307,11 +309,11 @@ export class Durable<M extends Machines = Machines> {
   ): Promise<DurableRef<M[Name]>> {
     this.#checkMachine(machine);
     const key = checkedKey(machine, id);
-    const given = options as (RequestOptions & { readonly input?: unknown }) | undefined;
-    warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0 });
+    const given = options as CreateOptions<AnyStateMachine> | undefined;
+    warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0, idempotencyKey: 0 });
     const snapshot = await call(this.#backend, key, given, () => {
       this.#backend.assertCapacity();
-      return { type: 'create', input: copyOf(given?.input) };
+      return checkedCreateRequest(given);
     });
     return new DurableRef(this.#backend, key, snapshot !== undefined);
   }

@@ -1,5 +1,5 @@
 /**
- * The keys of the sends that were undone after a crash. Their plain actions may have run, so the
+ * The keys of the calls that were undone after a crash. Their plain actions may have run, so the
  * instance stores their idempotency keys with a mark, and rejects a call that repeats such a key.
  */
 
@@ -18,7 +18,7 @@ export function isMarkedKey(key: string): boolean {
 }
 
 export function wasInterrupted(request: Request, { idempotencyKeys }: View): boolean {
-  const key = request.type === 'send' ? request.idempotencyKey : undefined;
+  const key = 'idempotencyKey' in request ? request.idempotencyKey : undefined;
   if (key === undefined) return false;
   // A host with `repeatActions` may have applied the event since.
   return idempotencyKeys.includes(marked(key)) && !idempotencyKeys.includes(key);

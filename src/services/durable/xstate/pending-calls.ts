@@ -9,7 +9,7 @@ import { isRejection, rejectionOf } from './jobs.js';
 
 /** A request that makes the machine take a step. */
 export type StepRequest =
-  | { readonly type: 'create'; readonly input: unknown }
+  | { readonly type: 'create'; readonly input: unknown; readonly idempotencyKey?: string }
   | {
       readonly type: 'send';
       readonly event: AnyEventObject;
@@ -26,8 +26,7 @@ export function creationOf(request: StepRequest): Creation | undefined {
 }
 
 export function callerOfRequest(request: StepRequest): PendingCall['caller'] {
-  if (request.type === 'signal') return undefined;
-  return request.type === 'send' ? { idempotencyKey: request.idempotencyKey } : {};
+  return request.type === 'signal' ? undefined : { idempotencyKey: request.idempotencyKey };
 }
 
 export function encodeCall(tree: ActorTree, request: StepRequest, bytesMax: number): PendingCall {
