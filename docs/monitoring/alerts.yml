@@ -107,6 +107,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} instances of {{ $labels.machine }} wait for retry() or skip()."
+      # Raise the threshold if some promises are always being retried.
+      - alert: ConclaveStatechartsRetryingPromises
+        expr: max without (instance) (conclave_durable_retrying_promise_instances) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} instances of {{ $labels.machine }} retry a failed promise. See `conclave instances list {{ $labels.machine }} --retrying-promise`."
       - alert: ConclaveStatechartsOverdue
         expr: max without (instance) (conclave_durable_overdue_seconds) > 60
         for: 5m

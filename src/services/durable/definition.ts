@@ -155,6 +155,20 @@ export interface JobSupervisor {
   retryDelayMs(error: unknown): number | undefined;
 }
 
+/** The last failed attempt of a promise that the option `retries` runs again. */
+export interface PromiseRetry {
+  /** The name of the promise's logic, or else its id. */
+  readonly actor: string;
+  /** Counts from 1. */
+  readonly attempt: number;
+  /** The start of the error's message. */
+  readonly error: string;
+}
+
+export function describeRetry({ actor, attempt, error }: PromiseRetry): string {
+  return `attempt ${attempt} of '${actor}' failed: ${error}`;
+}
+
 /** The `idempotencyKey` of a job. */
 export function jobKeyOf(key: string, incarnation: string | undefined, number: number): string {
   return `${key}/${incarnation}/${number}`;
@@ -181,6 +195,12 @@ export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
 /** An instance in backoff has this path in addition to the paths of its states. */
 export const RETRYING = '#retrying';
+
+/**
+ * The indexed state of an instance that retries a promise ends with this empty line. Earlier
+ * releases omit an empty path from their counts, but would count a named path as a state.
+ */
+export const RETRYING_PROMISE = '\n';
 
 /** The paths under which the store counts and lists the instances in a state. */
 export function indexPathsOf(value: StateValue, prefix: string | false): readonly string[] {

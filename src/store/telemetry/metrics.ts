@@ -43,6 +43,11 @@ export const METRICS = {
     'machine',
     'Instances that retry a failed step, in the whole cluster.',
   ],
+  durable_retrying_promise_instances: [
+    'gauge',
+    'machine',
+    'Instances that retry a failed promise, in the whole cluster.',
+  ],
   durable_suspended_instances: ['gauge', 'machine', 'Suspended instances, in the whole cluster.'],
   durable_overdue_seconds: ['gauge', 'machine', 'The longest wait of due work for a worker.'],
   durable_active_instances: ['gauge', '', 'Instances with calls, jobs or subscribers here.'],

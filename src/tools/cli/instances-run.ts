@@ -55,6 +55,7 @@ const RETRIES_IN_FLIGHT = 32;
 const VERBS = {
   ...Object.fromEntries(FILTERS.map((it) => [it, ['list', 'retry']])),
   cursor: 'list',
+  retryingPromise: 'list',
   all: 'retry',
   force: 'skip',
   idempotencyKey: 'send',
@@ -188,11 +189,11 @@ async function list(
   machine: string,
   { values, output }: InstancesInvocation,
 ): Promise<void> {
-  const { limit } = values;
+  const { limit, retryingPromise } = values;
   const range = { ...values, limit: limit + 1 };
   const byKey = new Map<string, ListedView>();
   for (const states of indexQueriesOf(values)) {
-    for await (const it of listInstances(store, { machine, states }, range))
+    for await (const it of listInstances(store, { machine, states, retryingPromise }, range))
       byKey.set(it.view.key, it);
   }
   const found = [...byKey.values()].sort(inListOrder);

@@ -6,11 +6,11 @@ import { type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
 import type { DeployReport } from '../../services/durable/api/queries.js';
 import type { InstanceTimes, ListedView } from '../../services/durable/api/stored-instances.js';
-import { leavesOf } from '../../services/durable/definition.js';
+import { describeRetry, leavesOf } from '../../services/durable/definition.js';
 import { retryFailure } from '../../services/durable/instance-errors.js';
 import { hasValidLock, headerOf, suspensionOf } from '../../services/durable/record/header.js';
 import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
-import { contentsOf } from '../../services/durable/xstate/record.js';
+import { contentsOf, promiseRetriesOf } from '../../services/durable/xstate/record.js';
 import { visibleText } from '../checker/visible-text.js';
 import type { Output } from './output.js';
 import { formatDuration } from './quantities.js';
@@ -30,11 +30,13 @@ export function printList(
   cursor?: string,
 ): void {
   const instances = found.map(({ view, createdAt, updatedAt }) => {
-    const { id, status, value, error } = instanceOf(view);
-    return { id, status, value, error, createdAt, updatedAt };
+    const { id, status, value, error, promiseRetries } = instanceOf(view);
+    return { id, status, value, error, promiseRetries, createdAt, updatedAt };
   });
   output.report({ instances, cursor, waiting: Object.fromEntries(waiting) });
-  const rows = instances.map(({ id, status, value, createdAt, updatedAt, error = '' }) => {
+  const rows = instances.map((instance) => {
+    const { id, status, value, createdAt, updatedAt, promiseRetries: [retry] = [] } = instance;
+    const error = instance.error ?? (retry ? describeRetry(retry) : '');
     const created = createdAt?.toISOString() ?? 'unknown';
     return [id, status, stateText(value), created, updatedAt.toISOString(), error];
   });
@@ -123,6 +125,9 @@ export function printInstance(
     dueText(remainingMs),
   ]);
   const sections = {
+    'Retrying promises': instance.promiseRetries
+      ?.map((it) => escaped(describeRetry(it)))
+      .join('\n'),
     Context: jsonText(instance.context),
     Output: jsonText(instance.output),
     Timers: tableOf(output, 'event due', timers) ?? 'none',
@@ -179,12 +184,14 @@ function decodeInstance(view: View) {
     retrying: progress.hold?.type === 'backoff' ? progress.hold.error : undefined,
     failed: status !== 'error' ? undefined : typeof error === 'string' ? error : inspect(error),
   };
+  const retries = promiseRetriesOf(view.record);
   const problem = Object.entries(problems).find(([, text]) => text !== undefined);
   return {
     ...{ machine: machineOf(view.key), id: idOf(view.key) },
     ...{ status: problem?.[0] ?? status, error: problem?.[1] },
     ...{ value, context: asJson(context), output: asJson(output) },
     timers: asJson(timers) as typeof timers,
+    promiseRetries: retries.length > 0 ? retries : undefined,
   };
 }
 

@@ -6,7 +6,7 @@ import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { codeOf, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
 import type { DurableRef } from '../../services/durable/api/durable-ref.js';
-import { leavesOf } from '../../services/durable/definition.js';
+import { describeRetry, leavesOf } from '../../services/durable/definition.js';
 import type { Machines } from '../../services/durable/options.js';
 import {
   type HistoryStep,
@@ -24,6 +24,7 @@ import {
   isActiveIn,
   LISTED_MAX,
   type ListedInstance,
+  RETRYING_PROMISE_FILTER,
   type ShownHistory,
   type ShownInstance,
   type ShownStep,
@@ -45,6 +46,7 @@ interface ListFilter {
   readonly state?: string;
   readonly failed?: boolean;
   readonly suspended?: boolean;
+  readonly retryingPromise?: boolean;
 }
 
 interface StoredInstance {
@@ -63,6 +65,7 @@ const SUSPENDED_MAX = 1_000;
 const CONTEXT_CHARS_MAX = 64 * 1024;
 const ERROR_CHARS_MAX = 1_000;
 const TIMERS_MAX = 100;
+const RETRIES_MAX = 100;
 const STEPS_MAX = 200;
 const EVENT_CHARS_MAX = 4 * 1024;
 
@@ -129,8 +132,10 @@ export class Inspector {
   async #readList(machine: string, state: string): Promise<readonly ListedInstance[]> {
     const counts = await this.#durable.count(machine, TIMEOUT);
     const failed = state === FAILED_FILTER;
-    const filter = failed || state === SUSPENDED_FILTER || state === '' ? {} : { state };
-    const suspendedMax = failed ? 0 : Math.min(counts.suspended, LISTED_MAX);
+    const retryingPromise = state === RETRYING_PROMISE_FILTER;
+    const filter =
+      failed || retryingPromise || state === SUSPENDED_FILTER || state === '' ? {} : { state };
+    const suspendedMax = failed || retryingPromise ? 0 : Math.min(counts.suspended, LISTED_MAX);
     const found = await this.#scan(machine, { ...filter, suspended: true }, suspendedMax);
     const suspended = await Promise.all(
       found.map(async (it) => {
@@ -139,9 +144,13 @@ export class Inspector {
     );
     if (state === SUSPENDED_FILTER) return suspended;
     const othersMax = Math.min(countOf(counts, state), LISTED_MAX);
-    const others = await this.#scan(machine, { ...filter, failed }, othersMax);
+    const others = await this.#scan(machine, { ...filter, failed, retryingPromise }, othersMax);
     const ids = new Set(suspended.map(({ id }) => id));
-    return [...suspended, ...others.filter(({ id }) => !ids.has(id))].slice(0, LISTED_MAX);
+    const all = [...suspended, ...others.filter(({ id }) => !ids.has(id))].slice(0, LISTED_MAX);
+    if (!counts.retryingPromise) return all;
+    return Promise.all(
+      all.map(async (it) => ({ ...it, retries: await this.#retries(machine, it.id) })),
+    );
   }
 
   async #readSuspendedStates(machine: string): Promise<readonly SuspendedState[]> {
@@ -176,6 +185,15 @@ export class Inspector {
     return (reason ?? '').slice(0, ERROR_CHARS_MAX);
   }
 
+  /** The instance may have been deleted since it was listed. */
+  async #retries(machine: string, id: string): Promise<readonly string[]> {
+    const retries = await this.#durable
+      .get(machine, id)
+      .promiseRetries(TIMEOUT)
+      .catch(() => []);
+    return retries.slice(0, RETRIES_MAX).map(describeRetry);
+  }
+
   async #history(machine: string, id: string): Promise<ShownHistory> {
     const ref = this.#durable.get(machine, id);
     // A machine that is too large to draw still has a history.
@@ -201,10 +219,11 @@ export class Inspector {
 
   async #instance(machine: string, id: string): Promise<ShownInstance> {
     const ref = this.#durable.get(machine, id);
-    const [snapshot, timers, suspension] = await Promise.all([
+    const [snapshot, timers, suspension, retries] = await Promise.all([
       ref.getSnapshot(TIMEOUT),
       ref.timers(TIMEOUT),
       ref.suspension(TIMEOUT),
+      this.#retries(machine, id),
     ]);
     const { value, status, context, error } = snapshot as AnyMachineSnapshot;
     return {
@@ -212,6 +231,7 @@ export class Inspector {
       leaves: leavesOf(value),
       status: suspension === undefined ? status : 'suspended',
       error: (status === 'error' ? messageOf(error) : (suspension ?? '')).slice(0, ERROR_CHARS_MAX),
+      retries,
       context: shortened(textOf(context), CONTEXT_CHARS_MAX),
       timers: timers.slice(0, TIMERS_MAX).map(({ event, remainingMs }) => {
         return { event: event.type, remainingMs };
@@ -246,9 +266,15 @@ function summaryOf(instance: StoredInstance): ListedInstance {
   const clipped = (error: unknown): string => messageOf(error).slice(0, ERROR_CHARS_MAX);
   try {
     const { value, status, error } = instance.snapshot;
-    return { id, leaves: leavesOf(value), status, error: status === 'error' ? clipped(error) : '' };
+    return {
+      id,
+      leaves: leavesOf(value),
+      status,
+      error: status === 'error' ? clipped(error) : '',
+      retries: [],
+    };
   } catch (error) {
-    return { id, leaves: [], status: 'incompatible', error: clipped(error) };
+    return { id, leaves: [], status: 'incompatible', error: clipped(error), retries: [] };
   }
 }
 

@@ -4,6 +4,7 @@ import { startDurable } from '../../../src/entry/durable.js';
 import type { ToPage } from '../../../src/tools/viz/live/protocol.js';
 import { ask, BrowserLine } from '../../tools/live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../../tools/viz/chromium.js';
+import { type Untyped, untyped } from './fixtures.js';
 import { order } from './machines.js';
 
 file.setTimeout(0);
@@ -188,6 +189,42 @@ test(
     await page.close();
   },
 );
+
+test('a retried promise appears in count, list and the visualizer', inChromium, async (t) => {
+  const charge = fromPromise(async ({ input }) => {
+    if (input === 'bad') throw new Error(MARKUP);
+    await new Promise(() => {});
+  });
+  const invoke = { src: 'charge', input: ({ context }: Untyped) => context.id };
+  const m = untyped.createMachine(
+    {
+      context: ({ input }: Untyped) => ({ id: input }),
+      initial: 'paying',
+      states: { paying: { invoke } },
+    },
+    { actors: { charge } },
+  );
+  const retries = { charge: { backoff: (attempt: number) => (attempt < 2 ? 0 : 3_600_000) } };
+  await using durable = await startDurable({
+    machines: { m },
+    retries,
+    replicas: 1,
+    visualize: true,
+  });
+  for (const id of ['slow', 'bad']) await durable.create('m', id, { input: id });
+  const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+  await page.locator('[data-id="slow"]').waitFor();
+  await page.getByRole('button', { name: '1 retrying a promise', exact: true }).click();
+  await page.locator('[data-id="slow"]').waitFor({ state: 'detached' });
+  const hasText = `attempt 2 of 'charge' failed: ${MARKUP}`;
+  await page.locator('[data-id="bad"]', { hasText }).click();
+  await page.locator('.durable-retries', { hasText }).waitFor();
+  await page.close();
+  t.match(await durable.count('m'), { retrying: 0, retryingPromise: 1, states: { paying: 2 } });
+  const ids: string[] = [];
+  for await (const { id } of durable.list('m', { retryingPromise: true })) ids.push(id);
+  t.same(ids, ['bad']);
+});
 
 test('visualizer: the history names an actor as the chart does', inChromium, async (t) => {
   const order = createMachine(

@@ -32,6 +32,10 @@ tests:
       - { series: 'conclave_durable_failed_instances{instance="b"}', values: "0x30 2x30" }
       - { series: 'conclave_durable_suspended_instances{instance="a"}', values: "0x30 2x30" }
       - { series: 'conclave_durable_suspended_instances{instance="b"}', values: "0x30 2x30" }
+      - series: 'conclave_durable_retrying_promise_instances{instance="a"}'
+        values: "0x10 3x7 0x11 2x30"
+      - series: 'conclave_durable_retrying_promise_instances{instance="b"}'
+        values: "0x10 3x7 0x11 2x30"
       - { series: 'conclave_durable_overdue_seconds{instance="a"}', values: "2x30 60+60x30" }
       - { series: 'conclave_durable_overdue_seconds{instance="b"}', values: "2x30 60+60x30" }
     promql_expr_test:
@@ -58,4 +62,5 @@ tests:
           - { labels: '{alertname="ConclaveCertificateExpiring"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsFailed"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsSuspended"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsRetryingPromises"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsOverdue"}', value: 1 }

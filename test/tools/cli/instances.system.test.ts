@@ -92,6 +92,7 @@ test('instances: retry reports a failure, and list applies its filters', async (
   t.match(await run(`list order --state closing --cursor ${page.cursor}`), {
     instances: { length: 1, 0: { id: '2', status: 'active' } },
   });
+  t.same((await run('list order --retrying-promise')).instances, []);
   const { createdAt } = instances[0];
   t.same((await run(`list order --created-before ${createdAt}`)).instances, []);
   t.equal((await run(`list order --updated-since ${createdAt}`)).instances.length, 3);
@@ -145,6 +146,7 @@ test('instances: bad input is refused with advice', async (t) => {
     'delete order 1 --state open': /--state applies only to 'list'/,
     'retry order': /either an id, or --all/,
     'retry order 1 --status failed': /either an id, or --all/,
+    'retry order --all --retrying-promise': /--retrying-promise applies only to 'list'/,
     'skip order 1 --all': /--all applies only to 'retry'/,
     'list order --certs x': /cannot be combined/,
     'delete order 1 --created-before 2026-01-31': /--created-before applies only to 'list'/,

@@ -1,7 +1,7 @@
 /** Adds up the counters that the shards keep. These queries read no instance. */
 import type { AnyStateNode } from 'xstate';
 import { COUNT, CREATING, OVERDUE, type ReplyOf } from '../../../../actors/durable/protocol.js';
-import { COMMANDS, FAILED, RETRYING, SUSPENDED } from '../definition.js';
+import { COMMANDS, FAILED, RETRYING, RETRYING_PROMISE, SUSPENDED } from '../definition.js';
 import type { ShardReader } from '../ports.js';
 import { askAllShards } from './shard-reader.js';
 
@@ -21,6 +21,11 @@ export interface InstanceCounts<Path extends string = string> {
   /** The instances that refuse events until a failed step succeeds. They count in `states` too. */
   readonly retrying: number;
   /**
+   * The instances with a promise that has failed, and that the option `retries` runs again. They
+   * count in `states` too. `Object.keys` and JSON omit this field while it is 0.
+   */
+  readonly retryingPromise: number;
+  /**
    * By the path of each state, such as `shipping` and `shipping.packed`. A state without instances
    * reads as 0, but `Object.keys` and JSON omit it.
    */
@@ -34,17 +39,21 @@ export async function readCounts(reader: ShardReader, machine: string): Promise<
 export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts {
   const states = new Map<string, number>();
   const counts = { total: 0, failed: 0, suspended: 0 };
+  let retryingPromise = 0;
   for (const { state, count } of byIndexedState) {
     if (state === CREATING) continue;
     const [prefix] = state.split('.', 1);
     counts.total += count;
+    if (state.endsWith(RETRYING_PROMISE)) retryingPromise += count;
     if (prefix === FAILED) counts.failed += count;
     else if (prefix === SUSPENDED) counts.suspended += count;
     else for (const path of pathsOf(state)) states.set(path, (states.get(path) ?? 0) + count);
   }
   const retrying = states.get(RETRYING) ?? 0;
   for (const path of ['', RETRYING]) states.delete(path);
-  return { ...counts, retrying, states: Object.fromEntries(states) };
+  const sums = { ...counts, retrying, retryingPromise, states: Object.fromEntries(states) };
+  // Programs print the counts and compare them as a whole, and earlier releases lack this field.
+  return Object.defineProperty(sums, 'retryingPromise', { enumerable: retryingPromise > 0 });
 }
 
 /** The paths of the leaf states and of their ancestors. */

@@ -28,11 +28,12 @@ export function instanceMetrics(
       await Promise.allSettled([...machines].map(count));
     },
     collect: (add) => {
-      for (const [machine, { total, failed, suspended, retrying }] of counts) {
+      for (const [machine, { total, failed, suspended, retrying, retryingPromise }] of counts) {
         add('durable_instances', total, { machine });
         add('durable_failed_instances', failed, { machine });
         add('durable_suspended_instances', suspended, { machine });
         add('durable_retrying_instances', retrying, { machine });
+        add('durable_retrying_promise_instances', retryingPromise, { machine });
         if (overdue) add('durable_overdue_seconds', overdue.get(machine) ?? 0, { machine });
       }
     },

@@ -15,7 +15,7 @@ import { idOf, machineOf, READ, shardOf, type View } from '../../../../actors/du
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
 import { type RequestOptions, withCloseReason } from '../../../store/clients/base-client.js';
-import { leavesOf } from '../definition.js';
+import { leavesOf, type PromiseRetry } from '../definition.js';
 import { type Backend, call, limited, query, readerOf } from '../host/calls.js';
 import type { Subscriber } from '../instance/subscribers.js';
 import {
@@ -38,6 +38,7 @@ import {
 } from '../record/header.js';
 import type { HistoryStep } from '../record/history.js';
 import { copyOf } from '../record/values.js';
+import { promiseRetriesOf } from '../xstate/record.js';
 import { deadlineOf } from '../xstate/timers.js';
 import { type InstanceTimes, readHistory } from './stored-instances.js';
 
@@ -163,6 +164,14 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
   async suspension(options?: RequestOptions): Promise<string | undefined> {
     warnOfUnknownOptions('suspension', options, CALL_OPTIONS);
     return suspensionOf(headerOf((await this.#read(options)).record));
+  }
+
+  /**
+   * For the visualizer.
+   * @internal
+   */
+  async promiseRetries(options?: RequestOptions): Promise<readonly PromiseRetry[]> {
+    return promiseRetriesOf((await this.#read(options)).record);
   }
 
   /**

@@ -11,7 +11,12 @@ import type { HostSettings, ShardReader } from '../ports.js';
 import { headerOf, indexedStateOf, isBlocked, stateOf } from '../record/header.js';
 import { outlineOf } from '../xstate/record.js';
 import { type InstanceCounts, readCounts, sumCounts } from './counts.js';
-import { type ListedView, type ListRangeOptions, listInstances } from './stored-instances.js';
+import {
+  type IndexQuery,
+  type ListedView,
+  type ListRangeOptions,
+  listInstances,
+} from './stored-instances.js';
 
 /**
  * The effect that a deploy would have on the stored instances.
@@ -45,13 +50,14 @@ const NO_HOST = { post: () => {}, fullInboxes: () => [] };
 export function viewsOf(
   { backend, machine, options, isIndexStale }: MachineQuery,
   paths: readonly string[] = [],
-  range: ListRangeOptions = {},
+  range: ListRangeOptions & Pick<IndexQuery, 'retryingPromise'> = {},
 ): AsyncGenerator<ListedView, void> {
   const reader = readerOf(backend, options);
+  const { retryingPromise } = range;
   if (!isIndexStale || paths.length === 0) {
-    return listInstances(reader, { machine, states: paths }, range);
+    return listInstances(reader, { machine, states: paths, retryingPromise }, range);
   }
-  return listInstances(reader, { machine, states: [] }, range, (view) => {
+  return listInstances(reader, { machine, states: [], retryingPromise }, range, (view) => {
     const state = upgradedStateOf(backend.host, view);
     return paths.every((path) => isInState(state, path));
   });
@@ -72,10 +78,11 @@ export async function countsOf(given: MachineQuery): Promise<InstanceCounts> {
 function upgradedStateOf(host: Host, view: View): string {
   const header = headerOf(view.record);
   if (stateOf(view.record) === '') return indexedStateOf(undefined, header);
+  const stored = outlineOf(view.record, 0);
   try {
-    return indexedStateOf(previewOf(host, view), header);
+    return indexedStateOf(previewOf(host, view), header, stored);
   } catch {
-    return indexedStateOf(outlineOf(view.record, 0).snapshot, header);
+    return indexedStateOf(stored.snapshot, header, stored);
   }
 }
 

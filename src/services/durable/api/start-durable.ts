@@ -63,6 +63,7 @@ const LIST_OPTIONS = {
   failed: 0,
   suspended: 0,
   retrying: 0,
+  retryingPromise: 0,
 };
 const ENDPOINT = 'durable-host';
 /** `close()` waits this long for the store to end the leases. After that, they expire. */
@@ -119,6 +120,8 @@ export interface ListOptions<Machine extends AnyStateMachine>
   readonly suspended?: boolean;
   /** If true, lists only the instances that refuse events until a failed step succeeds. */
   readonly retrying?: boolean;
+  /** If true, lists only the instances with a failed promise that `retries` runs again. */
+  readonly retryingPromise?: boolean;
 }
 
 /**
@@ -342,7 +345,8 @@ export class Durable<M extends Machines = Machines> {
     }
     const [failed, suspended] = [options?.failed ?? false, options?.suspended ?? false];
     const retrying = options?.retrying ?? false;
-    for (const [name, it] of Object.entries({ failed, suspended, retrying })) {
+    const retryingPromise = options?.retryingPromise ?? false;
+    for (const [name, it] of Object.entries({ failed, suspended, retrying, retryingPromise })) {
       if (typeof it !== 'boolean') throw usage(`${name} must be a boolean, not ${typeof it}`);
     }
     if (failed && suspended) throw usage('no instance is both failed and suspended; choose one');

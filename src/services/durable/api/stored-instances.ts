@@ -19,6 +19,7 @@ import { notFound } from '../instance-errors.js';
 import type { ShardReader } from '../ports.js';
 import { isVisible } from '../record/header.js';
 import { decodeStep, type HistoryStep } from '../record/history.js';
+import { promiseRetriesOf } from '../xstate/record.js';
 
 /**
  * When an instance was created and updated, by the store's clock.
@@ -54,6 +55,14 @@ export interface ListedView extends InstanceTimes {
   readonly cursor: string;
 }
 
+export interface IndexQuery {
+  readonly machine: string;
+  /** The instances must be indexed under all of these paths. */
+  readonly states: readonly string[];
+  /** Selects only the instances that retry a promise. */
+  readonly retryingPromise?: boolean | undefined;
+}
+
 const TIME_FILTERS = { createdBefore: 0, createdSince: 0, updatedBefore: 0, updatedSince: 0 };
 export const RANGE_OPTIONS: NamesOf<ListRangeOptions> = { limit: 0, cursor: 0, ...TIME_FILTERS };
 
@@ -61,10 +70,10 @@ export function isShown({ showsPlaceholders = false }: ShardReader, { record }: 
   return record === PLACEHOLDER ? showsPlaceholders : isVisible(record);
 }
 
-/** Lists the instances that are indexed under all `states`, and that pass the filter `accepts`. */
+/** Lists the instances that match the query, and that pass the filter `accepts`. */
 export async function* listInstances(
   reader: ShardReader,
-  { machine, states }: { readonly machine: string; readonly states: readonly string[] },
+  { machine, states, retryingPromise }: IndexQuery,
   range: ListRangeOptions = {},
   accepts?: (view: View) => boolean,
 ): AsyncGenerator<ListedView, void> {
@@ -72,7 +81,9 @@ export async function* listInstances(
     if (name !== 'limit' && range[name] !== undefined) checkVersion(reader, `the option '${name}'`);
   }
   const filter = {
-    ...{ machine, states },
+    machine,
+    // The empty path matches the empty line of `RETRYING_PROMISE`.
+    states: retryingPromise ? [...states, ''] : states,
     createdSinceMs: boundOf(range, 'createdSince') ?? 0,
     createdBeforeMs: boundOf(range, 'createdBefore') ?? Infinity,
     updatedSinceMs: boundOf(range, 'updatedSince') ?? 0,
@@ -86,10 +97,12 @@ export async function* listInstances(
     const page = await pageOf(reader, shard, {
       ...filter,
       cursor,
-      limit: accepts ? Infinity : left,
+      limit: accepts || retryingPromise ? Infinity : left,
     });
     for (const { view, times, position } of page.items) {
       if (!isShown(reader, view) || accepts?.(view) === false) continue;
+      // The empty path also matches every instance of a machine that has no states.
+      if (retryingPromise && promiseRetriesOf(view.record).length === 0) continue;
       yield { view, ...datesOf(times), cursor: `${tag}.${shard}.${position}` };
       if (--left === 0) return;
     }

@@ -162,7 +162,8 @@ export class LoadGuard {
     loading: Loading,
     jobs: Commit['jobs'],
   ): Commit {
-    const { snapshot, hasJobs, state } = outlineOf(record, committedMicros);
+    const outline = outlineOf(record, committedMicros);
+    const { snapshot, hasJobs, state } = outline;
     const header = { ...headerOf(record), loading };
     // A lock counts from the last commit, and this commit must not renew an expired lock.
     if (header.hold?.type === 'locked') header.hold = { ...header.hold, forMicros: 0 };
@@ -173,7 +174,7 @@ export class LoadGuard {
       ...PLAIN_COMMIT,
       ...{ host: this.#host.name, leaseMicros, key, expected: version, isFinished },
       record: recordOf(header, state),
-      state: indexedStateOf(snapshot, header),
+      state: indexedStateOf(snapshot, header, outline),
       jobs: hasJobs && !isFinished ? jobs : 'none',
       timerInMicros: isIdle ? Infinity : leaseMicros,
     };

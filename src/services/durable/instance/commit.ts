@@ -77,7 +77,7 @@ export function commitOf(
     expected: view.record === '' ? 0 : view.version,
     conflicts: checks.conflicts,
     record: batch.record as string,
-    state: indexedStateOf(tree?.snapshot, batch.header),
+    state: indexedStateOf(tree?.snapshot, batch.header, tree),
     jobs: keepsJob || isOnProbation(batch.header) ? 'kept' : jobs.length > 0 ? 'new' : 'none',
     timerAtMicros,
     timerInMicros,

@@ -12,7 +12,7 @@ import {
   type View,
 } from '../../../../actors/durable/protocol.js';
 import { NO_HEADER, type RecordHeader } from '../../../../machines/durable/header.js';
-import { FAILED, indexPathsOf, RETRYING, SUSPENDED } from '../definition.js';
+import { FAILED, indexPathsOf, RETRYING, RETRYING_PROMISE, SUSPENDED } from '../definition.js';
 import { decode, encode } from './values.js';
 
 /** A record keeps this many characters of an error's message. */
@@ -90,13 +90,15 @@ export function isVisible(record: string): boolean {
 export function indexedStateOf(
   snapshot: { readonly value: StateValue; readonly status: string } | undefined,
   header: RecordHeader,
+  { isRetryingPromise = false }: { readonly isRetryingPromise?: boolean } = {},
 ): string {
   const prefix = suspensionOf(header) !== undefined && SUSPENDED;
   if (snapshot === undefined) return prefix || CREATING;
   const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
-  if (!prefix && header.hold?.type === 'backoff') return [...paths, RETRYING].join('\n');
+  const end = isRetryingPromise && !prefix && snapshot.status === 'active' ? RETRYING_PROMISE : '';
+  if (!prefix && header.hold?.type === 'backoff') return [...paths, RETRYING].join('\n') + end;
   // This runs in every step, and `join` is slow even for one item.
-  return paths.length === 1 ? (paths[0] as string) : paths.join('\n');
+  return (paths.length === 1 ? (paths[0] as string) : paths.join('\n')) + end;
 }
 
 /** `skip()` can drop a message that fails to create its recipient, but no other creation. */

@@ -52,6 +52,14 @@ export class ActorTree extends IsolatedSystem {
     return jobs;
   }
 
+  /** Whether a promise has failed, and its next attempt is waiting or running. */
+  get isRetryingPromise(): boolean {
+    for (const actor of this.actors.values()) {
+      if (actor.jobLogic !== undefined && attemptOf(actor) > 1 && isRunning(actor)) return true;
+    }
+    return false;
+  }
+
   /** False if the signal's sender or its attempt has ended, or its recipient no longer exists. */
   accepts({ incarnation = this.incarnation, to, from = to, retry }: Signal): boolean {
     const source = this.actors.get(from);
@@ -99,7 +107,7 @@ export class ActorTree extends IsolatedSystem {
     else this.recorder?.begin('actor', this.snapshot.value, event, this.#childId(signal.from));
     const { retry } = signal;
     if (retry === undefined) this.#deliver(target, event, failure);
-    else this.step(() => backOff(target, retry.delayMs));
+    else this.step(() => backOff(target, retry.delayMs, failure?.error));
   }
 
   /** Ends a job without an event for its parent. */

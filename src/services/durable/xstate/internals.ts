@@ -26,7 +26,12 @@ export interface Snapshot {
   readonly error?: unknown;
   readonly input?: unknown;
   /** Set in the placeholder of a promise that has failed and is retried. See `Job`. */
-  readonly conclave$retry?: { readonly attempt: number; readonly startNumber?: number };
+  readonly conclave$retry?: {
+    readonly attempt: number;
+    readonly startNumber?: number;
+    /** The message of the previous attempt's error. Release 0.4.0 does not store it. */
+    readonly error?: string;
+  };
 }
 
 export interface Action {

@@ -13,19 +13,30 @@ export const JOB_UPDATE = 'xstate.durable.update';
 /** The id and the event type of the timer that ends a job's backoff. It is stored. */
 export const RETRY = 'xstate.durable.retry';
 
+/** The message counts toward `maxRecordBytes`, so a record keeps only its start. */
+const RETRY_ERROR_CHARS_MAX = 300;
+
 export function attemptOf(placeholder: Actor): number {
   return placeholder._snapshot.conclave$retry?.attempt ?? 1;
 }
 
 /** Counts a failed attempt. The timer belongs to the job, so it is cancelled if the job stops. */
-export function backOff(job: Actor, delayMs: number): void {
-  job._snapshot = { ...job._snapshot, conclave$retry: { attempt: attemptOf(job) + 1 } };
+export function backOff(job: Actor, delayMs: number, cause: unknown): void {
+  const error = textOf(cause).slice(0, RETRY_ERROR_CHARS_MAX).toWellFormed();
+  job._snapshot = { ...job._snapshot, conclave$retry: { attempt: attemptOf(job) + 1, error } };
   job.system.scheduler.schedule(job, job, { type: RETRY }, delayMs, RETRY);
 }
 
 /** The new number shows that the attempt has not run before, so it needs no probation. */
 export function endBackoff(job: Actor, startNumber: number): void {
-  job._snapshot = { ...job._snapshot, conclave$retry: { attempt: attemptOf(job), startNumber } };
+  const retry = { ...job._snapshot.conclave$retry, attempt: attemptOf(job), startNumber };
+  job._snapshot = { ...job._snapshot, conclave$retry: retry };
+}
+
+/** A promise may reject with any value, such as a plain object from an HTTP client. */
+function textOf(cause: unknown): string {
+  const message: unknown = Object(cause) === cause ? (cause as Error).message : String(cause);
+  return typeof message === 'string' && message !== '' ? message : 'an error without a message';
 }
 
 /** Only promise logic finishes on this event. The probe runs no user code of built-in logic. */

@@ -7,6 +7,7 @@
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf, type View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import type { PromiseRetry } from '../definition.js';
 import { suspended } from '../instance-errors.js';
 import { ADDRESS } from '../record/address.js';
 import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.js';
@@ -289,6 +290,7 @@ export function checkLoadable({ key, definition }: TreeOptions, record: string):
 interface Outline {
   readonly snapshot: Pick<MachineState, 'value'> & Snapshot;
   readonly hasJobs: boolean;
+  readonly isRetryingPromise: boolean;
   /** The same state with the start times of its timers, which a later commit must not move. */
   readonly state: string;
 }
@@ -301,8 +303,26 @@ export function outlineOf(record: string, committedMicros: number): Outline {
   return {
     snapshot: { value, status: result?.status ?? 'active' },
     hasJobs: actors.some((it) => isRunningJob(it, timers)),
+    isRetryingPromise: retriesIn(actors).length > 0,
     state: encode((stored as readonly unknown[]).with(4, started)),
   };
+}
+
+/** The promises that have failed, and whose next attempts are waiting or running. */
+export function promiseRetriesOf(record: string): readonly PromiseRetry[] {
+  const state = stateOf(record);
+  return state === '' ? [] : retriesIn((decode(state) as StoredRecord)[3]);
+}
+
+function retriesIn(actors: readonly StoredActor[]): readonly PromiseRetry[] {
+  const [, , , result] = (actors[0] as StoredActor)[3] as StoredMachine;
+  if (result !== undefined) return [];
+  return actors.flatMap(([, kind, wasRunning, state, , id = '', src = '']) => {
+    const retry = wasRunning && KINDS[kind] === 'job' && (state as Snapshot).conclave$retry;
+    if (!retry) return [];
+    const { attempt, error = '(an earlier release did not store the error)' } = retry;
+    return { actor: src.startsWith('xstate.') ? id : src || id, attempt: attempt - 1, error };
+  });
 }
 
 /** The timers and the running jobs of a record. */

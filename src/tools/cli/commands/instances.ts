@@ -23,6 +23,7 @@ const options = {
     text: 'list, retry: only the failed, suspended or retrying instances',
     words: ['failed', 'suspended', 'retrying'],
   }),
+  retryingPromise: toggle('--retrying-promise', 'list: only instances that retry a promise'),
   createdBefore: time('--created-before', 'created before this ISO 8601 time'),
   createdSince: time('--created-since', 'created at this time or later'),
   updatedBefore: time('--updated-before', 'last updated before this time'),

@@ -10,6 +10,7 @@ export const LISTED_MAX = 50;
 /** The `state` of a `list` query that selects the failed instances. */
 export const FAILED_FILTER = '#failed';
 export const SUSPENDED_FILTER = '#suspended';
+export const RETRYING_PROMISE_FILTER = '#retryingPromise';
 
 interface DurableQueries {
   readonly machines: { readonly query: object; readonly result: readonly string[] };
@@ -43,6 +44,8 @@ export interface StateCounts {
   /** The instances with the status `error`. They count in no state. */
   readonly failed: number;
   readonly suspended: number;
+  /** JSON omits it while it is 0. */
+  readonly retryingPromise?: number;
   /** By the path of each active state. */
   readonly states: Readonly<Record<string, number>>;
 }
@@ -63,10 +66,12 @@ export function isActiveIn(leaves: readonly string[], path: string): boolean {
 }
 
 /** The number of instances that a filter selects. A state's count omits the suspended instances. */
-export function countOf({ total, failed, suspended, states }: StateCounts, state: string): number {
+export function countOf(counts: StateCounts, state: string): number {
+  const { total, failed, suspended, retryingPromise = 0, states } = counts;
   if (state === '') return total;
   if (state === FAILED_FILTER) return failed;
   if (state === SUSPENDED_FILTER) return suspended;
+  if (state === RETRYING_PROMISE_FILTER) return retryingPromise;
   return Object.hasOwn(states, state) ? Number(states[state]) : 0;
 }
 
@@ -77,6 +82,8 @@ export interface ListedInstance {
   readonly status: string;
   /** The message of the error that ended or suspended the instance, or an empty string. */
   readonly error: string;
+  /** A line for each promise that is retried, with its last failed attempt and that error. */
+  readonly retries: readonly string[];
 }
 
 export interface ShownInstance extends ListedInstance {

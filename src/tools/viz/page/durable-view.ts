@@ -7,6 +7,7 @@ import {
   countOf,
   FAILED_FILTER,
   type ListedInstance,
+  RETRYING_PROMISE_FILTER,
   type ShownInstance,
   type StateCounts,
   SUSPENDED_FILTER,
@@ -24,7 +25,14 @@ const LIST_TITLES = new Map([
   ['', 'Instances'],
   [FAILED_FILTER, 'Failed instances'],
   [SUSPENDED_FILTER, 'Suspended instances'],
+  [RETRYING_PROMISE_FILTER, 'Instances that retry a promise'],
 ]);
+/** The filters that have a button while they select any instance, and the buttons' labels. */
+const PROBLEMS = [
+  [FAILED_FILTER, 'failed'],
+  [SUSPENDED_FILTER, 'suspended'],
+  [RETRYING_PROMISE_FILTER, 'retrying a promise'],
+] as const;
 const UNITS = [
   ['d', 86_400],
   ['h', 3_600],
@@ -66,19 +74,16 @@ export class DurableView {
   readonly #chartTitle = h('h2');
   readonly #listTitle = h('h2');
   readonly #showAll = button('All states', () => this.#filter(''), { hidden: true });
-  readonly #showFailed = button('', () => this.#filter(FAILED_FILTER), {
-    class: 'failed',
-    hidden: true,
-  });
-  readonly #showSuspended = button('', () => this.#filter(SUSPENDED_FILTER), {
-    class: 'failed',
-    hidden: true,
+  readonly #problems = PROBLEMS.map(([filter, label]) => {
+    const element = button('', () => this.#filter(filter), { class: 'failed', hidden: true });
+    return { filter, label, element };
   });
   readonly #list = h('div', { class: 'durable-list' });
   readonly #listNote = h('p', { class: 'empty' });
   readonly #search = h('input', { 'aria-label': 'Instance id', placeholder: 'Instance id' });
   readonly #instanceNote = h('p', { class: 'empty' });
   readonly #summary = h('p', { class: 'durable-summary' });
+  readonly #retries = h('p', { class: 'durable-retries failed' });
   readonly #timers = h('div', { class: 'durable-timers' });
   readonly #context = h('pre');
   readonly #details = h('div', { class: 'durable-details', tabindex: 0, hidden: true });
@@ -120,12 +125,18 @@ export class DurableView {
     const tools = h(
       'div',
       { class: 'pane-tools' },
-      this.#showFailed,
-      this.#showSuspended,
+      ...this.#problems.map(({ element }) => element),
       this.#showAll,
     );
     const [timers, context] = [h('h3', {}, 'Pending timers'), h('h3', {}, 'Context')];
-    this.#details.append(this.#summary, timers, this.#timers, context, this.#context);
+    this.#details.append(
+      this.#summary,
+      this.#retries,
+      timers,
+      this.#timers,
+      context,
+      this.#context,
+    );
     const main = h(
       'main',
       {},
@@ -189,10 +200,11 @@ export class DurableView {
       this.#counts = counts;
       const total = counts.total.toLocaleString('en-US');
       setText(this.#chartTitle, `${machine}: ${total} instance${counts.total === 1 ? '' : 's'}`);
-      setText(this.#showFailed, `${counts.failed.toLocaleString('en-US')} failed`);
-      this.#showFailed.hidden = counts.failed === 0;
-      setText(this.#showSuspended, `${counts.suspended.toLocaleString('en-US')} suspended`);
-      this.#showSuspended.hidden = counts.suspended === 0;
+      for (const { filter, label, element } of this.#problems) {
+        const count = countOf(counts, filter);
+        setText(element, `${count.toLocaleString('en-US')} ${label}`);
+        element.hidden = count === 0;
+      }
       const hasSuspended = counts.suspended > 0;
       this.#suspended = hasSuspended ? await this.#connection.ask('suspended', { machine }) : [];
       // The chart comes last, because a machine can be too large to draw.
@@ -234,7 +246,7 @@ export class DurableView {
     if (listed === this.#listed) return;
     this.#listed = listed;
     const focused = document.activeElement?.getAttribute('data-id');
-    const rows = instances.map(({ id, leaves, status, error }) => {
+    const rows = instances.map(({ id, leaves, status, error, retries }) => {
       const attributes = { 'data-id': id, 'aria-pressed': String(id === this.#id) };
       const row = button('', () => this.#open(id), attributes);
       const problem = status === 'error' ? 'failed' : status;
@@ -242,7 +254,8 @@ export class DurableView {
         ? h('span', { class: 'failed' }, `${problem}${whereText(leaves)}`)
         : h('span', {}, leaves.join(', '));
       row.append(h('b', {}, id), state);
-      if (error !== '') row.append(h('small', { title: error }, error));
+      const note = error || retries[0];
+      if (note) row.append(h('small', { title: note }, note));
       return row;
     });
     this.#list.replaceChildren(...rows);
@@ -287,11 +300,12 @@ export class DurableView {
     this.#leaves = instance?.leaves ?? [];
     this.#markChart();
     if (instance === undefined) return;
-    const { id, leaves, status, error, context, timers } = instance;
+    const { id, leaves, status, error, retries, context, timers } = instance;
     const where = whereText(leaves);
     const summary = status === 'error' ? 'has failed' : `is ${status}`;
     setText(this.#summary, `${id} ${summary}${where}${error && `: ${error}`}`);
     this.#summary.classList.toggle('failed', error !== '');
+    setText(this.#retries, retries.join('\n'));
     setText(this.#context, context);
     const rows = timers.map(({ event, remainingMs }) => {
       const name = timerText(event);
