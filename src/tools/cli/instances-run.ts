@@ -2,7 +2,7 @@
 import { COUNT_PLACEHOLDERS } from '../../../actors/durable/protocol.js';
 import { abortable } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
-import { readCounts } from '../../services/durable/api/counts.js';
+import { readCounts, readOverdue } from '../../services/durable/api/counts.js';
 import {
   type DelegatedCall,
   delegate,
@@ -18,6 +18,7 @@ import {
   readHistory,
 } from '../../services/durable/api/stored-instances.js';
 import { FAILED, indexPathsOf, RETRYING, SUSPENDED } from '../../services/durable/definition.js';
+import { dialectOf } from '../../services/durable/dialect.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import type { StoreAccess } from '../../store/store-access.js';
 import { checkUsage, connectClient } from './client-command.js';
@@ -30,12 +31,13 @@ import {
   printIgnored,
   printInstance,
   printList,
+  printMachines,
   printOutcome,
   printRetries,
 } from './instances-text.js';
 
 const OPERANDS = new Map([
-  ['list', ['<machine>']],
+  ['list', ['[machine]']],
   ['send', ['<machine>', '<id>', '<event>']],
   ['retry', ['<machine>', '[id]']],
   ['check', ['<module>', '[machine]']],
@@ -67,6 +69,7 @@ export async function runInstances(invocation: InstancesInvocation): Promise<Exi
   checkUsage(invocation, { command: 'instances', operands: OPERANDS, verbs: VERBS });
   const [verb, machine = '', id = '*'] = operands;
   if (verb === 'check') return (await import('./instances-check.js')).runCheck(invocation);
+  if (operands.length === 1) return listMachines(invocation);
   const retriesMany = verb === 'retry' && selectsMany(invocation);
   const key = checkedKey(machine, id);
   const call = callOf(invocation);
@@ -199,6 +202,35 @@ async function list(
   const found = [...byKey.values()].sort(inListOrder);
   const next = found.length > limit ? found[limit - 1]?.cursor : undefined;
   printList(output, found.slice(0, limit), await countWaiting(store), next);
+  if (found.length === 0)
+    output.note("'conclave instances list' without a machine names the machines");
+}
+
+/** Runs `list` without a machine. */
+async function listMachines(invocation: InstancesInvocation): Promise<ExitCode> {
+  const { values, given, output, signal } = invocation;
+  if ([...FILTERS, 'retryingPromise', 'cursor', 'limit'].some((it) => given.has(it))) {
+    throw usage('filters and paging need a machine: conclave instances list <machine>');
+  }
+  const access = await connectClient('durable', invocation);
+  try {
+    if (!dialectOf(access).listsOverdue) {
+      const advice = 'name a machine, or upgrade all servers';
+      throw new ConclaveError('REFUSED', `listing the machines needs cluster version 4; ${advice}`);
+    }
+    const store = writerOf(access, values.timeoutMs);
+    await abortable('list', signal, async () => {
+      const names = [...(await readOverdue(store)).keys()].sort();
+      const machines = names.map(async (machine) => ({
+        machine,
+        counts: await readCounts(store, machine),
+      }));
+      printMachines(output, await Promise.all(machines), await countWaiting(store));
+    });
+    return 0;
+  } finally {
+    await access.close();
+  }
 }
 
 /** The index keeps failed and suspended instances apart, so a state alone takes three queries. */

@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
 import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
 import { type ErrorCode, messageOf } from '../../runtime/support/errors.js';
+import type { InstanceCounts } from '../../services/durable/api/counts.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
 import type { DeployReport } from '../../services/durable/api/queries.js';
 import type { InstanceTimes, ListedView } from '../../services/durable/api/stored-instances.js';
@@ -22,6 +23,15 @@ const ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
   suspended: 'SUSPENDED',
   retrying: 'STEP_FAILED',
 };
+
+const MACHINE_COLUMNS = {
+  machine: 'left',
+  instances: 'right',
+  failed: 'right',
+  suspended: 'right',
+  'retrying a step': 'right',
+  'retrying a promise': 'right',
+} as const;
 
 export function printList(
   output: Output,
@@ -44,6 +54,28 @@ export function printList(
     tableOf(output, 'id status state created updated error', rows) ?? 'no instances match',
   );
   if (cursor !== undefined) output.note(`more instances follow; add --cursor ${cursor}`);
+  noteWaiting(output, waiting);
+}
+
+export function printMachines(
+  output: Output,
+  found: readonly { readonly machine: string; readonly counts: InstanceCounts }[],
+  waiting: ReadonlyMap<string, number>,
+): void {
+  const machines = found.map(({ machine, counts }) => {
+    const { total, failed, suspended, retrying, retryingPromise } = counts;
+    return { machine, total, failed, suspended, retrying, retryingPromise };
+  });
+  output.report({ machines, waiting: Object.fromEntries(waiting) });
+  const rows = machines.map((it) =>
+    Object.values(it).map((cell) => escaped(cell.toLocaleString('en-US'))),
+  );
+  const table = renderTable(MACHINE_COLUMNS, rows, output.colours);
+  output.print(rows.length > 0 ? table : 'the store has no instances');
+  noteWaiting(output, waiting);
+}
+
+function noteWaiting(output: Output, waiting: ReadonlyMap<string, number>): void {
   for (const [machine, count] of waiting) {
     output.note(escaped(`instances of '${machine}' that no worker has created yet: ${count}`));
   }

@@ -6,6 +6,7 @@ import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { codeOf, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
 import type { DurableRef } from '../../services/durable/api/durable-ref.js';
+import type { InstanceTimes } from '../../services/durable/api/stored-instances.js';
 import { describeRetry, leavesOf } from '../../services/durable/definition.js';
 import type { Machines } from '../../services/durable/options.js';
 import {
@@ -21,6 +22,8 @@ import { overviewOf } from '../charts/overview.js';
 import {
   countOf,
   FAILED_FILTER,
+  type InstancePage,
+  type InstanceSummary,
   isActiveIn,
   LISTED_MAX,
   type ListedInstance,
@@ -47,10 +50,12 @@ interface ListFilter {
   readonly failed?: boolean;
   readonly suspended?: boolean;
   readonly retryingPromise?: boolean;
+  readonly cursor?: string | undefined;
 }
 
-interface StoredInstance {
+interface StoredInstance extends InstanceTimes {
   readonly id: string;
+  readonly cursor: string;
   /** Reading it throws if the instance does not fit the machine. */
   readonly snapshot: AnyMachineSnapshot;
 }
@@ -60,6 +65,8 @@ const TIMEOUT = { timeoutMs: 5_000 } as const;
 /** A list is read again only after this many times the duration of its last reading. */
 const LIST_BACKOFF = 10;
 const LISTS_MAX = 100;
+/** The list starts with the suspended instances. A cursor among those has this prefix. */
+const AMONG_SUSPENDED = 'suspended ';
 /** The most suspended instances that are read in order to mark their states in the chart. */
 const SUSPENDED_MAX = 1_000;
 const CONTEXT_CHARS_MAX = 64 * 1024;
@@ -69,13 +76,24 @@ const RETRIES_MAX = 100;
 const STEPS_MAX = 200;
 const EVENT_CHARS_MAX = 4 * 1024;
 
+const PROBLEM_FILTERS = new Map<string, ListFilter>([
+  [FAILED_FILTER, { failed: true }],
+  [SUSPENDED_FILTER, { suspended: true }],
+  [RETRYING_PROMISE_FILTER, { retryingPromise: true }],
+]);
+
 interface InspectedChart {
   readonly model: ChartModel;
   readonly arrows: StepArrows;
 }
 
+/** A row of the list, with the store's cursor that continues after it. */
+interface Row extends ListedInstance {
+  readonly cursor: string;
+}
+
 interface CachedList {
-  readonly items: Promise<readonly unknown[]>;
+  readonly items: Promise<unknown>;
   staleAtMs: number;
 }
 
@@ -91,7 +109,7 @@ export class Inspector {
 
   /** Rejects with `USAGE` if the query is malformed. */
   async answer(query: unknown): Promise<unknown> {
-    const { type, machine, state, id } = Object(query) as Record<string, unknown>;
+    const { type, machine, state, id, cursor } = Object(query) as Record<string, unknown>;
     const names = Object.keys(this.#durable.machines);
     if (type === 'machines') return names;
     const name = names.find((it) => it === machine);
@@ -99,8 +117,10 @@ export class Inspector {
     if (type === 'chart') return (await this.#chart(name)).model;
     if (type === 'count') return this.#durable.count(name, TIMEOUT);
     if (type === 'suspended') return this.#cached(name, () => this.#readSuspendedStates(name));
-    if (type === 'list' && typeof state === 'string') {
-      return this.#cached(`${name}/${state}`, () => this.#readList(name, state));
+    const hasValidCursor = cursor === undefined || typeof cursor === 'string';
+    if (type === 'list' && typeof state === 'string' && hasValidCursor) {
+      const key = `${name}/${JSON.stringify([state, cursor])}`;
+      return this.#cached(key, () => this.#readPage(name, state, cursor));
     }
     if (type === 'instance' && typeof id === 'string') return this.#instance(name, id);
     if (type === 'history' && typeof id === 'string') return this.#history(name, id);
@@ -129,28 +149,36 @@ export class Inspector {
     return list.items;
   }
 
-  async #readList(machine: string, state: string): Promise<readonly ListedInstance[]> {
+  async #readPage(machine: string, state: string, cursor?: string): Promise<InstancePage> {
     const counts = await this.#durable.count(machine, TIMEOUT);
-    const failed = state === FAILED_FILTER;
-    const retryingPromise = state === RETRYING_PROMISE_FILTER;
-    const filter =
-      failed || retryingPromise || state === SUSPENDED_FILTER || state === '' ? {} : { state };
-    const suspendedMax = failed || retryingPromise ? 0 : Math.min(counts.suspended, LISTED_MAX);
-    const found = await this.#scan(machine, { ...filter, suspended: true }, suspendedMax);
-    const suspended = await Promise.all(
-      found.map(async (it) => {
-        return { ...it, status: 'suspended', error: await this.#suspension(machine, it.id) };
-      }),
-    );
-    if (state === SUSPENDED_FILTER) return suspended;
-    const othersMax = Math.min(countOf(counts, state), LISTED_MAX);
-    const others = await this.#scan(machine, { ...filter, failed, retryingPromise }, othersMax);
-    const ids = new Set(suspended.map(({ id }) => id));
-    const all = [...suspended, ...others.filter(({ id }) => !ids.has(id))].slice(0, LISTED_MAX);
-    if (!counts.retryingPromise) return all;
-    return Promise.all(
-      all.map(async (it) => ({ ...it, retries: await this.#retries(machine, it.id) })),
-    );
+    const filter: ListFilter = PROBLEM_FILTERS.get(state) ?? (state === '' ? {} : { state });
+    // One further row shows whether there is a next page.
+    const max = LISTED_MAX + 1;
+    const startsWithSuspended = cursor?.startsWith(AMONG_SUSPENDED) ?? true;
+    const rows: Row[] = [];
+    if (startsWithSuspended && !filter.failed && !filter.retryingPromise) {
+      const query = { ...filter, suspended: true, cursor: cursor?.slice(AMONG_SUSPENDED.length) };
+      const found = await this.#scan(machine, query, Math.min(counts.suspended, max));
+      rows.push(...(await Promise.all(found.map((it) => this.#asSuspended(machine, it)))));
+    }
+    if (!filter.suspended) {
+      const query = { ...filter, cursor: startsWithSuspended ? undefined : cursor };
+      const othersMax = Math.min(countOf(counts, state), max - rows.length);
+      // Without a state, the store lists the suspended instances again.
+      const mayRepeat = state === '' && counts.suspended > 0;
+      const isNew = async (id: string) => !mayRepeat || !(await this.#suspension(machine, id));
+      rows.push(...(await this.#scan(machine, query, othersMax, isNew)));
+    }
+    const instances = rows.slice(0, LISTED_MAX).map(async ({ cursor: _, ...it }) => {
+      return counts.retryingPromise ? { ...it, retries: await this.#retries(machine, it.id) } : it;
+    });
+    const next = rows.length > LISTED_MAX ? rows[LISTED_MAX - 1]?.cursor : undefined;
+    return { instances: await Promise.all(instances), next };
+  }
+
+  async #asSuspended(machine: string, row: Row): Promise<Row> {
+    const error = await this.#suspension(machine, row.id);
+    return { ...row, status: 'suspended', error, cursor: AMONG_SUSPENDED + row.cursor };
   }
 
   async #readSuspendedStates(machine: string): Promise<readonly SuspendedState[]> {
@@ -169,14 +197,21 @@ export class Inspector {
     return Promise.all(states);
   }
 
-  /** Reads at most `max` of the instances that match the filter. */
-  async #scan(machine: string, filter: ListFilter, max: number): Promise<ListedInstance[]> {
-    const instances: ListedInstance[] = [];
-    if (max === 0) return instances;
+  /** Reads at most `max` of the instances that match the filter, and that `accepts` lets pass. */
+  async #scan(
+    machine: string,
+    filter: ListFilter,
+    max: number,
+    accepts?: (id: string) => Promise<boolean>,
+  ): Promise<Row[]> {
+    const rows: Row[] = [];
+    if (max === 0) return rows;
     for await (const it of this.#durable.list(machine, { ...TIMEOUT, ...filter })) {
-      if (instances.push(summaryOf(it)) === max) break;
+      if ((await accepts?.(it.id)) === false) continue;
+      const times = { createdMs: it.createdAt?.getTime(), updatedMs: it.updatedAt.getTime() };
+      if (rows.push({ ...summaryOf(it), ...times, cursor: it.cursor }) === max) break;
     }
-    return instances;
+    return rows;
   }
 
   /** The instance may have been continued or deleted since it was listed. */
@@ -261,7 +296,7 @@ function shownStep(step: HistoryStep, arrows: StepArrows | undefined): ShownStep
   };
 }
 
-function summaryOf(instance: StoredInstance): ListedInstance {
+function summaryOf(instance: StoredInstance): InstanceSummary {
   const { id } = instance;
   const clipped = (error: unknown): string => messageOf(error).slice(0, ERROR_CHARS_MAX);
   try {

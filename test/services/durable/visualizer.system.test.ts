@@ -4,7 +4,8 @@ import { startDurable } from '../../../src/entry/durable.js';
 import type { ToPage } from '../../../src/tools/viz/live/protocol.js';
 import { ask, BrowserLine } from '../../tools/live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../../tools/viz/chromium.js';
-import { type Untyped, untyped } from './fixtures.js';
+import { until } from '../../until.js';
+import { fail, type Untyped, untyped } from './fixtures.js';
 import { order } from './machines.js';
 
 file.setTimeout(0);
@@ -226,6 +227,47 @@ test('a retried promise appears in count, list and the visualizer', inChromium, 
   t.same(ids, ['bad']);
 });
 
+test('visualizer: pages show each instance once, with its times', inChromium, async (t) => {
+  const after = { 0: { guard: ({ context }: Untyped) => context.isBad && fail() } };
+  const m = untyped.createMachine({
+    context: ({ input }: Untyped) => ({ isBad: input }),
+    initial: 'open',
+    states: { open: { after } },
+  });
+  const options = { replicas: 1, maxAttempts: 1, visualize: true, onError: () => {} };
+  await using durable = await startDurable({ machines: { m }, ...options });
+  const ids = Array.from({ length: 120 }, (_, at) => String(at));
+  await Promise.all(ids.map((id, at) => durable.create('m', id, { input: at % 2 })));
+  await until(async () => (await durable.count('m')).suspended === 60);
+  const page = await openPage(t, await openBrowser(t), durable.visualizerAddress);
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  const idsAt = async (hasText: string): Promise<string[]> => {
+    await page.locator('.durable-pager', { hasText }).waitFor();
+    return page.locator('.durable-list b').allTextContents();
+  };
+  const selectState = () => page.click('[data-state="open"]');
+  for (const showFirstPage of [() => {}, selectState]) {
+    await showFirstPage();
+    const first = await idsAt('1–50 of 120');
+    await press('Next');
+    const second = await idsAt('51–100 of 120');
+    await press('Next');
+    const all = [...first, ...second, ...(await idsAt('101–120 of 120'))];
+    t.same(all.toSorted(), ids.toSorted());
+    t.same(all.slice(0, 60).filter((id) => Number(id) % 2).length, 60, 'suspended ones are first');
+    t.ok(await page.getByRole('button', { name: 'Next' }).isDisabled());
+    await press('Previous');
+    t.same(await idsAt('51–100 of 120'), second);
+  }
+  const time = /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/.source;
+  t.match(await page.textContent('.durable-times'), RegExp(`^created ${time}updated ${time}$`));
+  await press('60 suspended');
+  await idsAt('1–50 of 60');
+  await press('Next');
+  t.equal((await idsAt('51–60 of 60')).length, 10);
+  await page.close();
+});
+
 test('visualizer: the history names an actor as the chart does', inChromium, async (t) => {
   const order = createMachine(
     {
@@ -268,6 +310,10 @@ test('visualizer: needs the token, only reads, and closes with the store', async
     });
   };
   const malformed = ['', 'null', '{"type":"count","machine":"constructor"}'];
+  for (const cursor of [7, 'x']) {
+    malformed.push(JSON.stringify({ type: 'list', machine: 'order', state: '', cursor }));
+  }
+  await durable.create('order', 'a', { input: { cents: 1 } });
   for (const line of [...malformed, '{"type":"delete","machine":"order","id":"a"}']) {
     t.match(await answerTo(request(line)), { isError: true }, `refuses '${line}'`);
   }

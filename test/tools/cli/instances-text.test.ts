@@ -5,7 +5,12 @@ import { COMMIT, PLAIN_COMMIT, READ } from '../../../actors/durable/protocol.js'
 import { viewsOf } from '../../../src/services/durable/api/queries.js';
 import type { ListedView } from '../../../src/services/durable/api/stored-instances.js';
 import { encode } from '../../../src/services/durable/record/values.js';
-import { printIfIgnored, printList, printOutcome } from '../../../src/tools/cli/instances-text.js';
+import {
+  printIfIgnored,
+  printList,
+  printMachines,
+  printOutcome,
+} from '../../../src/tools/cli/instances-text.js';
 import { TestCluster } from '../../services/durable/test-cluster.js';
 
 test('instances: list marks the records that it cannot decode, and shows the others', async (t) => {
@@ -52,4 +57,16 @@ test('instances: an ignored call and a failed retry do not look successful', asy
   }
   t.match(lines[0], /^nothing happened/);
   t.throws(() => printOutcome(output, 'retry', viewOf('failed')), /ran and failed.*declined/);
+});
+
+test('instances: list without a machine prints a row of counts for each machine', async (t) => {
+  const lines: string[] = [];
+  const output = { colours: { dim: String }, report: () => {}, print: lines.push.bind(lines) };
+  const counts = { total: 1_234, failed: 1, suspended: 2, retrying: 3, retryingPromise: 4 };
+  const machines = [{ machine: 'order\x1b', counts: { ...counts, states: {} } }];
+  for (const found of [machines, []]) printMachines(output as never, found, new Map());
+  t.match(lines, [
+    /^machine +instances +failed +suspended .* step .* promise\norder\\u001b +1,234 +1 +2 +3 +4$/,
+    'the store has no instances',
+  ]);
 });

@@ -147,6 +147,7 @@ test('instances: bad input is refused with advice', async (t) => {
     'retry order': /either an id, or --all/,
     'retry order 1 --status failed': /either an id, or --all/,
     'retry order --all --retrying-promise': /--retrying-promise applies only to 'list'/,
+    'list --status failed': /need a machine/,
     'skip order 1 --all': /--all applies only to 'retry'/,
     'list order --certs x': /cannot be combined/,
     'delete order 1 --created-before 2026-01-31': /--created-before applies only to 'list'/,
@@ -175,8 +176,17 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   await durable.create('shop', '1');
   await arrived;
   const run = commandFor(['--data', dataDir]);
+  await durable.get('order', '1').getSnapshot();
   const { stderr } = await conclave(['instances', 'list', 'order', '--data', dataDir]);
   t.match(stderr, /'ordr' that no worker has created yet: 1/);
+  t.match(await run('list'), {
+    machines: [
+      { machine: 'order', total: 1, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0 },
+      { machine: 'ordr', total: 0 },
+      { machine: 'shop', total: 1 },
+    ],
+    waiting: { ordr: 1 },
+  });
   t.match(await run('list ordr'), { instances: [{ id: '1', status: 'waiting' }] });
   t.match(await run('show ordr 1'), { code: 0, status: 'waiting' });
   t.match(await run('delete ordr 1'), { code: 0, status: 'deleted' });

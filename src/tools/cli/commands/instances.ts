@@ -52,10 +52,10 @@ export type InstancesInvocation = Invocation<ValuesOf<typeof options>>;
 export const instances = {
   name: 'instances',
   summary: 'inspect or repair the durable statecharts of a running service',
-  usage: '[options] <verb> <machine> [id] [event]',
+  usage: '[options] <verb> [machine] [id] [event]',
   operands: {
     '<verb>': 'list, show, send, retry, skip, delete or check',
-    '<machine>': "the machine's name in the option 'machines'; for check, a module",
+    '[machine]': "the machine's name in the option 'machines'; for check, a module",
     '[id]': "the instance's id; list takes none, and retry also takes filters",
     '[event]': "for send: the event's type, or the event as JSON",
   },
@@ -67,6 +67,7 @@ export const instances = {
       'instances. It writes nothing, and exits with 1 if the deploy would break an instance.',
   ],
   examples: [
+    { line: 'instances list --data orders', does: 'name the machines, and count their instances' },
     { line: 'instances list order --status suspended --data orders', does: 'find stuck orders' },
     { line: 'instances show order 42', does: 'print the state, context, timers and history' },
     { line: 'instances send order 42 cancel', does: 'send an event without data' },

@@ -5,7 +5,7 @@
  */
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
 
-/** The most instances that the visualizer lists. Any other instance can be opened by its id. */
+/** The number of instances on one page of the list. */
 export const LISTED_MAX = 50;
 /** The `state` of a `list` query that selects the failed instances. */
 export const FAILED_FILTER = '#failed';
@@ -22,8 +22,12 @@ interface DurableQueries {
   };
   /** An empty `state` lists the instances in all states. Suspended instances come first. */
   readonly list: {
-    readonly query: { readonly machine: string; readonly state: string };
-    readonly result: readonly ListedInstance[];
+    readonly query: {
+      readonly machine: string;
+      readonly state: string;
+      readonly cursor?: string | undefined;
+    };
+    readonly result: InstancePage;
   };
   readonly instance: {
     readonly query: { readonly machine: string; readonly id: string };
@@ -75,7 +79,18 @@ export function countOf(counts: StateCounts, state: string): number {
   return Object.hasOwn(states, state) ? Number(states[state]) : 0;
 }
 
-export interface ListedInstance {
+export interface InstancePage {
+  readonly instances: readonly ListedInstance[];
+  /** The `cursor` of the next page, if there is one. */
+  readonly next?: string | undefined;
+}
+
+export interface ListedInstance extends InstanceSummary {
+  readonly createdMs?: number | undefined;
+  readonly updatedMs: number;
+}
+
+export interface InstanceSummary {
   readonly id: string;
   /** The paths of the active leaf states. */
   readonly leaves: readonly string[];
@@ -86,7 +101,7 @@ export interface ListedInstance {
   readonly retries: readonly string[];
 }
 
-export interface ShownInstance extends ListedInstance {
+export interface ShownInstance extends InstanceSummary {
   /** The context, formatted for reading. */
   readonly context: string;
   readonly timers: readonly { readonly event: string; readonly remainingMs: number }[];

@@ -40,11 +40,7 @@ export class DurableTimeline {
     this.element.hidden = history === undefined;
     this.#body.hidden = steps.length === 0;
     setText(this.#note, note);
-    const times = [
-      createdMs && `created ${timeText(createdMs)}`,
-      updatedMs && `updated ${timeText(updatedMs)}`,
-    ];
-    setText(this.#times, times.filter(Boolean).join(' · '));
+    setText(this.#times, timeTexts(createdMs, updatedMs).join(' · '));
     const keys = new Set(steps.map(keyOf));
     for (const [key, row] of this.#rows) if (!keys.has(key) && this.#rows.delete(key)) row.remove();
     for (const step of steps) if (!this.#rows.has(keyOf(step))) this.#addRow(step);
@@ -103,6 +99,14 @@ function eventText(type: string): string {
   return timerText(type)
     .replace(/^xstate\.(done|error|snapshot)\.(?:actor\.)?/, '$1: ')
     .replace(/^xstate\.init$/, 'create');
+}
+
+export function timeTexts(createdMs: number | undefined, updatedMs: number | undefined): string[] {
+  const times = [
+    createdMs && `created ${timeText(createdMs)}`,
+    updatedMs && `updated ${timeText(updatedMs)}`,
+  ];
+  return times.filter((it) => typeof it === 'string');
 }
 
 /** The local time. Swedish uses the ISO order, as in `2026-01-31 23:59:59`. */

@@ -16,7 +16,8 @@ import {
 import { button, byId, h, set, setText } from './dom.js';
 import { DurableChart } from './durable-chart.js';
 import { DurableConnection } from './durable-connection.js';
-import { DurableTimeline, timerText } from './durable-timeline.js';
+import { DurablePager } from './durable-pager.js';
+import { DurableTimeline, timerText, timeTexts } from './durable-timeline.js';
 import { installTheme } from './theme.js';
 
 const POLL_MS = 500;
@@ -80,6 +81,10 @@ export class DurableView {
   });
   readonly #list = h('div', { class: 'durable-list' });
   readonly #listNote = h('p', { class: 'empty' });
+  readonly #pager = new DurablePager(() => {
+    this.#list.scrollTop = 0;
+    this.#refresh();
+  });
   readonly #search = h('input', { 'aria-label': 'Instance id', placeholder: 'Instance id' });
   readonly #instanceNote = h('p', { class: 'empty' });
   readonly #summary = h('p', { class: 'durable-summary' });
@@ -150,7 +155,7 @@ export class DurableView {
         ),
         this.#timeline.element,
       ),
-      pane('Instances', [this.#listTitle, tools], this.#list, this.#listNote),
+      pane('Instances', [this.#listTitle, tools], this.#list, this.#listNote, this.#pager.element),
       pane('Instance', [h('h2', {}, 'Instance'), form], this.#instanceNote, this.#details),
     );
     document.body.classList.add('durable');
@@ -167,6 +172,7 @@ export class DurableView {
     this.#machine = machine;
     this.#state = '';
     this.#counts = NO_COUNTS;
+    this.#pager.reset();
     this.#showList([]);
     for (const it of byId('topics').children) {
       set(it, 'aria-pressed', String(it.textContent === machine));
@@ -176,6 +182,7 @@ export class DurableView {
 
   #filter(state: string): void {
     this.#state = state;
+    this.#pager.reset();
     this.#refresh();
   }
 
@@ -228,13 +235,16 @@ export class DurableView {
     setText(this.#listTitle, LIST_TITLES.get(state) ?? `Instances in ${state}`);
     this.#showAll.hidden = state === '';
     try {
-      const instances = await this.#connection.ask('list', { machine, state });
+      const page = await this.#connection.ask('list', {
+        machine,
+        state,
+        cursor: this.#pager.cursor,
+      });
       if (selection !== this.#selection) return;
-      this.#showList(instances);
+      this.#showList(page.instances);
       const suspended = this.#suspended.find(({ path }) => path === state)?.count ?? 0;
-      const more = countOf(this.#counts, state) + suspended - instances.length;
-      const note = more > 0 ? `${more.toLocaleString('en-US')} more are not listed.` : '';
-      setText(this.#listNote, instances.length === 0 ? 'No instances.' : note);
+      this.#pager.show(page, countOf(this.#counts, state) + suspended);
+      setText(this.#listNote, page.instances.length === 0 ? 'No instances.' : '');
     } catch (error) {
       setText(this.#listNote, messageOf(error));
     }
@@ -246,7 +256,7 @@ export class DurableView {
     if (listed === this.#listed) return;
     this.#listed = listed;
     const focused = document.activeElement?.getAttribute('data-id');
-    const rows = instances.map(({ id, leaves, status, error, retries }) => {
+    const rows = instances.map(({ id, leaves, status, error, retries, createdMs, updatedMs }) => {
       const attributes = { 'data-id': id, 'aria-pressed': String(id === this.#id) };
       const row = button('', () => this.#open(id), attributes);
       const problem = status === 'error' ? 'failed' : status;
@@ -256,6 +266,8 @@ export class DurableView {
       row.append(h('b', {}, id), state);
       const note = error || retries[0];
       if (note) row.append(h('small', { title: note }, note));
+      const times = timeTexts(createdMs, updatedMs).map((it) => h('time', {}, it));
+      row.append(h('div', { class: 'durable-times' }, ...times));
       return row;
     });
     this.#list.replaceChildren(...rows);
