@@ -46,8 +46,9 @@ for ((checks = 0; checks < checks_max; checks++)); do
   updated=0
   # An outdated pod need not be ready itself, so that a broken update can be rolled back.
   for pod in "${pods[@]}"; do
-    current=$(field "pod/$pod" .metadata.labels.controller-revision-hash) || continue
+    # In the other order, an evicted pod and its replacement could look like one outdated pod.
     terminating=$(field "pod/$pod" .metadata.deletionTimestamp) || continue
+    current=$(field "pod/$pod" .metadata.labels.controller-revision-hash) || continue
     if [ -n "$terminating" ]; then
       continue
     elif [ "$current" = "$revision" ]; then
