@@ -16,6 +16,8 @@ export function clientAddress(role: ClientRole, id: string): Address {
 
 /** Reaches every process that runs durable statecharts, with or without replicas. */
 export const ALL_WORKERS = clientAddress('worker', '*');
+/** This prefix and an address tell `ALL_WORKERS` that the client has closed a connection. */
+export const DEPARTED = 'departed ';
 const CALLERS = clientAddress('caller', '');
 
 export function isClientAddress(address: Address): boolean {

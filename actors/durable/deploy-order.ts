@@ -14,9 +14,12 @@ import type {
   ANNOUNCE,
   DeployAnnouncement,
   DeployStanding,
+  LIST_DEPLOYS,
   ReplyOf,
   RequestOf,
+  ROLL_BACK,
 } from './protocol.js';
+import { RollCall } from './roll-call.js';
 
 /** A deploy is rolled back when its absence reaches this many of its leases. */
 export const ROLLBACK_LEASES = 7;
@@ -26,6 +29,8 @@ const ROLLOUT_LEASES = 120;
 const DEPLOYS_MAX = 256;
 /** Only this many of the latest deploys keep their shapes. An empty shape matches no other. */
 const SHAPES_MAX = limit('durable.shapes', 16, [1, 2]);
+/** A roll call stays open for the longest lease, but at least for this time. */
+const ROLL_CALL_MICROS_MIN = 5_000_000;
 /** The approximate heap size of a deploy without its strings. */
 const DEPLOY_BYTES = 160;
 
@@ -60,6 +65,7 @@ type Announcements = RequestOf<typeof ANNOUNCE>;
 export class DeployOrder {
   /** Grows whenever hosts must read the order again. A host that has read nothing uses 0. */
   revision: number;
+  roll = new RollCall();
   /** By machine, oldest first. */
   readonly #deploys: Map<string, Deploy[]>;
 
@@ -74,7 +80,7 @@ export class DeployOrder {
   }
 
   get heapBytes(): number {
-    let bytes = 0;
+    let bytes = this.roll.heapBytes;
     for (const [machine, deploys] of this.#deploys) {
       for (const { id, version, shape } of deploys) {
         bytes += DEPLOY_BYTES + machine.length + id.length + version.length + shape.length;
@@ -83,7 +89,9 @@ export class DeployOrder {
     return bytes;
   }
 
-  announce({ deploys, leaseMicros }: Announcements, nowMicros: number): void {
+  announce(request: Announcements, nowMicros: number): void {
+    const { deploys, leaseMicros } = request;
+    this.roll.answer(request, nowMicros);
     for (const announced of deploys) {
       const all = getOrAdd(this.#deploys, announced.machine, () => []);
       if (!all.some(({ id }) => id === announced.id)) {
@@ -109,13 +117,49 @@ export class DeployOrder {
   }
 
   /** The reply to `ANNOUNCE` and to `READ_DEPLOYS`. */
-  report({ deploys, revision }: Announcements, nowMicros: number): ReplyOf<typeof ANNOUNCE> {
+  report({ host, deploys, revision }: Announcements, nowMicros: number): ReplyOf<typeof ANNOUNCE> {
     const isUnchanged = revision === this.revision;
     return {
       revision: this.revision,
-      mustAnnounce: deploys.some((it) => this.#mustAnnounce(it)),
+      mustAnnounce:
+        this.roll.awaits(host, nowMicros) || deploys.some((it) => this.#mustAnnounce(it)),
       standings: isUnchanged ? [] : deploys.map((it) => this.#standingOf(it, nowMicros)),
     };
+  }
+
+  /** The new revision makes each host read the order, and so notice the call. */
+  callRoll(nowMicros: number): void {
+    const running = [...this.#deploys.values()].flat().filter((it) => !isRolledBack(it));
+    const leaseMicros = running.reduce((most, it) => Math.max(most, it.leaseMicros), 0);
+    this.roll.call(nowMicros, Math.max(leaseMicros, ROLL_CALL_MICROS_MIN));
+    this.revision++;
+  }
+
+  list(sinceMicros: number, nowMicros: number): ReplyOf<typeof LIST_DEPLOYS> {
+    return [...this.#deploys].flatMap(([machine, deploys]) => {
+      return deploys.map((it) => ({
+        machine,
+        id: it.id,
+        version: it.version,
+        ageMicros: Math.max(0, nowMicros - it.addedMicros),
+        leaseMicros: it.leaseMicros,
+        isRolledBack: isRolledBack(it),
+        hosts: this.roll.hostsOf(machine, it.id, sinceMicros),
+      }));
+    });
+  }
+
+  /** Returns whether any of the deploys was running. */
+  rollBack({ deploys }: RequestOf<typeof ROLL_BACK>, nowMicros: number): boolean {
+    const { revision } = this;
+    for (const { machine, id } of deploys) {
+      const all = this.#deploys.get(machine) ?? [];
+      const at = all.findIndex((it) => it.id === id && !isRolledBack(it));
+      if (at < 0) continue;
+      all[at] = { ...(all[at] as Deploy), absentMicros: Infinity, countedMicros: nowMicros };
+      this.revision++;
+    }
+    return this.revision > revision;
   }
 
   /**

@@ -37,6 +37,7 @@ import {
   isInState,
   LEAVE,
   LIST,
+  LIST_DEPLOYS,
   LIST_OWNED,
   type Operation,
   OVERDUE,
@@ -48,6 +49,8 @@ import {
   RESERVE,
   type ReplyOf,
   type RequestOf,
+  ROLL_BACK,
+  ROLL_CALL,
   STALE_REVISION,
   SYNC,
   TRACKED_COMMIT,
@@ -56,8 +59,15 @@ import {
   TRACKED_SYNC,
   WATCH,
 } from './protocol.js';
+import { ROLL, RollCall } from './roll-call.js';
 import { historyOf, NONE } from './rows.js';
-import { ORDERED_SNAPSHOT, REPLY_BYTES, ShardState, UNTRACKED_SNAPSHOT } from './shard-state.js';
+import {
+  ORDERED_SNAPSHOT,
+  REPLY_BYTES,
+  ROLL_SNAPSHOT,
+  ShardState,
+  UNTRACKED_SNAPSHOT,
+} from './shard-state.js';
 
 /** A snapshot is its version, this head, and then the rows. */
 const HEAD = struct({
@@ -99,6 +109,10 @@ export class DurableMachine implements StateMachine {
         });
       case ANNOUNCE.code:
         return this.#serve(ANNOUNCE, command, (request) => this.#announce(request));
+      case ROLL_CALL.code:
+        return this.#serve(ROLL_CALL, command, () => this.#callRoll());
+      case ROLL_BACK.code:
+        return this.#serve(ROLL_BACK, command, (it) => shard.deploys.rollBack(it, shard.nowMicros));
       case HAND_OVER.code:
         return this.#serve(HAND_OVER, command, (request) => handOver(shard, request));
       case ENQUEUE.code:
@@ -141,6 +155,10 @@ export class DurableMachine implements StateMachine {
       case READ_DEPLOYS.code:
         return this.#serve(READ_DEPLOYS, query, (request) =>
           shard.deploys.report(request, nowMicros),
+        );
+      case LIST_DEPLOYS.code:
+        return this.#serve(LIST_DEPLOYS, query, (it) =>
+          shard.deploys.list(it.sinceMicros, nowMicros),
         );
       case READ_BACKLOGS.code:
         return this.#serve(READ_BACKLOGS, query, (it) => readBacklogs(shard, it, nowMicros));
@@ -217,7 +235,8 @@ export class DurableMachine implements StateMachine {
       received: [...shard.received].map(([from, next]) => ({ from, next })),
       rows: shard.table.size,
     });
-    if (shard.snapshotVersion === ORDERED_SNAPSHOT) DEPLOY_ORDER.write(head, shard.deploys.stored);
+    if (shard.snapshotVersion >= ORDERED_SNAPSHOT) DEPLOY_ORDER.write(head, shard.deploys.stored);
+    if (shard.snapshotVersion >= ROLL_SNAPSHOT) ROLL.write(head, shard.deploys.roll.stored);
     const rows = shard.table.freeze();
     return closing(chunksOf(head, this.#rowSchema, rows), () => rows.return());
   }
@@ -272,12 +291,13 @@ export class DurableMachine implements StateMachine {
   #readHead(reader: ByteReader): number {
     const shard = this.#shard;
     const version = reader.u8();
-    if (version < UNTRACKED_SNAPSHOT || version > ORDERED_SNAPSHOT) {
+    if (version < UNTRACKED_SNAPSHOT || version > ROLL_SNAPSHOT) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     const head = HEAD.read(reader);
-    const order = version === ORDERED_SNAPSHOT ? DEPLOY_ORDER.read(reader) : undefined;
+    const order = version >= ORDERED_SNAPSHOT ? DEPLOY_ORDER.read(reader) : undefined;
     shard.deploys = new DeployOrder(order);
+    if (version >= ROLL_SNAPSHOT) shard.deploys.roll = new RollCall(ROLL.read(reader));
     shard.snapshotVersion = version;
     shard.counter = head.counter;
     shard.leases = new Leases(() => ++shard.counter, head.leases);
@@ -287,9 +307,16 @@ export class DurableMachine implements StateMachine {
   }
 
   #announce(request: RequestOf<typeof ANNOUNCE>): ReplyOf<typeof ANNOUNCE> {
-    this.#shard.snapshotVersion = ORDERED_SNAPSHOT;
+    this.#shard.snapshotVersion = Math.max(this.#shard.snapshotVersion, ORDERED_SNAPSHOT);
     this.#shard.deploys.announce(request, this.#shard.nowMicros);
     return this.#shard.deploys.report(request, this.#shard.nowMicros);
+  }
+
+  #callRoll(): number {
+    const shard = this.#shard;
+    shard.snapshotVersion = Math.max(shard.snapshotVersion, ROLL_SNAPSHOT);
+    shard.deploys.callRoll(shard.nowMicros);
+    return shard.nowMicros;
   }
 
   #list(

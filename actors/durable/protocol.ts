@@ -549,6 +549,41 @@ export const ANNOUNCE = {
 export const READ_DEPLOYS = { ...ANNOUNCE, code: 24, isQuery: true };
 
 /**
+ * Makes each live host announce itself at its next heartbeat, so that `LIST_DEPLOYS` shows it.
+ * Returns the shard's time. It needs cluster version 5.
+ */
+export const ROLL_CALL = { code: 31, isQuery: false, request: struct({}), reply: amount };
+
+/**
+ * Returns each machine's deploys, oldest first, with the hosts that have announced them since the
+ * given time. It needs cluster version 5.
+ */
+export const LIST_DEPLOYS = {
+  code: 32,
+  isQuery: true,
+  request: struct({ sinceMicros: amount }),
+  reply: list(
+    struct({
+      machine: text,
+      id: text,
+      version: text,
+      ageMicros: amount,
+      leaseMicros: amount,
+      isRolledBack: flag,
+      hosts: list(text),
+    }),
+  ),
+};
+
+/** Rolls deploys back, unless a host announces them again. It needs cluster version 5. */
+export const ROLL_BACK = {
+  code: 33,
+  isQuery: false,
+  request: struct({ deploys: list(struct({ machine: text, id: text })) }),
+  reply: flag,
+};
+
+/**
  * Leaves an instance's work to the hosts of the current deploy, until its next commit. It changes
  * no timer, and removes the mark of a claim. It needs cluster version 4.
  */

@@ -33,6 +33,10 @@ export type Hold =
       readonly forMicros: number;
       /** The number of pending steps that the host may take under this lock. */
       readonly steps: number;
+      /** The address of the host's process. Earlier releases store none. */
+      readonly holder?: string | undefined;
+      /** The lock has expired, but its holder may commit until other work needs the instance. */
+      readonly isOverdue?: boolean;
     }
   | {
       readonly type: 'backoff';

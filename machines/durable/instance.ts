@@ -39,6 +39,7 @@ export type InstanceEvent =
       readonly steps: number;
       readonly token: string;
       readonly jitter: number;
+      readonly holder?: string | undefined;
     }
   /** The lock's holder builds the commit that ends it, from the header that preceded the lock. */
   | { readonly type: 'lockReleased'; readonly before: RecordHeader }
@@ -48,6 +49,8 @@ export type InstanceEvent =
       readonly error: string;
       /** Each step under the lock has a caller, which can handle the failure of its call. */
       readonly isUndoable: boolean;
+      /** The holder may only be slow, and no other work needs the instance. */
+      readonly canWait: boolean;
     }
   /** The first pending step has succeeded. */
   | { readonly type: 'stepSucceeded' }
@@ -103,9 +106,9 @@ function jitterMicros({ leaseMs }: FailurePolicy, jitter: number, failures: numb
 
 function lock(context: InstanceContext, event: EventOf<'actionsFound'>): Result {
   const { header, policy } = context;
-  const { pending, token, steps, jitter } = event;
+  const { pending, token, steps, jitter, holder } = event;
   const forMicros = 1000 * policy.leaseMs + jitterMicros(policy, jitter, header.attempts);
-  return update(context, { pending, hold: { type: 'locked', token, forMicros, steps } });
+  return update(context, { pending, hold: { type: 'locked', token, forMicros, steps, holder } });
 }
 
 function advance(context: InstanceContext): Result {
@@ -148,6 +151,13 @@ function suspend(context: InstanceContext, { error }: { readonly error: string }
   const expired = hold?.type === 'locked' && { token: hold.token, interrupted: hold.steps };
   const [next] = update(context, { hold: { type: 'suspended', version, error, ...expired } });
   return [next, [{ type: 'reportSuspension', error }]];
+}
+
+/** Any host may end an overdue lock at once. Hosts of earlier releases see an expired lock. */
+function markOverdue(context: InstanceContext): Result {
+  const hold = context.header.hold as HoldOf<'locked'>;
+  if (hold.isOverdue) return [context, []];
+  return update(context, { hold: { ...hold, forMicros: 0, isOverdue: true } });
 }
 
 /** The token ends with the lock, so a host that was only slow cannot commit an undone call. */
@@ -207,6 +217,10 @@ function mustUndoCalls({ context, event }: Guarded): boolean {
   return event.type === 'lockExpired' && event.isUndoable && !context.policy.repeatActions;
 }
 
+function mayAwaitHolder(guarded: Guarded): boolean {
+  return guarded.event.type === 'lockExpired' && guarded.event.canWait && mustUndoCalls(guarded);
+}
+
 function isCrashLoop({ context: { header, policy } }: Guarded): boolean {
   return header.isLastAttempt === true || header.attempts >= restartsMax(policy.maxAttempts);
 }
@@ -254,6 +268,7 @@ export const instanceMachine = setup({
   guards: {
     mayRetryStep,
     mayRepeatActions,
+    mayAwaitHolder,
     mustUndoCalls,
     isCrashLoop,
     hasMoreInterrupted,
@@ -269,6 +284,7 @@ export const instanceMachine = setup({
     backOff: on('stepFailed', backOff),
     stagger: on('claimAbandoned', stagger),
     suspend: on(['stepFailed', 'lockExpired', 'claimAbandoned', 'restartsExhausted'], suspend),
+    markOverdue: on('lockExpired', markOverdue),
     undoCalls: on('lockExpired', undoCalls),
     endHold: on('*', (context) => update(context, { hold: undefined })),
     revokeToken: on('recordChanged', revokeToken),
@@ -324,6 +340,7 @@ export const instanceMachine = setup({
               { description: 'host unlocks', target: 'open', actions: 'unlock' },
             ],
             lockExpired: [
+              { guard: 'mayAwaitHolder', actions: 'markOverdue' },
               {
                 description: 'lock expires',
                 guard: 'mustUndoCalls',

@@ -195,6 +195,8 @@ export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
 /** An instance in backoff has this path in addition to the paths of its states. */
 export const RETRYING = '#retrying';
+/** The same for an instance that has set a delayed event aside after a rollback. */
+export const SET_ASIDE = '#set-aside';
 
 /**
  * The indexed state of an instance that retries a promise ends with this empty line. Earlier

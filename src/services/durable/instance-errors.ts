@@ -120,10 +120,29 @@ export function messageDropped(key: string): ConclaveError {
   return instanceError(key, 'NOT_FOUND', message);
 }
 
+const ROLLED_BACK_HANDLER = 'whose only handler was rolled back';
+const SET_ASIDE_ADVICE =
+  'deploy a machine that handles it and call retry() to deliver it, or call skip() to drop it';
+
 export function eventOfRollback(key: string, type: string): ConclaveError {
-  const problem = `${key} has the event '${type}', whose only handler was rolled back`;
+  const problem = `${key} has the event '${type}', ${ROLLED_BACK_HANDLER}`;
   const advice = 'deploy a machine that handles it, or call skip() to drop it';
   return instanceError(key, 'INCOMPATIBLE', `${problem}; ${advice}`);
+}
+
+/** Whether the stored error of a failed step is an `eventOfRollback`. */
+export function isRollbackError(message: string): boolean {
+  return message.includes(ROLLED_BACK_HANDLER);
+}
+
+export function eventSetAside(key: string, type: string): ConclaveError {
+  const problem = `${key} has set aside the delayed event '${type}', ${ROLLED_BACK_HANDLER}`;
+  return instanceError(key, 'INCOMPATIBLE', `${problem}; ${SET_ASIDE_ADVICE}`);
+}
+
+export function deliveryRefused(key: string, type: string): ConclaveError {
+  const problem = `${key} keeps the event '${type}' aside, because no state handles it`;
+  return instanceError(key, 'REFUSED', `${problem}; ${SET_ASIDE_ADVICE}`);
 }
 
 export function eventLost(key: string, advice: string): ConclaveError {

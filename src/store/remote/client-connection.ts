@@ -31,7 +31,8 @@ export interface ConnectionOwner extends Pick<RemotePorts, 'hashSecret'> {
   greet(address: Address, hello: Extract<ToServer, { type: 'hello' }>): ToClient;
   /** Calls `done` once, or throws `MalformedMessage`. */
   relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void;
-  closed(): void;
+  /** `departed` is the client's address if the client, and not this server, has closed. */
+  closed(departed: Address | undefined): void;
 }
 
 export class ClientConnection implements ConnectionHandler {
@@ -67,8 +68,9 @@ export class ClientConnection implements ConnectionHandler {
   drained(): void {}
 
   closed(): void {
+    const { address } = this;
     this.address = undefined;
-    this.#owner.closed();
+    this.#owner.closed(address);
   }
 
   /** Encodes the message once, and sends it to each of the clients that is accepted. */

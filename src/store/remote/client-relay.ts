@@ -3,7 +3,7 @@
  * the leaders' notifications to the clients. Sessions and retries stay in the client, so a client
  * can continue at any other server.
  */
-import { ALL_WORKERS, CLIENTS, isCaller } from '../../../actors/client-address.js';
+import { ALL_WORKERS, CLIENTS, DEPARTED, isCaller } from '../../../actors/client-address.js';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
@@ -78,9 +78,10 @@ export class ClientRelay {
       hashSecret,
       greet: (address, hello) => this.#greet(address, authenticate(hello.token), hello),
       relay: (call, address, done) => this.#relay(call, address, done),
-      closed: () => {
+      closed: (departed) => {
         this.#clients.delete(client);
         if (this.#clients.size === 0) loop.cancel(this.#heartbeat);
+        if (departed !== undefined) this.#reportDeparture(departed);
       },
     });
     if (this.#clients.size === 0) this.#heartbeat = loop.every(HEARTBEAT_MS, () => this.#tick());
@@ -143,6 +144,14 @@ export class ClientRelay {
     ClientConnection.broadcast(this.#clients, { type: 'status', status: this.#status() });
   }
 
+  /** Workers of durable statecharts need not wait for the locks of a client that is gone. */
+  #reportDeparture(address: Address): void {
+    const { topology, replicas } = this.#store;
+    if (topology.description.content !== 'durable' || replicas.lifecycle.isStopping) return;
+    const payload = bytesOf(`${ALL_WORKERS} ${DEPARTED}${address}`);
+    this.#notify({ from: address, kind: 'lockWake', payload });
+  }
+
   #disconnectAll(): void {
     for (const client of this.#clients) client.destroy();
   }
@@ -183,7 +192,7 @@ export class ClientRelay {
    * A notification starts with its receivers, separated by commas. The leader's server passes it to
    * the other servers, unless it has all of those clients.
    */
-  #notify({ from, kind, payload }: Envelope): void {
+  #notify({ from, kind, payload }: Pick<Envelope, 'from' | 'kind' | 'payload'>): void {
     const text = stringOf(payload);
     const [to = ''] = text.split(' ', 1);
     const ticket = text.slice(to.length + 1);

@@ -1,5 +1,5 @@
 /** Runs `conclave instances` as a call-only client that has no machines. */
-import { COUNT_PLACEHOLDERS } from '../../../actors/durable/protocol.js';
+import { COUNT_PLACEHOLDERS, type View } from '../../../actors/durable/protocol.js';
 import { abortable } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { readCounts, readOverdue } from '../../services/durable/api/counts.js';
@@ -17,7 +17,13 @@ import {
   listInstances,
   readHistory,
 } from '../../services/durable/api/stored-instances.js';
-import { FAILED, indexPathsOf, RETRYING, SUSPENDED } from '../../services/durable/definition.js';
+import {
+  FAILED,
+  indexPathsOf,
+  RETRYING,
+  SET_ASIDE,
+  SUSPENDED,
+} from '../../services/durable/definition.js';
 import { dialectOf } from '../../services/durable/dialect.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import type { StoreAccess } from '../../store/store-access.js';
@@ -26,6 +32,8 @@ import type { ExitCode } from './command.js';
 import type { InstancesInvocation } from './commands/instances.js';
 import {
   checkRetried,
+  checkSkipped,
+  hasEventOfRollback,
   printDeleted,
   printIfIgnored,
   printIgnored,
@@ -40,8 +48,10 @@ const OPERANDS = new Map([
   ['list', ['[machine]']],
   ['send', ['<machine>', '<id>', '<event>']],
   ['retry', ['<machine>', '[id]']],
+  ['skip', ['<machine>', '[id]']],
   ['check', ['<module>', '[machine]']],
-  ...['show', 'skip', 'delete'].map((it): [string, string[]] => [it, ['<machine>', '<id>']]),
+  ['deploys', ['[machine]']],
+  ...['show', 'delete'].map((it): [string, string[]] => [it, ['<machine>', '<id>']]),
 ]);
 const FILTERS = [
   'state',
@@ -51,33 +61,42 @@ const FILTERS = [
   'updatedBefore',
   'updatedSince',
 ];
-/** The most retries that wait for a worker at once. */
-const RETRIES_IN_FLIGHT = 32;
+/** The most calls that wait for a worker at once. */
+const CALLS_IN_FLIGHT = 32;
+/** The instances that `--all` or a filter without `--status` selects. */
+const STUCK = {
+  retry: ['failed', 'suspended', 'set-aside'],
+  skip: ['suspended', 'retrying', 'set-aside'],
+} as const;
 /** The options that not all verbs use. A filter must not seem to guard a change. */
 const VERBS = {
-  ...Object.fromEntries(FILTERS.map((it) => [it, ['list', 'retry']])),
+  ...Object.fromEntries(FILTERS.map((it) => [it, ['list', 'retry', 'skip']])),
   cursor: 'list',
   retryingPromise: 'list',
-  all: 'retry',
+  all: ['retry', 'skip'],
+  rollback: 'deploys',
   force: 'skip',
   idempotencyKey: 'send',
   strict: 'send',
 };
+
+type Repair = Exclude<DelegatedCall, { type: 'send' }>;
 
 export async function runInstances(invocation: InstancesInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   checkUsage(invocation, { command: 'instances', operands: OPERANDS, verbs: VERBS });
   const [verb, machine = '', id = '*'] = operands;
   if (verb === 'check') return (await import('./instances-check.js')).runCheck(invocation);
+  if (verb === 'deploys') return (await import('./instances-deploys.js')).runDeploys(invocation);
   if (operands.length === 1) return listMachines(invocation);
-  const retriesMany = verb === 'retry' && selectsMany(invocation);
+  const isMany = (verb === 'retry' || verb === 'skip') && selectsMany(invocation);
   const key = checkedKey(machine, id);
   const call = callOf(invocation);
   const deadline = { timeoutMs: values.timeoutMs, signal };
   const access = await connectClient('durable', invocation);
   try {
     const store = writerOf(access, values.timeoutMs);
-    if (retriesMany) return await retryMany(store, machine, invocation);
+    if (isMany) return await continueMany(store, machine, call as Repair, invocation);
     if (call !== undefined) await makeCall(store, key, call, invocation);
     else if (verb === 'delete') {
       await deleteInstance(store, key, deadline);
@@ -129,57 +148,64 @@ function callOf({ operands, values }: InstancesInvocation): DelegatedCall | unde
   return { type, event, options };
 }
 
-/** Whether `retry` has a filter or `--all` instead of an id. Throws `USAGE`. */
-function selectsMany({ operands: [, , id], given }: InstancesInvocation): boolean {
+/** Whether the verb has a filter or `--all` instead of an id. Throws `USAGE`. */
+function selectsMany({ operands: [verb, , id], given }: InstancesInvocation): boolean {
   const isMany = ['all', ...FILTERS].some((it) => given.has(it));
   if (isMany === (id === undefined)) return isMany;
-  throw usage('retry takes either an id, or --all or a filter such as --status suspended');
+  throw usage(`${verb} takes either an id, or --all or a filter such as --status suspended`);
 }
 
-async function retryMany(
+async function continueMany(
   store: ShardWriter,
   machine: string,
+  call: Repair,
   invocation: InstancesInvocation,
 ): Promise<ExitCode> {
   const { values, output, signal } = invocation;
   // List first: an instance that fails again may move to a part of the index that is still unread.
-  const keys = await abortable('retry', signal, () => findStuck(store, machine, invocation));
+  const keys = await abortable(call.type, signal, () =>
+    findStuck(store, machine, call, invocation),
+  );
   if (keys.length === 0) {
-    const { total } = await abortable('retry', signal, () => readCounts(store, machine));
+    const { total } = await abortable(call.type, signal, () => readCounts(store, machine));
     const problem = `the store has no instance of '${machine}'; check the machine's name`;
     if (total === 0) throw new ConclaveError('NOT_FOUND', problem);
-    output.note('no failed or suspended instance matches');
+    output.note(`no ${call.type === 'retry' ? 'failed or suspended' : 'blocked'} instance matches`);
   }
   const errors = new Map<string, string>();
   let tried = 0;
   let hasTimedOut = false;
-  const retryNext = async (): Promise<void> => {
-    // Without a worker, every further retry would wait for its timeout too.
+  const continueNext = async (): Promise<void> => {
+    // Without a worker, every further call would wait for its timeout too.
     while (tried < keys.length && !hasTimedOut && !signal.aborted) {
       const key = keys[tried++] as string;
       try {
-        const view = await delegate(store, key, { type: 'retry' }, { ...values, signal });
-        if (view !== undefined) checkRetried(view);
+        let view: View | undefined;
+        // A rollback may have left several events in one instance. Each skip drops at least one.
+        do view = await delegate(store, key, call, { ...values, signal });
+        while (call.type === 'skip' && view && hasEventOfRollback(view) && !signal.aborted);
+        if (view !== undefined) (call.type === 'skip' ? checkSkipped : checkRetried)(view);
       } catch (error) {
         errors.set(key, messageOf(error));
         hasTimedOut ||= hasCode(error, 'TIMEOUT');
       }
     }
   };
-  await Promise.all(Array.from({ length: RETRIES_IN_FLIGHT }, retryNext));
+  await Promise.all(Array.from({ length: CALLS_IN_FLIGHT }, continueNext));
   const continued = tried - errors.size;
   printRetries(output, { continued, untried: keys.length - tried }, errors);
   return continued === keys.length ? 0 : 1;
 }
 
-/** Returns the keys of the instances to retry. The default of `--limit` does not apply. */
+/** Returns the keys of the instances to continue. The default of `--limit` does not apply. */
 async function findStuck(
   store: ShardWriter,
   machine: string,
+  { type }: Repair,
   { values, given }: InstancesInvocation,
 ): Promise<readonly string[]> {
   const range = { ...values, limit: given.has('limit') ? values.limit : Infinity };
-  const statuses = values.status ? [values.status] : (['failed', 'suspended'] as const);
+  const statuses = values.status ? [values.status] : STUCK[type];
   const keys = new Set<string>();
   for (const states of statuses.flatMap((status) => indexQueriesOf({ ...values, status }))) {
     for await (const it of listInstances(store, { machine, states }, range)) keys.add(it.view.key);
@@ -237,6 +263,7 @@ async function listMachines(invocation: InstancesInvocation): Promise<ExitCode> 
 function indexQueriesOf({ state, status }: InstancesInvocation['values']): (readonly string[])[] {
   const paths = (prefix: string | false) => indexPathsOf(state ?? {}, prefix);
   if (status === 'retrying') return [[...paths(false), RETRYING]];
+  if (status === 'set-aside') return [[...paths(false), SET_ASIDE]];
   if (status !== undefined) return [paths(status === 'failed' ? FAILED : SUSPENDED)];
   return state === undefined ? [[]] : [paths(false), paths(FAILED), paths(SUSPENDED)];
 }

@@ -2,13 +2,17 @@
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
 import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
-import { type ErrorCode, messageOf } from '../../runtime/support/errors.js';
+import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { InstanceCounts } from '../../services/durable/api/counts.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
 import type { DeployReport } from '../../services/durable/api/queries.js';
 import type { InstanceTimes, ListedView } from '../../services/durable/api/stored-instances.js';
 import { describeRetry, leavesOf } from '../../services/durable/definition.js';
-import { retryFailure } from '../../services/durable/instance-errors.js';
+import {
+  eventSetAside,
+  isRollbackError,
+  retryFailure,
+} from '../../services/durable/instance-errors.js';
 import { hasValidLock, headerOf, suspensionOf } from '../../services/durable/record/header.js';
 import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
 import { contentsOf, promiseRetriesOf } from '../../services/durable/xstate/record.js';
@@ -111,6 +115,13 @@ export function printOutcome(output: Output, verb: DelegatedCall['type'], view: 
   output.print(headingOf(instance));
 }
 
+/** Throws if the instance has further failed work after a skip. */
+export function checkSkipped(view: View): void {
+  const instance = instanceOf(view);
+  const code = ERROR_CODES[instance.status];
+  if (code !== undefined) throw new ConclaveError(code, headingOf(instance).replace('\n', ': '));
+}
+
 /** Throws if the instance has failed again after a retry. */
 export function checkRetried(view: View): void {
   const instance = instanceOf(view);
@@ -119,7 +130,13 @@ export function checkRetried(view: View): void {
   throw retryFailure(view.key, { code, message: headingOf(instance).replace('\n', ': ') });
 }
 
-/** `errors` has a message for the key of each instance whose retry has failed. */
+/** Whether the next `skip` would drop an event whose handler was rolled back. */
+export function hasEventOfRollback(view: View): boolean {
+  const { status, error = '' } = instanceOf(view);
+  return ['retrying', 'set-aside'].includes(status) && isRollbackError(error);
+}
+
+/** `errors` has a message for the key of each instance whose retry or skip has failed. */
 export function printRetries(
   output: Output,
   { continued, untried }: { readonly continued: number; readonly untried: number },
@@ -163,6 +180,7 @@ export function printInstance(
     Context: jsonText(instance.context),
     Output: jsonText(instance.output),
     Timers: tableOf(output, 'event due', timers) ?? 'none',
+    'Set aside': jsonText(instance.setAside),
     History: historyText(output, history),
   };
   output.print(headingOf(instance));
@@ -208,13 +226,14 @@ function instanceOf(view: View): ReturnType<typeof decodeInstance> {
 }
 
 function decodeInstance(view: View) {
-  const { status, value, context, output, error, timers } = contentsOf(view);
+  const { status, value, context, output, error, timers, setAside } = contentsOf(view);
   const progress = headerOf(view.record);
   const problems = {
     waiting: view.record === PLACEHOLDER ? NO_WORKER : undefined,
     suspended: suspensionOf(progress),
     retrying: progress.hold?.type === 'backoff' ? progress.hold.error : undefined,
     failed: status !== 'error' ? undefined : typeof error === 'string' ? error : inspect(error),
+    'set-aside': setAside[0] && eventSetAside(view.key, setAside[0].type).message,
   };
   const retries = promiseRetriesOf(view.record);
   const problem = Object.entries(problems).find(([, text]) => text !== undefined);
@@ -224,6 +243,7 @@ function decodeInstance(view: View) {
     ...{ value, context: asJson(context), output: asJson(output) },
     timers: asJson(timers) as typeof timers,
     promiseRetries: retries.length > 0 ? retries : undefined,
+    setAside: setAside.length > 0 ? asJson(setAside) : undefined,
   };
 }
 
@@ -250,17 +270,24 @@ function jsonText(value: unknown): string | undefined {
 }
 
 function dueText(remainingMs: number): string {
-  if (remainingMs === 0) return 'overdue';
-  const hours = remainingMs / 3_600_000;
-  if (hours < 1) return `in ${formatDuration(remainingMs)}`;
-  return hours < 48 ? `in ${hours.toFixed(1)} h` : `in ${(hours / 24).toFixed(1)} days`;
+  return remainingMs === 0 ? 'overdue' : `in ${longDuration(remainingMs)}`;
+}
+
+export function longDuration(ms: number): string {
+  const hours = ms / 3_600_000;
+  if (hours < 1) return formatDuration(ms);
+  return hours < 48 ? `${hours.toFixed(1)} h` : `${(hours / 24).toFixed(1)} days`;
 }
 
 function stateText(value: StateValue): string {
   return leavesOf(value).join(', ') || '-';
 }
 
-function tableOf(output: Output, titles: string, rows: readonly string[][]): string | undefined {
+export function tableOf(
+  output: Output,
+  titles: string,
+  rows: readonly string[][],
+): string | undefined {
   if (rows.length === 0) return undefined;
   const columns = Object.fromEntries(titles.split(' ').map((it) => [it, 'left' as const]));
   return renderTable(
@@ -271,6 +298,6 @@ function tableOf(output: Output, titles: string, rows: readonly string[][]): str
 }
 
 /** Ids, events and errors come from users, and must not control the terminal. */
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, visibleText);
 }

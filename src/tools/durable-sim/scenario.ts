@@ -4,7 +4,6 @@ import {
   type COMMIT,
   HANDED_OVER,
   idOf,
-  isLocked,
   machineOf,
   POLL,
   READ,
@@ -239,7 +238,7 @@ export class DurableRun implements ScenarioRun, ClientWorld {
 
   protected committed({ key, record, state }: RequestOf<typeof COMMIT>): void {
     if (headerOf(record).hold?.type === 'suspended') this.#resume(key, record);
-    if (isLocked(record) || stateOf(record) === '') return;
+    if (headerOf(record).hold?.type === 'locked' || stateOf(record) === '') return;
     const text = `${key} → ${state.replaceAll('\n', '+') || '(root)'}`;
     this.#commits++;
     this.#changedMicros = this.sim.now;
@@ -330,6 +329,9 @@ export class DurableRun implements ScenarioRun, ClientWorld {
     }
     if (kind === 'shutdown') process.host.close(() => {});
     process.kill();
+    // A machine that loses power closes no connection, and a server's report may be lost.
+    const notified = this.processes.filter((_, other) => (other + this.#commits) % 2 === 0);
+    for (const { host } of notified) host.departures.add(process.address);
     return () => {
       this.sim.narrate(process.address, 'restarts');
       this.processes[at] = new SimProcess(this, `p${at}`);

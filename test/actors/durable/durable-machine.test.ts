@@ -14,6 +14,7 @@ import {
   POLL,
   READ,
   RESERVE,
+  ROLL_CALL,
   SYNC,
   shardOf,
   TRACKED_COMMIT,
@@ -297,7 +298,10 @@ test('a snapshot has the oldest version that can hold the state', async (t) => {
   shard.run(ANNOUNCE, { host: 'a', leaseMicros: LEASE, revision: 0, deploys: [] });
   shard.commit();
   t.equal(version(), 3);
-  for (const unknown of [0, 4]) {
+  shard.run(ROLL_CALL, {});
+  shard.run(ANNOUNCE, { host: 'a', leaseMicros: LEASE, revision: 0, deploys: [] });
+  t.equal(version(), 4);
+  for (const unknown of [0, 5]) {
     const bytes = snapshotOf(new Shard().machine).with(0, unknown);
     t.throws(() => shard.machine.restore(bytes), /unsupported snapshot version/);
   }

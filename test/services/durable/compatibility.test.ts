@@ -136,10 +136,8 @@ test('spawn: after a deploy, unnamed logic is found again or refused', async (t)
   const cluster = new TestCluster();
   await cluster.start(machine(add, double)).create('1');
   const go = async (deployed: unknown, options = {}) => {
-    const { context } = await cluster
-      .start(deployed as any, options)
-      .get('1')
-      .send({ type: 'go' });
+    const process = cluster.start(deployed as any, options);
+    const { context } = await process.get('1').send({ type: 'go' }).finally(process.close);
     return context.ref.getSnapshot().context;
   };
   t.equal(await go(machine(double, add)), 6, 'reordered');

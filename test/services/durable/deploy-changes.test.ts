@@ -3,10 +3,9 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
-import { essenceOfSource } from '../../../src/services/durable/xstate/source-digest.js';
 import { TestCluster } from './test-cluster.js';
 
-const { assign, createMachine, enqueueActions, fromPromise, raise, sendTo } = xstate as any;
+const { assign, createMachine, fromPromise, raise, sendTo } = xstate as any;
 
 const ROLLBACK_MS = 40_000;
 const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy has changed/ };
@@ -82,43 +81,9 @@ test('after a rollback, a state ignores new events as it did before the deploy',
   await cluster.advance(3 * ROLLBACK_MS);
   await t.resolves(async () => timer?.send({ type: 'other' }));
   await t.resolves(async () => message?.send({ type: 'other' }));
-  await t.rejects(async () => stored?.send({ type: 'other' }), {
-    message: /'remind'.*rolled back/,
-  });
-});
-
-test('an old process finds edits in named implementations and in field names', async (t) => {
-  const go = (actions: unknown, implementations = {}) =>
-    createMachine({ context: { n: 1 }, on: { go: { actions } } }, implementations);
-  const computing = (source: string) => go(assign(new Function(`return ${source}`)()));
-  const enqueues = enqueueActions(({ enqueue, check }: any) => check('allowed') && enqueue('pay'));
-  const named = (n: number, allowed: () => boolean) =>
-    go(enqueues, { actions: { pay: assign({ n }) }, guards: { allowed } });
-  const delayed = (soon: number) =>
-    go(raise({ type: 'x' }, { delay: 'soon' }), { delays: { soon } });
-  const changes = {
-    action: [named(1, () => true), named(2, () => true)],
-    guard: [named(1, () => true), named(1, () => false)],
-    delay: [delayed(1), delayed(2)],
-    field: ['() => ({ paid: true })', '() => ({ refunded: true })'].map(computing),
-    unused: ['(_args) => ({ n: 1 })', '(_args) => ({ n: 2 })'].map(computing),
-  };
-  for (const [name, [before, after]] of Object.entries(changes)) {
-    const cluster = new TestCluster();
-    const ref = await (await deploy(cluster, before)).create('1');
-    await deploy(cluster, after);
-    await t.resolves(ref.getSnapshot(), name);
-    await t.rejects(ref.send({ type: 'go' }), OUTDATED, name);
-  }
-});
-
-test('comments, shorthands and casts around fields are no edits', async (t) => {
-  const essences = [
-    '(a) => ({ a, b: undefined, c: 1 })',
-    '(a2) => ({ a: (a2), b: void 0, // the default\n "c": 1 })',
-    '(a) => ({ a, b: undefined, /* the default */ c: 1 })',
-  ].map(essenceOfSource);
-  t.same(new Set(essences), new Set(["'c 1"]));
+  await t.resolves(async () => stored?.send({ type: 'other' }));
+  const aside = cluster.errors.filter(({ message }) => message.includes('set aside'));
+  t.match(aside, [{ id: 'a', message: /'remind'.*rolled back/ }]);
 });
 
 /** Deploys a machine with other invokes, and loads an instance whose invokes are running. */
@@ -154,19 +119,13 @@ test('invokes that differ in their inputs may all get other transitions', async 
   await t.rejects(redeploy(invokes({}), invokes(edit).reverse()), { message: /ambiguous/ });
 });
 
-test('twin invokes are refused only if nothing tells them apart', async (t) => {
-  const logic = () => fromPromise(() => new Promise(() => {}));
-  const start = (one: object, other: object) => () => {
-    const invoke = [one, other].map((it) => ({ src: logic(), ...it }));
-    new TestCluster().start(createMachine({ invoke }));
-  };
-  const src = logic();
-  t.throws(start({}, {}), { code: 'USAGE', message: /told apart/ });
-  t.doesNotThrow(start({ id: 'a' }, { id: 'b' }), 'ids');
-  t.doesNotThrow(start({ id: 'a' }, {}), 'one id');
-  t.doesNotThrow(start({ input: 1 }, { input: 2 }), 'inputs');
-  t.doesNotThrow(start({ onDone: { actions: () => {} } }, {}), 'transitions');
-  t.doesNotThrow(start({ src }, { src }), 'the same logic');
+test('twin invokes run, also in another build that changes all their source text', async (t) => {
+  const twins = (action: string) =>
+    ['mail', 'sms'].map((channel) => ({
+      src: fromPromise(() => new Promise(() => channel)),
+      onDone: { actions: new Function(action) },
+    }));
+  await t.resolves(redeploy(twins('return true'), twins('return!0')));
 });
 
 test('a rollback keeps the instances that no later deploy has touched', async (t) => {

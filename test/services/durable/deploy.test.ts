@@ -3,6 +3,7 @@ import { test } from 'tap';
 import { type AnyStateMachine, createMachine, fromPromise } from 'xstate';
 import { COUNT } from '../../../actors/durable/protocol.js';
 import { type Migrate, startDurable } from '../../../src/entry/durable.js';
+import { type Untyped, untyped } from './fixtures.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
@@ -75,14 +76,14 @@ test('an ambiguous change is refused', async (t) => {
   const a = fromPromise(() => new Promise(() => 'a'));
   const b = fromPromise(() => new Promise(() => 'b'));
   const twice = (ids: string) => ({ invoke: [...ids].map((id) => ({ id, src: 'a' })) });
-  const changes: [object, object][] = [
-    [{ after: { 10: {} } }, { after: { 20: {} } }],
-    [{ invoke: [{ src: a }, { src: b }] }, { invoke: [{ src: b }, { src: a }] }],
-    [twice('pq'), twice('xy')],
+  const changes: [before: object, after: object, options: object][] = [
+    [{ after: { 10: {} } }, { after: { 20: {}, 30: {} } }, KEEP],
+    [{ invoke: [{ src: a }, { src: b }] }, { invoke: [{ src: b }, { src: a }] }, {}],
+    [twice('pq'), twice('xy'), KEEP],
   ];
-  for (const [before, after] of changes) {
+  for (const [before, after, options] of changes) {
     const { cluster } = await deployed(cart(before, { a }));
-    const ref = cluster.start(cart(after, { a }), KEEP).get('1');
+    const ref = cluster.start(cart(after, { a }), options).get('1');
     await t.rejects(ref.getSnapshot(), { code: 'INCOMPATIBLE', message: /ambiguous/ });
   }
 });
@@ -100,13 +101,63 @@ test('unnamed invokes that one function has made cannot be swapped unnoticed', a
   await cluster.advance(1_000);
   await same.close();
   for (const changed of [invoke().reverse(), [step('c', 3), ...invoke()]]) {
-    const process = cluster.start(cart({ invoke: changed }), KEEP);
+    const process = cluster.start(cart({ invoke: changed }));
     await t.rejects(process.get('1').getSnapshot(), { code: 'INCOMPATIBLE', message: /ambiguous/ });
   }
   t.same(runs, ['a1', 'b2', 'a1', 'b2']);
-  const twins = [...'ab'].map((name) => step(name, () => name));
-  t.throws(() => cluster.start(cart({ invoke: twins })), { code: 'USAGE', message: /an 'id'/ });
-  t.doesNotThrow(() => cluster.start(cart({ invoke: twins.map((it, id) => ({ ...it, id })) })));
+});
+
+test('migrate overrides a doubtful order, and each job continues at its position', async (t) => {
+  const runs: string[] = [];
+  // A minifier has given the first function the name that the second one had.
+  const build = (...names: string[]) => {
+    const invoke = names.map((name, at) => {
+      const run = (input: string) => new Promise(() => runs.push(`${at} ${input}`));
+      const src = fromPromise(new Function(name, `return ({ input }) => ${name}(input)`)(run));
+      return { src, input: `input ${at}` };
+    });
+    return cart({ invoke });
+  };
+  const { cluster, old } = await deployed(build('e', 't'));
+  await old.close();
+  const m = t.captureFn(KEEP.migrate.m);
+  cluster.start(build('t', 'e'), { migrate: { m } });
+  await cluster.advance(1_000);
+  t.match(m.args(), [[{ problem: /may have moved/ }]]);
+  t.same(runs.slice(2), ['0 input 0', '1 input 1']);
+});
+
+test('migrate overrides a doubtful order of unnamed spawns, once', async (t) => {
+  const build = (...names: string[]) => {
+    const logics = names.map((name, at) => {
+      return untyped.fromTransition(new Function(name, `return () => ${name}`)(at), -1);
+    });
+    const ask = untyped.sendTo(({ context }: Untyped) => context.refs[0], { type: 'ask' });
+    const context = ({ spawn }: Untyped) => ({ refs: logics.map((it) => spawn(it)) });
+    return createMachine({ context, on: { ask: { actions: ask } } });
+  };
+  const { cluster } = await deployed(build('e', 't'));
+  const next = build('t', 'n');
+  await t.rejects(cluster.start(next).get('1').getSnapshot(), { message: /may have moved/ });
+  await cluster.start(next, KEEP).get('1').getSnapshot();
+  const { context } = await cluster.start(next).get('1').send({ type: 'ask' });
+  t.equal(context.refs[0].getSnapshot().context, 0);
+});
+
+test('an invoke with an id keeps its input, wherever its logic moves', async (t) => {
+  const runs: string[] = [];
+  const logic = (id: string) => fromPromise((it) => new Promise(() => runs.push(id + it.input)));
+  const inline = () => ['a', 'b'].map((id, input) => ({ id, src: logic(id), input }));
+  const named = ['a', 'b'].map((id) => ({ id, src: id }));
+  const { cluster, old } = await deployed(cart({ invoke: inline() }));
+  await old.close();
+  for (const invoke of [inline().reverse(), named, inline()]) {
+    const process = cluster.start(cart({ invoke }, { a: logic('a'), b: logic('b') }));
+    await cluster.advance(1_000);
+    await process.close();
+    t.same(runs.splice(0).slice(-2), ['a0', 'b1']);
+  }
+  t.same(cluster.errors, []);
 });
 
 test('an unnamed invoke keeps its instances when it gets its default id', async (t) => {

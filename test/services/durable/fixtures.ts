@@ -1,4 +1,5 @@
 /** Untyped machines for tables of cases, jobs that a test controls, and faults of one request. */
+import { setImmediate } from 'node:timers/promises';
 import * as xstate from 'xstate';
 import { READ, shardOf, type View } from '../../../actors/durable/protocol.js';
 import { idempotencyKeyOf, isShutdown, type Migrate } from '../../../src/entry/durable.js';
@@ -57,6 +58,23 @@ export async function deploy(
   const process = cluster.start(...given);
   await cluster.advance();
   return process;
+}
+
+/** Commits an event that no machine handles, so that the process's deploy keeps the instance. */
+export async function touch(process: TestProcess, id = '1'): Promise<void> {
+  await process.get(id).send({ type: 'touch' });
+}
+
+/** The process warnings that `run` emits. */
+export async function warningsOf(run: () => unknown): Promise<string[]> {
+  const messages: string[] = [];
+  const listener = ({ message }: Error): void => void messages.push(message);
+  await setImmediate();
+  process.on('warning', listener);
+  run();
+  await setImmediate();
+  process.off('warning', listener);
+  return messages;
 }
 
 /** A promise and a callback that log their life cycle. The functions control the latest run. */

@@ -12,6 +12,7 @@ import {
   loseRequests,
   note,
   storedView,
+  touch,
   type Untyped,
   untyped,
 } from './fixtures.js';
@@ -136,11 +137,10 @@ testWithFaults(
 testWithFaults('an outdated process hands a result over', [[7], 1], async (makeFaulty) => {
   const cluster = new TestCluster();
   const jobs = new Jobs();
-  const machineOf = (actions: unknown) =>
-    createMachine({ invoke: { src: jobs.promise, onDone: { actions } } });
-  const old = cluster.start(machineOf([]));
+  const machineOf = (rest: object) => createMachine({ invoke: { src: jobs.promise, ...rest } });
+  const old = cluster.start(machineOf({}));
   await old.create('1');
-  await deploy(cluster, machineOf(note));
+  await touch(await deploy(cluster, machineOf({ onDone: { actions: note } })));
   makeFaulty(old);
   jobs.resolve(7);
   await cluster.advance(SETTLE_MS);

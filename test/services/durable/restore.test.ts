@@ -135,13 +135,13 @@ test('restore: rich values survive, and two loads share nothing', async (t) => {
 const waiting = (state: string, after: Record<number, string>) =>
   createMachine({ initial: state, states: { [state]: { after }, late: {} } });
 
-test('deploy: a changed delay counts from the start of the pending timer', async (t) => {
+test('deploy: a replaced delay counts from the start of the pending timer', async (t) => {
   const { cluster, ref } = await deploy(
     waiting('a', { 100: 'late' }),
-    waiting('a', { 200: 'late' }),
+    waiting('a', { 200: 'late', 900: 'late' }),
   );
   await cluster.advance(149);
-  t.match(await ref.timers(), [{ delayMs: 200, remainingMs: 1 }]);
+  t.match((await ref.timers())[0], { delayMs: 200, remainingMs: 1 });
   await cluster.advance(1);
   t.equal((await ref.getSnapshot()).value, 'late');
 });

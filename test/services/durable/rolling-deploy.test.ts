@@ -7,7 +7,7 @@ import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { ANNOUNCE, READ, shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
 import { headerOf } from '../../../src/services/durable/record/header.js';
-import { loseRequests } from './fixtures.js';
+import { loseRequests, touch } from './fixtures.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
 const { assign, createMachine, fromCallback, fromPromise, raise, sendTo } = xstate as any;
@@ -69,17 +69,45 @@ test('an old process cannot add euros to cents, even after a restart or a shard 
   await next.get('touched').getSnapshot();
   cluster.store.move(0);
   for (const process of [old, cluster.start(account('1'))]) {
-    for (const id of ['touched', 'untouched'])
-      await t.rejects(process.get(id).send(DEPOSIT), OUTDATED);
-    await t.rejects(process.create('new'), OUTDATED);
+    await t.rejects(process.get('touched').send(DEPOSIT), OUTDATED);
+    await process.get('untouched').send(DEPOSIT);
+    await (await process.create('new')).send(DEPOSIT);
     await t.rejects(process.get('touched').getSnapshot(), OUTDATED);
     await t.rejects(process.get('touched').waitFor(Boolean), OUTDATED);
   }
   await cluster.advance(2 * ROLLBACK_MS);
   await t.rejects(old.get('touched').send(DEPOSIT), OUTDATED, 'the new process is still running');
   t.equal((await next.get('touched').send(DEPOSIT)).context.balance, 2_000);
+  t.equal((await next.get('untouched').getSnapshot()).context.balance, 3_000);
+  t.equal((await next.get('new').getSnapshot()).context.balance, 2_000);
   await t.resolves(old.get('untouched').delete());
   t.same(cluster.errors, []);
+});
+
+test('a failed deploy that has written nothing holds nothing back', async (t) => {
+  const cluster = new TestCluster(2);
+  cluster.sweeps = true;
+  const old = await deploy(cluster, offer({ after: { 3000: 'expired' } }));
+  const [expiring, accepted] = [await old.create('1'), await old.create('2')];
+  const edited = createMachine({ version: '2', initial: 'other', states: { other: {} } });
+  (await deploy(cluster, edited, KEEP, CALLER)).kill();
+  t.equal((await accepted.send({ type: 'accept' })).value, 'taken');
+  await old.create('3');
+  await cluster.advance(3_000);
+  t.equal((await expiring.getSnapshot()).value, 'expired');
+  t.same([(await old.count()).states, cluster.errors], [{ taken: 1, expired: 2 }, []]);
+});
+
+test('a deploy that a later one has replaced keeps its instances from an earlier one', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, offer({}));
+  const timed = { after: { [10 * ROLLBACK_MS]: 'expired' } };
+  const second = await deploy(cluster, offer(timed));
+  await second.create('1');
+  second.kill();
+  await deploy(cluster, offer(timed, { other: {} }));
+  await cluster.advance(2 * ROLLBACK_MS);
+  await t.rejects(old.get('1').send({ type: 'accept' }), OUTDATED);
 });
 
 test('an unknown lower version does not count as the latest deploy', async (t) => {
@@ -105,16 +133,41 @@ test('an old worker leaves new messages to a new worker, and does not spin', asy
   for (const id of ['existing', 'missing']) {
     t.equal((await next.get(id).getSnapshot()).context.refunds, 1);
   }
-  t.same(cluster.errors, []);
+  t.match(cluster.errors, [{ message: /have waited a lease/ }]);
 });
 
-test('an old worker warns once if work keeps waiting for the later deploy', async (t) => {
+test('an old worker takes the messages that it handles, and no event overtakes another', async (t) => {
+  const guarded = { refund: { ...REFUNDS.refund, guard: ({ context }: any) => !context.refunds } };
+  const logging = { '*': { actions: () => {} } };
+  for (const [on, taken] of [
+    [guarded, 1],
+    [logging, 0],
+    [{ refund: {} }, 0],
+  ] as const) {
+    const cluster = new TestCluster();
+    const ref = await (await deploy(cluster, account('1', 1, on))).create('1');
+    await deploy(cluster, account('2', 1, REFUNDS), {}, CALLER);
+    for (let left = 2; left > 0; left--) await refund(cluster, '1');
+    await cluster.advance(2_000);
+    const [sent, read] = [ref.send(DEPOSIT), ref.getSnapshot()];
+    await t.rejects(sent, { code: 'INCOMPATIBLE', message: /its message 'refund'/ });
+    t.same((await read).context, { balance: 0, refunds: taken });
+    const next = await deploy(cluster, account('2', 1, REFUNDS));
+    t.equal((await next.get('1').getSnapshot()).context.refunds, 2);
+  }
+});
+
+test('an old worker reports once that work has waited a lease for the later deploy', async (t) => {
   const cluster = new TestCluster();
   await deploy(cluster, plain);
   await deploy(cluster, refunding, {}, CALLER);
   await refund(cluster, '1');
-  await cluster.advance(130 * LEASE_MS);
-  t.same(cluster.errors.length, 1);
+  await cluster.advance(0.9 * LEASE_MS);
+  t.same(cluster.errors, []);
+  await cluster.advance(LEASE_MS);
+  t.equal(cluster.errors.length, 1);
+  await refund(cluster, '2');
+  await cluster.advance(10 * LEASE_MS);
   t.match(cluster.errors, [{ machine: 'm', message: /check that a worker of that deploy runs/ }]);
 });
 
@@ -153,8 +206,9 @@ test('an old process takes the steps that a deploy has not changed', async (t) =
   const open = { after: { 1000: 'expired' }, on: { accept: 'taken', note: {} } };
   const old = await deploy(cluster, offer(open));
   const changed = { ...open, description: 'edited', on: { ...open.on, reject: 'expired' } };
-  await deploy(cluster, offer(changed, { taken: { entry: () => {} }, other: {} }), {}, CALLER);
-  const ref = await old.create('1');
+  const next = await deploy(cluster, offer(changed, { taken: { after: { 1: {} } } }), {}, CALLER);
+  await next.create('1');
+  const ref = old.get('1');
   const types = ['note', 'reject', 'note', 'accept', 'unknown'];
   const results = await Promise.allSettled(types.map((type) => ref.send({ type })));
   t.same(
@@ -163,35 +217,6 @@ test('an old process takes the steps that a deploy has not changed', async (t) =
   );
   await cluster.advance(2_000);
   t.same((await old.count()).states, { expired: 1 }, 'its worker fires the unchanged timer');
-});
-
-test('an old process finds each kind of change that a step would observe', async (t) => {
-  const go = (transition: object, rest = {}) => createMachine({ on: { go: transition }, ...rest });
-  const child = (on: object) => ({ invoke: { id: 'child', src: createMachine({ on }) } });
-  const nested = (a: object) => ({ initial: 'a', states: { a } });
-  const tell = { actions: sendTo('child', { type: 'go' }) };
-  const raising = { actions: raise({ type: 'inner' }) };
-  const limit = (params: object) => go({ guard: { type: 'below', params } });
-  const below = { guards: { below: () => true } };
-  const changes = {
-    code: [1, 2].map((it) =>
-      go({ actions: assign(it === 1 ? () => ({ n: 1 }) : () => ({ n: 2 })) }),
-    ),
-    value: [go({ actions: assign({ fee: 1 }) }), go({ actions: assign({ fee: 2 }) })],
-    guard: [go({}), go({ guard: () => false })],
-    params: [limit({ max: 1 }).provide(below), limit({ max: 2 }).provide(below)],
-    wildcard: [createMachine({}), createMachine({ on: { '*': { actions: () => {} } } })],
-    raised: [go(raising), createMachine({ on: { go: raising, inner: { actions: () => {} } } })],
-    child: [go(tell, child({})), go(tell, child({ go: { actions: () => {} } }))],
-    reentry: [go({ target: '.a' }, nested({})), go({ target: '.a' }, nested({ exit: () => {} }))],
-  };
-  for (const [name, [before, after]] of Object.entries(changes)) {
-    const cluster = new TestCluster();
-    const ref = await (await deploy(cluster, before)).create('1');
-    await deploy(cluster, after);
-    await t.resolves(ref.getSnapshot(), name);
-    await t.rejects(ref.send({ type: 'go' }), OUTDATED, name);
-  }
 });
 
 test('other builds, machines, actors and stubs make no process outdated', async (t) => {
@@ -251,7 +276,9 @@ test('a callback moves to a new worker, and none of its events is lost', async (
   const cluster = new TestCluster();
   await (await deploy(cluster, machine('1', {}))).create('reports');
   const caller = await deploy(cluster, machine('2', REFUNDS), {}, CALLER);
+  const touched = touch(caller, 'reports');
   report();
+  await touched;
   await (await caller.create('receives')).send({ type: 'ping' });
   await cluster.advance(3 * LEASE_MS);
   t.same(log.splice(0), ['start 1', 'stop 1']);
@@ -259,10 +286,10 @@ test('a callback moves to a new worker, and none of its events is lost', async (
   await cluster.advance(2_000);
   t.same(log.sort(), ['ping 2', 'start 2', 'start 2']);
   t.equal((await caller.get('reports').getSnapshot()).context.refunds, 1);
-  t.same(cluster.errors, []);
+  t.match(cluster.errors, [{ message: /have waited a lease/ }]);
 });
 
-test('an old process neither counts nor ends failures', async (t) => {
+test('an old process neither counts nor ends the failures of a later deploy', async (t) => {
   const failing = { target: 'expired', actions: assign(() => JSON.parse('invalid')) };
   const machine = (rest: object) => offer({ after: { 1000: failing } }, rest);
   const cluster = new TestCluster();
@@ -270,7 +297,9 @@ test('an old process neither counts nor ends failures', async (t) => {
   const suspended = await old.create('suspended');
   await cluster.advance(2_000);
   await old.create('due');
-  await deploy(cluster, machine({ other: {} }), {}, CALLER);
+  const caller = await deploy(cluster, machine({ other: {} }), { maxAttempts: 1 }, CALLER);
+  await touch(caller, 'due');
+  await t.rejects(caller.get('suspended').retry(), { code: 'SUSPENDED' });
   await cluster.advance(4 * LEASE_MS);
   t.match(storedOf(cluster, 'due'), { attempts: 0, hold: undefined });
   await t.rejects(suspended.retry(), OUTDATED);
@@ -295,13 +324,14 @@ test('with three versions, a rollback returns to the latest one that still runs'
   await first.create('1');
   const second = await deploy(cluster, account('2'));
   const third = await deploy(cluster, account('3'));
+  await touch(third);
   for (const it of [first, second]) await t.rejects(it.get('1').send(DEPOSIT), OUTDATED);
   third.kill();
   await cluster.advance(ROLLBACK_MS);
   await t.resolves(second.get('1').send(DEPOSIT));
   await t.rejects(first.get('1').send(DEPOSIT), OUTDATED);
   t.match(cluster.errors, { length: 1, 0: { machine: 'm', message: /was rolled back/ } });
-  await deploy(cluster, account('3'));
+  await touch(await deploy(cluster, account('3')));
   await t.rejects(second.get('1').send(DEPOSIT), OUTDATED, 'the rollback is undone');
 });
 
@@ -309,7 +339,9 @@ test('neither a short restart nor an outage of the store is a rollback', async (
   const cluster = new TestCluster();
   const ref = await (await deploy(cluster, account('1'))).create('1');
   for (let left = 3; left > 0; left--) {
-    await (await deploy(cluster, account('2'))).close();
+    const next = await deploy(cluster, account('2'));
+    if (left === 3) await touch(next);
+    await next.close();
     await cluster.advance(5 * LEASE_MS);
     await t.rejects(ref.send(DEPOSIT), OUTDATED);
   }
@@ -336,16 +368,29 @@ test('a rollback keeps the messages that only the later deploy handles', async (
   t.equal((await next.get('kept').getSnapshot()).context.refunds, 1);
 });
 
-test('a rollback keeps a delayed event that only the later deploy handles', async (t) => {
+test('a rollback sets a delayed event aside, until an operator delivers or drops it', async (t) => {
   const cluster = new TestCluster();
-  await deploy(cluster, plain);
+  const old = await deploy(cluster, plain);
   const cancel = { actions: raise({ type: 'refund' }, { delay: 2 * ROLLBACK_MS }) };
   const machine = account(undefined, 1, { ...REFUNDS, cancel });
   const next = await deploy(cluster, machine);
-  await (await next.create('1')).send({ type: 'cancel' });
+  for (const id of ['delivered', 'dropped']) await (await next.create(id)).send({ type: 'cancel' });
   next.kill();
   await cluster.advance(3 * ROLLBACK_MS);
-  t.equal((await cluster.start(machine).get('1').getSnapshot()).context.refunds, 1);
+  const aside = { message: /set aside the delayed event 'refund'/ };
+  t.match(cluster.errors, [{ message: /was rolled back/ }, aside, aside]);
+  t.equal((await old.get('delivered').send(DEPOSIT)).context.balance, 10);
+  t.same([await old.get('delivered').timers(), (await old.count()).states], [[], {}]);
+  await t.rejects(old.get('delivered').retry(), { code: 'REFUSED', message: /no state handles/ });
+  await old.get('dropped').skip();
+  const again = await deploy(cluster, machine);
+  await cluster.advance(ROLLBACK_MS);
+  t.equal((await again.get('delivered').getSnapshot()).context.refunds, 0);
+  const retried = async (id: string) => (await again.get(id).retry()).context.refunds;
+  t.same(
+    [await retried('delivered'), await retried('delivered'), await retried('dropped')],
+    [1, 1, 0],
+  );
 });
 
 test('after a rollback, a migrated instance needs a migration back', async (t) => {
@@ -438,7 +483,8 @@ test('at cluster version 3, a shard keeps the snapshot format of release 0.3.0',
 test('after a refused announcement, old processes still take the unchanged steps', async (t) => {
   const cluster = new TestCluster();
   const ref = await (await deploy(cluster, plain)).create('1');
-  const { ports } = cluster.start(refunding).backend.host;
+  const next = cluster.start(refunding);
+  const { ports } = next.backend.host;
   const { request } = ports;
   ports.request = (shard, kind, bytes, done) => {
     if (bytes[0] !== ANNOUNCE.code) request(shard, kind, bytes, done);
@@ -447,6 +493,7 @@ test('after a refused announcement, old processes still take the unchanged steps
   await cluster.advance(LEASE_MS);
   ports.request = request;
   await cluster.advance(LEASE_MS);
+  await touch(next);
   await t.resolves(ref.send(DEPOSIT));
   await t.rejects(ref.send({ type: 'refund' }), OUTDATED);
 });
@@ -481,22 +528,24 @@ test("a sender waits for its recipient's shard only during a rollout", async (t)
 test('a process that has started alone yields to a later deploy until its rollback', async (t) => {
   const cluster = new TestCluster(2);
   const old = await deploy(cluster, account('1'), {}, 'test', { deployRole: () => 'alone' });
-  (await deploy(cluster, account('2'))).kill();
+  const next = await deploy(cluster, account('2'));
+  await next.create('1');
+  next.kill();
   await cluster.advance(LEASE_MS);
-  await t.rejects(old.create('1'), OUTDATED);
+  await t.rejects(old.get('1').send(DEPOSIT), OUTDATED);
   await cluster.advance(ROLLBACK_MS);
   await deploy(cluster, account('1'));
   t.match(cluster.errors, { length: 1, 0: { message: /was rolled back/ } }, 'once for all shards');
 });
 
-test('an old process does not upgrade the instances of an even older deploy', async (t) => {
+test('an old process upgrades the instances of an even older deploy', async (t) => {
   for (const edit of [{ version: '2' }, { after: { 1000: {} } }]) {
     const [cluster, m] = [new TestCluster(), t.captureFn(KEEP.migrate.m)];
     await (await deploy(cluster, account('1'))).create('1');
     const options = edit.version ? { migrate: { m } } : {};
     const old = await deploy(cluster, account('1', 1, {}, edit), options);
-    await deploy(cluster, account('1', 1, REFUNDS, edit));
-    await t.rejects(old.get('1').getSnapshot(), OUTDATED);
-    t.equal(m.calls.length, 0);
+    await deploy(cluster, account('1', 1, REFUNDS, edit), {}, CALLER);
+    await t.resolves(old.get('1').send(DEPOSIT));
+    t.equal(m.calls.length, edit.version ? 1 : 0);
   }
 });

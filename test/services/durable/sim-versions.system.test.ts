@@ -14,6 +14,7 @@ import {
   type Migrate,
   type Workflow,
 } from '../../../src/entry/durable.js';
+import { SET_ASIDE } from '../../../src/services/durable/definition.js';
 import { OwnDeploys } from '../../../src/services/durable/link/own-deploys.js';
 import { ATTEMPTS_MAX, settingsOf } from '../../../src/services/durable/options.js';
 import type { HostPorts, HostSettings } from '../../../src/services/durable/ports.js';
@@ -126,6 +127,7 @@ const PLANS: Readonly<Record<string, Plan>> = {
 class VersionsRun extends DurableRun {
   /** The instances that have had the timer of their offer. */
   readonly #timed = new Set<string>();
+  readonly #setAside = new Set<string>();
   readonly #features = new Map<string, readonly Feature[]>();
   readonly #hasRollback: boolean;
 
@@ -157,12 +159,23 @@ class VersionsRun extends DurableRun {
 
   protected override committed(commit: RequestOf<typeof COMMIT>): void {
     const { key, record, state } = commit;
+    if (!state.includes(SET_ASIDE)) this.#setAside.delete(key);
+    else if (this.#setAside.size < this.#setAside.add(key).size) this.#deliverLater(key);
     if (stateOf(record) !== '' && state.includes('offer.open')) {
       const { timers } = storedWorkOf({ record, committedMicros: 0 } as View);
       if (timers.some((it) => it.delayMicros === 1000 * OFFER_MS)) this.#timed.add(key);
       else if (this.#timed.has(key)) this.fail('deploy', `a commit cancelled the timer of ${key}`);
     }
     super.committed(commit);
+  }
+
+  /** Acts as the operator, whose `retry()` is refused until the handler is deployed again. */
+  #deliverLater(key: string): void {
+    this.clock.alarm(RESTART_MS, () => {
+      if (!this.#setAside.has(key)) return;
+      this.pickProcess().host.call(key, { type: 'retry' }, () => {});
+      this.#deliverLater(key);
+    });
   }
 
   /** Deploys are ordered by their first start, so the last one waits for the one before it. */

@@ -1,7 +1,14 @@
 /** Adds up the counters that the shards keep. These queries read no instance. */
 import type { AnyStateNode } from 'xstate';
 import { COUNT, CREATING, OVERDUE, type ReplyOf } from '../../../../actors/durable/protocol.js';
-import { COMMANDS, FAILED, RETRYING, RETRYING_PROMISE, SUSPENDED } from '../definition.js';
+import {
+  COMMANDS,
+  FAILED,
+  RETRYING,
+  RETRYING_PROMISE,
+  SET_ASIDE,
+  SUSPENDED,
+} from '../definition.js';
 import type { ShardReader } from '../ports.js';
 import { askAllShards } from './shard-reader.js';
 
@@ -50,7 +57,7 @@ export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts
     else for (const path of pathsOf(state)) states.set(path, (states.get(path) ?? 0) + count);
   }
   const retrying = states.get(RETRYING) ?? 0;
-  for (const path of ['', RETRYING]) states.delete(path);
+  for (const path of ['', RETRYING, SET_ASIDE]) states.delete(path);
   const sums = { ...counts, retrying, retryingPromise, states: Object.fromEntries(states) };
   // Programs print the counts and compare them as a whole, and earlier releases lack this field.
   return Object.defineProperty(sums, 'retryingPromise', { enumerable: retryingPromise > 0 });

@@ -39,7 +39,7 @@ import {
 import type { HistoryStep } from '../record/history.js';
 import { copyOf } from '../record/values.js';
 import { promiseRetriesOf } from '../xstate/record.js';
-import { deadlineOf } from '../xstate/timers.js';
+import { deadlineOf, isSetAside } from '../xstate/timers.js';
 import { type InstanceTimes, readHistory } from './stored-instances.js';
 
 /** The options of `DurableRef.send`. */
@@ -254,6 +254,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     }
     tree.committed(view.nowMicros);
     return tree.timers
+      .filter((it) => !isSetAside(it))
       .toSorted((a, b) => deadlineOf(a) - deadlineOf(b))
       .map((timer) => ({
         event: timer.event,

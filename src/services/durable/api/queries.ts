@@ -102,7 +102,7 @@ export async function dryRun(
           throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
         const given = { key: view.key, definition, maxRecordBytes, ...NO_HOST };
         const draft = new Draft(given, view, { mode: 'postpone' });
-        if (!draft.load()?.isOutdated) continue;
+        if (!draft.load()?.retime().isOutdated) continue;
         const error = draft.migrate('complete');
         if (error !== undefined) throw error;
         report.upgraded++;

@@ -1,6 +1,6 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
-import { isCaller } from '../../../../actors/client-address.js';
+import { DEPARTED, isCaller } from '../../../../actors/client-address.js';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../../runtime/support/aborted.js';
@@ -237,7 +237,10 @@ export class Durable<M extends Machines = Machines> {
     visualizer: DurableVisualizer | undefined,
   ) {
     const client = store.client();
-    const address = store.listen(ENDPOINT, (ticket) => host.notified(Number.parseInt(ticket, 10)));
+    const address = store.listen(ENDPOINT, (ticket) => {
+      if (ticket.startsWith(DEPARTED)) host.departures.add(ticket.slice(DEPARTED.length));
+      else host.notified(Number.parseInt(ticket, 10));
+    });
     const id = attach ? directoryIdOf(dataDir) : store.cluster;
     const deploys = attach ? deployIdsOf(settings) : undefined;
     const start =

@@ -26,12 +26,13 @@ import { BacklogFeeder } from '../jobs/backlog-feeder.js';
 import { JobPool } from '../jobs/job-pool.js';
 import { Probations } from '../jobs/probations.js';
 import { Backpressure } from '../link/backpressure.js';
-import { isOutdated, OwnDeploys, type Standing } from '../link/own-deploys.js';
+import { laterStampOf, OwnDeploys, type Standing } from '../link/own-deploys.js';
 import { ShardLink, type Update } from '../link/shard-link.js';
 import { HEARTBEATS_PER_LEASE, type HostPorts, type HostSettings } from '../ports.js';
 import { headerOf } from '../record/header.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { Observers } from '../xstate/observers.js';
+import { Departures } from './departures.js';
 import { InstanceCache } from './instance-cache.js';
 import { LoadGuard } from './load-guard.js';
 
@@ -47,6 +48,7 @@ export class Host implements InstanceOwner {
   readonly loads: LoadGuard;
   readonly pool: JobPool;
   readonly deploys: OwnDeploys;
+  readonly departures: Departures;
   readonly machines: readonly string[];
   readonly links: readonly ShardLink[];
   isClosed = false;
@@ -75,6 +77,7 @@ export class Host implements InstanceOwner {
     this.probations = new Probations(ports.loop, settings);
     this.loads = new LoadGuard(this, settings);
     this.deploys = new OwnDeploys(ports, settings);
+    this.departures = new Departures(ports, settings.leaseMs);
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#backpressure = new Backpressure(ports, this.links);
@@ -119,7 +122,6 @@ export class Host implements InstanceOwner {
     if (this.isClosed) return;
     for (const link of this.links) link.heartbeat();
     for (const feeder of this.#feeders) feeder.heartbeat();
-    this.deploys.heartbeat();
   }
 
   /** A leader has reported that the shard has notices for this host. */
@@ -224,8 +226,9 @@ export class Host implements InstanceOwner {
     // An ordinary claim needs no guard: if its load fails, the next claim is `abandoned`.
     const isTakeover = view.isOwner && !this.#active.has(key);
     const isRepeated = cause === 'claim' && headerOf(view.record).loading !== undefined;
-    // An outdated host runs no migration, and hands over the instances that need one.
-    const mayMigrate = dialectOf(this.ports).hasHeaders && !isOutdated(this.standingOf(key));
+    // A host never migrates an instance of a later deploy, but hands it over.
+    const isOwn = laterStampOf(this.standingOf(key), view) === undefined;
+    const mayMigrate = dialectOf(this.ports).hasHeaders && isOwn;
     const isGuarded = (cause === 'abandoned' || isTakeover || isRepeated) && mayMigrate;
     if (!isGuarded || this.loads.inspect(view) !== 'unfit') this.#activate(key).update(update);
     else {
@@ -315,8 +318,11 @@ export class Host implements InstanceOwner {
       definition: this.#definitionOf(key),
       post: this.#post,
       observers: new Observers(),
+      standing: () => this.standingOf(key),
       rolledBack: () => this.standingOf(key)?.rolledBack,
       randomName: this.#randomName,
+      address: this.ports.address,
+      isGone: this.departures.has,
       leaseMs: this.leaseMs,
       maxAttempts: this.#settings.maxAttempts,
       fullInboxes: this.#backpressure.fullInboxes,

@@ -17,7 +17,7 @@ import type { Definition } from '../definition.js';
 import type { Request, Result } from '../instance/calls.js';
 import type { Commit } from '../instance/commit.js';
 import { loadFailure, suspended } from '../instance-errors.js';
-import { isOutdated, type Standing } from '../link/own-deploys.js';
+import { laterStampOf, type Standing } from '../link/own-deploys.js';
 import type { LinkOwner } from '../link/shard-link.js';
 import type { HostSettings } from '../ports.js';
 import {
@@ -62,7 +62,7 @@ export class LoadGuard {
     try {
       const rolledBack = this.#host.standingOf(key)?.rolledBack;
       const options = { key, definition, post: () => {}, rolledBack: () => rolledBack };
-      const tree = loadTree(options, stateOf(record), committedMicros);
+      const tree = loadTree(options, stateOf(record), committedMicros).retime();
       return tree.isOutdated || headerOf(record).loading ? 'outdated' : 'current';
     } catch {
       return 'unfit';
@@ -76,7 +76,7 @@ export class LoadGuard {
     if (stateOf(view.record) === '') done('done');
     else if (loading?.error !== undefined) {
       const isKnown = loading.migration === migrationOf(this.#definitionOf(view.key));
-      if (isKnown) this.#load(view.key, (it) => done(it === 'busy' ? it : 'done'));
+      if (isKnown) this.#load(view, (it) => done(it === 'busy' ? it : 'done'));
       else this.#attempt(view, 1, true, done);
     } else if (hasValidLock(view) || (loading && isRecent)) done('busy');
     else if (loading === undefined) this.#attempt(view, 1, isAgreed, done);
@@ -101,7 +101,7 @@ export class LoadGuard {
       return;
     }
     this.#store(view, loading, 'kept', done, (counted) => {
-      this.#load(key, (outcome) => {
+      this.#load(counted, (outcome) => {
         const isLast = isAgreed || attempts === attemptsMax;
         if (typeof outcome === 'string' || !(isLast || counted.isOwner)) return done(outcome);
         const suspension = isLast && { error: outcome.message.slice(0, ERROR_CHARS_MAX) };
@@ -110,10 +110,10 @@ export class LoadGuard {
     });
   }
 
-  #load(key: string, done: Done): void {
-    this.#host.call(key, { type: 'upgrade' }, (result) => {
+  #load(view: View, done: Done): void {
+    this.#host.call(view.key, { type: 'upgrade' }, (result) => {
       if (!(result instanceof ConclaveError)) return done('done');
-      if (this.#isOutdated(key)) return done('busy');
+      if (this.#isOfLaterDeploy(view)) return done('busy');
       const isTooLarge = result.code === 'LIMIT' && result.cause !== undefined;
       const isRefused = ['INCOMPATIBLE', 'STEP_FAILED', 'SUSPENDED'].includes(result.code);
       done(isTooLarge || isRefused ? result : 'busy');
@@ -136,7 +136,7 @@ export class LoadGuard {
     failed: Done,
     next: (stored: View) => void,
   ): void {
-    if (this.#host.isClosed || this.#isOutdated(view.key)) {
+    if (this.#host.isClosed || this.#isOfLaterDeploy(view)) {
       failed('busy');
       return;
     }
@@ -181,8 +181,8 @@ export class LoadGuard {
   }
 
   /** The processes of the newer deploy upgrade the instance instead. */
-  #isOutdated(key: string): boolean {
-    return isOutdated(this.#host.standingOf(key));
+  #isOfLaterDeploy(view: View): boolean {
+    return laterStampOf(this.#host.standingOf(view.key), view) !== undefined;
   }
 
   #definitionOf(key: string): Definition {

@@ -30,6 +30,8 @@ import { Lifecycle } from './lifecycle.js';
 import { type BatchOptions, Steps } from './steps.js';
 
 const SEPARATE = new Set<Request['type']>(['delete', 'retry', 'skip', 'abandoned', 'upgrade']);
+/** These requests need no step, so they leave an expired lock to its holder. */
+const PASSIVE = new Set<Request['type']>(['read', 'wake', 'abandoned']);
 
 export class Batch {
   readonly draft: Draft;
@@ -103,7 +105,7 @@ export class Batch {
   #run(requests: readonly Request[], settledMicros = Infinity): this {
     const [first] = requests;
     if (first?.type === 'delete') return this.#delete();
-    const refusal = this.#open(first?.type === 'retry' ? 'retry' : 'run', settledMicros);
+    const refusal = this.#open(requests, first?.type === 'retry' ? 'retry' : 'run', settledMicros);
     if (this.needsFlush || this.draft.needsLock) return this;
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     // The undo is committed first, because the lock's holder can commit until then.
@@ -116,6 +118,8 @@ export class Batch {
     if (!requests.every(({ type }) => type === 'recovery')) this.#catchUp(requests);
     for (const request of requests) {
       if (needsOwnBatch(request) || this.#isFull) break;
+      // No event may overtake the message, but a read shows the state before it.
+      if (this.steps.leftMessage !== undefined && request.type !== 'read') break;
       this.results.push(this.#handle(request));
       if (this.#awaitsJob || (request.type === 'read' && request.endsBatch)) break;
     }
@@ -133,7 +137,7 @@ export class Batch {
 
   /** Stores the steps without taking them. `results` has an empty item for each covered request. */
   #lock(requests: readonly Request[]): this {
-    const refusal = this.#open('lock');
+    const refusal = this.#open(requests, 'lock');
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     // A migration is committed first.
     if (this.draft.snapshots.length > 0) return this.#seal();
@@ -151,10 +155,11 @@ export class Batch {
     }
     const token = this.#options.randomName();
     const jitter = sampleJitter(this.#options);
+    const holder = this.#options.address;
     // Stored pending steps are committed one by one.
     const steps = this.lifecycle.stored.pending.length > 1 ? 1 : pending.length;
     this.#beforeLock = this.header;
-    this.lifecycle.send({ type: 'actionsFound', pending, steps, token, jitter });
+    this.lifecycle.send({ type: 'actionsFound', pending, steps, token, jitter, holder });
     if (this.header.hold?.type !== 'locked') throw new Error('a blocked instance has taken a step');
     return this.#seal();
   }
@@ -166,7 +171,11 @@ export class Batch {
   }
 
   /** Loads and migrates the instance. Returns an error if that fails. */
-  #open(purpose: 'run' | 'retry' | 'lock', settledMicros = Infinity): ConclaveError | undefined {
+  #open(
+    requests: readonly Request[],
+    purpose: 'run' | 'retry' | 'lock',
+    settledMicros = Infinity,
+  ): ConclaveError | undefined {
     const { beforeFailure, hold, loading } = this.header;
     const isRevived = purpose === 'retry' && beforeFailure !== undefined;
     let tree: ActorTree | undefined;
@@ -174,6 +183,7 @@ export class Batch {
       if (loading && purpose !== 'retry') checkLoadable(this.#options, this.#view.record);
       if (isRevived) this.draft.tree = loadTree(this.#options, beforeFailure, undefined);
       tree = this.draft.load();
+      if (requests[0]?.type === 'upgrade') tree?.retime();
     } catch (error) {
       return loadFailure(this.#options.key, error);
     }
@@ -195,7 +205,9 @@ export class Batch {
       if (error || this.draft.needsLock) return error;
     }
     if (tree?.isUpgraded) this.#renumberTimers(tree);
-    if (hold?.type === 'locked') breakLock(this.steps, hold.steps);
+    if (hold?.type !== 'locked') return undefined;
+    const isPassive = !tree?.isUpgraded && requests.every(({ type }) => PASSIVE.has(type));
+    breakLock(this.steps, hold, isPassive ? 'onlyRead' : 'needInstance');
     return undefined;
   }
 
@@ -218,7 +230,7 @@ export class Batch {
     const { draft, lifecycle, steps } = this;
     const { inbox } = this.#view;
     lifecycle.checkHold(requests);
-    if (lifecycle.blocker !== undefined) return;
+    if (lifecycle.blocker !== undefined || this.header.hold?.type === 'locked') return;
     for (const step of steps.waiting()) {
       // The messages that did not fit into the view may precede the timer.
       const hasTakenAll = step.type === 'timer' && steps.consumed === inbox.length;
@@ -233,6 +245,7 @@ export class Batch {
         lifecycle.stepFailed(step, failure);
         break;
       }
+      if (steps.leftMessage !== undefined) break;
       const { pending } = this.header;
       if (step === pending[0]) lifecycle.send({ type: 'stepSucceeded' });
       else if (pending.length > 0) this.#endsEarly = true;

@@ -51,10 +51,10 @@ export function commitOf(
   if (isFinished) {
     const hasFailed = tree?.snapshot.status === 'error';
     timerInMicros = Math.ceil(1000 * (hasFailed ? expireFailedAfterMs : expireAfterMs));
-  } else if (hold?.type === 'locked') timerInMicros = hold.forMicros;
+  } else if (hold?.type === 'locked' && !hold.isOverdue) timerInMicros = hold.forMicros;
   else if (hold?.type === 'backoff') timerAtMicros = hold.untilMicros;
-  else if (hold === undefined) {
-    if (pending.length > 0) timerInMicros = 0;
+  else if (hold?.type !== 'suspended') {
+    if (hold === undefined && pending.length > 0) timerInMicros = 0;
     for (const it of tree?.timers ?? []) {
       if (it.startMicros === undefined) timerInMicros = Math.min(timerInMicros, it.delayMicros);
       else timerAtMicros = Math.min(timerAtMicros, deadlineOf(it));

@@ -42,7 +42,7 @@ import type { Attempt, CallEffect, CommitEvent } from './commit-stages.js';
 import { undo } from './draft.js';
 import { wasInterrupted } from './interrupted.js';
 import type { InstanceOptions, LocalState } from './local-state.js';
-import { handOverOf, type OutdatedRefusal, refusalOf } from './outdated-host.js';
+import { handOverOf, type OutdatedRefusal, refusalOf, refusalOfMessage } from './outdated-host.js';
 
 export class Committer {
   readonly #host: JobHost;
@@ -105,6 +105,10 @@ export class Committer {
       return { type: 'failed', error: loadFailure(key, error) };
     }
     state.tree = batch.record === undefined ? batch.draft.tree : undefined;
+    const { leftMessage } = batch.steps;
+    if (leftMessage !== undefined && batch.record === undefined && batch.results.length === 0) {
+      return this.#refuseOutdated(refusalOfMessage(this.#options, leftMessage), attempt);
+    }
     return batch.needsFlush ? { type: 'timerDue' } : this.#propose(batch, attempt);
   }
 
@@ -121,7 +125,8 @@ export class Committer {
     const checks = { conflicts, beforeMicros, isRefusable: calls.inFlight.some(isRefusable) };
     const proposal = { batch, commit: commitOf(this.#host, this.#options, batch, checks) };
     const { hold } = batch.header;
-    if (hold?.type === 'locked') return { type: 'actionsFound', proposal, token: hold.token };
+    const isLock = hold?.type === 'locked' && !hold.isOverdue;
+    if (isLock) return { type: 'actionsFound', proposal, token: hold.token };
     return { type: 'stepped', proposal };
   }
 
@@ -268,8 +273,10 @@ export class Committer {
       calls.requeueFrom(Math.ceil(calls.inFlight.length / 2));
       return this.#step(attempt);
     }
-    const deleteAt = calls.requests.findIndex(({ type }) => type === 'delete');
-    if (deleteAt >= 0) calls.requeueFrom(deleteAt);
+    const possibleAt = calls.requests.findIndex(({ type }) => {
+      return type === 'delete' || (type === 'read' && refusal.scope === 'message');
+    });
+    if (possibleAt >= 0) calls.requeueFrom(possibleAt);
     calls.reject(refusal.error, (call) => !isBackground(call));
     return calls.inFlight.length > 0 ? { type: 'outdated', refusal } : { type: 'done' };
   }
@@ -294,7 +301,7 @@ export class Committer {
     const keepsJobs = jobs?.isOwner ?? false;
     const host = this.#host.name;
     const request = { host, key, expected: view.version, record, keepsJobs, events };
-    this.#host.deploys.handedOver(machineOf(key));
+    link.deploys.handedOver(machineOf(key));
     link.request(HAND_OVER, request, (reply) => {
       if (reply instanceof ConclaveError) {
         state.notices = 'stale';

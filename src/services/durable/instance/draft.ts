@@ -6,6 +6,7 @@ import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import type { Effect, Signal } from '../definition.js';
 import type { Dialect } from '../dialect.js';
 import { about, eventIgnored, instanceError } from '../instance-errors.js';
+import { laterStampOf, type Standing } from '../link/own-deploys.js';
 import { stateOf } from '../record/header.js';
 import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from '../record/history.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
@@ -24,6 +25,7 @@ export interface DraftOptions extends TreeOptions {
   /** Whether calls must send no message to the shard of this instance. */
   isShardFull?(key: string): boolean;
   dialect?(): Dialect;
+  standing?(): Standing | undefined;
 }
 
 /**
@@ -117,7 +119,7 @@ export class Draft {
   save(): string {
     const tree = this.load();
     if (tree === undefined) return '';
-    return this.#saved ?? (this.snapshots.length > 0 ? this.#checked(tree) : saveTree(tree));
+    return this.#saved ?? (this.snapshots.length > 0 ? this.#checked(tree) : this.#encode(tree));
   }
 
   /** Keeps the changes of a load. `complete` also takes the steps that the load deferred. */
@@ -260,8 +262,13 @@ export class Draft {
     this.snapshots.push(tree.snapshot);
   }
 
+  /** An instance stays with a later deploy, even if this host has taken a step in it. */
+  #encode(tree: ActorTree): string {
+    return saveTree(tree, laterStampOf(this.#options.standing?.(), this.view));
+  }
+
   #checked(tree: ActorTree): string {
-    const state = saveTree(tree);
+    const state = this.#encode(tree);
     this.#checkSize('its state', state.length);
     return state;
   }

@@ -4,29 +4,48 @@ import {
   crashCountAfter,
   type ProbationPhase,
 } from '../../../../machines/durable/crash-count.js';
-import type { PendingCall, PendingStep } from '../../../../machines/durable/header.js';
-import { callUndone, instanceError, interruption, notFound } from '../instance-errors.js';
+import type { Hold, PendingCall, PendingStep } from '../../../../machines/durable/header.js';
+import {
+  callUndone,
+  deliveryRefused,
+  instanceError,
+  interruption,
+  notFound,
+} from '../instance-errors.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { isRejection } from '../xstate/jobs.js';
+import { namesEvent } from '../xstate/later-deploys.js';
 import {
   callerOfRequest,
   decodeCall,
   encodeRejection,
   isSuccessfulResult,
 } from '../xstate/pending-calls.js';
+import { shapeOf } from '../xstate/shape.js';
+import { isSetAside } from '../xstate/timers.js';
 import type { Result } from './calls.js';
 import { marked } from './interrupted.js';
 import type { Lifecycle } from './lifecycle.js';
 import type { BatchOptions, Steps } from './steps.js';
 import { describeActor } from './waiting-steps.js';
 
-/** Ends a lock that has expired. Its holder may have taken the first `count` pending steps. */
-export function breakLock(steps: Steps, count: number): void {
+/**
+ * Handles a lock that has expired. Its holder may have taken the first pending steps. `requests`
+ * says whether this batch has a call that needs the instance.
+ */
+export function breakLock(
+  steps: Steps,
+  { steps: count, holder }: Extract<Hold, { type: 'locked' }>,
+  requests: 'needInstance' | 'onlyRead',
+): void {
   const { lifecycle, options } = steps;
   const interrupted = lifecycle.header.pending.slice(0, count);
   const haveCallers = interrupted.length > 0 && interrupted.every((it) => callerOf(steps, it));
   const isUndoable = haveCallers && options.dialect?.().undoesCalls === true;
-  lifecycle.send({ type: 'lockExpired', error: interruptionOf(steps, interrupted[0]), isUndoable });
+  const hasOtherWork = requests === 'needInstance' || steps.waiting().length > count;
+  const canWait = !hasOtherWork && options.isGone?.(holder) === false;
+  const error = interruptionOf(steps, interrupted[0]);
+  lifecycle.send({ type: 'lockExpired', error, isUndoable, canWait });
   for (const step of lifecycle.undone) reportUndone(steps, step);
 }
 
@@ -110,12 +129,31 @@ export function resume(steps: Steps, command: 'retry' | 'skip'): Result {
       : 'its earlier state was not stored before cluster version 3, so create it again';
     return instanceError(key, 'FINISHED', `${key} has failed; ${advice}`);
   }
+  const hadFailure = (lifecycle.stored.hold ?? lifecycle.stored.beforeFailure) !== undefined;
+  if (!hadFailure && tree?.hasSetAside) return settleSetAside(steps, tree, command);
   if (command === 'retry') lifecycle.send({ type: 'retried' });
   else if (hold !== undefined && hold.type !== 'locked') {
     const pending = dropFailedWork(steps, hold.error);
     lifecycle.send({ type: 'skipped', pending, error: interruptionOf(steps, pending[0]) });
   }
   return tree?.snapshot;
+}
+
+/** Makes the delayed events that were set aside due, or drops them. */
+function settleSetAside(steps: Steps, tree: ActorTree, command: 'retry' | 'skip'): Result {
+  const { draft, options } = steps;
+  const shape = shapeOf(options.definition);
+  const unknown = tree.timers.filter(isSetAside).find((it) => !namesEvent(shape, it.event.type));
+  if (command === 'retry' && unknown) return deliveryRefused(options.key, unknown.event.type);
+  const failure = draft.step(`${command}()`, (it) => {
+    it.timers = it.timers.flatMap((timer) => {
+      if (!isSetAside(timer)) return timer;
+      const startMicros = Math.max(0, draft.view.nowMicros - timer.delayMicros);
+      return command === 'retry' ? { ...timer, startMicros } : [];
+    });
+  });
+  if (failure === undefined) draft.note(command);
+  return failure?.error ?? tree.snapshot;
 }
 
 /** Whether `skip()` would drop the output of a job that has succeeded. */

@@ -19,13 +19,13 @@ import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { LocalEvent } from '../definition.js';
 import { loadFailure, messageDropped, notFound } from '../instance-errors.js';
 import { type JobHost, JobRunner } from '../jobs/job-runner.js';
-import { isOutdated, type Standing } from '../link/own-deploys.js';
+import { laterStampOf, type Standing } from '../link/own-deploys.js';
 import type { ShardLink, Tenant } from '../link/shard-link.js';
 import { headerOf, stateOf } from '../record/header.js';
 import { type CommittedStep, decodeStepBody } from '../record/history.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
 import type { Observers } from '../xstate/observers.js';
-import { loadTree, saveTree } from '../xstate/record.js';
+import { loadTree, saveTree, stampIn } from '../xstate/record.js';
 import type { Call } from './calls.js';
 import type { Commit, Expiry, Proposal, Receipt } from './commit.js';
 import type { Draft } from './draft.js';
@@ -179,9 +179,10 @@ export class LocalState {
     const hasListeners = this.subscribers.size > 0 || this.options.observers.hasListeners;
     if (!hasListeners && !this.jobs?.isActive) return;
     let events: readonly LocalEvent[] = NONE;
+    const isOfLaterDeploy = laterStampOf(this.standing, this.view) !== undefined;
     try {
       // A cached tree may be older than a deploy.
-      if (isOutdated(this.standing)) this.tree = undefined;
+      if (isOfLaterDeploy) this.tree = undefined;
       if (stateOf(this.view.record) !== '') this.tree ??= this.#load();
       // An event may refer to a constant that this process lacks.
       events = encodedEvents
@@ -190,7 +191,7 @@ export class LocalState {
         .filter(({ job }) => !isHandOver || job !== '');
     } catch (error) {
       this.subscribers.fail(loadFailure(this.options.key, error));
-      if (isOutdated(this.standing)) {
+      if (isOfLaterDeploy) {
         if (this.jobs?.isOwner) this.unsentEvents = [...this.unsentEvents, ...encodedEvents];
         if (this.jobs?.isActive) this.#instance.wake();
       } else if (this.jobs?.isOwner && this.#reportedVersion < this.view.version) {
@@ -230,9 +231,8 @@ export class LocalState {
     const [before, after] = [stateOf(record), stateOf(this.view.record)];
     if (before === '' || after === this.view.record) return false;
     try {
-      return (
-        before === after || saveTree(loadTree(this.options, before, committedMicros)) === after
-      );
+      if (before === after) return true;
+      return saveTree(loadTree(this.options, before, committedMicros), stampIn(after)) === after;
     } catch {
       return false;
     }

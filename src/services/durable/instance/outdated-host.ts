@@ -1,13 +1,14 @@
 /**
- * The rules for a host whose machine has a newer deploy. The host takes the steps that the newer
- * machine would take in the same way. It rejects other calls, and hands other work over.
+ * The rules for a host whose machine has a newer deploy. In an instance that the newer deploy has
+ * written, the host takes only the steps whose structure is unchanged. It rejects other calls, and
+ * hands other work over. In all other instances, it leaves only the messages that it would ignore.
  */
 
 import type { View } from '../../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import { jobKeyOf, type Signal } from '../definition.js';
 import { instanceError } from '../instance-errors.js';
-import { isOutdated, outdatedAdvice, type Standing } from '../link/own-deploys.js';
+import { laterStampOf, outdatedAdvice, type Standing } from '../link/own-deploys.js';
 import { headerOf, recordOf, runnable, stateOf, tokenOf } from '../record/header.js';
 import { ActorTree } from '../xstate/actor-tree.js';
 import type { TreeOptions } from '../xstate/isolated-system.js';
@@ -23,8 +24,11 @@ import { waitingStepsOf } from './waiting-steps.js';
 /** The outcome of the comparison of a batch with the newer deploys. */
 export interface OutdatedRefusal {
   readonly error: ConclaveError;
-  /** `instance`: it cannot even be loaded. `waiting`: its waiting steps differ. */
-  readonly scope: 'instance' | 'waiting' | 'requests';
+  /**
+   * `instance`: it cannot even be loaded. `waiting`: its waiting steps differ. `message`: the host
+   * would ignore its next message, and can only read it.
+   */
+  readonly scope: 'instance' | 'waiting' | 'message' | 'requests';
 }
 
 interface OutdatedOptions extends TreeOptions {
@@ -40,7 +44,7 @@ export function loadUnchanged(
   standing: Standing | undefined,
   view: View,
 ): ActorTree {
-  if (standing && isOutdated(standing)) {
+  if (standing && laterStampOf(standing, view) !== undefined) {
     const comparison = new StepComparison(shapeOf(options.definition), standing.newer);
     loadForComparison({ ...options, comparison }, view);
     if (comparison.change !== undefined) throw outdatedError(options, comparison.change);
@@ -55,11 +59,19 @@ export function refusalOf(
   view: View,
   requests: readonly Request[],
 ): OutdatedRefusal | undefined {
-  if (!standing || !isOutdated(standing) || requests[0]?.type === 'delete') return undefined;
+  if (standing === undefined || requests[0]?.type === 'delete') return undefined;
+  if (laterStampOf(standing, view) === undefined) return undefined;
   const found = compare(options, standing, view, requests);
   if (found === undefined) return undefined;
   const waiting = found.scope === 'requests' && compare(options, standing, view, WAKE);
   return waiting ? { ...waiting, scope: 'waiting' } : found;
+}
+
+/** The refusal of a batch that cannot begin, because its first message is for a newer deploy. */
+export function refusalOfMessage({ key, leaseMs }: OutdatedOptions, type: string): OutdatedRefusal {
+  const problem = `this process cannot step ${key}, because a later deploy must handle its message`;
+  const message = `${problem} '${type}' first. ${outdatedAdvice(leaseMs)}`;
+  return { error: instanceError(key, 'INCOMPATIBLE', message), scope: 'message' };
 }
 
 function compare(

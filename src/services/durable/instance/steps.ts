@@ -12,12 +12,14 @@ import {
   eventIgnored,
   eventLost,
   eventOfRollback,
+  eventSetAside,
   messageDropped,
   notFound,
   unhandledFailure,
 } from '../instance-errors.js';
-import { ActorTree } from '../xstate/actor-tree.js';
+import { ActorTree, eventTypeOf } from '../xstate/actor-tree.js';
 import { isRejection, rejectionOf } from '../xstate/jobs.js';
+import { isNewEvent } from '../xstate/later-deploys.js';
 import {
   creationOf,
   decodeCall,
@@ -26,6 +28,8 @@ import {
   type StepRequest,
 } from '../xstate/pending-calls.js';
 import { saveTree } from '../xstate/record.js';
+import { shapeOf } from '../xstate/shape.js';
+import { setAside } from '../xstate/timers.js';
 import { BATCH_BYTES } from './calls.js';
 import type { Draft, DraftOptions, StepFailure } from './draft.js';
 import { isMarkedKey, wasInterrupted } from './interrupted.js';
@@ -40,6 +44,10 @@ import {
 
 export interface BatchOptions extends DraftOptions, FailurePolicy {
   randomName(): string;
+  /** Whether the process with this address is known to have stopped or disconnected. */
+  isGone?(address: string | undefined): boolean;
+  /** The address of this process. */
+  readonly address?: string;
 }
 
 /** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
@@ -55,6 +63,8 @@ export class Steps {
   consumed = 0;
   /** Whether the machine has received an event from a caller or an actor. */
   hasEvents = false;
+  /** The type of the next message, if this host must leave that message to a later deploy. */
+  leftMessage: string | undefined;
 
   constructor(options: BatchOptions, draft: Draft, lifecycle: Lifecycle) {
     this.options = options;
@@ -83,7 +93,12 @@ export class Steps {
 
   /** Takes a waiting step. */
   take(step: PendingStep): StepFailure | undefined {
-    return this.#leftByRollback(step) ?? this.#take(step);
+    const type = this.#rolledBackEventOf(step);
+    if (type === undefined) return this.#take(step);
+    if (step.type === 'timer') return this.#setAside(step.number, type);
+    // Like a full inbox, the rollback is no fault of the instance, so no attempt is counted.
+    const error = eventOfRollback(this.options.key, type);
+    return { error, ranActions: false, isBackpressure: true };
   }
 
   /** Takes the step of a request, after creating the instance if the request asks for that. */
@@ -152,16 +167,29 @@ export class Steps {
   }
 
   /** The machine must not ignore a stored event that a deploy handled before its rollback. */
-  #leftByRollback(step: PendingStep): StepFailure | undefined {
+  #rolledBackEventOf(step: PendingStep): string | undefined {
     const deploys = this.options.rolledBack?.();
     const tree = deploys && this.draft.load();
     if (deploys === undefined || tree?.isFinished) return undefined;
     const event = eventOfStep(this.codec, step, this.draft.view.inbox[this.consumed]);
     const active = tree?.snapshot._nodes ?? [];
-    if (!event || !deploys.isOnlyHandler(event.type, event.storedMicros, active)) return undefined;
-    // Like a full inbox, the rollback is no fault of the instance, so no attempt is counted.
-    const error = eventOfRollback(this.options.key, event.type);
-    return { error, ranActions: false, isBackpressure: true };
+    const isLeft = event && deploys.isOnlyHandler(event.type, event.storedMicros, active);
+    return isLeft ? event.type : undefined;
+  }
+
+  #setAside(number: number, type: string): StepFailure | undefined {
+    const failure = this.draft.step(`the event '${type}'`, (it) => setAside(it.timers, number));
+    if (failure === undefined) this.lifecycle.errors.push(eventSetAside(this.options.key, type));
+    return failure;
+  }
+
+  /** The sender may run a later deploy, even if only this host's deploy has written the recipient. */
+  #isForLaterDeploy(tree: ActorTree, body: string): boolean {
+    const newer = this.options.standing?.()?.newer ?? [];
+    if (newer.length === 0) return false;
+    return (
+      isNewEvent(shapeOf(this.options.definition), newer, eventTypeOf(body)) || tree.ignores(body)
+    );
   }
 
   #take(step: PendingStep): StepFailure | undefined {
@@ -175,7 +203,7 @@ export class Steps {
     }
     if (step.type === 'message') {
       const failure = this.#receive(step, this.draft.view.inbox[this.consumed] as string);
-      if (failure === undefined) this.consumed++;
+      if (failure === undefined && this.leftMessage === undefined) this.consumed++;
       return failure;
     }
     const request = decodeCall(this.codec, step);
@@ -194,7 +222,12 @@ export class Steps {
       const failure = this.#create((it) => it.startFor(body));
       if (failure !== undefined) return failure;
     }
-    if (this.draft.tree?.isFinished) return undefined;
+    const { tree } = this.draft;
+    if (tree?.isFinished) return undefined;
+    if (tree !== undefined && this.#isForLaterDeploy(tree, body)) {
+      this.leftMessage = eventTypeOf(body);
+      return undefined;
+    }
     return this.draft.step(this.describe(step), (it) => it.receive(body));
   }
 

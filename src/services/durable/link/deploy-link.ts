@@ -9,6 +9,7 @@ import {
   type DeployStanding,
   ENQUEUE,
   type Operation,
+  OVERDUE,
   READ,
   READ_DEPLOYS,
   RESERVE,
@@ -19,6 +20,7 @@ import {
   TRACKED_SYNC,
   WATCH,
 } from '../../../../actors/durable/protocol.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { dialectOf } from '../dialect.js';
 import type { HostPorts } from '../ports.js';
@@ -57,6 +59,8 @@ const FENCED = new Set<unknown>([
   RESERVE,
   ENQUEUE,
 ]);
+/** The shard counts from the arrival of a hand-over, so it measures a little less than a lease. */
+const OVERDUE_SHARE = 0.8;
 const CONFLICT = { status: 'conflict', version: 0, nowMicros: 0, isOwner: false } as const;
 
 /** @internal */
@@ -72,6 +76,8 @@ export class DeployLink {
   #hasUnknownDeploy = false;
   /** By machine. */
   readonly #standings = new Map<string, Standing>();
+  /** By machine: when this host left work to a later deploy that it has not seen taken yet. */
+  readonly #handedOverMs = new Map<string, number>();
   /** The callers of the refresh in flight. */
   readonly #waiting: Done<undefined>[] = [];
 
@@ -91,6 +97,28 @@ export class DeployLink {
 
   heartbeat(): void {
     if (this.#mustAnnounce && this.#waiting.length === 0) this.refresh(() => {});
+    const nowMs = this.#host.ports.loop.elapsedMs();
+    for (const [machine, sinceMs] of this.#handedOverMs) {
+      if (nowMs >= sinceMs + this.#host.leaseMs) this.#checkHandedOver(machine);
+    }
+  }
+
+  handedOver(machine: string): void {
+    getOrAdd(this.#handedOverMs, machine, () => this.#host.ports.loop.elapsedMs());
+  }
+
+  /** Checks again after a lease if work is waiting, but has not waited for that long. */
+  #checkHandedOver(machine: string): void {
+    this.#handedOverMs.delete(machine);
+    if (!this.isOutdated(machine)) return;
+    const replied: Done<ReplyOf<typeof OVERDUE>> = (reply) => {
+      if (reply instanceof ConclaveError) return this.handedOver(machine);
+      const micros = reply.find((it) => it.machine === machine)?.overdueMicros ?? 0;
+      if (micros >= OVERDUE_SHARE * 1000 * this.#host.leaseMs) {
+        this.#host.deploys.reportWaiting(machine);
+      } else if (micros > 0) this.handedOver(machine);
+    };
+    this.request(OVERDUE, {}, replied, false);
   }
 
   request<Request, Reply>(

@@ -1,12 +1,18 @@
 /** The deploys that one host runs, and their standing compared with later deploys. */
 import { ROLLBACK_LEASES } from '../../../../actors/durable/deploy-order.js';
-import type { DeployAnnouncement, DeployStanding } from '../../../../actors/durable/protocol.js';
+import type {
+  DeployAnnouncement,
+  DeployStanding,
+  View,
+} from '../../../../actors/durable/protocol.js';
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { Definition } from '../definition.js';
 import type { HostPorts, HostSettings } from '../ports.js';
+import { headerOf, stateOf } from '../record/header.js';
 import { differsFrom, type LaterDeploy, RolledBackDeploys } from '../xstate/later-deploys.js';
-import { decodeShape, shapeOf } from '../xstate/shape.js';
+import { stampIn } from '../xstate/record.js';
+import { decodeShape, shapeOf, stampOf } from '../xstate/shape.js';
 
 /** The deploys of one machine that follow the host's deploy in one shard. */
 export interface Standing {
@@ -14,6 +20,8 @@ export interface Standing {
   readonly signature: string;
   /** The deploys that run and differ. If there are any, the host is _outdated_. */
   readonly newer: readonly LaterDeploy[];
+  /** The same, and the deploys that these have replaced. They keep the instances they wrote. */
+  readonly writers: readonly LaterDeploy[];
   readonly rolledBack: RolledBackDeploys;
 }
 
@@ -22,10 +30,22 @@ export function isOutdated(standing: Standing | undefined): boolean {
   return standing !== undefined && standing.newer.length > 0;
 }
 
+/** The stamp of the later deploy that has written an instance and still keeps it, if any. */
+export function laterStampOf(standing: Standing | undefined, view: View): string | undefined {
+  if (standing === undefined || !isOutdated(standing)) return undefined;
+  const { record, committedMicros } = view;
+  if (stateOf(record) === '' && headerOf(record).pending.length === 0) return undefined;
+  const stamp = stampIn(record);
+  // Hosts of earlier releases leave no stamp, and neither does the lock of a creation.
+  const writer = standing.writers.findLast(({ id, addedMicros }) => {
+    return stamp === undefined ? addedMicros <= committedMicros : stampOf(id) === stamp;
+  });
+  return writer && stampOf(writer.id);
+}
+
 /** A larger shape is not stored, so earlier deploys assume that everything has changed. */
 const SHAPE_CHARS_MAX = limit('durable.shapeChars', 256 * 1024, [1, 256]);
-/** A host warns once if it is still outdated this long after it first handed work over. */
-const OUTDATED_LEASES = 120;
+const ROLLBACK_COMMAND = "'conclave instances deploys --rollback'";
 
 /** @internal */
 export class OwnDeploys {
@@ -33,8 +53,8 @@ export class OwnDeploys {
   readonly #settings: HostSettings;
   /** The machines that differ from those that the store's last process had. */
   readonly #changed = new Set<string>();
-  /** By machine, while it is outdated in any shard: when the warning about that is due. */
-  readonly #outdated = new Map<string, { warningMs: number | undefined }>();
+  /** By machine, while it is outdated in any shard: whether its waiting work was reported. */
+  readonly #outdated = new Map<string, { isReported: boolean }>();
 
   constructor(ports: HostPorts, settings: HostSettings) {
     this.#ports = ports;
@@ -78,30 +98,26 @@ export class OwnDeploys {
     const newer = all.filter((it) => it.rolledBackMicros === Infinity && differsFrom(own, it));
     const wasOutdated = isOutdated(before);
     if (newer.length > 0 && !wasOutdated && !this.#outdated.has(machine)) {
-      this.#outdated.set(machine, { warningMs: undefined });
+      this.#outdated.set(machine, { isReported: false });
     } else if (newer.length === 0 && wasOutdated && this.#outdated.delete(machine)) {
       this.#report(machine, rolledBackMessage(machine));
     }
     const rolledBack = all.filter((it) => it.rolledBackMicros < Infinity);
-    return { signature, newer, rolledBack: new RolledBackDeploys(own, rolledBack) };
+    const replaced = all.slice(0, all.indexOf(newer.at(-1) as (typeof all)[number]) + 1);
+    const writers = replaced.filter((it) => differsFrom(own, it));
+    return { signature, newer, writers, rolledBack: new RolledBackDeploys(own, rolledBack) };
   }
 
-  handedOver(machine: string): void {
+  /** Reports, once for all shards, that no worker has taken the work that was handed over. */
+  reportWaiting(machine: string): void {
     const outdated = this.#outdated.get(machine);
-    const nowMs = this.#ports.loop.elapsedMs();
-    if (outdated) outdated.warningMs ??= nowMs + OUTDATED_LEASES * this.#settings.leaseMs;
-  }
-
-  heartbeat(): void {
-    for (const [machine, outdated] of this.#outdated) {
-      if (this.#ports.loop.elapsedMs() < (outdated.warningMs ?? Infinity)) continue;
-      outdated.warningMs = Infinity;
-      this.#report(
-        machine,
-        `this process leaves timers, messages and jobs of '${machine}' to a later deploy; check ` +
-          'that a worker of that deploy runs, and replace this process',
-      );
-    }
+    if (outdated === undefined || outdated.isReported) return;
+    outdated.isReported = true;
+    this.#report(
+      machine,
+      `timers, messages or jobs of '${machine}' have waited a lease for a later deploy; check ` +
+        `that a worker of that deploy runs, or roll it back with ${ROLLBACK_COMMAND}`,
+    );
   }
 
   #report(machine: string, message: string): void {
@@ -125,6 +141,6 @@ export function outdatedAdvice(leaseMs: number): string {
   const seconds = Math.ceil((ROLLBACK_LEASES * leaseMs) / 1000);
   return (
     'The call has had no effect: repeat it in a process of that deploy. To roll back, stop all ' +
-    `those processes and wait ${seconds} s`
+    `those processes, and wait ${seconds} s or run ${ROLLBACK_COMMAND}`
   );
 }

@@ -12,7 +12,14 @@ import {
   type View,
 } from '../../../../actors/durable/protocol.js';
 import { NO_HEADER, type RecordHeader } from '../../../../machines/durable/header.js';
-import { FAILED, indexPathsOf, RETRYING, RETRYING_PROMISE, SUSPENDED } from '../definition.js';
+import {
+  FAILED,
+  indexPathsOf,
+  RETRYING,
+  RETRYING_PROMISE,
+  SET_ASIDE,
+  SUSPENDED,
+} from '../definition.js';
 import { decode, encode } from './values.js';
 
 /** A record keeps this many characters of an error's message. */
@@ -37,7 +44,9 @@ function encodeHeader(header: RecordHeader): string {
   const { hold, loading, beforeFailure } = header;
   const encoded = encode(header);
   const length = encoded.length.toString(16).padStart(LENGTH_DIGITS, '0');
-  const held = loading ? 'backoff' : (hold?.type ?? 'open');
+  // A message must wake an instance whose lock is overdue.
+  const isOpen = hold === undefined || (hold.type === 'locked' && hold.isOverdue);
+  const held = loading ? 'backoff' : isOpen ? 'open' : hold.type;
   return HEADERS[beforeFailure ? 'failed' : held] + length + encoded;
 }
 
@@ -86,16 +95,22 @@ export function isVisible(record: string): boolean {
   return stateOf(record) !== '' || suspensionOf(headerOf(record)) !== undefined;
 }
 
+interface IndexMarks {
+  readonly isRetryingPromise?: boolean;
+  readonly hasSetAside?: boolean;
+}
+
 /** The `state` of a commit: the paths of the instance, one per line. */
 export function indexedStateOf(
   snapshot: { readonly value: StateValue; readonly status: string } | undefined,
   header: RecordHeader,
-  { isRetryingPromise = false }: { readonly isRetryingPromise?: boolean } = {},
+  { isRetryingPromise, hasSetAside }: IndexMarks = {},
 ): string {
   const prefix = suspensionOf(header) !== undefined && SUSPENDED;
   if (snapshot === undefined) return prefix || CREATING;
   const paths = indexPathsOf(snapshot.value, snapshot.status === 'error' ? FAILED : prefix);
-  const end = isRetryingPromise && !prefix && snapshot.status === 'active' ? RETRYING_PROMISE : '';
+  const isRetrying = isRetryingPromise && !prefix && snapshot.status === 'active';
+  const end = (hasSetAside ? `\n${SET_ASIDE}` : '') + (isRetrying ? RETRYING_PROMISE : '');
   if (!prefix && header.hold?.type === 'backoff') return [...paths, RETRYING].join('\n') + end;
   // This runs in every step, and `join` is slow even for one item.
   return (paths.length === 1 ? (paths[0] as string) : paths.join('\n')) + end;

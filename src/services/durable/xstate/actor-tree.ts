@@ -9,8 +9,10 @@ import type { Job, LocalEvent, Signal } from '../definition.js';
 import { ADDRESS } from '../record/address.js';
 import { decode, encode, rebind } from '../record/values.js';
 import { DEFERRED, START_CHILD, startChild } from './deferred.js';
+import { retimeDelays } from './delays.js';
 import {
   type Actor,
+  isMachine,
   isRunning,
   machineSnapshotOf,
   type Snapshot,
@@ -19,7 +21,7 @@ import {
 import { IsolatedSystem, type StoredMessage } from './isolated-system.js';
 import { attemptOf, backOff, endBackoff, JOB_UPDATE, PlaceholderJob, RETRY } from './jobs.js';
 import { isSameState } from './snapshots.js';
-import { detachTimers, type Timer } from './timers.js';
+import { detachTimers, isSetAside, type Timer } from './timers.js';
 
 /** @internal */
 export class ActorTree extends IsolatedSystem {
@@ -60,11 +62,35 @@ export class ActorTree extends IsolatedSystem {
     return false;
   }
 
+  get hasSetAside(): boolean {
+    return this.timers.some(isSetAside);
+  }
+
   /** False if the signal's sender or its attempt has ended, or its recipient no longer exists. */
   accepts({ incarnation = this.incarnation, to, from = to, retry }: Signal): boolean {
     const source = this.actors.get(from);
     if (retry && source && retry.attempt !== attemptOf(source)) return false;
     return incarnation === this.incarnation && this.actors.has(to) && !!source && isRunning(source);
+  }
+
+  /** Whether a message is for a running machine that would take no transition for it. */
+  ignores(body: string): boolean {
+    const [to, event, incarnation] = this.#decode(payloadOf(body)) as StoredMessage;
+    const target = this.actors.get(to);
+    if (!target || !isMachine(target.logic) || !this.accepts({ incarnation, to, event }))
+      return false;
+    try {
+      return !machineSnapshotOf(target).can(event);
+    } catch {
+      // The step reports the error of the guard.
+      return false;
+    }
+  }
+
+  /** Moves the deadlines of the delays whose numbers a deploy has changed; see `delays.ts`. */
+  retime(): this {
+    if (retimeDelays(this)) this.isUpgraded = true;
+    return this;
   }
 
   // The methods from here to `#deliver` are steps. If a step throws, the tree must be discarded.

@@ -1,5 +1,5 @@
 /** Describes the work that states declare, so that a later deploy can tell what it has changed. */
-import type { AnyStateNode } from 'xstate';
+import type { AnyStateNode, StateValue } from 'xstate';
 import { digestOf } from './internals.js';
 import { usageDigestsOf } from './invoke-usage.js';
 
@@ -13,9 +13,10 @@ export interface Declarations {
 }
 
 /**
- * Only its position names inline logic, so a record also has its hash. If the invoke has no `id`,
- * the hashes of its input and of its whole configuration follow. Named logic has these hashes only
- * if its state invokes it several times, and its `digest` is `NAMED`. Older records lack them.
+ * An invoke with an `id` is known by that id, and has no hashes. Otherwise only its position names
+ * it, so a record has the hashes of its inline logic, its input and its whole configuration. Named
+ * logic has them only if its state invokes it several times, and its `digest` is `NAMED`. Older
+ * records lack some hashes, or have a `digest` in spite of an `id`.
  */
 export type Invoke = readonly [
   id: string,
@@ -37,14 +38,33 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
     for (const [at, { id, src }] of invoke.entries()) {
       const given = Array.isArray(config.invoke) ? config.invoke[at] : config.invoke;
       const name = String(src);
-      const usage = given.id === undefined ? usageDigestsOf(given) : ([] as const);
+      const isInline = typeof given.src !== 'string';
       const isShared = invoke.some((it, other) => other !== at && it.src === src);
-      if (typeof given.src !== 'string') invokes.push([id, name, digestOf(given.src), ...usage]);
-      else if (isShared && given.id === undefined) invokes.push([id, name, NAMED, ...usage]);
-      else invokes.push([id, name]);
+      if (given.id !== undefined || !(isInline || isShared)) invokes.push([id, name]);
+      else
+        invokes.push([id, name, isInline ? digestOf(given.src) : NAMED, ...usageDigestsOf(given)]);
     }
   }
   return { delays, invokes, completed: completedOf(nodes).map(({ path }) => path.join('.')) };
+}
+
+/**
+ * The name under which a machine now has the logic of a stored invoke, if an active state gives the
+ * invoke an `id`. Inline logic is named by its position, which a deploy may change.
+ */
+export function sourceOfInvoke(
+  node: AnyStateNode,
+  value: StateValue,
+  id: string,
+): string | undefined {
+  const at = [node.config.invoke ?? []].flat().findIndex((it) => it.id === id);
+  if (at >= 0) return String(node.invoke[at]?.src);
+  for (const [name, inner] of Object.entries(typeof value === 'string' ? { [value]: {} } : value)) {
+    const child = Object.hasOwn(node.states, name) ? node.states[name] : undefined;
+    const found = child && sourceOfInvoke(child, inner ?? {}, id);
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
 /** The active states that have completed, and that have an `onDone` with a target. */
@@ -58,6 +78,11 @@ export function completedOf(nodes: readonly AnyStateNode[]): AnyStateNode[] {
     const onDone = node.config.onDone ? node.transitions.get(doneEventType(node)) : undefined;
     return onDone?.some(({ target }) => target !== undefined) && isComplete(node);
   });
+}
+
+/** An instance cannot have stayed in a leaf state that always leads to another state. */
+export function isTransient({ type, always }: AnyStateNode): boolean {
+  return type === 'atomic' && always?.some((it) => !it.guard && it.target !== undefined) === true;
 }
 
 export function doneEventType({ id }: AnyStateNode): string {
@@ -76,7 +101,7 @@ export function mayHaveMoved(
 ): boolean {
   const [id, src, digest, input, config] = invoke;
   const inPlace = now.find((it) => it[0] === id && it[1] === src);
-  if (inPlace === undefined) return false;
+  if (digest === undefined || inPlace?.[2] === undefined) return false;
   if (digest === NAMED) {
     // Another build may change all hashes, so only a hash that has changed its position counts.
     const isElsewhere = (hash: typeof INPUT | typeof CONFIG): boolean => {
@@ -97,6 +122,9 @@ export function mayHaveMoved(
     (it) => it === invoke || !hasSameLogic(it) || it[INPUT] !== input,
   );
   if (first === inPlace && others.length === 0 && hadOwnInput) return false;
+  // A swap of twins cannot be detected, and another build may change the hashes of all of them.
+  const isTwin = (it: Invoke): boolean => !hasSameLogic(it) || it[CONFIG] === config;
+  if (stored.every(isTwin)) return false;
   // Otherwise one of the invokes with this logic may be edited, but not two.
   return config !== undefined && changed.includes(inPlace) && changed.length > 1;
 }

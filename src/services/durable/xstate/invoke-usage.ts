@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import { usage } from '../../../runtime/support/errors.js';
 import { isPlain } from '../record/constants.js';
+import { warnOnce } from '../record/values.js';
 import { digestOf, nodesOf } from './internals.js';
 
 interface InvokeConfig {
@@ -45,7 +45,7 @@ function describeConfig(value: unknown, depth: number): unknown {
   return fields.map(([key, it]) => [key, describeConfig(it, depth + 1)]);
 }
 
-/** Throws `USAGE` if no process could detect that two invokes of a state have been swapped. */
+/** Warns if no process could detect that two invokes of a state have been swapped. */
 export function checkUnnamedInvokes(machine: AnyStateMachine): void {
   for (const { id, config } of nodesOf(machine).values()) {
     const seen = new Map<string, InvokeConfig>();
@@ -54,10 +54,11 @@ export function checkUnnamedInvokes(machine: AnyStateMachine): void {
       const digest = `${digestOf(invoke.src as AnyActorLogic)} ${usageDigestsOf(invoke)}`;
       const twin = getOrAdd(seen, digest, () => invoke);
       if (twin.src === invoke.src) continue;
-      throw usage(
-        `the state '${id}' has invokes that cannot be told apart after a deploy, because their ` +
-          "logic, inputs and transitions have the same source text; give each invoke an 'id'. " +
-          `To keep stored instances, use their present ids: '0.${id}', '1.${id}' and so on`,
+      warnOnce(
+        `the state '${id}' has invokes that cannot be told apart, so a deploy must keep their ` +
+          "order; give each invoke an 'id'. To keep stored instances, use their present ids: " +
+          `'0.${id}', '1.${id}' and so on`,
+        'CONCLAVE_UNNAMED_INVOKES',
       );
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Compares a process's own machine with the shapes of later deploys. A process of an earlier deploy
- * may take a step only if each part of the machine that the step touches is unchanged.
+ * Compares a process's own machine with the shapes of later deploys. In an instance that such a
+ * deploy has written, the process may take a step only if the step's structure is unchanged.
  */
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
 import {
@@ -11,18 +11,15 @@ import {
   machineSnapshotOf,
 } from './internals.js';
 import {
-  ACTIVE,
-  ENTRY,
-  EXIT,
   type LogicShape,
-  ON,
   type OwnShape,
-  type PartDigest,
   pathOfState,
   type Shape,
+  type StateShape,
 } from './shape.js';
 
 export interface LaterDeploy extends Shape {
+  readonly id: string;
   readonly hasMigrate: boolean;
   /** The period in which the deploy ran, in the shard's time. */
   readonly addedMicros: number;
@@ -34,23 +31,34 @@ function isUnknown({ logics }: Shape): boolean {
   return logics.size === 0;
 }
 
-/** False if the later deploy is only another build, or only lacks some of the `actors`. */
-export function differsFrom(own: OwnShape, later: Shape): boolean {
+/** False if the later deploy has the same structure, or only lacks some of the `actors`. */
+export function differsFrom(own: Shape, later: Shape): boolean {
   if (isUnknown(later)) return true;
   return [...later.logics].some(([name, { version, states }]) => {
     const ownLogic = own.logics.get(name);
     if (ownLogic === undefined || ownLogic.version !== version) return true;
     if (ownLogic.states.size !== states.size) return true;
-    return [...states].some(([path, parts]) => {
-      const ownParts = ownLogic.states.get(path);
-      if (ownParts?.size !== parts.size) return true;
-      return [...parts].some(([part, it]) => !isSamePart(own, later, ownParts.get(part), it));
+    return [...states].some(([path, state]) => {
+      const ownState = ownLogic.states.get(path);
+      return !isSameOutline(ownState, state) || String(ownState?.events) !== String(state.events);
     });
   });
 }
 
-function isSamePart(own: Shape, later: Shape, a?: PartDigest, b?: PartDigest): boolean {
-  return a?.[0] === b?.[0] && (a?.[1] === b?.[1] || !own.hasCode || !later.hasCode);
+/** Compares all that matters for as long as a state is active, whatever the event. */
+function isSameOutline(own: StateShape | undefined, later: StateShape | undefined): boolean {
+  if (own === undefined || later === undefined) return false;
+  return own.delays === later.delays && own.outline === (later.outline ?? own.outline);
+}
+
+/** Whether any state of any machine handles the event, other than with the wildcard `*`. */
+export function namesEvent({ logics }: Shape, type: string): boolean {
+  return [...logics.values()].some(({ states }) => isNamedIn(states.values(), type));
+}
+
+/** Whether the event is, or may be, of a kind that a later deploy has introduced. */
+export function isNewEvent(own: Shape, later: readonly Shape[], type: string): boolean {
+  return !namesEvent(own, type) && later.some((it) => isUnknown(it) || namesEvent(it, type));
 }
 
 /**
@@ -69,83 +77,56 @@ export class StepComparison {
   constructor(own: OwnShape, later: readonly LaterDeploy[]) {
     this.#own = own;
     this.#later = later;
+    if (later.some(isUnknown)) this.change = 'its definition';
   }
 
   /** Checks an actor of a stored instance. */
   loaded(actor: Actor): void {
     const { logic, machineVersion } = actor;
-    if (!isRunning(actor) && actor._parent !== undefined) return;
-    const nodes = isMachine(logic) ? machineSnapshotOf(actor)._nodes : [];
-    this.#active.set(actor, nodes);
-    this.#compareLogic(logic);
-    if (actor._snapshot.status === 'active') this.#compare(logic, nodes, ACTIVE);
-    const awaitsMigration = isMachine(logic) && machineVersion !== logic.version;
+    if (!isMachine(logic) || (!isRunning(actor) && actor._parent !== undefined)) return;
+    const { status, _nodes: nodes } = machineSnapshotOf(actor);
+    this.#enter(actor, status === 'active' ? nodes : []);
+    const awaitsMigration = machineVersion !== logic.version;
     if (awaitsMigration && this.#later.some((it) => it.hasMigrate)) this.change ??= "'migrate'";
   }
 
   /** XState reports no microstep for the initial states of a new actor. */
   created(actor: Actor): void {
-    const { logic } = actor;
-    const nodes = isMachine(logic) ? initialStatesOf(logic.root) : [];
+    if (isMachine(actor.logic)) this.#enter(actor, initialStatesOf(actor.logic.root));
+  }
+
+  microstep({ actorRef: actor, event, snapshot }: Inspection): void {
+    const type = event?.type ?? '';
+    const handlersOf = ({ states }: LogicShape, path: string): string =>
+      String(states.get(path)?.events.filter((it) => handles(it, type)));
+    for (const [own, later] of this.#pairs(actor.logic)) {
+      for (const path of this.#active.get(actor)?.map(pathOfState) ?? []) {
+        if (handlersOf(own, path) === handlersOf(later, path)) continue;
+        this.change ??= `how ${describeState(path)} handles '${type}'`;
+      }
+    }
+    this.#enter(actor, (snapshot as AnyMachineSnapshot)._nodes);
+  }
+
+  #enter(actor: Actor, nodes: readonly AnyStateNode[]): void {
     this.#active.set(actor, nodes);
-    this.#compareLogic(logic);
-    for (const part of [ENTRY, ACTIVE]) this.#compare(logic, nodes, part);
-  }
-
-  microstep({ actorRef: actor, event, snapshot, _transitions = [] }: Inspection): void {
-    const { logic } = actor;
-    const before = this.#active.get(actor) ?? [];
-    const { _nodes: after, status } = snapshot as AnyMachineSnapshot;
-    this.#active.set(actor, after);
-    const moves = _transitions.filter(({ target }) => target?.length);
-    const isCrossed = (node: AnyStateNode): boolean => moves.some((it) => crosses(it, node));
-    for (const node of before) {
-      for (const part of this.#eventParts(logic, node, event?.type ?? '')) {
-        this.#compare(logic, [node], part);
-      }
-    }
-    this.#compare(
-      logic,
-      status === 'done' ? [...before, ...after] : before.filter(isCrossed),
-      EXIT,
-    );
-    for (const part of [ENTRY, ACTIVE]) this.#compare(logic, after.filter(isCrossed), part);
-  }
-
-  /** The parts of a state that handle an event in any of the deploys. */
-  #eventParts(logic: AnyActorLogic, node: AnyStateNode, type: string): readonly string[] {
-    const name = this.#own.names.get(logic);
-    return [this.#own, ...this.#later].flatMap(({ logics }) => {
-      const parts = name === undefined ? name : logics.get(name)?.states.get(pathOfState(node));
-      return [...(parts?.keys() ?? [])].filter((part) => handles(part, type));
-    });
-  }
-
-  #compareLogic(logic: AnyActorLogic): void {
-    for (const [own, later, deploy] of this.#pairs(logic)) {
+    for (const [own, later] of this.#pairs(actor.logic)) {
       if (own.version !== later.version) this.change ??= "its 'version'";
-      const [a, b] = [own, later].map(({ states }) => states.get('')?.get(ACTIVE));
-      if (!isMachine(logic) && !isSamePart(this.#own, deploy, a, b)) this.change ??= 'a reducer';
-    }
-    if (this.#later.some(isUnknown)) this.change ??= 'its definition';
-  }
-
-  #compare(logic: AnyActorLogic, nodes: readonly AnyStateNode[], part: string): void {
-    for (const [own, later, deploy] of this.#pairs(logic)) {
       for (const path of nodes.map(pathOfState)) {
-        const [a, b] = [own, later].map(({ states }) => states.get(path)?.get(part));
-        if (!isSamePart(this.#own, deploy, a, b)) this.change ??= describePart(path, part);
+        if (isSameOutline(own.states.get(path), later.states.get(path))) continue;
+        this.change ??= describeState(path);
       }
     }
   }
 
-  /** The shapes of some logic in this deploy, and in each later deploy that has it too. */
-  *#pairs(logic: AnyActorLogic): Generator<readonly [LogicShape, LogicShape, Shape]> {
+  /** The shapes of a machine in this deploy, and in each later deploy that has it too. */
+  *#pairs(logic: AnyActorLogic): Generator<readonly [own: LogicShape, later: LogicShape]> {
     const name = this.#own.names.get(logic);
     if (name === undefined) return;
+    const own = this.#own.logics.get(name);
     for (const deploy of this.#later) {
       const later = deploy.logics.get(name);
-      if (later !== undefined) yield [this.#own.logics.get(name) as LogicShape, later, deploy];
+      if (own !== undefined && later !== undefined) yield [own, later];
     }
   }
 }
@@ -188,12 +169,11 @@ export class RolledBackDeploys {
     storedMicros: number | undefined,
     active: readonly AnyStateNode[],
   ): boolean {
-    const hasHandler = (states: readonly (Iterable<string> | undefined)[]): boolean =>
-      states.some((parts) => [...(parts ?? [])].some((it) => it !== `${ON}*` && handles(it, type)));
-    const anywhere = ({ logics }: Shape): boolean =>
-      [...logics.values()].some((it) => hasHandler([...it.states.values()].map((s) => s.keys())));
-    const inActiveState = ({ logics }: Shape): boolean =>
-      hasHandler(active.map((it) => logics.get('')?.states.get(pathOfState(it))?.keys()));
+    const anywhere = (shape: Shape): boolean => namesEvent(shape, type);
+    const inActiveState = ({ logics }: Shape): boolean => {
+      const states = active.flatMap((it) => logics.get('')?.states.get(pathOfState(it)) ?? []);
+      return isNamedIn(states, type);
+    };
     const wasRunning = ({ addedMicros, rolledBackMicros }: LaterDeploy): boolean =>
       storedMicros === undefined ||
       (addedMicros <= storedMicros && storedMicros < rolledBackMicros);
@@ -206,9 +186,13 @@ export class RolledBackDeploys {
   }
 }
 
-function handles(part: string, type: string): boolean {
-  if (part === ON + type || part === `${ON}*`) return true;
-  return part.endsWith('.*') && `${ON}${type}.`.startsWith(part.slice(0, -1));
+function isNamedIn(states: Iterable<StateShape>, type: string): boolean {
+  return [...states].some(({ events }) => events.some((it) => it !== '*' && handles(it, type)));
+}
+
+function handles(descriptor: string, type: string): boolean {
+  if (descriptor === type || descriptor === '*') return true;
+  return descriptor.endsWith('.*') && `${type}.`.startsWith(descriptor.slice(0, -1));
 }
 
 function initialStatesOf(node: AnyStateNode): AnyStateNode[] {
@@ -217,26 +201,6 @@ function initialStatesOf(node: AnyStateNode): AnyStateNode[] {
   return [node, ...children.flatMap(initialStatesOf)];
 }
 
-/** Whether a transition exits or enters a state that is active before or after it. */
-function crosses(
-  { source, target = [], reenter }: NonNullable<Inspection['_transitions']>[number],
-  node: AnyStateNode,
-): boolean {
-  const contains = (outer: AnyStateNode, inner: AnyStateNode): boolean =>
-    outer.path.every((name, at) => name === inner.path[at]);
-  let domain: AnyStateNode | undefined = reenter ? source.parent : source;
-  const isAbove = (it: AnyStateNode): boolean => it === source || !target.includes(it);
-  while (
-    domain &&
-    !(isAbove(domain) && target.every((it) => contains(domain as AnyStateNode, it)))
-  ) {
-    domain = domain.parent;
-  }
-  return domain === undefined || (node !== domain && contains(domain, node));
-}
-
-function describePart(path: string, part: string): string {
-  const state = path === '' ? 'the root state' : `the state '${path}'`;
-  if (part.startsWith(ON)) return `how ${state} handles '${part.slice(ON.length)}'`;
-  return part === ACTIVE ? state : `the ${part} of ${state}`;
+function describeState(path: string): string {
+  return path === '' ? 'the root state' : `the state '${path}'`;
 }

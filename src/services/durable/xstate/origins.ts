@@ -44,6 +44,12 @@ interface Spawned {
   readonly unnamed: readonly AnyActorLogic[];
 }
 
+interface FoundLogic {
+  readonly logic: AnyActorLogic;
+  /** The logic has the actor's position, but the source text that a sibling's logic had. */
+  readonly isDoubtful?: boolean;
+}
+
 /**
  * A trial replay of new logic runs this much earlier than the original: about 11 years. A later
  * time would corrupt the generators that remember the highest time, such as those of ULIDs.
@@ -105,18 +111,18 @@ export class Origins {
   }
 
   /** Returns undefined if the deployed machine no longer spawns the logic. */
-  find(parent: Actor, origin: Origin): AnyActorLogic | undefined {
+  find(parent: Actor, origin: Origin): FoundLogic | undefined {
     const { transition, position, count, label, digest } = origin;
     const spawned = this.#found.get(transition) ?? this.#spawnedBy(parent, transition);
     this.#found.set(transition, spawned);
     const inPlace = spawned.unnamed.length === count ? spawned.unnamed[position] : undefined;
-    if (inPlace !== undefined && digestOf(inPlace) === digest) return inPlace;
+    if (inPlace !== undefined && digestOf(inPlace) === digest) return { logic: inPlace };
     // A deploy may have reordered the spawns, or given the logic a name.
-    const unchanged = new Set(spawned.all.filter((it) => digestOf(it) === digest));
-    if (unchanged.size === 1) return [...unchanged][0];
+    const [unchanged, other] = new Set(spawned.all.filter((it) => digestOf(it) === digest));
+    if (unchanged !== undefined && other === undefined) return { logic: unchanged };
+    if (inPlace === undefined || labelOf(inPlace) !== label) return undefined;
     // A deploy may have edited the logic. The unchanged logic of a sibling is not such an edit.
-    if (inPlace === undefined || transition.digests?.includes(digestOf(inPlace))) return undefined;
-    return labelOf(inPlace) === label ? inPlace : undefined;
+    return { logic: inPlace, isDoubtful: transition.digests?.includes(digestOf(inPlace)) === true };
   }
 
   /** Replays at the original time, and again at the current time if an id generator throws. */
@@ -267,6 +273,11 @@ export class Origins {
       this.#tree.nextNumber = nextNumber;
     }
   }
+}
+
+/** Records that the actor's present logic is the right one, so that later loads do not doubt it. */
+export function confirmOrigin(actor: Actor): void {
+  actor.origin = { ...(actor.origin as Origin), digest: digestOf(logicOf(actor)) };
 }
 
 function machineTimeMs(): number {

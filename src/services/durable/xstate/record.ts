@@ -13,10 +13,11 @@ import { ADDRESS } from '../record/address.js';
 import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.js';
 import { decode, displayed, encode, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
-import { declarationsOf } from './declarations.js';
+import { declarationsOf, sourceOfInvoke } from './declarations.js';
 import { migrationOf } from './fingerprint.js';
 import {
   type Actor,
+  catalogOf,
   childrenOf,
   isMachine,
   isRunning,
@@ -29,14 +30,18 @@ import {
   STOPPED,
 } from './internals.js';
 import type { TreeOptions } from './isolated-system.js';
+import { shapeOf } from './shape.js';
 import { historyOf, orderOf } from './snapshots.js';
-import type { Timer, TimerSchedule } from './timers.js';
+import { isSetAside, type Timer, type TimerSchedule } from './timers.js';
 import { type MachineState, Upgrade } from './upgrade.js';
 
 /** The first item of a record. The tuples below keep records small; only append to them. */
 const FORMAT = 1;
 /** The positions are stored. */
 const KINDS = ['machine', 'job', 'reducer'] as const;
+
+/** XState names the inline logic of an invoke with this prefix, its position and its state. */
+const INLINE = 'xstate.invoke.';
 
 type StoredRecord = readonly [
   format: number,
@@ -45,7 +50,9 @@ type StoredRecord = readonly [
   actors: readonly StoredActor[],
   timers: readonly StoredTimer[],
   /** The flattened `Origin` of each actor whose logic has no name. */
-  origins?: readonly (readonly [actor: number, origin: unknown])[],
+  origins?: readonly (readonly [actor: number, origin: unknown])[] | undefined,
+  /** Names the latest deploy that has written the instance. Earlier releases drop it. */
+  stamp?: string,
 ];
 
 type StoredActor = readonly [
@@ -99,7 +106,7 @@ const MISSING: AnyActorLogic = {
 };
 
 /** Throws if a value cannot be stored. */
-export function saveTree(tree: ActorTree): string {
+export function saveTree(tree: ActorTree, stamp = shapeOf(tree.options.definition).stamp): string {
   const { actors } = tree;
   const kept = new Set([tree.root]);
   // An actor that a failed transition spawned never starts, but XState keeps its `systemId`.
@@ -118,8 +125,9 @@ export function saveTree(tree: ActorTree): string {
   const origins = kept.size > 1 ? saveOrigins(tree, flatten, kept, stored) : undefined;
   for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
   if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
-  const record = [FORMAT, tree.incarnation, tree.nextNumber, stored, timers] as const;
-  return encode((origins ? [...record, origins] : record) satisfies StoredRecord);
+  const { incarnation, nextNumber } = tree;
+  const record: StoredRecord = [FORMAT, incarnation, nextNumber, stored, timers, origins, stamp];
+  return encode(record);
 }
 
 /** Also adds the stopped actors that only origins refer to. Their own origins are not stored. */
@@ -256,13 +264,14 @@ export function loadTree(
   // One function revives everything, so that objects stay shared between actors.
   const revive = tree.reviver();
   const originOf = origins && new Map(origins);
+  const upgrade = new Upgrade(tree, (actor) => actor.logic === MISSING);
   for (const stored of actors) {
+    if (stored[4] !== undefined) followInvokeId(tree, stored, actors);
     // An origin refers only to actors with lower numbers, which already exist.
-    createActor(tree, stored, revive(originOf?.get(stored[0])) as Origin | undefined);
+    createActor(tree, stored, revive(originOf?.get(stored[0])) as Origin | undefined, upgrade);
   }
   tree.nextNumber = nextNumber;
   const [revivedActors, revivedTimers] = revive([actors, timers]) as [typeof actors, typeof timers];
-  const upgrade = new Upgrade(tree, (actor) => actor.logic === MISSING);
   for (const stored of revivedActors) restoreState(tree, stored, upgrade);
   tree.timers = revivedTimers.map((stored) => {
     const [number, from, delayMicros, startMicros = committedMicros, id, event, target] = stored;
@@ -283,6 +292,15 @@ export function checkLoadable({ key, definition }: TreeOptions, record: string):
   const isFatal = loading?.isFatal && loading.migration === migrationOf(definition);
   if (reason !== undefined && (isFatal || stateOf(record) === '')) {
     throw suspended(key, reason, !isFatal && isSkippable(header, false));
+  }
+}
+
+/** Undefined for a record without a state, and for one that an earlier release has written. */
+export function stampIn(record: string): string | undefined {
+  try {
+    return (decode(stateOf(record)) as StoredRecord)[6];
+  } catch {
+    return undefined;
   }
 }
 
@@ -358,36 +376,80 @@ export interface RecordContents extends Snapshot, Pick<MachineState, 'value'> {
     readonly event: { readonly type: string };
     readonly remainingMs: number;
   }[];
+  /** The delayed events that a rollback has left without a handler. */
+  readonly setAside: readonly { readonly type: string }[];
 }
 
 export function contentsOf({ key, record, committedMicros, nowMicros }: View): RecordContents {
-  if (stateOf(record) === '') return { status: 'active', value: {}, context: null, timers: [] };
+  if (stateOf(record) === '') {
+    return { status: 'active', value: {}, context: null, timers: [], setAside: [] };
+  }
   const [, , , actors, stored] = decode(stateOf(record)) as StoredRecord;
   const [value, context, , result] = (actors[0] as StoredActor)[3] as StoredMachine;
-  const timers = stored.map(([, , delayMicros, startMicros = committedMicros, type, event]) => {
+  const aside = stored.filter(([, , , startMicros]) => isSetAside({ startMicros }));
+  const setAside = aside.map(([, , , , type, event]) => event ?? { type });
+  const pending = stored.filter((it) => !aside.includes(it));
+  const timers = pending.map(([, , delayMicros, startMicros = committedMicros, type, event]) => {
     const remainingMs = Math.max(0, startMicros + delayMicros - nowMicros) / 1000;
     return { event: event ?? { type }, remainingMs };
   });
   timers.sort((a, b) => a.remainingMs - b.remainingMs);
-  return displayed({ status: 'active', ...result, value, context, timers }, (address) => {
+  return displayed({ status: 'active', ...result, value, context, timers, setAside }, (address) => {
     return address.key ?? actors.find(([number]) => number === address.actor)?.[5] ?? key;
   }) as RecordContents;
 }
 
-function createActor(tree: ActorTree, stored: StoredActor, origin: Origin | undefined): void {
+/**
+ * Gives a decoded child the logic that its invoke's `id` has now. A child machine or a reducer has a
+ * state that only its own logic understands, so it follows only a change of its position.
+ */
+function followInvokeId(tree: ActorTree, child: StoredActor, actors: readonly StoredActor[]): void {
+  const [number, kind, , , parentNumber, id = '', src = ''] = child;
+  const parent = tree.actors.get(parentNumber as number);
+  if (parent === undefined || !isMachine(parent.logic)) return;
+  const state = actors.find(([it]) => it === parentNumber)?.[3] as StoredMachine;
+  const [value, , , , children, , , , invokes] = state;
+  const invoke = invokes.find((it) => it[0] === id && it[1] === src);
+  const source = invoke && sourceOfInvoke(parent.logic.root, value, id);
+  if (invoke === undefined || source === undefined || source === src) return;
+  const logic = catalogOf(parent.logic).get(source);
+  const isInline = [src, source].every((it) => it.startsWith(INLINE));
+  if (logic === undefined || kindOf(logic) !== KINDS[kind]) return;
+  if (!(isInline || KINDS[kind] === 'job') || !children.some((it) => it[1] === number)) return;
+  Object.assign(child, { 6: source });
+  Object.assign(invoke, { 1: source });
+}
+
+function createActor(
+  tree: ActorTree,
+  stored: StoredActor,
+  origin: Origin | undefined,
+  upgrade: Upgrade,
+): void {
   const { definition, key } = tree.options;
-  const [number, kind, , , parentNumber, id = '', src = '', systemId, syncSnapshot = false] =
-    stored;
+  const [
+    number,
+    kind,
+    wasRunning,
+    ,
+    parentNumber,
+    id = '',
+    src = '',
+    systemId,
+    syncSnapshot = false,
+  ] = stored;
   if (parentNumber === undefined) {
     tree.restoreActor(number, definition.machine, { id: idOf(key) });
     return;
   }
   const parent = tree.resolve({ actor: parentNumber });
   const named = tree.catalogsOf(parent).find((it) => it.has(src));
-  const found = named?.get(src) ?? (origin && tree.origins.find(parent, origin));
+  const spawned = named || !origin ? undefined : tree.origins.find(parent, origin);
+  const found = named?.get(src) ?? spawned?.logic;
   const logic = found !== undefined && kindOf(found) === KINDS[kind] ? found : MISSING;
   const actor = tree.restoreActor(number, logic, { id, src, parent, systemId, syncSnapshot });
   if (origin !== undefined) actor.origin = origin;
+  if (spawned?.isDoubtful && logic === found && wasRunning) upgrade.doubtfulSpawns.add(actor);
 }
 
 /** Sets an actor's state, and activates the actor without the side effects of `start()`. */

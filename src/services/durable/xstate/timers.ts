@@ -16,7 +16,7 @@ export interface Timer {
    */
   isDetached?: boolean;
   readonly delayMicros: number;
-  /** The time of the commit that added the timer. It is undefined until that commit. */
+  /** The time of the commit that added the timer, or undefined until then. See also `setAside`. */
   startMicros: number | undefined;
 }
 
@@ -32,6 +32,15 @@ export function dueTimersOf(timers: readonly TimerSchedule[], nowMicros: number)
   if (timers.length === 0) return [];
   const due = timers.filter((timer) => deadlineOf(timer) <= nowMicros);
   return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
+}
+
+/** Keeps a delayed event without a deadline. Hosts of earlier releases keep it in this form too. */
+export function setAside(timers: readonly Timer[], number: number): void {
+  for (const timer of timers) if (timer.number === number) timer.startMicros = Infinity;
+}
+
+export function isSetAside({ startMicros }: Pick<Timer, 'startMicros'>): boolean {
+  return startMicros === Infinity;
 }
 
 /** Like `setTimeout`, treats a negative delay and NaN as 0. */

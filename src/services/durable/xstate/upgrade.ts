@@ -20,6 +20,7 @@ import {
   declarationsOf,
   doneEventType,
   type Invoke,
+  isTransient,
   mayHaveMoved,
   NAMED,
 } from './declarations.js';
@@ -31,6 +32,7 @@ import {
   START_CHILD,
   startChild,
 } from './deferred.js';
+import { renameDelays } from './delays.js';
 import {
   type Actor,
   childrenOf,
@@ -40,6 +42,7 @@ import {
   nodesOf,
   STOPPED,
 } from './internals.js';
+import { confirmOrigin } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
 import { timedMigrate } from './timed-migrate.js';
 import { microsOf, type Timer } from './timers.js';
@@ -50,11 +53,15 @@ export interface MachineState extends Declarations, SnapshotData {
 
 /** This event selects no transition, but makes XState evaluate the `always` transitions. */
 const EVALUATE = { type: 'xstate.init' };
+const KEEP_ORDER =
+  "keep the order of the actors; if none has moved, let 'migrate' accept the state";
 
 /** The checks and changes of one load. */
 export class Upgrade {
   /** The jobs whose logic the machine no longer has. */
   readonly missingJobs = new Set<Actor>();
+  /** The running unnamed actors whose position may now have the logic of a sibling. */
+  readonly doubtfulSpawns = new Set<Actor>();
   readonly #tree: ActorTree;
   readonly #isMissing: (actor: Actor) => boolean;
   readonly #changed = new Map<Actor, MachineState>();
@@ -77,9 +84,9 @@ export class Upgrade {
     actor.machineVersion = version;
     if (actor._parent === undefined) this.#tree.storedValue = value;
     if (!isRunning(actor) && actor._parent !== undefined) return snapshot;
-    if (snapshot !== undefined && isRunning(actor)) this.#refuseMovedLogic(actor, snapshot, stored);
     if (version !== machine.version) this.#refuseRolledBackVersion(actor, machine, stored);
-    const problem = this.#problemOf(actor, snapshot, stored);
+    const moved = snapshot && isRunning(actor) ? this.#moveOf(actor, snapshot, stored) : undefined;
+    const problem = moved ?? this.#problemOf(actor, snapshot, stored);
     const isOutdated = definition.migrate !== undefined && version !== machine.version;
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
       if (isRunning(actor) && needsUpdate(snapshot, stored)) this.#changed.set(actor, stored);
@@ -87,6 +94,7 @@ export class Upgrade {
     }
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
     const result = this.#guarded(actor, value, () => timedMigrate(definition, input));
+    if (!result && moved) throw this.#refusal(actor, value, moved, KEEP_ORDER);
     if (!result) throw this.#refusal(actor, value, problem ?? `it has the version ${version}`);
     if (result.value && result.context === undefined) {
       throw this.#refusal(actor, value, 'migrate returned no context', 'return { value, context }');
@@ -101,6 +109,7 @@ export class Upgrade {
     actor.machineVersion = machine.version;
     this.#changed.set(actor, stored);
     this.#migrated.add(actor);
+    for (const it of this.doubtfulSpawns) if (it._parent === actor) confirmOrigin(it);
     return migrated;
   }
 
@@ -108,14 +117,18 @@ export class Upgrade {
   finish(): void {
     const tree = this.#tree;
     const complete = (): void => tree.fireAll(({ id }) => id === DEFERRED.id);
-    for (const [actor, stored] of this.#changed) {
+    for (const [actor, found] of this.#changed) {
+      const isMigrated = this.#migrated.has(actor);
+      const delays = isMigrated ? found.delays : renameDelays(tree, actor, found.delays);
+      const stored = { ...found, delays };
+      if (!isMigrated && !needsUpdate(machineSnapshotOf(actor), stored)) continue;
       const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);
-      const isSame = !this.#migrated.has(actor) && hasSameDelays(machineSnapshotOf(actor), stored);
+      const isSame = !isMigrated && hasSameDelays(machineSnapshotOf(actor), stored);
       if (hasDeferred && isSame) continue;
       const send = (event: AnyEventObject): void => this.#defer(actor, event);
       tree.isUpgraded = true;
       tree.completeUpgrade ??= () => this.#guarded(actor, stored.value, complete);
-      if (!this.#migrated.has(actor)) this.#refuseFiredDelay(actor, stored);
+      if (!isMigrated) this.#refuseFiredDelay(actor, stored);
       const update = (): void => {
         if (!isRunning(actor)) return;
         this.#updateInvokes(actor, stored);
@@ -148,16 +161,16 @@ export class Upgrade {
     throw this.#refusal(actor, stored.value, problem);
   }
 
-  /** A running actor must not continue with the logic of its sibling. */
-  #refuseMovedLogic(actor: Actor, snapshot: AnyMachineSnapshot, stored: MachineState): void {
-    for (const invoke of stored.invokes) {
-      const [id, , digest] = invoke;
-      if (digest === undefined) continue;
-      if (!mayHaveMoved(invoke, stored.invokes, declarationsOf(snapshot._nodes).invokes)) continue;
-      const what = digest === NAMED ? 'input' : 'inline logic';
-      const problem = `the change is ambiguous, because the ${what} of '${id}' has moved`;
-      throw this.#refusal(actor, stored.value, problem, "keep the order of the state's invokes");
-    }
+  /** A running actor must not continue with the logic of its sibling, unless `migrate` agrees. */
+  #moveOf(actor: Actor, snapshot: AnyMachineSnapshot, stored: MachineState): string | undefined {
+    if (stored.invokes.length + this.doubtfulSpawns.size === 0) return undefined;
+    const { invokes } = declarationsOf(snapshot._nodes);
+    const moved = stored.invokes.find((it) => mayHaveMoved(it, stored.invokes, invokes));
+    const spawned = [...this.doubtfulSpawns].find((it) => it._parent === actor);
+    const id = moved?.[0] ?? spawned?.id;
+    if (id === undefined) return undefined;
+    const what = moved?.[2] === NAMED ? 'input' : 'inline logic';
+    return `the change is ambiguous, because the ${what} of '${id}' may have moved`;
   }
 
   /** A new delay may be the edit of one that has fired already, or a further timer. */
@@ -343,9 +356,6 @@ function hasSameDelays(snapshot: AnyMachineSnapshot, stored: MachineState): bool
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
-  // An instance cannot have stayed in a leaf state that always leads to another state.
-  const isTransient = ({ type, always }: AnyStateNode): boolean =>
-    type === 'atomic' && always?.some((it) => !it.guard && it.target !== undefined) === true;
   return !hasSameDelays(snapshot, stored) || snapshot._nodes.some(isTransient);
 }
 

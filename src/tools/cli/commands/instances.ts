@@ -6,7 +6,7 @@ import { integer, oneOf, parsed, text, toggle, type ValuesOf } from '../options.
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
 
 function time(flag: string, condition: string) {
-  const help = { text: `list, retry: only if ${condition}` };
+  const help = { text: `list, retry, skip: only if ${condition}` };
   const wanted = 'a UTC date or a time with a zone, such as 2026-01-31 or 2026-01-31T09:00Z';
   return parsed<number, undefined>(`${flag} <date>`, help, wanted, (given) => {
     const [day, ms] = [ISO_TIME.exec(given)?.[1], Date.parse(given)];
@@ -18,10 +18,12 @@ function time(flag: string, condition: string) {
 
 const options = {
   ...clientOptions,
-  state: text('--state <path>', { text: 'list, retry: only this state, such as shipping.packed' }),
+  state: text('--state <path>', {
+    text: 'list, retry, skip: only this state, such as shipping.packed',
+  }),
   status: oneOf('--status <status>', {
-    text: 'list, retry: only the failed, suspended or retrying instances',
-    words: ['failed', 'suspended', 'retrying'],
+    text: 'list, retry, skip: only the instances with this status',
+    words: ['failed', 'suspended', 'retrying', 'set-aside'],
   }),
   retryingPromise: toggle('--retrying-promise', 'list: only instances that retry a promise'),
   createdBefore: time('--created-before', 'created before this ISO 8601 time'),
@@ -34,7 +36,8 @@ const options = {
     max: 10_000,
     initial: 100,
   }),
-  all: toggle('--all', 'retry: every failed or suspended instance'),
+  all: toggle('--all', 'retry, skip: every instance whose work has failed or was set aside'),
+  rollback: toggle('--rollback', 'deploys: roll back the latest deploys that have no process'),
   force: toggle('--force', 'skip: also drop the result of a promise that succeeded'),
   cursor: text('--cursor <cursor>', { text: 'list: continue an earlier list' }),
   idempotencyKey: text('--idempotency-key <key>', { text: 'send: makes it safe to repeat' }),
@@ -54,9 +57,9 @@ export const instances = {
   summary: 'inspect or repair the durable statecharts of a running service',
   usage: '[options] <verb> [machine] [id] [event]',
   operands: {
-    '<verb>': 'list, show, send, retry, skip, delete or check',
+    '<verb>': 'list, show, send, retry, skip, delete, check or deploys',
     '[machine]': "the machine's name in the option 'machines'; for check, a module",
-    '[id]': "the instance's id; list takes none, and retry also takes filters",
+    '[id]': "the instance's id; list takes none, and retry and skip also take filters",
     '[event]': "for send: the event's type, or the event as JSON",
   },
   options,
@@ -65,6 +68,7 @@ export const instances = {
       'only the store.',
     "'check <module> [machine]' tries the module's 'machines' and 'migrate' on the stored " +
       'instances. It writes nothing, and exits with 1 if the deploy would break an instance.',
+    "'deploys [machine]' lists the deploys of each machine, with their running processes.",
   ],
   examples: [
     { line: 'instances list --data orders', does: 'name the machines, and count their instances' },
@@ -73,5 +77,6 @@ export const instances = {
     { line: 'instances send order 42 cancel', does: 'send an event without data' },
     { line: 'instances retry order --all', does: 'continue all stuck orders after a fix' },
     { line: 'instances check ./order.js', does: 'test a deploy from CI' },
+    { line: 'instances deploys --rollback', does: 'return all instances to the earlier code' },
   ],
 } satisfies CommandHelp;

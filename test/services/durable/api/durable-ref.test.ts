@@ -38,6 +38,7 @@ import {
   storedView,
   type Untyped,
   untyped,
+  warningsOf,
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
 
@@ -327,15 +328,20 @@ test('each invalid option is refused by its name', async (t) => {
   }
 });
 
-test('invokes with the same source text need something that tells them apart', async (t) => {
+test('invokes with the same source text get a warning, unless something tells them apart', async (t) => {
   const src = fromCallback(fail);
+  let machines = 0;
+  // A warning is emitted once, so each machine has its own id.
   const check = (...configs: object[]) => {
     const invoke = configs.map((it) => ({ src: fromCallback(fail), ...it }));
-    return () => settingsOf({ machines: { m: createMachine({ invoke }) } });
+    const m = createMachine({ id: `twins${machines++}`, invoke });
+    return warningsOf(() => settingsOf({ machines: { m } }));
   };
-  t.throws(check({}, {}), USAGE);
-  t.doesNotThrow(check({ src }, { src }));
-  t.doesNotThrow(check({ src: 'p' }, { src: 'q' }));
+  t.match(await check({}, {}), [/cannot be told apart.*'0\.twins0'/]);
+  t.same(await check({ src }, { src }), []);
+  t.same(await check({ src: 'p' }, { src: 'q' }), []);
+  t.same(await check({ id: 'a' }, {}), []);
+  t.same(await check({ onDone: { actions: () => {} } }, {}), []);
   for (const [a, b] of [
     [[1], [2]],
     [{ a: 1 }, { b: 1 }],
@@ -343,7 +349,7 @@ test('invokes with the same source text need something that tells them apart', a
     [new URL('a:'), new URL('b:')],
     [emit(GO), emit({})],
   ]) {
-    t.doesNotThrow(check({ input: a }, { input: b }));
+    t.same(await check({ input: a }, { input: b }), []);
   }
 });
 
@@ -361,8 +367,8 @@ test('a store that refuses writes stays readable, and learns of the deploy later
   t.same(await Promise.all([ref.send(GO), ref.getSnapshot()].map(outcomeOf)), ['REFUSED', 'ok']);
   refused = [];
   await cluster.advance(LEASE_MS);
-  t.equal(await outcomeOf(old.send(GO)), 'INCOMPATIBLE');
   t.same((await ref.send(GO)).context.notes, ['go']);
+  t.equal(await outcomeOf(old.send(GO)), 'INCOMPATIBLE');
 });
 
 test('a corrupt record fails only the calls to its instance, and can be deleted', async (t) => {

@@ -282,7 +282,6 @@ test('migrate does not run unless the store has counted the attempt', async (t) 
     'a lost commit': (process) => loseRequests(process, 'request', isCommit),
     'a conflict': (_, cluster) => overwrite(cluster, '1'),
     'a closed host': (process) => process.close(),
-    'a later deploy': (_, cluster) => deploy(cluster, untyped.createMachine(only('c'))),
   };
   for (const [name, inject] of Object.entries(faults)) {
     const [cluster, m] = [await stored(only('a')), t.captureFn(toB)];

@@ -20,6 +20,7 @@ import {
   outcomeOf,
   ROLLBACK_MS,
   storedView,
+  touch,
   untyped,
 } from '../fixtures.js';
 import { TestCluster } from '../test-cluster.js';
@@ -36,7 +37,7 @@ const on = {
 };
 const NEW_EVENT = { on: { ...on, added: NOTED } };
 
-/** Creates an instance with the named jobs, and then deploys an edit. */
+/** Creates an instance with the named jobs, and then deploys an edit that writes it. */
 async function rollOut(edit: object, names: readonly string[] = [], rest = {}) {
   const cluster = new TestCluster();
   const invoke = names.map((src) => ({ id: src, src, onDone: NOTED }));
@@ -48,7 +49,9 @@ async function rollOut(edit: object, names: readonly string[] = [], rest = {}) {
   };
   const old = await start({});
   const ref = await old.create('1');
-  return { cluster, old, ref, next: await start(edit) };
+  const next = await start(edit);
+  await touch(next);
+  return { cluster, old, ref, next };
 }
 
 test('of the calls in one batch, only those that the deploy affects are refused', async (t) => {
@@ -89,7 +92,8 @@ test('only the later deploy counts and ends a failure', async (t) => {
   const { cluster, ref, next } = await rollOut(NEW_EVENT, [], { entry });
   next.disconnect();
   await cluster.advance(2 * LEASE_MS);
-  t.same([headerOf(storedView(cluster).record).attempts, errorCodes(cluster)], [0, []]);
+  t.equal(headerOf(storedView(cluster).record).attempts, 0);
+  t.match(cluster.errors, [{ message: /have waited a lease/ }]);
   next.reconnect();
   await cluster.advance(HEARTBEAT_MS);
   for (const call of ['retry', 'skip'] as const)

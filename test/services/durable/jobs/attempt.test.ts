@@ -247,6 +247,7 @@ test('a rolling deploy keeps the attempts and the backlog of an outdated host', 
   for (const id of '123') await old.create(id);
   await cluster.advance(LEASE_MS);
   const current = await start(after, '2');
+  for (const id of '123') await current.get(id).getSnapshot();
   for (const jobs of [before, ...Array(5).fill(after)]) {
     jobs.reject(new Error('down'));
     await cluster.advance(2 * LEASE_MS);

@@ -175,6 +175,7 @@ test('a record can be displayed without its machine', async (t) => {
       { event: { type: 'xstate.after.100.m.open' }, remainingMs: 0 },
       { event: GO, remainingMs: 300 },
     ],
+    setAside: [],
   });
   await cluster.advance();
   t.hasStrict(contentsOf(storedView(cluster)), { status: 'done', output: 7 });

@@ -1,4 +1,4 @@
-/** For each kind of edit, the calls that a process of the earlier deploy must refuse. */
+/** For each kind of edit, the calls that an earlier deploy refuses in a later deploy's instance. */
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { isOutdated } from '../../../../src/services/durable/link/own-deploys.js';
@@ -8,7 +8,6 @@ import {
   StepComparison,
 } from '../../../../src/services/durable/xstate/later-deploys.js';
 import { decodeShape, shapeOf } from '../../../../src/services/durable/xstate/shape.js';
-import { essenceOfSource } from '../../../../src/services/durable/xstate/source-digest.js';
 import {
   deploy,
   fail,
@@ -45,7 +44,6 @@ const no = () => false;
 const X = { type: 'x' };
 const XY = { initial: 'x', states: { x: {}, y: {} } };
 const nested = (x: object, y = {}) => ({ initial: 'x', states: { x, y } });
-const parallel = (x: object, y: object) => ({ type: 'parallel', states: { x, y } });
 const child = (config: object) => ({ invoke: { id: 'child', src: createMachine(config) } });
 const doing = (actions: unknown, setup = {}) => ({ go: { actions }, setup });
 const compiled = (source: string) => new Function(`return ${source}`)();
@@ -62,37 +60,29 @@ function testEdits(claim: string, refused: readonly string[] | undefined, edits:
       const cluster = new TestCluster();
       const start = (parts: Parts) => deploy(cluster, machineOf(parts), parts.options);
       const old = await start(partsOf((before) => before));
-      const ref = await old.create('1');
-      await start(partsOf((_, after) => after));
+      const own = await old.create('own');
+      await (await start(partsOf((_, after) => after))).create('written');
       const outcomes = {
-        read: await outcomeOf(ref.getSnapshot()),
-        send: await outcomeOf(ref.send(GO)),
-        create: await outcomeOf(old.create('2')),
+        read: await outcomeOf(old.get('written').getSnapshot()),
+        send: await outcomeOf(old.get('written').send(GO)),
+        'read of its own instance': await outcomeOf(own.getSnapshot()),
+        'send to its own instance': await outcomeOf(own.send(GO)),
+        create: await outcomeOf(old.create('new')),
       };
       const errors = Object.entries(outcomes).filter(([, it]) => it !== 'ok');
       const expected = (refused ?? []).map((call) => [call, 'INCOMPATIBLE']);
-      const standing = old.backend.host.standingOf('m/1');
+      const standing = old.backend.host.standingOf('m/own');
       t.strictSame([isOutdated(standing), errors], [refused !== undefined, expected], name);
     }
   });
 }
 
-testEdits('an edit of an active state refuses every call', ['read', 'send', 'create'], {
+testEdits('a new structure of an active state refuses every call', ['read', 'send'], {
   version: (edit) => ({ root: { version: edit('1', '2') } }),
   'new child states': (edit) => ({ a: edit({}, XY) }),
   'renamed state': (edit) => ({ a: edit(XY, { initial: 'z', states: { z: {}, y: {} } }) }),
   'new region': (edit) => ({ a: { type: 'parallel', states: edit({ x: {} }, XY.states) } }),
-  delay: (edit) => ({ a: { after: { [edit(100, 200)]: 'c' } } }),
-  always: (edit) => ({ a: { always: { guard: no, target: edit('b', 'c') } } }),
   'invoke id': (edit) => ({ a: { invoke: { src: job, id: edit('p', 'q') } } }),
-  'invoke src': (edit) => ({
-    a: { invoke: { src: edit('p', 'q') } },
-    setup: { actors: { p: job, q: job } },
-  }),
-  systemId: (edit) => ({ a: { invoke: { src: job, systemId: edit('p', 'q') } } }),
-  'input field': (edit) => ({ a: { invoke: { src: job, input: { [edit('p', 'q')]: 1 } } } }),
-  'input function': (edit) => ({ a: { invoke: { src: job, input: edit(yes, no) } } }),
-  reducer: (edit) => ({ a: { invoke: { src: fromTransition(edit(yes, no), true) } } }),
   child: (edit) => ({ a: child({ version: edit('1', '2') }) }),
   grandchild: (edit) => ({ a: child(child(edit({}, XY))) }),
   'logic in the option actors': (edit) => {
@@ -103,9 +93,59 @@ testEdits('an edit of an active state refuses every call', ['read', 'send', 'cre
   'shape that is too large to store': (edit) => ({
     c: { on: { ['x'.repeat(edit(1, 300_000))]: {} } },
   }),
+  'invoke src': (edit) => ({
+    a: { invoke: { src: edit('p', 'q') } },
+    setup: { actors: { p: job, q: job } },
+  }),
+  'new delay': (edit) => ({ a: { after: edit({}, { 100: 'c' }) } }),
+  'removed delay': (edit) => ({ a: { after: edit({ 100: 'c', 200: 'b' }, { 100: 'c' }) } }),
+  'name of a delay': (edit) => ({
+    a: { after: { [edit('p', 'q')]: 'c' } },
+    setup: { delays: { p: 100, q: 100 } },
+  }),
 });
 
-testEdits('an edit of the start refuses only a creation', ['create'], {
+testEdits('a new structure of a step refuses its event', ['send'], {
+  'removed handler': (edit) => ({ a: edit({}, { on: {} }) }),
+  'renamed event': (edit) => ({ a: { on: { [edit('og', 'go')]: 'b' } } }),
+  wildcard: (edit) => ({ root: { on: edit({}, { '*': {} }) } }),
+  'partial wildcard': (edit) => ({ root: { on: edit({}, { 'go.*': {} }) } }),
+  'first event of a child': (edit) => ({ b: child({ entry: raise(X), on: edit({}, { x: {} }) }) }),
+  'delay of the target': (edit) => ({ b: { after: edit({}, { 100: 'c' }) } }),
+  'invoke of the target': (edit) => ({ b: edit({}, { invoke: { src: job } }) }),
+  'final target': (edit) => ({ b: edit({}, { type: 'final' }) }),
+  'transient target': (edit) => ({ b: edit({}, { always: 'c' }) }),
+  'raised event': (edit) => ({ b: { entry: raise(X), on: edit({}, { x: 'c' }) } }),
+});
+
+testEdits('a new structure that a step does not touch refuses nothing', [], {
+  'new sibling': (edit) => ({ a: edit({ initial: 'x', states: { x: {} } }, XY) }),
+  'removed sibling': (edit) => ({ a: edit(XY, { initial: 'x', states: { x: {} } }) }),
+  'other events': (edit) => ({ root: { on: edit({}, { gone: {}, gx: {}, 'g.*': {} }) } }),
+  'unchanged reducer': (edit) => ({
+    c: edit({}, XY),
+    a: { invoke: { src: fromTransition(yes, 1) } },
+  }),
+  'logic that only the earlier deploy names': (edit) => {
+    const spawned = createMachine({});
+    const entry = assign({ ref: ({ spawn }: Untyped) => spawn(spawned) });
+    return { a: { entry }, c: edit({}, XY), options: { actors: edit({ spawned }, {}) } };
+  },
+  'unused migrate': (edit) => ({ c: edit({}, XY), options: edit({}, KEEP) }),
+  'new history': (edit) => ({ a: nested({}, edit({}, { type: 'history' })) }),
+  'new logic': (edit) => ({ setup: { actors: edit({}, { job }) } }),
+  'other state': (edit) => ({ c: edit({}, XY) }),
+  'handler of the target': (edit) => ({ b: { on: edit({}, { go: 'c' }) } }),
+  'new child machine': (edit) => ({ setup: { actors: edit({}, { m: createMachine({}) }) } }),
+});
+
+testEdits('an edit within an active state is no deploy', undefined, {
+  delay: (edit) => ({ a: { after: { [edit(100, 200)]: 'c' } } }),
+  always: (edit) => ({ a: { always: { guard: no, target: edit('b', 'c') } } }),
+  systemId: (edit) => ({ a: { invoke: { src: job, systemId: edit('p', 'q') } } }),
+  'input field': (edit) => ({ a: { invoke: { src: job, input: { [edit('p', 'q')]: 1 } } } }),
+  'input function': (edit) => ({ a: { invoke: { src: job, input: edit(yes, no) } } }),
+  reducer: (edit) => ({ a: { invoke: { src: fromTransition(edit(yes, no), true) } } }),
   initial: (edit) => ({ root: { initial: edit('a', 'c') } }),
   'context field': (edit) => ({ root: { context: { [edit('p', 'q')]: 1 } } }),
   'context function': (edit) => ({
@@ -117,28 +157,11 @@ testEdits('an edit of the start refuses only a creation', ['create'], {
     },
   }),
   'root entry': (edit) => ({ root: { entry: edit('p', 'q') } }),
-  'nested entry': (edit) => ({ a: nested({ entry: edit('p', 'q') }) }),
-  'entry of a region': (edit) => ({ a: parallel({}, { entry: edit('p', 'q') }) }),
-  'entry without a target': (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: undefined } }),
-  'entry without reenter': (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: 'a' } }),
 });
 
-testEdits('a reentered state counts as entered', ['send', 'create'], {
-  state: (edit) => ({ a: { entry: edit('p', 'q') }, go: { target: 'a', reenter: true } }),
-  parent: (edit) => ({ a: { entry: edit('p', 'q'), ...nested({ on: { go: '#m.a' } }) } }),
-  root: (edit) => ({
-    a: { on: {} },
-    root: { entry: edit('p', 'q'), on: { go: { target: '.b', reenter: true } } },
-  }),
-});
-
-testEdits('an edit of a transition refuses its event', ['send'], {
+testEdits('an edit within a transition is no deploy', undefined, {
   target: (edit) => ({ go: { target: edit('b', 'c') } }),
   reenter: (edit) => ({ go: { reenter: edit(false, true) } }),
-  'removed handler': (edit) => ({ a: edit({}, { on: {} }) }),
-  'renamed event': (edit) => ({ a: { on: { [edit('og', 'go')]: 'b' } } }),
-  wildcard: (edit) => ({ root: { on: edit({}, { '*': {} }) } }),
-  'partial wildcard': (edit) => ({ root: { on: edit({}, { 'go.*': {} }) } }),
   'new guard': (edit) => ({ go: { guard: edit(undefined, yes) } }),
   'inline guard': (edit) => ({ go: { guard: edit(yes, no) } }),
   'named guard': (edit) => ({ go: { guard: 'g' }, setup: { guards: { g: edit(yes, no) } } }),
@@ -180,21 +203,8 @@ testEdits('an edit of a transition refuses its event', ['send'], {
   }),
 });
 
-testEdits('an edit of a state refuses the events that cross it', ['send'], {
+testEdits('an edit within the target is no deploy', undefined, {
   exit: (edit) => ({ a: { exit: edit('p', 'q') } }),
-  'exit of a child state': (edit) => ({ a: nested({ exit: edit('p', 'q') }) }),
-  'exit of a parent': (edit) => ({
-    a: { exit: edit('p', 'q'), ...nested({ on: { go: '#m.b' } }) },
-  }),
-  'new history': (edit) => ({ a: nested({}, edit({}, { type: 'history' })) }),
-  'history depth': (edit) => ({
-    go: { target: 'b.y' },
-    b: nested({}, { type: 'history', history: edit('shallow', 'deep') }),
-  }),
-  'history target': (edit) => ({
-    go: { target: 'b.y' },
-    b: nested({}, { type: 'history', target: edit(undefined, 'x') }),
-  }),
   entry: (edit) => ({ b: { entry: edit('p', 'q') } }),
   initial: (edit) => ({ b: { ...XY, initial: edit('x', 'y') } }),
   delay: (edit) => ({ b: { after: { [edit(1, 2)]: 'c' } } }),
@@ -202,41 +212,6 @@ testEdits('an edit of a state refuses the events that cross it', ['send'], {
   output: (edit) => ({ b: { type: 'final', output: edit(1, 2) } }),
   'root output': (edit) => ({ b: { type: 'final' }, root: { output: edit(1, 2) } }),
   'exit of a final state': (edit) => ({ b: { type: 'final', exit: edit('p', 'q') } }),
-  'raised event': (edit) => ({ b: { entry: raise(X), on: { x: edit('a', 'c') } } }),
-  'new child': (edit) => ({ b: child({ entry: edit('p', 'q') }) }),
-  'first event of a child': (edit) => ({ b: child({ entry: raise(X), on: edit({}, { x: {} }) }) }),
-  'one of two regions': (edit) => ({
-    a: parallel(nested({ on: { go: 'y' } }), nested({ on: { go: 'y' }, exit: edit('p', 'q') })),
-  }),
-});
-
-testEdits('an edit that a step does not touch refuses nothing', [], {
-  'other state': (edit) => ({ c: { entry: edit('p', 'q') } }),
-  'new sibling': (edit) => ({ a: edit({ initial: 'x', states: { x: {} } }, XY) }),
-  'removed sibling': (edit) => ({ a: edit(XY, { initial: 'x', states: { x: {} } }) }),
-  'inactive child state': (edit) => ({ a: nested({}, { entry: edit('p', 'q') }) }),
-  'other events': (edit) => ({ root: { on: edit({}, { gone: {}, gx: {}, 'g.*': {} }) } }),
-  'exit of the target': (edit) => ({ b: { exit: edit('p', 'q') } }),
-  'handler of the target': (edit) => ({ b: { on: { go: edit('a', 'c') } } }),
-  'root output': (edit) => ({ root: { output: edit(1, 2) } }),
-  'child of a targetless transition': (edit) => ({
-    a: nested({ exit: edit('p', 'q') }),
-    go: { target: undefined },
-  }),
-  'other region': (edit) => ({
-    a: parallel(nested({ on: { go: 'y' } }), { exit: edit('p', 'q') }),
-  }),
-  'new logic': (edit) => ({ setup: { actors: edit({}, { job }) } }),
-  'unchanged reducer': (edit) => ({
-    c: edit({}, XY),
-    a: { invoke: { src: fromTransition(yes, 1) } },
-  }),
-  'logic that only the earlier deploy names': (edit) => {
-    const spawned = createMachine({});
-    const entry = assign({ ref: ({ spawn }: Untyped) => spawn(spawned) });
-    return { a: { entry }, c: edit({}, XY), options: { actors: edit({ spawned }, {}) } };
-  },
-  'unused migrate': (edit) => ({ c: edit({}, XY), options: edit({}, KEEP) }),
 });
 
 testEdits('differences between the processes of one deploy are no edits', undefined, {
@@ -252,36 +227,24 @@ testEdits('differences between the processes of one deploy are no edits', undefi
   'job code': (edit) => ({ c: { entry: spawnChild(edit(job, new Jobs().promise)) } }),
   'unused action': (edit) => doing(raise(X), { actions: { p: assign({ n: edit(1, 2) }) } }),
   'fewer actors': (edit) => ({ options: { actors: edit({ job }, {}) } }),
-  'minified later': (edit) => ({ go: { guard: edit(yes, compiled('()=>!0')) } }),
-  'minified earlier': (edit) => ({ go: { guard: edit(compiled('()=>!0'), yes) } }),
   'recursive guard': () => ({ c: { always: { guard: 'g' } }, setup: { guards: { g: not('g') } } }),
   'event order': (edit) => ({ c: { on: edit({ p: {}, q: {} }, { q: {}, p: {} }) } }),
   'recursive action': () => ({
     c: { entry: 'p' },
     setup: { actions: { p: enqueueActions(({ enqueue }: Untyped) => enqueue('p')) } },
   }),
-});
-
-test('the essence of a function has its literals, properties and operators', async (t) => {
-  for (const [source, essence] of [
-    ['(a) => a.total * 1_000 + 0x10 - .50', '.total * 1000 + 16 - 0.5'],
-    ['(a) => [...a, true, false, null, undefined]', 'true false null'],
-    ['(a) => a === "p=>q" // x=>y', "=== 'pq"],
-    ['(_a, _b) => ({ paid: 1 })', "'paid 1"],
-    ['(_a) => _a', undefined],
-    ['(_a) => _helper(1)', undefined],
-    ['() => (0, lib.f)()', undefined],
-  ] as const) {
-    t.equal(essenceOfSource(source), essence, source);
-  }
+  'process id': (edit) => doing({ type: 'p', params: { pid: edit(17, 4711) } }),
+  minified: (edit) => ({ go: { guard: edit(yes, compiled('()=>!0')) } }),
+  bundled: (edit) => ({ go: { guard: compiled(edit('() => Math.abs(1)', '() => Boolean(1)')) } }),
+  'fraction in a delay': (edit) => ({ a: { after: { [edit(1000, 1500.5)]: 'c' } } }),
 });
 
 test('a rollback keeps a stored event only if the later deploy would have handled it', async (t) => {
   const on = { x: {} };
   const cases: [string, Parts, Parts, string][] = [
-    ['new event', {}, { c: { on } }, 'STEP_FAILED'],
-    ['new event of a child', {}, { c: child({ on }) }, 'STEP_FAILED'],
-    ['new in this state', { c: { on } }, { b: { on } }, 'STEP_FAILED'],
+    ['new event', {}, { c: { on } }, 'aside'],
+    ['new event of a child', {}, { c: child({ on }) }, 'aside'],
+    ['new in this state', { c: { on } }, { b: { on } }, 'aside'],
     ['new in another state', { c: { on } }, { c: nested({ on }) }, 'ok'],
     ['handled by both', { b: { on } }, { b: { on }, c: XY }, 'ok'],
     ['handled by neither', {}, { c: XY }, 'ok'],
@@ -295,7 +258,9 @@ test('a rollback keeps a stored event only if the later deploy would have handle
     await (await next.create('1')).send(GO);
     next.kill();
     await cluster.advance(ROLLBACK_MS + 1);
-    t.equal(await outcomeOf(old.get('1').send(GO)), outcome, name);
+    await t.resolves(old.get('1').send(GO), name);
+    const isAside = cluster.errors.some(({ message }) => message.includes('set aside'));
+    t.equal(isAside ? 'aside' : 'ok', outcome, name);
   }
 });
 
@@ -347,7 +312,7 @@ test('a rollback from an unknown shape does not block the stored result of a job
 /** A deploy that ran from the time 10 to the time 20. Without a machine, its shape is unknown. */
 function laterDeploy(config?: object, hasMigrate = false) {
   const shape = config ? shapeOf(definitionOf(config)) : decodeShape('');
-  return { ...shape, hasMigrate, addedMicros: 10, rolledBackMicros: 20 };
+  return { ...shape, id: 'later', hasMigrate, addedMicros: 10, rolledBackMicros: 20 };
 }
 
 test('an event that both deploys know is kept only if the later deploy may have stored it', async (t) => {

@@ -76,8 +76,10 @@ test('a timer keeps its start only if it continues an earlier timer', async (t) 
   const cases: Case<number[]>[] = [
     ['removed', after(500, 600), after(600), [500]],
     ['added', after(500), after(200, 500), [200, 400]],
-    ['one of two edited', after(500, 600), after(500, 800), [400, 700]],
-    ['two transitions', after(500), guarded, [500]],
+    ['number edited, until the sweep', after(500, 600), after(500, 800), [400, 500]],
+    ['two transitions', after(500), guarded, [400]],
+    ['edited and added', after(500), after(600, 800), [500, 700]],
+    ['fired and edited', after(10, 500), after(20, 500), [400]],
     ['named', after(500), after('named'), [800]],
     ['computed', after(500), after('computed'), [600]],
     ['raised event', { ...raised, ...after(500) }, raised, [200]],
@@ -97,7 +99,7 @@ test('a timer keeps its start only if it continues an earlier timer', async (t) 
       [400],
       to('c'),
     ],
-    ['in a child machine', child(after(500)), child(after(600)), [500]],
+    ['in a child machine', child(after(500)), child(after(600, 700)), [500, 600]],
     [
       'same id in a child machine',
       { ...child({ id: 'm', ...after(500) }), ...after(500) },
@@ -139,13 +141,14 @@ test('an instance that would wait forever or continue wrongly is refused', async
     ['new invoke', {}, invoking('p'), /now invokes 'p'/],
     ['removed invoke', invoking('p'), {}, /'p' was removed/],
     ['other id', invoking('p', 'x'), invoking('p', 'y'), /'p' was removed/],
-    ['other logic', invoking('p', 'x'), invoking('q', 'x'), /'p' was removed/],
+    ['other logic', invoking('p'), invoking('q'), /'p' was removed/],
+    ['other kind with an id', invoking('p', 'x'), invoking('reducer', 'x'), /'p' was removed/],
     ['other kind', invoking('swapped'), invoking('swapped'), /'swapped'/],
     ['spawned logic', { entry: spawnChild('gone') }, {}, /'gone' .* no longer exists/],
     [
       'fired timer that a child shares',
       { ...after(10), ...lateTimer },
-      { ...after(20), ...lateTimer },
+      { ...after(20, 30), ...lateTimer },
       /has fired/,
     ],
     [
@@ -154,7 +157,7 @@ test('an instance that would wait forever or continue wrongly is refused', async
       chart({ a: { always: 'b' }, b: { entry: [() => {}, untyped.stopChild('x')] } }),
       /'gone' .* no longer exists/,
     ],
-    ['fired timer', after(10, 500), after(20, 500), /has fired/],
+    ['fired timer', after(10, 500), after(20, 30, 500), /has fired/],
     ['no result', { version: '1' }, { version: '2' }, /has the version 1/, () => undefined],
     ['unknown state', a, b, /unusable state "c"/, to('c')],
     ['no state', a, b, /unusable state undefined/, to(undefined)],
@@ -402,7 +405,7 @@ test('invokes without ids may be edited, but not moved', async (t) => {
   ] as const) {
     const { ref } = await upgrade(invokes(before), invokes(next));
     const outcome = await ref.getSnapshot().then(() => 'loaded', String);
-    t.match(outcome, isMoved ? /has moved/ : /^loaded/, `${before} → ${next}`);
+    t.match(outcome, isMoved ? /may have moved/ : /^loaded/, `${before} → ${next}`);
   }
 });
 

@@ -1,0 +1,76 @@
+/** A deploy that changes only the number of a delay. Either deploy may step every instance. */
+import { test } from 'tap';
+import { clientAddress } from '../../../actors/client-address.js';
+import { deploy, GO, LEASE_MS, notesOf, outcomeOf, untyped } from './fixtures.js';
+import { TestCluster, type TestProcess } from './test-cluster.js';
+
+const { assign, createMachine } = untyped;
+const CALLER = clientAddress('caller', 'web');
+const MINUTE_MS = 60_000;
+
+const noting = (text: string) => ({
+  actions: assign({ notes: ({ context }: { context: { notes: [] } }) => [...context.notes, text] }),
+});
+
+function order(after: object) {
+  const open = { after, on: { go: {}, pay: 'paid' } };
+  const states = { open, paid: { on: { reopen: 'open' } }, expired: {} };
+  return createMachine({ context: { notes: [] }, initial: 'open', states });
+}
+
+async function delaysOf(process: TestProcess): Promise<number[]> {
+  return (await process.get('1').timers()).map(({ delayMs }) => delayMs / MINUTE_MS);
+}
+
+test('only the sweep changes a pending timer, once all processes agree', async (t) => {
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const old = await deploy(cluster, order({ [30 * MINUTE_MS]: 'expired' }));
+  await old.create('1');
+  const next = await deploy(cluster, order({ [45 * MINUTE_MS]: 'expired' }));
+  for (const process of [next, old, next]) {
+    await process.get('1').send(GO);
+    await cluster.advance(MINUTE_MS);
+    t.same([await delaysOf(old), await delaysOf(next)], [[30], [30]]);
+  }
+  old.kill();
+  await cluster.advance(MINUTE_MS);
+  t.match(await next.get('1').timers(), [{ delayMs: 45 * MINUTE_MS, remainingMs: 41 * MINUTE_MS }]);
+  t.same(cluster.errors, []);
+});
+
+test('either deploy fires and cancels the timers that the other has started', async (t) => {
+  const cluster = new TestCluster();
+  const worker = await deploy(cluster, order({ 1000: noting('first'), 9000: 'expired' }));
+  const after = { 2000: noting('first'), 20000: 'expired' };
+  const caller = await deploy(cluster, order(after), {}, CALLER);
+  const [expiring, paid] = [await caller.create('1'), await caller.create('2')];
+  await cluster.advance(1_999);
+  t.same(await notesOf(worker), []);
+  await worker.get('2').send({ type: 'pay' });
+  t.same(await paid.timers(), []);
+  await cluster.advance(LEASE_MS);
+  for (const process of [caller, worker, caller]) await process.get('1').send(GO);
+  await cluster.advance(20_000);
+  t.match(await expiring.getSnapshot(), { value: 'expired', context: { notes: ['first'] } });
+  t.same(cluster.errors, []);
+});
+
+test('a timer never takes the transition of a delay that has passed it in the order', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, order({ 1000: noting('reminder'), 5000: 'expired' }));
+  await old.create('1');
+  await old.close();
+  const next = await deploy(cluster, order({ 5000: 'expired', 7000: noting('reminder') }));
+  await cluster.advance(4_000);
+  t.match(await next.get('1').getSnapshot(), { value: 'open', context: { notes: [] } });
+});
+
+test('a fired timer does not stand for a new one that ends the state', async (t) => {
+  const cluster = new TestCluster();
+  const old = await deploy(cluster, order({ 1000: noting('reminder') }));
+  await old.create('1');
+  await cluster.advance(2_000);
+  const next = await deploy(cluster, order({ 5000: 'expired' }));
+  t.equal(await outcomeOf(next.get('1').getSnapshot()), 'INCOMPATIBLE');
+});

@@ -1,0 +1,82 @@
+/** Workers and callers of release 0.4.0 share a store with processes of this release. */
+import { pathToFileURL } from 'node:url';
+import { t as file, test } from 'tap';
+import * as current from '../../src/entry/durable.js';
+import { note, outcomeOf, untyped } from '../services/durable/fixtures.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
+import { previousRelease, skip } from './previous-release.js';
+
+file.setTimeout(0);
+
+const { and, assign, createMachine, fromPromise, fromTransition, not, raise } = untyped;
+const PAY = { type: 'pay' };
+
+/** It has each kind of part that release 0.4.0 compares. */
+function order(on = {}, version = '1') {
+  const guard = and(['isOpen', not({ type: 'isAbove', params: { cents: 100 } })]);
+  const charge = {
+    src: 'charge',
+    input: { cents: 5 },
+    onDone: { target: 'packing', actions: note },
+  };
+  const states = {
+    open: { on: { pay: { guard, target: 'paying', actions: 'count' }, ...on } },
+    paying: { invoke: [charge, { id: 'log', src: fromTransition(() => 1, 0) }] },
+    packing: { entry: raise({ type: 'x' }, { delay: 'soon' }), after: { 10: 'done' } },
+    done: { type: 'final', output: { isPaid: true } },
+  };
+  const implementations = {
+    actors: { charge: fromPromise(async () => 'charged') },
+    actions: {
+      count: assign({ count: ({ context }: { context: { count: number } }) => context.count + 1 }),
+    },
+    guards: { isOpen: () => true, isAbove: () => false },
+    delays: { soon: 5 },
+  };
+  return createMachine(
+    { version, context: { count: 0 }, initial: 'open', states },
+    implementations,
+  );
+}
+
+test('upgrade: durable clients of 0.4.0 work until a deploy changes a step', {
+  skip,
+}, async (t) => {
+  const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.4.0'));
+  const released: typeof current = await import(url.href);
+  const [peerPort = 0] = await freePorts(1);
+  const servers = [`127.0.0.1:${peerPort}`];
+  const local = { join: servers, peerPort, dataDir: t.testdir() };
+  await using _server = await current.startDurable({
+    ...local,
+    machines: { other: createMachine({}) },
+  });
+  const errors: string[] = [];
+  const onError = ({ message }: Error): void => void errors.push(message);
+  const connect = (release: typeof current, machine: ReturnType<typeof order>, worker = false) =>
+    release.connectDurable({ servers, machines: { order: machine }, worker, onError });
+
+  await using oldWorker = await connect(released, order(), true);
+  await using caller = await connect(current, order());
+  await using oldCaller = await connect(released, order());
+  const processes = [oldWorker, caller, oldCaller];
+  for (const [at, creator] of processes.entries()) {
+    await creator.create('order', `${at}`);
+    const ref = processes.at(at - 1)?.get('order', `${at}`);
+    await ref?.send(PAY);
+    t.same(await ref?.result(), undefined, 'the old worker runs the promise and the timer');
+    t.same((await ref?.getSnapshot())?.context, { count: 1, notes: ['charged'] });
+  }
+  t.same(errors, []);
+
+  await using edited = await connect(current, order({ cancel: 'done' }));
+  await edited.create('order', 'edited');
+  const ref = oldCaller.get('order', 'edited');
+  t.equal(await outcomeOf(ref.send({ type: 'cancel' })), 'INCOMPATIBLE');
+  t.equal(await outcomeOf(ref.send({ type: 'other' })), 'ok');
+
+  await using upgraded = await connect(released, order({}, '2'));
+  await upgraded.create('order', 'upgraded');
+  t.equal(await outcomeOf(caller.get('order', 'upgraded').send(PAY)), 'INCOMPATIBLE');
+  t.equal(await outcomeOf(caller.create('order', 'new')), 'ok');
+});
