@@ -1,6 +1,6 @@
 /** Assigns a shard's due work to the hosts that hold leases, and takes it back from them. */
 import { ALL_WORKERS, isCaller } from '../client-address.js';
-import { oldestUnlimited, watchBacklogs } from './backlogs.js';
+import { isLimited, oldestUnlimited, watchBacklogs } from './backlogs.js';
 import {
   ABANDONED,
   bytesOfAll,
@@ -19,6 +19,7 @@ import {
   type LIST_OWNED,
   ORPHANED,
   type POLL,
+  PULLS_JOBS,
   type ReplyOf,
   type RequestOf,
   type SYNC,
@@ -95,17 +96,19 @@ function claim(
     const needsStep = row.timerMicros <= shard.nowMicros || (row.inbox.length > 0 && !isHeld(row));
     const mark = [CLAIMED, ABANDONED].includes(row.reservedFor) ? ABANDONED : CLAIMED;
     const isMarked = marks && needsStep && row.reservedMicros <= shard.nowMicros;
+    const staysQueued = needsStep && waitsForCapacity(row, request.machines);
+    const isTaken = awaitsWorker(row.owner) && !staysQueued;
     shard.table.set({
       ...row,
       reservedFor: isMarked ? mark : row.reservedFor,
       wakeMicros: needsStep ? untilMicros : row.timerMicros,
-      owner: row.hasJobs ? (!awaitsWorker(row.owner) && row.owner) || host : '',
+      owner: row.hasJobs ? (!isTaken && row.owner) || host : '',
     });
     const view = shard.view(row.key, host, shard.nowMicros);
     claims.push(view);
     // A takeover does not become due again, so a notice repeats it in case this reply is lost.
     if (row.hasJobs && row.owner === '') shard.leases.addNotice(lease, view, NONE);
-    if (awaitsWorker(row.owner)) {
+    if (isTaken) {
       const events = shard.leases.takeEvents(row.key);
       // A host of release 0.3.0 knows no backlogs.
       const isUnknown = isBacklog(row.owner) && !request.machines.includes(row.owner);
@@ -116,6 +119,10 @@ function claim(
     if (bytes >= REPLY_BYTES()) break;
   }
   return claims;
+}
+
+function waitsForCapacity({ owner }: Row, machines: readonly string[]): boolean {
+  return isBacklog(owner) && machines.includes(PULLS_JOBS) && isLimited(owner, machines);
 }
 
 /**
@@ -131,7 +138,9 @@ function* claimable(
     row !== undefined && !row.isFinished && row.wakeMicros <= shard.nowMicros;
   for (let left = claimsMax; left > 0; left--) {
     const earliest = earliestOf(shard, machines);
-    const row = isDue(earliest) ? earliest : oldestUnlimited(shard, machines);
+    const queued = oldestUnlimited(shard, machines);
+    const queuedMicros = queued?.queuedMicros || Infinity;
+    const row = isDue(earliest) && earliest.wakeMicros <= queuedMicros ? earliest : queued;
     if (row === undefined) return;
     yield row;
   }

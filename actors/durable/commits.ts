@@ -1,6 +1,7 @@
 /** A shard's side of a commit: the version check, reservations, backpressure and notices. */
 import { ALL_WORKERS, isCaller } from '../client-address.js';
 import { SCARCE_RESOURCES } from '../rsm/shortage.js';
+import { queueOf } from './backlogs.js';
 import { emptyHistory, type History, historyAfter } from './history.js';
 import { newPlaceholder, receive } from './inboxes.js';
 import type { Row } from './instance-table.js';
@@ -9,10 +10,12 @@ import {
   type COMMIT,
   HEADER,
   type HistoryChange,
+  isBacklog,
   isLocked,
   machineOf,
   ORPHANED,
   PLACEHOLDER,
+  type QueuePlace,
   type RESERVE,
   type ReplyOf,
   type RequestOf,
@@ -42,6 +45,7 @@ export function applyCommit(
   commit: Commit,
   beforeMicros = Infinity,
   change?: HistoryChange,
+  place?: QueuePlace,
 ): ReplyOf<typeof COMMIT> {
   const { key, host, messages } = commit;
   const nowMicros = shard.nowMicros;
@@ -66,7 +70,8 @@ export function applyCommit(
   const version = ++shard.counter;
   if (change) shard.snapshotVersion = Math.max(shard.snapshotVersion, TRACKED_SNAPSHOT);
   const history = historyAfterCommit(shard, before, change);
-  const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history);
+  const queue = place && queueOf(shard, place);
+  const row = isDeleted ? undefined : rowAfter(before, commit, version, nowMicros, history, queue);
   if (row !== undefined) shard.table.set(row);
   else if (before !== undefined) shard.table.delete(before);
   if (kept.length > 0) receive(shard, newPlaceholder(shard, key), kept);
@@ -81,7 +86,10 @@ export function applyCommit(
   const workInMicros = messages.length > 0 ? 0 : Math.max(0, wakeMicros - nowMicros);
   const dueInMicros = isCaller(host) ? Infinity : workInMicros;
   // The workers' heartbeats find the work that is due later.
-  if (isCaller(host) && workInMicros < commit.leaseMicros) shard.notify(`${ALL_WORKERS} `);
+  const isEnqueued =
+    isBacklog(row?.owner) && (commit.jobs === 'new' || row?.owner !== before?.owner);
+  if (isEnqueued || (isCaller(host) && workInMicros < commit.leaseMicros))
+    shard.notify(`${ALL_WORKERS} `);
   holdEvents(shard, commit, before, row);
   const isOwner = row?.owner === host;
   return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };

@@ -12,13 +12,20 @@ import { itemsRestoring } from '../codec/unit-reader.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
-import { dequeue, enqueue, readBacklogs } from './backlogs.js';
+import { dequeue, enqueue, readBacklogs, readWaiting, requeue } from './backlogs.js';
 import { dueIn, endLease, handOver, listOwned, sync, trackedSync, watch } from './claims.js';
 import { applyCommit, refuseUnnamedDeploy, reserve } from './commits.js';
 import { DEPLOY_ORDER, DeployOrder } from './deploy-order.js';
 import { matchesTimes, stepsOf } from './history.js';
 import { deliver, INBOXES_BYTES_MAX } from './inboxes.js';
-import { FINISHED, InstanceTable, ROW, type Row, UNTRACKED_ROW } from './instance-table.js';
+import {
+  FINISHED,
+  InstanceTable,
+  ROW,
+  type Row,
+  UNQUEUED_ROW,
+  UNTRACKED_ROW,
+} from './instance-table.js';
 import { bytesOfView, LEASE, Leases } from './leases.js';
 import { LANE, Outbox } from './outbox.js';
 import { overdueWork } from './overdue.js';
@@ -43,9 +50,12 @@ import {
   OVERDUE,
   PEEK,
   POLL,
+  QUEUED_COMMIT,
   READ,
   READ_BACKLOGS,
   READ_DEPLOYS,
+  READ_WAITING,
+  REQUEUE,
   RESERVE,
   type ReplyOf,
   type RequestOf,
@@ -63,8 +73,8 @@ import { ROLL, RollCall } from './roll-call.js';
 import { historyOf, NONE } from './rows.js';
 import {
   ORDERED_SNAPSHOT,
+  QUEUED_SNAPSHOT,
   REPLY_BYTES,
-  ROLL_SNAPSHOT,
   ShardState,
   UNTRACKED_SNAPSHOT,
 } from './shard-state.js';
@@ -107,6 +117,12 @@ export class DurableMachine implements StateMachine {
           const refusal = revision === undefined ? refuseUnnamedDeploy(shard, it) : undefined;
           return refusal ?? applyCommit(shard, it, it.beforeMicros, it.history);
         });
+      case QUEUED_COMMIT.code:
+        return this.#serve(QUEUED_COMMIT, command, (it) =>
+          applyCommit(shard, it, it.beforeMicros, it.history, it),
+        );
+      case REQUEUE.code:
+        return this.#serve(REQUEUE, command, (request) => requeue(shard, request));
       case ANNOUNCE.code:
         return this.#serve(ANNOUNCE, command, (request) => this.#announce(request));
       case ROLL_CALL.code:
@@ -162,6 +178,8 @@ export class DurableMachine implements StateMachine {
         );
       case READ_BACKLOGS.code:
         return this.#serve(READ_BACKLOGS, query, (it) => readBacklogs(shard, it, nowMicros));
+      case READ_WAITING.code:
+        return this.#serve(READ_WAITING, query, (it) => readWaiting(shard, it, offsetMicros));
       case LIST_OWNED.code:
         return this.#serve(LIST_OWNED, query, (request) => listOwned(shard, request));
       case PEEK.code:
@@ -236,7 +254,7 @@ export class DurableMachine implements StateMachine {
       rows: shard.table.size,
     });
     if (shard.snapshotVersion >= ORDERED_SNAPSHOT) DEPLOY_ORDER.write(head, shard.deploys.stored);
-    if (shard.snapshotVersion >= ROLL_SNAPSHOT) ROLL.write(head, shard.deploys.roll.stored);
+    if (shard.snapshotVersion >= QUEUED_SNAPSHOT) ROLL.write(head, shard.deploys.roll.stored);
     const rows = shard.table.freeze();
     return closing(chunksOf(head, this.#rowSchema, rows), () => rows.return());
   }
@@ -284,20 +302,22 @@ export class DurableMachine implements StateMachine {
   }
 
   get #rowSchema(): typeof ROW {
-    return this.#shard.snapshotVersion === UNTRACKED_SNAPSHOT ? UNTRACKED_ROW : ROW;
+    const version = this.#shard.snapshotVersion;
+    if (version === UNTRACKED_SNAPSHOT) return UNTRACKED_ROW;
+    return version < QUEUED_SNAPSHOT ? UNQUEUED_ROW : ROW;
   }
 
   /** Returns the number of rows that follow. */
   #readHead(reader: ByteReader): number {
     const shard = this.#shard;
     const version = reader.u8();
-    if (version < UNTRACKED_SNAPSHOT || version > ROLL_SNAPSHOT) {
+    if (version < UNTRACKED_SNAPSHOT || version > QUEUED_SNAPSHOT) {
       throw new MalformedMessage(`unsupported snapshot version ${version}`);
     }
     const head = HEAD.read(reader);
     const order = version >= ORDERED_SNAPSHOT ? DEPLOY_ORDER.read(reader) : undefined;
     shard.deploys = new DeployOrder(order);
-    if (version >= ROLL_SNAPSHOT) shard.deploys.roll = new RollCall(ROLL.read(reader));
+    if (version >= QUEUED_SNAPSHOT) shard.deploys.roll = new RollCall(ROLL.read(reader));
     shard.snapshotVersion = version;
     shard.counter = head.counter;
     shard.leases = new Leases(() => ++shard.counter, head.leases);
@@ -314,7 +334,7 @@ export class DurableMachine implements StateMachine {
 
   #callRoll(): number {
     const shard = this.#shard;
-    shard.snapshotVersion = Math.max(shard.snapshotVersion, ROLL_SNAPSHOT);
+    shard.snapshotVersion = Math.max(shard.snapshotVersion, QUEUED_SNAPSHOT);
     shard.deploys.callRoll(shard.nowMicros);
     return shard.nowMicros;
   }

@@ -42,12 +42,27 @@ const ROW_FIELDS = {
   inbox: list(blob),
 };
 /** A row has no history until its first `TRACKED_COMMIT`. */
-export const ROW = struct({ ...ROW_FIELDS, history: STORED_HISTORY });
+export const ROW = struct({
+  ...ROW_FIELDS,
+  history: STORED_HISTORY,
+  /** The place of its jobs in a backlog. Before cluster version 5 it is 0, and the last commit counts. */
+  queuedMicros: amount,
+});
 export type Row = ValueOf<typeof ROW>;
 
-const OMITTED: Schema<Row['history']> = { write: () => {}, read: () => undefined };
+const omitted = <T>(value: T): Schema<T> => ({ write: () => {}, read: () => value });
+/** A row in the snapshots of cluster versions 3 and 4. */
+export const UNQUEUED_ROW = struct({
+  ...ROW_FIELDS,
+  history: STORED_HISTORY,
+  queuedMicros: omitted(0),
+});
 /** A row in the snapshots of cluster version 2. */
-export const UNTRACKED_ROW = struct({ ...ROW_FIELDS, history: OMITTED });
+export const UNTRACKED_ROW = struct({
+  ...ROW_FIELDS,
+  history: omitted<Row['history']>(undefined),
+  queuedMicros: omitted(0),
+});
 
 /** Without a reservation, `reservedFor` may mark one or more claims that no commit has followed. */
 export const CLAIMED = '#claimed';
@@ -85,8 +100,6 @@ class MachineIndex {
   /** Parallel arrays in ascending order of `Row.created`. They may include deleted rows. */
   created: number[] = [];
   keys: string[] = [];
-  /** The rows in each backlog, by the time of their last commit. Entries may be stale. */
-  readonly backlogs = new Map<string, BinaryHeap<Deadline>>();
 
   countOwned(owner: string, change: number): void {
     const count = (this.owners.get(owner) ?? 0) + change;
@@ -100,6 +113,8 @@ export class InstanceTable {
   readonly #machines = new Map<string, MachineIndex>();
   /** A queue for each machine. An entry is stale if its row has another `wakeMicros` by now. */
   readonly #deadlines = new Map<string, BinaryHeap<Deadline>>();
+  /** For each deadline queue, the rows in each backlog by their places. Entries may be stale. */
+  readonly #backlogs = new Map<string, Map<string, BinaryHeap<Deadline>>>();
   readonly #owned = new Map<string, Set<string>>();
   readonly #full = new Set<string>();
   #rowBytes = 0;
@@ -174,7 +189,7 @@ export class InstanceTable {
       before.isFinished === row.isFinished &&
       isHandedOver(before) === isHandedOver(row);
     if (!isQueued && row.wakeMicros !== Infinity) this.#enqueue(row);
-    if (isBacklog(row.owner)) this.#addToBacklog(index, row);
+    if (isBacklog(row.owner)) this.#addToBacklog(row, before);
   }
 
   delete(row: Row): void {
@@ -198,18 +213,32 @@ export class InstanceTable {
     return undefined;
   }
 
-  /** The oldest row in each backlog of each of these machines, oldest first. */
-  backlogHeads(machines: readonly string[]): readonly Row[] {
+  /** The oldest row in each backlog of each of these queues, oldest first. */
+  backlogHeads(queues: readonly string[]): readonly Row[] {
     const heads: Deadline[] = [];
-    for (const machine of machines) {
-      for (const [backlog, entries] of this.#machines.get(machine)?.backlogs ?? []) {
-        while (entries.size > 0 && !this.#isInBacklog(backlog, entries.peek() as Deadline)) {
-          entries.pop();
-        }
+    for (const queue of queues) {
+      const backlogs = this.#backlogs.get(queue);
+      for (const [backlog, entries] of backlogs ?? []) {
+        const isValid = (it: Deadline): boolean => this.#isInBacklog(queue, backlog, it);
+        while (entries.size > 0 && !isValid(entries.peek() as Deadline)) entries.pop();
         if (entries.size > 0) heads.push(entries.peek() as Deadline);
+        else backlogs?.delete(backlog);
       }
     }
     return heads.sort((a, b) => (isEarlier(a, b) ? -1 : 1)).map(({ key }) => this.get(key) as Row);
+  }
+
+  /** The places of the first rows in the backlog that has this head, in order. */
+  placesFrom(head: Row, count: number): readonly number[] {
+    const queue = backlogQueueOf(head);
+    const entries = this.#backlogs.get(queue)?.get(head.owner) as BinaryHeap<Deadline>;
+    const first = new Map<string, Deadline>();
+    while (first.size < count && entries.size > 0) {
+      const entry = entries.pop() as Deadline;
+      if (this.#isInBacklog(queue, head.owner, entry)) first.set(entry.key, entry);
+    }
+    for (const entry of first.values()) entries.push(entry);
+    return [...first.values()].map(({ atMicros }) => atMicros);
   }
 
   ownedBy(host: string): ReadonlySet<string> | undefined {
@@ -274,15 +303,21 @@ export class InstanceTable {
     this.#compact(deadlines, (it) => this.#rowOf(queue, it) !== undefined);
   }
 
-  #addToBacklog({ backlogs }: MachineIndex, { key, owner, committedMicros }: Row): void {
+  #addToBacklog(row: Row, before: Row | undefined): void {
+    const { key, owner } = row;
+    const queue = backlogQueueOf(row);
+    const atMicros = placeOf(row);
+    if (before?.owner === owner && placeOf(before) === atMicros && backlogQueueOf(before) === queue)
+      return;
+    const backlogs = getOrAdd(this.#backlogs, queue, () => new Map<string, BinaryHeap<Deadline>>());
     const entries = getOrAdd(backlogs, owner, () => new BinaryHeap(isEarlier));
-    entries.push({ atMicros: committedMicros, key });
-    this.#compact(entries, (it) => this.#isInBacklog(owner, it));
+    entries.push({ atMicros, key });
+    this.#compact(entries, (it) => this.#isInBacklog(queue, owner, it));
   }
 
-  #isInBacklog(backlog: string, { key, atMicros }: Deadline): boolean {
+  #isInBacklog(queue: string, backlog: string, { key, atMicros }: Deadline): boolean {
     const row = this.get(key);
-    return row?.owner === backlog && row.committedMicros === atMicros;
+    return row?.owner === backlog && placeOf(row) === atMicros && backlogQueueOf(row) === queue;
   }
 
   #compact(deadlines: BinaryHeap<Deadline>, isValid: (entry: Deadline) => boolean): void {
@@ -306,6 +341,16 @@ export function isHandedOver({ reservedFor }: Row): boolean {
 export function queueOf(row: Row): string {
   if (row.isFinished) return FINISHED;
   return isHandedOver(row) ? HANDED_OVER + machineOf(row.key) : machineOf(row.key);
+}
+
+/** Any host may dequeue a row that has no place, as it could before cluster version 5. */
+function backlogQueueOf(row: Row): string {
+  const machine = machineOf(row.key);
+  return row.queuedMicros > 0 && isHandedOver(row) ? HANDED_OVER + machine : machine;
+}
+
+export function placeOf({ queuedMicros, committedMicros }: Row): number {
+  return queuedMicros || committedMicros;
 }
 
 /** A total order, so that a replica that restored a snapshot picks the same rows as the others. */

@@ -13,7 +13,7 @@ export function overdueWork(shard: ShardState, nowMicros: number): ReplyOf<typeo
   for (const machine of table.machines) {
     add(machine, table.earliest(machine)?.wakeMicros);
     add(machine, table.earliest(HANDED_OVER + machine)?.wakeMicros);
-    add(machine, unservedFromMicros(shard, machine));
+    for (const it of [machine, HANDED_OVER + machine]) add(machine, unservedFromMicros(shard, it));
     // Only another host's `SYNC` ends an expired lease, so the last worker's jobs are in no queue.
     for (const { host, untilMicros } of leases.all()) {
       if (table.hasOwner(machine, host)) add(machine, untilMicros);

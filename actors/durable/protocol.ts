@@ -119,11 +119,26 @@ export const UNSTARTED = '#unstarted';
 export const ORPHANED = '#orphaned';
 
 /**
- * This prefix and the name of a `concurrency` limit form the name of a backlog. The backlog owns
- * the unstarted jobs that wait in it. A host lists the backlogs of its limits in `machines`, and
- * takes their jobs with `DEQUEUE`. For any other host, those jobs are due.
+ * This prefix and the names of promises form the name of a backlog. The backlog owns the unstarted
+ * jobs of the instances that wait in it. A host lists a backlog for each of its `concurrency` limits
+ * in `machines`, and takes those jobs with `DEQUEUE`. For any other host, they are due.
  */
 export const BACKLOG = '/backlog ';
+
+/**
+ * From cluster version 5, a host adds this to `machines`. It then dequeues from backlogs with several
+ * names too, and the claim of a timer or message leaves the instance in its backlog.
+ */
+export const PULLS_JOBS = '/pulls-jobs';
+const NAME_SEPARATOR = '\0';
+
+export function backlogOf(names: Iterable<string>): string {
+  return BACKLOG + [...new Set(names)].sort().join(NAME_SEPARATOR);
+}
+
+export function namesInBacklog(backlog: string): readonly string[] {
+  return backlog.slice(BACKLOG.length).split(NAME_SEPARATOR);
+}
 
 export function isBacklog(owner: string | undefined): boolean {
   return owner?.startsWith(BACKLOG) === true;
@@ -309,6 +324,31 @@ export const TRACKED_COMMIT = {
   ...COMMIT,
   code: 10,
   request: { write: writeTrackedCommit, read: readTrackedCommit },
+};
+
+const QUEUE_FIELDS = struct({
+  /**
+   * The owner of the jobs if none has started: a backlog or `UNSTARTED`. It is empty if the host
+   * starts its new jobs itself.
+   */
+  backlog: text,
+  /** The host's Unix time, which orders new jobs across shards. */
+  unixMicros: amount,
+});
+export type QueuePlace = ValueOf<typeof QUEUE_FIELDS>;
+
+/** A `TRACKED_COMMIT` that names the jobs that wait for a worker. It needs cluster version 5. */
+export const QUEUED_COMMIT = {
+  ...COMMIT,
+  code: 34,
+  request: {
+    write: (writer: ByteWriter, commit: ValueOf<typeof TRACKED_REQUEST> & QueuePlace): void => {
+      writeTrackedCommit(writer, commit);
+      QUEUE_FIELDS.write(writer, commit);
+    },
+    read: (reader: ByteReader) =>
+      Object.assign(readTrackedCommit(reader), QUEUE_FIELDS.read(reader)),
+  },
 };
 
 /**
@@ -610,6 +650,20 @@ export const ENQUEUE = {
   isQuery: false,
   request: struct({ host: text, key: text, expected: amount, backlog: text }),
   reply: VIEW,
+};
+
+/** An `ENQUEUE` whose jobs keep their place through later commits. It needs cluster version 5. */
+export const REQUEUE = { ...ENQUEUE, code: 35 };
+
+/**
+ * Returns the oldest instances of each backlog that the host limits, per machine, with the Unix time
+ * at which each began to wait. It needs cluster version 5.
+ */
+export const READ_WAITING = {
+  code: 36,
+  isQuery: true,
+  request: struct({ machines: list(text), limit: amount }),
+  reply: list(struct({ backlog: text, unixMicros: list(amount) })),
 };
 
 /** Returns the age of each backlog's oldest instance, per machine. It needs cluster version 4. */

@@ -9,9 +9,11 @@ import {
   type COMMIT,
   CREATING,
   IDEMPOTENCY_KEYS_MAX,
+  isBacklog,
   isFailing,
   isLocked,
   isRevivable,
+  isUnstarted,
   ORPHANED,
   PLACEHOLDER,
   type RequestOf,
@@ -22,12 +24,19 @@ export type Commit = RequestOf<typeof COMMIT>;
 
 export const NONE: readonly never[] = [];
 
+/** The backlog that a `QUEUED_COMMIT` names, and the place of its new jobs in the shard's time. */
+export interface Queue {
+  readonly backlog: string;
+  readonly atMicros: number;
+}
+
 export function rowAfter(
   before: Row | undefined,
   commit: Commit,
   version: number,
   now: number,
   history?: History,
+  queue?: Queue,
 ): Row {
   const { isFinished, jobs, consumed } = commit;
   // A commit to a finished instance does not postpone the expiry.
@@ -41,8 +50,14 @@ export function rowAfter(
     before.reservedMicros > now &&
     before.reservedFor !== commit.host &&
     isLocked(before.record);
-  const owner = ownerAfter(before, commit);
-  const isDue = (inbox.length > 0 && !isHeld(commit)) || (awaitsWorker(owner) && !isFinished);
+  const isQueued =
+    isUnstarted(queue?.backlog) &&
+    (jobs === 'new' || (jobs === 'kept' && isUnstarted(before?.owner)));
+  const owner = queue && isQueued ? queue.backlog : ownerAfter(before, commit);
+  // A commit that names no backlog may have added any kind of job, so a worker must look.
+  const needsWorker = awaitsWorker(owner) && !isFinished && !(isQueued && isBacklog(owner));
+  const isDue = (inbox.length > 0 && !isHeld(commit)) || needsWorker;
+  const keptPlace = jobs === 'kept' ? (before?.queuedMicros ?? 0) : 0;
   return {
     key: commit.key,
     created: before?.created ?? version,
@@ -60,6 +75,7 @@ export function rowAfter(
     idempotencyKeys: withKeys(before?.idempotencyKeys ?? NONE, commit.idempotencyKeys),
     inbox,
     history,
+    queuedMicros: keptPlace || (queue?.atMicros ?? 0),
   };
 }
 

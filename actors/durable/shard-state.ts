@@ -13,8 +13,8 @@ export const UNTRACKED_SNAPSHOT = 1;
 export const TRACKED_SNAPSHOT = 2;
 /** From the shard's first `ANNOUNCE`, the order of deploys follows the head. */
 export const ORDERED_SNAPSHOT = 3;
-/** From the shard's first `ROLL_CALL`, its answers follow the order. */
-export const ROLL_SNAPSHOT = 4;
+/** From the first command of cluster version 5, the roll call follows, and each row has a place. */
+export const QUEUED_SNAPSHOT = 4;
 
 /** Flushes keep the outboxes from filling up, so at this size hosts refuse the senders' calls. */
 export const FLUSHED_INBOXES_BYTES_MAX = limit(

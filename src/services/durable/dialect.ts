@@ -48,6 +48,8 @@ export interface Dialect {
   readonly listsDeploys: boolean;
   /** Whether shards keep the jobs that wait for `concurrency`, so that any worker can take them. */
   readonly hasBacklogs: boolean;
+  /** Whether a commit can leave its jobs in a backlog, and a backlog can have several limits. */
+  readonly queuesJobs: boolean;
   /** Returns the stored form of a message from the shard `from`. */
   envelop(body: string, from: number, creates: boolean): string;
   readonly commit: Like<typeof TRACKED_COMMIT>;
@@ -67,13 +69,14 @@ const CURRENT: Dialect = {
   ordersDeploys: true,
   listsDeploys: true,
   hasBacklogs: true,
+  queuesJobs: true,
   envelop: withEnvelope,
   commit: TRACKED_COMMIT,
   sync: TRACKED_SYNC,
   poll: TRACKED_POLL,
 };
 
-const RELEASE_0_4: Dialect = { ...CURRENT, listsDeploys: false };
+const RELEASE_0_4: Dialect = { ...CURRENT, listsDeploys: false, queuesJobs: false };
 
 const RELEASE_0_3: Dialect = {
   ...RELEASE_0_4,

@@ -16,6 +16,11 @@ export class Semaphore {
     this.#defer = defer;
   }
 
+  /** The capacity that is neither in use nor awaited. */
+  get unclaimed(): number {
+    return Math.max(0, this.#free - this.#waiting.size);
+  }
+
   /** Calls `start` later. Returns an idempotent function that releases or withdraws the request. */
   acquire(start: () => void): () => void {
     const ticket = { start };

@@ -13,6 +13,7 @@ import {
   FLUSH,
   isStaleRevision,
   type Operation,
+  QUEUED_COMMIT,
   READ,
   type RequestOf,
   shardOf,
@@ -52,7 +53,7 @@ export class SimStore {
     if (kind === 'read') return machine.read(bytes, context);
     const result = machine.apply(bytes, context);
     if (isStaleRevision(result)) return result;
-    const isCommit = bytes[0] === COMMIT.code || bytes[0] === TRACKED_COMMIT.code;
+    const isCommit = [COMMIT, TRACKED_COMMIT, QUEUED_COMMIT].some(({ code }) => code === bytes[0]);
     if (isCommit && decodeReply(COMMIT, result).status === 'done') {
       const commit = COMMIT.request.read(new ByteReader(bytes.subarray(1)));
       this.messages.committed(shard, commit, timeMicros);

@@ -5,10 +5,12 @@
  */
 
 import {
+  backlogOf,
   HANDED_OVER,
   LEAVE,
   LIST_OWNED,
   machineOf,
+  PULLS_JOBS,
   READ,
   shardOf,
   type View,
@@ -23,6 +25,7 @@ import { loadUnchanged } from '../instance/outdated-host.js';
 import type { Subscriber } from '../instance/subscribers.js';
 import { about, closedError, instanceError, loadFailure } from '../instance-errors.js';
 import { BacklogFeeder } from '../jobs/backlog-feeder.js';
+import { JobPlacement } from '../jobs/job-placement.js';
 import { JobPool } from '../jobs/job-pool.js';
 import { Probations } from '../jobs/probations.js';
 import { Backpressure } from '../link/backpressure.js';
@@ -47,6 +50,8 @@ export class Host implements InstanceOwner {
   readonly probations: Probations;
   readonly loads: LoadGuard;
   readonly pool: JobPool;
+  readonly feeder: BacklogFeeder;
+  readonly placement: JobPlacement;
   readonly deploys: OwnDeploys;
   readonly departures: Departures;
   readonly machines: readonly string[];
@@ -59,7 +64,6 @@ export class Host implements InstanceOwner {
   readonly #active = new Map<string, Instance>();
   readonly #cache: InstanceCache<Instance>;
   readonly #backpressure: Backpressure;
-  readonly #feeders: readonly BacklogFeeder[];
   readonly #heartbeat: Timer;
   /** The results and takeovers that could not be committed. They are retried after a lease. */
   readonly #retries = new Set<Timer>();
@@ -81,7 +85,8 @@ export class Host implements InstanceOwner {
     this.machines = [...settings.definitions.keys()];
     this.links = Array.from({ length: ports.shards }, (_, shard) => new ShardLink(this, shard));
     this.#backpressure = new Backpressure(ports, this.links);
-    this.#feeders = this.pool.queues.map((queue) => new BacklogFeeder(this, queue));
+    this.feeder = new BacklogFeeder(this, this.pool.queues);
+    this.placement = new JobPlacement(this, this.pool, this.feeder);
     this.#heartbeat = ports.loop.every(this.leaseMs / HEARTBEATS_PER_LEASE, () => this.heartbeat());
     this.heartbeat();
   }
@@ -95,7 +100,8 @@ export class Host implements InstanceOwner {
     return currentMachines.concat(
       latest.map((it) => HANDED_OVER + it),
       commanded.map((it) => COMMANDS + it),
-      this.pool.queues.map(({ backlog }) => backlog),
+      this.pool.queues.map(({ name }) => backlogOf([name])),
+      dialectOf(this.ports).queuesJobs ? PULLS_JOBS : [],
     );
   }
 
@@ -121,12 +127,15 @@ export class Host implements InstanceOwner {
   heartbeat(): void {
     if (this.isClosed) return;
     for (const link of this.links) link.heartbeat();
-    for (const feeder of this.#feeders) feeder.heartbeat();
+    this.feeder.heartbeat();
   }
 
-  /** A leader has reported that the shard has notices for this host. */
+  /** A leader has reported that the shard has notices or new jobs for this host. */
   notified(shard: number): void {
-    this.links[shard]?.sync();
+    const link = this.links[shard];
+    if (link === undefined) return;
+    link.sync();
+    this.feeder.changed(link);
   }
 
   /**

@@ -42,7 +42,7 @@ export type CommitStage =
   | { readonly name: 'dispatching' }
   /** Turns the shard's notices on or off, or reads again after lost notices. */
   | { readonly name: 'watching' }
-  /** Moves the promises that cannot start soon to the shard's backlog. */
+  /** Moves the promises that cannot start now to the shard's backlog. */
   | { readonly name: 'enqueuing' }
   /** Runs the user's machine without its plain actions. */
   | { readonly name: 'stepping'; readonly attempt: Attempt }

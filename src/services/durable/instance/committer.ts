@@ -6,7 +6,10 @@
 import {
   type COMMIT,
   HAND_OVER,
+  isBacklog,
   machineOf,
+  QUEUED_COMMIT,
+  type QueuePlace,
   READ,
   RESERVE,
   type ReplyOf,
@@ -23,7 +26,7 @@ import {
   loadFailure,
 } from '../instance-errors.js';
 import type { JobHost } from '../jobs/job-runner.js';
-import { hasValidLock, stateOf } from '../record/header.js';
+import { hasValidLock, runnable, stateOf } from '../record/header.js';
 import { Batch } from './batch.js';
 import {
   type Call,
@@ -142,6 +145,11 @@ export class Committer {
     const { link, latestTree } = this.#state;
     const { term } = link;
     const renews = commit.jobs !== 'none';
+    const place = this.#placeOf(batch, commit);
+    const send = (): void => {
+      if (place) link.request(QUEUED_COMMIT, { ...commit, ...place }, replied, renews);
+      else link.request(dialectOf(this.#host.ports).commit, commit, replied, renews);
+    };
     let mayResend = onTimeout === 'resend';
     let wasResent = false;
     const replied = (reply: ReplyOf<typeof COMMIT> | ConclaveError): void => {
@@ -151,14 +159,22 @@ export class Committer {
       if (isUnknown && mayResend) {
         mayResend = !this.#host.isClosed;
         wasResent = true;
-        link.request(dialectOf(this.#host.ports).commit, commit, replied, renews);
+        send();
         return;
       }
+      if (place && isBacklog(place.backlog))
+        this.#host.feeder.changed(link, commit.jobs === 'new' ? place.backlog : undefined);
       // Until this reply, an async action reads the outcome of its own step.
       if (batch.draft.mode === 'run') batch.draft.tree?.follow(latestTree);
       this.#raise(this.#outcomeOf(commit, reply, { term, wasResent }));
     };
-    link.request(dialectOf(this.#host.ports).commit, commit, replied, renews);
+    send();
+  }
+
+  /** Jobs that this host runs already need no place in a backlog. */
+  #placeOf({ draft, header }: Batch, { jobs }: Commit): QueuePlace | undefined {
+    if (jobs === 'none' || (jobs === 'kept' && this.#state.jobs?.isOwner)) return undefined;
+    return this.#host.placement.placeOf(runnable(draft.tree?.jobs ?? [], header), jobs);
   }
 
   #outcomeOf(

@@ -3,8 +3,9 @@
  * `commit-stages.ts`. The calls that arrive during one commit share the next commit.
  */
 
-import { ENQUEUE, type View, WATCH } from '../../../../actors/durable/protocol.js';
+import { ENQUEUE, REQUEUE, type View, WATCH } from '../../../../actors/durable/protocol.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { dialectOf } from '../dialect.js';
 import { about, closedError } from '../instance-errors.js';
 import type { JobHost } from '../jobs/job-runner.js';
 import type { Tenant, Update } from '../link/shard-link.js';
@@ -126,13 +127,14 @@ export class Instance implements Tenant {
     const isTenant = wanted === 'on' || jobs?.isOwner;
     if (isTenant) link.tenants.add(this);
     else link.tenants.delete(this);
+    const backlog = notices === wanted ? jobs?.releaseSurplus() : undefined;
     if (notices !== wanted) this.#raise({ type: 'watchNeeded' });
+    else if (backlog !== undefined) this.#raise({ type: 'jobsReleased', backlog });
     else if (this.#calls.waiting.length > 0) {
       this.#calls.start();
       this.#raise({ type: 'callsStarted' });
     } else {
-      const backlog = jobs?.releaseSurplus();
-      this.#raise(backlog ? { type: 'jobsReleased', backlog } : { type: 'queueEmpty' });
+      this.#raise({ type: 'queueEmpty' });
       if (!isTenant) this.#host.idle(this);
     }
   }
@@ -184,7 +186,10 @@ export class Instance implements Tenant {
     const state = this.#state;
     const { term } = state.link;
     const request = { host: this.#host.name, key: this.key, expected: state.view.version, backlog };
-    state.link.request(ENQUEUE, request, (view) => {
+    const operation = dialectOf(this.#host.ports).queuesJobs ? REQUEUE : ENQUEUE;
+    this.#host.feeder.changed(state.link, backlog);
+    state.link.request(operation, request, (view) => {
+      this.#host.feeder.changed(state.link, backlog);
       if (view instanceof ConclaveError) state.notices = 'stale';
       else state.adopt(view, term, [backlog]);
       this.#raise({ type: 'done' });

@@ -1,89 +1,224 @@
-/** Fills one `JobQueue` from the shards' backlogs, starting with the shard of the oldest job. */
+/**
+ * Takes the oldest instances for which this host has capacity from the backlogs of all shards. Each
+ * _round_ reads the shards whose backlogs may have changed, and then dequeues in the merged order.
+ */
 
 import { isCaller } from '../../../../actors/client-address.js';
-import { DEQUEUE, READ_BACKLOGS, type ReplyOf } from '../../../../actors/durable/protocol.js';
+import {
+  DEQUEUE,
+  namesInBacklog,
+  READ_BACKLOGS,
+  READ_WAITING,
+} from '../../../../actors/durable/protocol.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { dialectOf } from '../dialect.js';
 import type { LinkOwner, ShardLink } from '../link/shard-link.js';
 import type { JobQueue } from './job-queue.js';
 
+/** An instance in a backlog. */
+interface Waiting {
+  readonly link: ShardLink;
+  readonly backlog: string;
+  readonly unixMicros: number;
+}
+
+interface Round {
+  /** A heartbeat has passed since the round began. The next one abandons the round. */
+  isSlow: boolean;
+}
+
+type Done = () => void;
+
+/** @internal */
 export class BacklogFeeder {
   readonly #host: LinkOwner;
-  readonly #queue: JobQueue;
-  /** For each shard with a backlog, when its oldest job began to wait, by the local clock. */
-  readonly #oldestMs = new Map<ShardLink, number>();
-  /** The shards with a `READ_BACKLOGS` in flight. */
-  readonly #polling = new Set<ShardLink>();
-  /** The `DEQUEUE` whose jobs are not in the queue yet. */
-  #claim: { isSlow: boolean } | undefined;
+  readonly #queues: readonly JobQueue[];
+  /** The oldest waiting instances of each shard that has any, as of its last read. */
+  readonly #waiting = new Map<ShardLink, readonly Waiting[]>();
+  /** The shards whose backlogs may have changed since their last read. */
+  readonly #stale = new Set<ShardLink>();
+  /** The shards with a request in flight. Later rounds do not wait for them. */
+  readonly #busy = new Set<ShardLink>();
+  #round: Round | undefined;
+  #isScheduled = false;
 
-  constructor(host: LinkOwner, queue: JobQueue) {
+  constructor(host: LinkOwner, queues: readonly JobQueue[]) {
     this.#host = host;
-    this.#queue = queue;
-    queue.onRelease = () => this.#feedSoon();
+    this.#queues = isCaller(host.name) ? [] : queues;
+    for (const queue of queues) queue.onRelease = () => this.#feedSoon();
   }
 
   heartbeat(): void {
-    const { ports, name } = this.#host;
-    if (!dialectOf(ports).hasBacklogs || isCaller(name)) return;
-    this.#queue.heartbeat();
-    if (!ports.isOnlyProcess?.()) this.#queue.giveBackSurplus();
+    const { ports } = this.#host;
+    if (!this.#isNeeded) return;
+    if (!ports.isOnlyProcess?.()) for (const queue of this.#queues) queue.giveBackWaiting();
     // An unavailable shard must not hold up the backlogs of the other shards.
-    if (this.#claim?.isSlow) this.#claim = undefined;
-    else if (this.#claim) this.#claim.isSlow = true;
-    for (let shard = 0; shard < ports.shards; shard++) {
-      const link = this.#host.link(shard);
-      if (this.#polling.has(link)) continue;
-      this.#polling.add(link);
-      link.request(READ_BACKLOGS, { machines: this.#host.claimedQueues(link) }, (reply) => {
-        this.#polling.delete(link);
-        this.#noteOldest(link, reply instanceof ConclaveError ? [] : reply);
-        // The lease shows that the backlog has a worker. A link with tenants renews it anyway.
-        if (this.#oldestMs.has(link) && link.tenants.size === 0) link.sync();
-        this.#feedSoon();
+    if (this.#round?.isSlow) this.#round = undefined;
+    else if (this.#round) this.#round.isSlow = true;
+    // The lease shows that the backlog has a worker. A link with tenants renews it anyway.
+    for (const link of this.#waiting.keys()) if (link.tenants.size === 0) link.sync();
+    for (let shard = 0; shard < ports.shards; shard++) this.#stale.add(this.#host.link(shard));
+    this.#feed();
+  }
+
+  /** The shard may have queued an instance. `backlog` is known if this host has queued it. */
+  changed(link: ShardLink, backlog?: string): void {
+    if (!this.#isNeeded) return;
+    const known = this.#waiting.get(link) ?? [];
+    // Until the next read, this entry only keeps new jobs from overtaking the instance.
+    if (backlog !== undefined && !known.some((it) => it.backlog === backlog)) {
+      this.#waiting.set(link, [...known, { link, backlog, unixMicros: Infinity }]);
+    }
+    this.#stale.add(link);
+    this.#feedSoon();
+  }
+
+  /** Whether each of these limits has a free slot that no waiting instance could use now. */
+  admits(queues: readonly JobQueue[]): boolean {
+    if (queues.some(({ freeSlots }) => freeSlots === 0)) return false;
+    const free = this.#freeSlots();
+    return ![...this.#waiting.values()].flat().some(({ backlog }) => {
+      const names = namesInBacklog(backlog);
+      return names.every((it) => free.get(it)) && queues.some(({ name }) => names.includes(name));
+    });
+  }
+
+  get #isNeeded(): boolean {
+    return this.#queues.length > 0 && dialectOf(this.#host.ports).hasBacklogs;
+  }
+
+  #freeSlots(): Map<string, number> {
+    return new Map(this.#queues.map(({ name, freeSlots }) => [name, freeSlots]));
+  }
+
+  #feedSoon(): void {
+    if (this.#isScheduled || this.#round || this.#waiting.size + this.#stale.size === 0) return;
+    this.#isScheduled = true;
+    this.#host.ports.loop.gather(() => {
+      this.#isScheduled = false;
+      if (this.#queues.some(({ freeSlots }) => freeSlots > 0)) this.#feed();
+    });
+  }
+
+  #feed(): void {
+    if (this.#host.isClosed || this.#round !== undefined) return;
+    const round = { isSlow: false };
+    this.#round = round;
+    this.#readStale(round, () => {
+      const seen = [...this.#waiting.values()].flat().map(({ unixMicros }) => unixMicros);
+      const seenMicros = seen.filter(Number.isFinite).reduce((a, b) => Math.max(a, b), 0);
+      // During those reads, another shard may have queued an instance that is older than they show.
+      this.#readStale(round, () => {
+        const chosen = this.#choose(seenMicros);
+        const links = [...new Set(chosen.map(({ link }) => link))];
+        const dequeue = (link: ShardLink, done: Done): void => this.#dequeue(link, chosen, done);
+        this.#forEach(round, links, dequeue, () => this.#endRound());
+      });
+    });
+  }
+
+  #endRound(): void {
+    this.#round = undefined;
+    const hasStale = [...this.#stale].some((it) => !this.#busy.has(it));
+    if (hasStale || this.#choose(Number.MAX_VALUE).length > 0) this.#feedSoon();
+  }
+
+  /** The oldest instances that have a free slot under each of their limits. */
+  #choose(untilMicros: number): readonly Waiting[] {
+    const free = this.#freeSlots();
+    const chosen: Waiting[] = [];
+    const all = [...this.#waiting.values()].flat().filter((it) => it.unixMicros <= untilMicros);
+    for (const it of all.sort((a, b) => a.unixMicros - b.unixMicros)) {
+      if (chosen.length === this.#host.freeCapacity) break;
+      const names = namesInBacklog(it.backlog);
+      if (this.#busy.has(it.link) || !names.every((name) => free.get(name))) continue;
+      for (const name of names) free.set(name, (free.get(name) as number) - 1);
+      chosen.push(it);
+    }
+    return chosen;
+  }
+
+  /** Runs a request in each of the shards. It calls `done` unless the round is abandoned. */
+  #forEach(
+    round: Round,
+    links: readonly ShardLink[],
+    request: (link: ShardLink, done: Done) => void,
+    done: Done,
+  ): void {
+    if (links.length === 0) done();
+    let left = links.length;
+    for (const link of links) this.#busy.add(link);
+    for (const link of links) {
+      request(link, () => {
+        this.#busy.delete(link);
+        if (this.#round !== round) this.#feedSoon();
+        else if (--left === 0 && !this.#host.isClosed) done();
       });
     }
   }
 
-  #noteOldest(link: ShardLink, heads: ReplyOf<typeof READ_BACKLOGS>): void {
-    const oldest = heads.find(({ backlog }) => backlog === this.#queue.backlog);
-    if (oldest === undefined) this.#oldestMs.delete(link);
-    else this.#oldestMs.set(link, this.#host.ports.loop.elapsedMs() - oldest.ageMicros / 1000);
+  #readStale(round: Round, done: Done): void {
+    const links = [...this.#stale].filter((it) => !this.#busy.has(it));
+    this.#forEach(round, links, (link, isRead) => this.#read(link, isRead), done);
   }
 
-  #feedSoon(): void {
-    if (this.#oldestMs.size > 0) this.#host.ports.loop.gather(() => this.#feed());
-  }
-
-  #feed(): void {
-    const { name: host, leaseMs, freeCapacity, isClosed, ports } = this.#host;
-    const { backlog, demand } = this.#queue;
-    const claimsMax = Math.min(demand, freeCapacity);
-    if (isClosed || this.#claim !== undefined || claimsMax <= 0) return;
-    const [link] = [...this.#oldestMs].sort((a, b) => a[1] - b[1])[0] ?? [];
-    if (link === undefined) return;
-    const claim = { isSlow: false };
-    this.#claim = claim;
-    this.#oldestMs.delete(link);
+  #read(link: ShardLink, done: Done): void {
+    const { ports } = this.#host;
     const machines = this.#host.claimedQueues(link);
-    const request = { host, leaseMicros: 1000 * leaseMs, machines, backlog, claimsMax };
-    const finish = (): void => {
-      if (this.#claim === claim) this.#claim = undefined;
-      this.#feed();
+    this.#stale.delete(link);
+    const found = (waiting: readonly Waiting[]): void => {
+      const unread = this.#stale.has(link) ? (this.#waiting.get(link) ?? []) : [];
+      const all = [...waiting, ...unread.filter(({ unixMicros }) => unixMicros === Infinity)];
+      if (all.length > 0) this.#waiting.set(link, all);
+      else this.#waiting.delete(link);
+      done();
     };
-    const { term } = link;
-    link.request(DEQUEUE, request, (reply) => {
-      const { claims, heads } = reply instanceof ConclaveError ? { claims: [], heads: [] } : reply;
-      this.#noteOldest(link, heads);
-      // The notices go first, because they have the jobs' events. A failed request may have some.
-      link.fetchNotices(() => {
-        if (this.#host.isClosed) return;
-        for (const view of claims) {
-          this.#host.update({ view, term, cause: 'notice', events: [backlog] });
-        }
-        // By then, the instances have added their jobs to the queue.
-        ports.loop.gather(finish);
+    if (!dialectOf(ports).queuesJobs) {
+      link.request(READ_BACKLOGS, { machines }, (reply) => {
+        const nowMicros = 1000 * ports.loop.unixMs();
+        const heads = reply instanceof ConclaveError ? [] : reply;
+        found(heads.map((it) => ({ link, ...it, unixMicros: nowMicros - it.ageMicros })));
       });
+      return;
+    }
+    const limit = Math.max(...this.#queues.map(({ capacity }) => capacity));
+    link.request(READ_WAITING, { machines, limit }, (reply) => {
+      const backlogs = reply instanceof ConclaveError ? [] : reply;
+      found(
+        backlogs.flatMap(({ backlog, unixMicros: all }) => {
+          return all.map((unixMicros) => ({ link, backlog, unixMicros }));
+        }),
+      );
     });
+  }
+
+  #dequeue(link: ShardLink, chosen: readonly Waiting[], done: Done): void {
+    const { name: host, leaseMs, ports } = this.#host;
+    const { term } = link;
+    const counts = new Map<string, { claimsMax: number }>();
+    for (const it of chosen) {
+      if (it.link === link) getOrAdd(counts, it.backlog, () => ({ claimsMax: 0 })).claimsMax++;
+    }
+    let left = counts.size;
+    for (const [backlog, { claimsMax }] of counts) {
+      const machines = this.#host.claimedQueues(link);
+      const request = { host, leaseMicros: 1000 * leaseMs, machines, backlog, claimsMax };
+      link.request(DEQUEUE, request, (reply) => {
+        // The notices go first, because they have the jobs' events. A failed request may have some.
+        link.fetchNotices(() => {
+          if (this.#host.isClosed) return;
+          const hasFailed = reply instanceof ConclaveError;
+          // After a failure, the shard waits for its next hint or heartbeat.
+          if (hasFailed) this.#waiting.delete(link);
+          else this.#stale.add(link);
+          for (const view of hasFailed ? [] : reply.claims) {
+            this.#host.update({ view, term, cause: 'notice', events: [backlog] });
+          }
+          // By then, the instances have added their jobs to the queues.
+          if (--left === 0) ports.loop.gather(done);
+        });
+      });
+    }
   }
 }

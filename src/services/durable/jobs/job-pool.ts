@@ -7,7 +7,7 @@ import { JobQueue, type Waiter } from './job-queue.js';
 export interface PooledJob extends RunningJob {
   readonly attempt: number;
   /** Undefined unless the job is a promise with a limit. */
-  readonly backlog: string | undefined;
+  readonly limitName: string | undefined;
   /** False for a callback, and for a promise that waits for its turn. */
   isRunningPromise(): boolean;
 }
@@ -42,22 +42,26 @@ export class JobPool {
     return this.#onDrained !== undefined;
   }
 
+  /** Undefined unless the job is a promise with a limit. */
+  queueOf(job: Job): JobQueue | undefined {
+    return optionOf(this.#limits, job);
+  }
+
   start(job: Job, checkLease: () => void, waiter: Waiter): PooledJob {
-    const { isPromise, src, idempotencyKey } = job;
-    const name = src.startsWith('xstate.') ? job.logic : src;
-    const attempt = new Attempt(this.#ports, job, isPromise ? this.#policies.get(name) : undefined);
+    const { isPromise, idempotencyKey } = job;
+    const attempt = new Attempt(this.#ports, job, optionOf(this.#policies, job));
     const start = (): void => {
       if (isPromise && this.isDraining) return;
       if (isPromise) this.#promises.add(job);
       attempt.start(checkLease);
     };
-    const limit = isPromise ? this.#limits.get(name) : undefined;
+    const limit = this.queueOf(job);
     const release = limit?.acquire(waiter, start);
     if (release === undefined) start();
     else this.#releases.set(idempotencyKey, () => attempt.isSettled && release());
     return {
       attempt: job.attempt,
-      backlog: limit?.backlog,
+      limitName: limit?.name,
       isRunningPromise: () => this.#promises.has(job),
       send: (event) => attempt.send(event),
       stop: (reason) => {
@@ -84,4 +88,12 @@ export class JobPool {
   #reportDrained(): void {
     if (this.#promises.size === 0) for (const done of this.#onDrained?.splice(0) ?? []) done();
   }
+}
+
+/** An inline promise is found by its logic, and any other by its name. */
+function optionOf<T>(
+  options: ReadonlyMap<unknown, T>,
+  { isPromise, src, logic }: Job,
+): T | undefined {
+  return isPromise ? options.get(src.startsWith('xstate.') ? logic : src) : undefined;
 }

@@ -4,11 +4,14 @@
  * the process survives.
  */
 
+import { backlogOf } from '../../../../actors/durable/protocol.js';
 import type { RecordHeader } from '../../../../machines/durable/header.js';
 import { type Job, type LocalEvent, SHUTDOWN } from '../definition.js';
 import { dialectOf } from '../dialect.js';
 import type { LinkOwner } from '../link/shard-link.js';
 import { isOnProbation, runnable } from '../record/header.js';
+import type { BacklogFeeder } from './backlog-feeder.js';
+import type { JobPlacement } from './job-placement.js';
 import type { JobPool, PooledJob } from './job-pool.js';
 import type { Candidate, Probation, Probations } from './probations.js';
 
@@ -18,6 +21,8 @@ const WAITING_EVENTS_MAX = 1_000;
 export interface JobHost extends LinkOwner {
   readonly probations: Probations;
   readonly pool: JobPool;
+  readonly placement: JobPlacement;
+  readonly feeder: BacklogFeeder;
 }
 
 /** The parts of an instance that its jobs use. Its `refresh` calls `reconcile`. */
@@ -30,6 +35,8 @@ export class JobRunner {
   isFromBacklog = false;
   /** Whether the pool has asked to move the jobs to a backlog. */
   #isSurplus = false;
+  /** The backlog in which the jobs must wait, because it is not their turn. None has started. */
+  #awaited: string | undefined;
   /** A `successor` owns jobs that ran before, and may start them only on probation. */
   #role: 'none' | 'successor' | 'owner' = 'none';
   #probation: Probation | undefined;
@@ -114,9 +121,12 @@ export class JobRunner {
     if (this.isOwner && this.#probation?.status === 'running') this.#probation.hasOwner = true;
     const isWaiting = this.#role === 'successor';
     this.#waitingEvents = isWaiting ? undelivered.slice(0, WAITING_EVENTS_MAX) : [];
+    const mayWait = this.#isMovable && this.#jobs.size === 0 && !this.isFromBacklog;
+    this.#awaited = mayWait ? this.#host.placement.backlogToAwait(missing) : undefined;
+    if (this.#awaited !== undefined) return;
     for (const job of missing) {
       if (this.#role !== 'owner' || this.#host.isClosed) return;
-      const waiter = { isFromBacklog: this.isFromBacklog, giveBack: () => this.#giveBack() };
+      const waiter = { giveBack: () => this.#giveBack() };
       const pooled = this.#host.pool.start(job, this.#instance.checkLease, waiter);
       this.#jobs.set(job.idempotencyKey, pooled);
     }
@@ -133,20 +143,29 @@ export class JobRunner {
 
   /** If the jobs should move to a backlog now, releases them and returns its name. */
   releaseSurplus(): string | undefined {
-    const backlog = this.#isSurplus ? this.#backlog : undefined;
+    const awaited = this.#isMovable ? this.#awaited : undefined;
+    const backlog = this.#isSurplus ? (awaited ?? this.#backlog) : awaited;
     this.#isSurplus = false;
+    this.#awaited = undefined;
     if (backlog !== undefined) this.release();
     return backlog;
   }
 
-  /** The jobs have one owner, so they can move only if all of them wait for the same limit. */
+  get #isMovable(): boolean {
+    return this.#role === 'owner' && this.#status === 'ended';
+  }
+
+  /** The jobs have one owner, so they can move only if all of them wait for their limits. */
   get #backlog(): string | undefined {
-    if (this.#role !== 'owner' || this.#status !== 'ended') return undefined;
-    const [first] = this.#jobs.values();
-    for (const job of this.#jobs.values()) {
-      if (job.backlog !== first?.backlog || job.isRunningPromise()) return undefined;
+    const names = new Set<string>();
+    for (const { limitName, isRunningPromise } of this.#jobs.values()) {
+      if (limitName === undefined || isRunningPromise()) return undefined;
+      names.add(limitName);
     }
-    return first?.backlog;
+    const namesMax = dialectOf(this.#host.ports).queuesJobs ? Infinity : 1;
+    return this.#isMovable && names.size > 0 && names.size <= namesMax
+      ? backlogOf(names)
+      : undefined;
   }
 
   #giveBack(): boolean {

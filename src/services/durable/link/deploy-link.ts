@@ -10,8 +10,10 @@ import {
   ENQUEUE,
   type Operation,
   OVERDUE,
+  QUEUED_COMMIT,
   READ,
   READ_DEPLOYS,
+  REQUEUE,
   RESERVE,
   type ReplyOf,
   type RequestOf,
@@ -58,6 +60,8 @@ const FENCED = new Set<unknown>([
   WATCH,
   RESERVE,
   ENQUEUE,
+  REQUEUE,
+  QUEUED_COMMIT,
 ]);
 /** The shard counts from the arrival of a hand-over, so it measures a little less than a lease. */
 const OVERDUE_SHARE = 0.8;
@@ -132,7 +136,9 @@ export class DeployLink {
       this.#transmit(operation, request, undefined, done as Done<Reply | typeof STALE>, renews);
       return;
     }
-    const commit = operation.code === TRACKED_COMMIT.code ? (request as Commit) : undefined;
+    const isCommit =
+      operation.code === TRACKED_COMMIT.code || operation.code === QUEUED_COMMIT.code;
+    const commit = isCommit ? (request as Commit) : undefined;
     const resume = (error: ConclaveError | undefined): void => {
       if (error === undefined) this.request(operation, request, done, renews, generation);
       else done(error);

@@ -1,13 +1,15 @@
 /** Workers share the promises that wait for `concurrency`. */
 import { test } from 'tap';
-import { CLUSTER_VERSION_3 } from '../../../../actors/cluster-version.js';
+import { clientAddress } from '../../../../actors/client-address.js';
+import { CLUSTER_VERSION_3, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import {
   BACKLOG,
   DEQUEUE,
-  ENQUEUE,
   encodeRequest,
   LIST_OWNED,
   OVERDUE,
+  READ_WAITING,
+  REQUEUE,
   shardOf,
   TRACKED_SYNC,
 } from '../../../../actors/durable/protocol.js';
@@ -24,13 +26,19 @@ import { TestCluster, type TestProcess } from '../test-cluster.js';
 
 const HOUR_MS = 3_600_000;
 const SHARDS = 3;
+const CALLER = clientAddress('caller', 'web');
+const RELEASE_0_4 = { clusterVersion: () => CLUSTER_VERSION_4 };
 
 /** The input of a video is the time that it takes to render. */
 function studio() {
   const cluster = new TestCluster(SHARDS);
   const mail = new Jobs();
   const started: string[] = [];
-  const worker = (concurrency: Record<string, number> = { render: 2 }) => {
+  const worker = (
+    concurrency: Record<string, number> = { render: 2 },
+    address = 'test',
+    ports = {},
+  ) => {
     const ran: string[] = [];
     const render = untyped.fromPromise(({ input: { id, ms } }: Untyped) => {
       for (const it of [ran, started]) it.push(id);
@@ -49,7 +57,7 @@ function studio() {
         late: {},
       },
     });
-    const process: TestProcess = cluster.start(video, { concurrency });
+    const process: TestProcess = cluster.start(video, { concurrency }, address, ports);
     const upload = async (count: number, ms: number): Promise<void> => {
       for (let id = 0; id < count; id++) {
         await process.create(`${id}`, ms);
@@ -81,6 +89,86 @@ test('a worker holds no long job that it cannot start, and takes the oldest one 
   t.equal(first.backend.host.usage.activeInstances, 1);
   await cluster.advance(20_000);
   t.equal(started.join(''), '01234567');
+});
+
+test('one worker runs the jobs of all shards in the order of their creation', async (t) => {
+  for (const [creator, render] of [
+    ['worker', 1],
+    ['worker', 3],
+    ['caller', 1],
+    ['caller', 3],
+  ] as const) {
+    const { cluster, started, worker } = studio();
+    const first = worker({ render });
+    const process = creator === 'worker' ? first : worker({}, CALLER);
+    const ids = Array.from({ length: 60 }, (_, at) => `video ${(at * 37) % 60}`);
+    for (const [at, id] of ids.entries()) {
+      await process.create(id, 50 + at);
+      // Some instances are created in the same millisecond, and the queue runs empty once.
+      if (at % 4 === 3) await cluster.advance(at === 31 ? LEASE_MS : 30);
+      if (at % 10 === 9) await process.get(ids[at - 1] as string).send({ type: 'ping' });
+    }
+    cluster.store.move(1);
+    await cluster.advance(LEASE_MS);
+    t.same(started, ids, `created by the ${creator}, ${render} at a time`);
+  }
+});
+
+test('a worker takes no job that it cannot start, not even for a moment', async (t) => {
+  const { cluster, worker } = studio();
+  const first = worker({ render: 1 });
+  const codes = new Set<number>();
+  loseRequests(first, 'request', (code) => !codes.add(code));
+  await worker({}, CALLER).upload(10, HOUR_MS);
+  await cluster.advance(LEASE_MS);
+  t.same([first.ran, first.backend.host.usage.activeInstances], [['0'], 1]);
+  t.notOk(codes.has(REQUEUE.code));
+});
+
+test('workers share the instances that need two limits, and pass those that lack one', async (t) => {
+  const cluster = new TestCluster(SHARDS);
+  const states = (src: string) => ({
+    initial: 'on',
+    states: { on: { invoke: { src, onDone: 'off' } }, off: {} },
+  });
+  const start = (address: string) => {
+    const ran: string[] = [];
+    const job = (name: string, ms: number) =>
+      untyped.fromPromise(({ self }: Untyped) => {
+        ran.push(`${name} ${self._parent.id}`);
+        return new Promise<void>((done) => process.backend.host.ports.loop.after(ms, done));
+      });
+    const actors = { encode: job('encode', 100), caption: job('caption', 60_000) };
+    const machineOf = (...names: string[]) => {
+      const regions = Object.fromEntries(names.map((it) => [it, states(it)]));
+      return untyped.createMachine({ type: 'parallel', states: regions }, { actors });
+    };
+    const machines = { m: machineOf('encode', 'caption'), silent: machineOf('encode') };
+    const concurrency = address === CALLER ? {} : { encode: 1, caption: 1 };
+    const process: TestProcess = cluster.start(machines.m, { machines, concurrency }, address);
+    return { ...process, ran };
+  };
+  const [caller, first] = [start(CALLER), start('first')];
+  for (const id of '123') await caller.create(id);
+  await caller.create('4', undefined, 'silent');
+  await cluster.advance(LEASE_MS);
+  t.same(first.ran, ['encode 1', 'caption 1', 'encode 4']);
+  const others = [start('second'), start('third')];
+  await cluster.advance(LEASE_MS);
+  const ran = others.map((it) => String(it.ran));
+  t.same(ran.sort(), ['encode 2,caption 2', 'encode 3,caption 3']);
+});
+
+test('workers share a backlog in a cluster of release 0.4.0, and with its callers', async (t) => {
+  for (const ports of [RELEASE_0_4, {}]) {
+    const { cluster, started, worker } = studio();
+    const first = worker({ render: 1 }, 'test', ports);
+    await worker({}, CALLER, RELEASE_0_4).upload(10, 3_000);
+    await cluster.advance(2 * HEARTBEAT_MS);
+    const second = worker({ render: 1 }, 'test', ports);
+    await cluster.advance(20_000);
+    t.same([started.length, first.ran.length > 3, second.ran.length > 3], [10, true, true]);
+  }
 });
 
 test('a backlog delays neither the timers nor the other jobs of its instances', async (t) => {
@@ -158,13 +246,14 @@ test('an unavailable shard does not hold up the backlogs of the other shards', a
 });
 
 test('a lost request or reply neither loses nor repeats a job', async (t) => {
-  for (const { code } of [ENQUEUE, DEQUEUE]) {
+  for (const { code } of [REQUEUE, DEQUEUE, READ_WAITING]) {
     for (const lost of ['request', 'reply'] as const) {
       const { cluster, started, worker } = studio();
       const first = worker();
       let left = 2;
       loseRequests(first, lost, (it) => it === code && left-- > 0);
-      await first.upload(6, 3_000);
+      // A caller of release 0.4.0 queues nothing, so the worker must.
+      await worker({}, CALLER, RELEASE_0_4).upload(6, 3_000);
       await cluster.advance(20_000);
       t.same([started.sort().join(''), left <= 0], ['012345', true], `${code} ${lost}`);
     }

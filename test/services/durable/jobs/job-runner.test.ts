@@ -227,8 +227,8 @@ test("a job's subscription to a sibling reports each change and the end", async 
 /** Runs the steps of a script on one callback. Returns the job's events and the stored phases. */
 async function logOf(script: string): Promise<string> {
   const cluster = new TestCluster();
-  const { ports, pool, probations } = cluster.start(createMachine({})).backend.host;
-  const host: Untyped = { ports, pool, probations, isClosed: false };
+  const { ports, pool, placement, probations } = cluster.start(createMachine({})).backend.host;
+  const host: Untyped = { ports, pool, placement, probations, isClosed: false };
   const log: string[] = [];
   const start = () => {
     log.push('start');

@@ -18,7 +18,9 @@ const COMMANDS = 300;
 const PACE_MICROS = 20_000;
 const SHARDS = 3;
 const MACHINE = 'order';
-const MACHINES = [MACHINE, protocol.HANDED_OVER + MACHINE];
+const BACKLOGS = [['encode'], ['caption', 'encode'], ['mail']].map(protocol.backlogOf);
+const LIMITS = [protocol.PULLS_JOBS, ...['caption', 'encode'].map((it) => protocol.BACKLOG + it)];
+const MACHINES = [MACHINE, protocol.HANDED_OVER + MACHINE, ...LIMITS];
 const KEYS = ['a', 'b', 'c', 'd'].map((id) => protocol.keyOf(MACHINE, id));
 const HOSTS = ['p1 x', 'p2 y', `${clientAddress('caller', 'p3')} z`];
 const RECORD_HEADERS = ['', '', HEADERS.open, HEADERS.open, ...Object.values(HEADERS)];
@@ -43,9 +45,10 @@ export class DurableShardWorkload {
   readonly #sim: Simulation;
   readonly #random: Prng;
   readonly #checker: RestoreChecker;
-  /** The numbers of commands after which the hosts use cluster versions 3 and 4. */
+  /** The numbers of commands after which the hosts use cluster versions 3, 4 and 5. */
   readonly #version3From: number;
   readonly #version4From: number;
+  readonly #version5From: number;
   #count = 0;
   #delivered = 0;
 
@@ -54,6 +57,7 @@ export class DurableShardWorkload {
     this.#random = sim.stream('durable-shard');
     this.#version3From = this.#random.below(COMMANDS / 4);
     this.#version4From = this.#version3From + this.#random.below(COMMANDS / 2);
+    this.#version5From = this.#version4From + this.#random.below(COMMANDS / 4);
     this.#checker = new RestoreChecker(sim, 'a durable shard', {
       machine: (notify) => new DurableMachine(0, notify),
       sessions: () => new Sessions(0),
@@ -98,8 +102,28 @@ export class DurableShardWorkload {
       const keepsJobs = random.bernoulli(1, 2);
       return encodeRequest(protocol.HAND_OVER, { ...commit, keepsJobs }, revision);
     }
+    if (this.#count >= this.#version5From && random.bernoulli(1, 2)) {
+      return this.#version5Command(caller, commit, revision);
+    }
     if (isTracked) return encodeRequest(protocol.TRACKED_COMMIT, commit, revision);
     return encodeRequest(protocol.COMMIT, commit);
+  }
+
+  #version5Command(
+    caller: Caller,
+    commit: protocol.RequestOf<typeof protocol.TRACKED_COMMIT>,
+    revision: number | undefined,
+  ): Uint8Array {
+    const random = this.#random;
+    const backlog = random.pick(BACKLOGS);
+    const roll = random.below(12);
+    if (roll === 0) return encodeRequest(protocol.ROLL_CALL, {});
+    if (roll === 1) return encodeRequest(protocol.ROLL_BACK, this.#announcement(caller));
+    if (roll < 4) return encodeRequest(protocol.REQUEUE, { ...commit, backlog }, revision);
+    if (roll < 6) return encodeRequest(protocol.DEQUEUE, { ...this.#sync(caller), backlog });
+    const unixMicros = this.#sim.now + this.#delay();
+    const place = { backlog: random.pick([backlog, backlog, protocol.UNSTARTED, '']), unixMicros };
+    return encodeRequest(protocol.QUEUED_COMMIT, { ...commit, ...place }, revision);
   }
 
   #commit(caller: Caller): protocol.RequestOf<typeof protocol.TRACKED_COMMIT> {
@@ -171,6 +195,8 @@ export class DurableShardWorkload {
       () => encodeRequest(protocol.LIST, { ...request, states: [], cursor: 0 }),
       () => encodeRequest(protocol.PEEK, { destination, next: 0 }),
       () => encodeRequest(protocol.READ_DEPLOYS, this.#announcement(caller)),
+      () => encodeRequest(protocol.READ_WAITING, request),
+      () => encodeRequest(protocol.LIST_DEPLOYS, { sinceMicros: 0 }),
     ];
     return this.#random.pick(queries)();
   }
