@@ -4,6 +4,7 @@ import { t as file, test } from 'tap';
 import * as current from '../../src/entry/durable.js';
 import { note, outcomeOf, untyped } from '../services/durable/fixtures.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
+import { conclave } from '../tools/cli/child.js';
 import { previousRelease, skip } from './previous-release.js';
 
 file.setTimeout(0);
@@ -68,6 +69,11 @@ test('upgrade: durable clients of 0.4.0 work until a deploy changes a step', {
     t.same((await ref?.getSnapshot())?.context, { count: 1, notes: ['charged'] });
   }
   t.same(errors, []);
+  const { stdout } = await conclave(['instances', 'deploys', 'order', '--servers', `${servers}`]);
+  t.match(
+    stdout,
+    /^machine .*\norder +\S+ +1 +current +.* ago +(1 worker, 2 callers|2 callers, 1 worker)\n$/,
+  );
 
   await using edited = await connect(current, order({ cancel: 'done' }));
   await edited.create('order', 'edited');

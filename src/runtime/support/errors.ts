@@ -44,7 +44,7 @@ export const ERROR_CODES = {
   EVENT_IGNORED: 'A strict send takes no transition, or a failed durable instance ignores a send.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
-  INCOMPATIBLE: 'A stored instance does not fit the machine, or this process is outdated.',
+  INCOMPATIBLE: 'A stored instance does not fit the machine, or a later deploy keeps it.',
   FINISHED: 'The durable instance finished without reaching the awaited state.',
   LIMIT: 'A limit was reached. The call had no effect, unless only its reply was too large.',
   CURSOR_EXPIRED: 'A watch cannot continue without a gap. Watch again without a cursor.',

@@ -141,7 +141,7 @@ export function eventSetAside(key: string, type: string): ConclaveError {
 }
 
 export function deliveryRefused(key: string, type: string): ConclaveError {
-  const problem = `${key} keeps the event '${type}' aside, because no state handles it`;
+  const problem = `${key} keeps the event '${type}' aside, because its state does not handle it`;
   return instanceError(key, 'REFUSED', `${problem}; ${SET_ASIDE_ADVICE}`);
 }
 

@@ -74,3 +74,30 @@ test('a fired timer does not stand for a new one that ends the state', async (t)
   const next = await deploy(cluster, order({ 5000: 'expired' }));
   t.equal(await outcomeOf(next.get('1').getSnapshot()), 'INCOMPATIBLE');
 });
+
+test('delays whose numbers overlap keep their transitions in both deploys', async (t) => {
+  const cluster = new TestCluster();
+  const machine = (a: number, b: number) => order({ [a]: noting('reminder'), [b]: 'expired' });
+  const old = await deploy(cluster, machine(10_000, 50_000), {}, CALLER);
+  const next = await deploy(cluster, machine(50_000, 90_000));
+  await next.create('1');
+  await cluster.advance(55_000);
+  t.equal((await old.get('1').send(GO)).value, 'open');
+  await cluster.advance(35_000);
+  t.match(await next.get('1').getSnapshot(), {
+    value: 'expired',
+    context: { notes: ['reminder'] },
+  });
+});
+
+test('a new transition never runs at the deadline of the one that it replaces', async (t) => {
+  for (const transition of ['expired', { actions: 'refund' }]) {
+    const cluster = new TestCluster();
+    const old = await deploy(cluster, order({ [MINUTE_MS]: noting('reminder') }));
+    await old.create('1');
+    await old.close();
+    const next = await deploy(cluster, order({ [60 * MINUTE_MS]: transition }));
+    await cluster.advance(2 * MINUTE_MS);
+    t.same(await delaysOf(next), [60]);
+  }
+});

@@ -84,6 +84,7 @@ test('after a rollback, a state ignores new events as it did before the deploy',
   await t.resolves(async () => stored?.send({ type: 'other' }));
   const aside = cluster.errors.filter(({ message }) => message.includes('set aside'));
   t.match(aside, [{ id: 'a', message: /'remind'.*rolled back/ }]);
+  await t.rejects(async () => stored?.retry(), { code: 'REFUSED' }, 'the state would ignore it');
 });
 
 /** Deploys a machine with other invokes, and loads an instance whose invokes are running. */

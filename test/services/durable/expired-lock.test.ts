@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { clientAddress } from '../../../actors/client-address.js';
 import { instanceRef } from '../../../src/entry/durable.js';
-import { deploy, GO, LEASE_MS, note, notesOf, outcomeOf, untyped } from './fixtures.js';
+import { deploy, GO, Jobs, LEASE_MS, note, notesOf, outcomeOf, untyped } from './fixtures.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
 const { createMachine, sendTo } = untyped;
@@ -89,4 +89,19 @@ test('a slow creation commits after its lock has expired', async (t) => {
   caller.reconnect();
   await created;
   t.same([await notesOf(worker), cluster.errors], [['xstate.init'], []]);
+});
+
+test("an old worker undoes the send of a later deploy, to keep its callback's events", async (t) => {
+  const [cluster, jobs] = [new TestCluster(), new Jobs()];
+  const on = { go: { actions: () => caller.kill() }, other: { actions: note } };
+  const machine = (rest: object) =>
+    createMachine({ invoke: { src: jobs.callback }, on: { ...on, ...rest } });
+  await (await deploy(cluster, machine({}))).create('1');
+  const next = await deploy(cluster, machine({ added: {} }));
+  const caller: TestProcess = await deploy(cluster, machine({ added: {} }), {}, CALLER);
+  void caller.get('1').send(GO);
+  await cluster.advance(3 * LEASE_MS);
+  jobs.sendBack({ type: 'other' });
+  await cluster.advance();
+  t.same(await notesOf(next), ['other']);
 });

@@ -6,7 +6,9 @@ import { clientAddress } from '../../../actors/client-address.js';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { ANNOUNCE, READ, shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
+import { settingsOf } from '../../../src/services/durable/options.js';
 import { headerOf } from '../../../src/services/durable/record/header.js';
+import { shapeOf } from '../../../src/services/durable/xstate/shape.js';
 import { loseRequests, touch } from './fixtures.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
@@ -108,6 +110,56 @@ test('a deploy that a later one has replaced keeps its instances from an earlier
   await deploy(cluster, offer(timed, { other: {} }));
   await cluster.advance(2 * ROLLBACK_MS);
   await t.rejects(old.get('1').send({ type: 'accept' }), OUTDATED);
+});
+
+test('the instances of a withdrawn deploy return to the latest deploy, and to no other', async (t) => {
+  const cluster = new TestCluster();
+  const first = await deploy(cluster, account('1'));
+  const second = await deploy(cluster, account('2', 100));
+  const third = await deploy(cluster, account('2', 100, REFUNDS));
+  await third.create('1');
+  third.kill();
+  await cluster.advance(2 * ROLLBACK_MS);
+  await t.rejects(first.get('1').send(DEPOSIT), OUTDATED);
+  await t.resolves(second.get('1').send(DEPOSIT));
+});
+
+test('a message for a live deploy is not taken for one that a rollback has left', async (t) => {
+  const cluster = new TestCluster();
+  const ref = await (await deploy(cluster, plain)).create('1');
+  (await deploy(cluster, refunding)).kill();
+  const latest = await deploy(cluster, account(undefined, 1, { ...REFUNDS, note: {} }), {}, CALLER);
+  await cluster.advance(2 * ROLLBACK_MS);
+  await refund(cluster, '1');
+  await cluster.advance(2_000);
+  await ref.skip();
+  t.equal((await latest.get('1').getSnapshot()).context.refunds, 1);
+});
+
+test('an upgrade of Conclave keeps the place of a deploy, and so an earlier rollback', async (t) => {
+  const cluster = new TestCluster();
+  for (const [machine, hasMigrate] of [
+    [plain, false],
+    [account('2', 100), true],
+  ] as const) {
+    const definition = settingsOf({ machines: { m: machine } }).definitions.get('m');
+    const { earlierId: id, encoded: shape } = shapeOf(definition as any);
+    const given = { machine: 'm', id, shape, version: machine.version ?? '', hasMigrate };
+    const deploys = [{ ...given, isChange: false, role: 'running' } as const];
+    cluster.store.ask(0, ANNOUNCE, {
+      host: '',
+      leaseMicros: 1000 * LEASE_MS,
+      revision: 0,
+      deploys,
+    });
+  }
+  const next = cluster.start(account('2', 100), CENTS);
+  await next.create('1');
+  next.kill();
+  const old = await deploy(cluster, plain);
+  await t.rejects(old.get('1').send(DEPOSIT), OUTDATED);
+  await cluster.advance(ROLLBACK_MS);
+  await t.rejects(old.get('1').send(DEPOSIT), { message: /version 2 .*rolled back/ });
 });
 
 test('an unknown lower version does not count as the latest deploy', async (t) => {
@@ -381,7 +433,10 @@ test('a rollback sets a delayed event aside, until an operator delivers or drops
   t.match(cluster.errors, [{ message: /was rolled back/ }, aside, aside]);
   t.equal((await old.get('delivered').send(DEPOSIT)).context.balance, 10);
   t.same([await old.get('delivered').timers(), (await old.count()).states], [[], {}]);
-  await t.rejects(old.get('delivered').retry(), { code: 'REFUSED', message: /no state handles/ });
+  await t.rejects(old.get('delivered').retry(), {
+    code: 'REFUSED',
+    message: /its state does not handle/,
+  });
   await old.get('dropped').skip();
   const again = await deploy(cluster, machine);
   await cluster.advance(ROLLBACK_MS);

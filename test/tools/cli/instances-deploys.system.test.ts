@@ -62,7 +62,10 @@ test('instances: deploys --rollback, and then skip --all and retry', async (t) =
   t.same([await idsOf('set-aside'), await idsOf('retrying')], [['dropped', 'kept'], ['messages']]);
   await t.resolves(old.get('order', 'kept').send(PAY));
   t.match(await run('show order kept'), { timers: [], setAside: [{ type: 'remind' }] });
-  t.match(await run('retry order kept'), { code: 1, error: { message: /no state handles it/ } });
+  t.match(await run('retry order kept'), {
+    code: 1,
+    error: { message: /its state does not handle it/ },
+  });
   t.match(await run('skip order --all --limit 1'), { code: 0, continued: 1 });
   t.same((await old.get('order', 'messages').send(PAY)).context.notes, ['pay']);
   t.match(await run('skip order dropped'), { code: 0, status: 'active' });

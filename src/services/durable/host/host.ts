@@ -322,12 +322,14 @@ export class Host implements InstanceOwner {
     let instance = this.#active.get(key);
     if (instance !== undefined) return instance;
     instance = this.#cache.take(key);
+    const { deploys } = this.link(shardOf(key, this.ports.shards));
     instance ??= new Instance(this, {
       key,
       definition: this.#definitionOf(key),
       post: this.#post,
       observers: new Observers(),
       standing: () => this.standingOf(key),
+      earlierId: () => deploys.earlierIdOf(machineOf(key)),
       rolledBack: () => this.standingOf(key)?.rolledBack,
       randomName: this.#randomName,
       address: this.ports.address,

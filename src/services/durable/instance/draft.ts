@@ -26,6 +26,8 @@ export interface DraftOptions extends TreeOptions {
   isShardFull?(key: string): boolean;
   dialect?(): Dialect;
   standing?(): Standing | undefined;
+  /** See `DeployLink.earlierIdOf`. */
+  earlierId?(): string | undefined;
 }
 
 /**
@@ -264,7 +266,8 @@ export class Draft {
 
   /** An instance stays with a later deploy, even if this host has taken a step in it. */
   #encode(tree: ActorTree): string {
-    return saveTree(tree, laterStampOf(this.#options.standing?.(), this.view));
+    const options = this.#options;
+    return saveTree(tree, laterStampOf(options.standing?.(), this.view) ?? options.earlierId?.());
   }
 
   #checked(tree: ActorTree): string {

@@ -12,7 +12,7 @@ import {
   interruption,
   notFound,
 } from '../instance-errors.js';
-import type { ActorTree } from '../xstate/actor-tree.js';
+import { type ActorTree, canHandle } from '../xstate/actor-tree.js';
 import { isRejection } from '../xstate/jobs.js';
 import { namesEvent } from '../xstate/later-deploys.js';
 import {
@@ -143,7 +143,9 @@ export function resume(steps: Steps, command: 'retry' | 'skip'): Result {
 function settleSetAside(steps: Steps, tree: ActorTree, command: 'retry' | 'skip'): Result {
   const { draft, options } = steps;
   const shape = shapeOf(options.definition);
-  const unknown = tree.timers.filter(isSetAside).find((it) => !namesEvent(shape, it.event.type));
+  const unknown = tree.timers.filter(isSetAside).find(({ target, event }) => {
+    return !namesEvent(shape, event.type) || !canHandle(target, event);
+  });
   if (command === 'retry' && unknown) return deliveryRefused(options.key, unknown.event.type);
   const failure = draft.step(`${command}()`, (it) => {
     it.timers = it.timers.flatMap((timer) => {

@@ -93,7 +93,10 @@ function compare(
   let hasFailure = resumes || type === 'abandoned' || type === 'upgrade';
   try {
     const run = (): Batch => Batch.run(options, view, tree, requests, 'postpone', Infinity);
-    hasFailure ||= run().lifecycle.errors.some(({ code }) => code !== 'EVENT_IGNORED');
+    // An undo takes no step. Until it is committed, no event can be stored for the newer deploy.
+    const hasFailed = ({ lifecycle: { undone, errors } }: Batch): boolean =>
+      undone.length === 0 && errors.some(({ code }) => code !== 'EVENT_IGNORED');
+    hasFailure ||= hasFailed(run());
   } catch {
     hasFailure = true;
   }

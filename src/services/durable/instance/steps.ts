@@ -171,7 +171,10 @@ export class Steps {
     const deploys = this.options.rolledBack?.();
     const tree = deploys && this.draft.load();
     if (deploys === undefined || tree?.isFinished) return undefined;
-    const event = eventOfStep(this.codec, step, this.draft.view.inbox[this.consumed]);
+    const body = this.draft.view.inbox[this.consumed] as string;
+    // A deploy that a later one has replaced also counts as rolled back.
+    if (step.type === 'message' && this.#isForLaterDeploy(tree, body)) return undefined;
+    const event = eventOfStep(this.codec, step, body);
     const active = tree?.snapshot._nodes ?? [];
     const isLeft = event && deploys.isOnlyHandler(event.type, event.storedMicros, active);
     return isLeft ? event.type : undefined;
@@ -184,11 +187,12 @@ export class Steps {
   }
 
   /** The sender may run a later deploy, even if only this host's deploy has written the recipient. */
-  #isForLaterDeploy(tree: ActorTree, body: string): boolean {
+  #isForLaterDeploy(tree: ActorTree | undefined, body: string): boolean {
     const newer = this.options.standing?.()?.newer ?? [];
     if (newer.length === 0) return false;
     return (
-      isNewEvent(shapeOf(this.options.definition), newer, eventTypeOf(body)) || tree.ignores(body)
+      isNewEvent(shapeOf(this.options.definition), newer, eventTypeOf(body)) ||
+      tree?.ignores(body) === true
     );
   }
 

@@ -82,6 +82,11 @@ export class DeployLink {
   readonly #standings = new Map<string, Standing>();
   /** By machine: when this host left work to a later deploy that it has not seen taken yet. */
   readonly #handedOverMs = new Map<string, number>();
+  /**
+   * By machine, the ids under which release 0.4.0 has announced the host's definitions to the shard.
+   * The host keeps them, so an upgrade of Conclave is no deploy. Undefined until the first read.
+   */
+  #earlierIds: ReadonlyMap<string, string> | undefined;
   /** The callers of the refresh in flight. */
   readonly #waiting: Done<undefined>[] = [];
 
@@ -93,6 +98,11 @@ export class DeployLink {
   /** Undefined if the shard has no later deploy of the machine. */
   standingOf(machine: string): Standing | undefined {
     return this.#standings.get(machine);
+  }
+
+  /** The id of the host's deploy in this shard, unless that is the id of its shape. */
+  earlierIdOf(machine: string): string | undefined {
+    return this.#earlierIds?.get(machine);
   }
 
   isOutdated(machine: string): boolean {
@@ -184,8 +194,28 @@ export class DeployLink {
     this.request(READ, { host, key }, replied, false);
   }
 
+  #readEarlierIds(): void {
+    const deploys = this.#host.deploys.earlierAnnouncements;
+    const request = { host: this.#host.name, leaseMicros: 0, revision: 0, deploys };
+    this.#transmit(READ_DEPLOYS, request, undefined, (reply) => {
+      const report = reply as Report | ConclaveError;
+      if (report instanceof ConclaveError) return this.#end(report);
+      const known = deploys.filter((_, at) => report.standings[at]?.isKnown);
+      this.#earlierIds = new Map(known.map(({ machine, id }) => [machine, id]));
+      // A batch that has run by now has the wrong stamp.
+      if (known.length > 0) this.generation++;
+      this.#read();
+    });
+  }
+
   #read(): void {
-    const own = this.#host.deploys.announcements(this.#revision === 0 ? 'first' : 'later');
+    if (this.#earlierIds === undefined) {
+      this.#readEarlierIds();
+      return;
+    }
+    const own = this.#host.deploys
+      .announcements(this.#revision === 0 ? 'first' : 'later')
+      .map((it) => ({ ...it, id: this.earlierIdOf(it.machine) ?? it.id }));
     this.#ask(READ_DEPLOYS, own, this.#revision, (report) => {
       if (report instanceof ConclaveError || !report.mustAnnounce) return this.#end(report);
       const unknown = report.standings.filter((it) => !it.isKnown).map((it) => it.machine);

@@ -20,7 +20,7 @@ export interface Standing {
   readonly signature: string;
   /** The deploys that run and differ. If there are any, the host is _outdated_. */
   readonly newer: readonly LaterDeploy[];
-  /** The same, and the deploys that these have replaced. They keep the instances they wrote. */
+  /** All later deploys that differ. While any of them runs, they keep the instances they wrote. */
   readonly writers: readonly LaterDeploy[];
   readonly rolledBack: RolledBackDeploys;
 }
@@ -66,6 +66,13 @@ export class OwnDeploys {
     return this.#changed.size < this.#changed.add(machine).size;
   }
 
+  /** The announcements of the same definitions by a host of release 0.4.0. */
+  get earlierAnnouncements(): readonly DeployAnnouncement[] {
+    return this.announcements('later').map((it) => {
+      return { ...it, id: shapeOf(this.#definitionOf(it.machine)).earlierId };
+    });
+  }
+
   announcements(time: 'first' | 'later'): readonly DeployAnnouncement[] {
     return [...this.#settings.definitions].map(([machine, definition]) => {
       const role = this.#ports.deployRole?.(machine) ?? 'running';
@@ -103,8 +110,7 @@ export class OwnDeploys {
       this.#report(machine, rolledBackMessage(machine));
     }
     const rolledBack = all.filter((it) => it.rolledBackMicros < Infinity);
-    const replaced = all.slice(0, all.indexOf(newer.at(-1) as (typeof all)[number]) + 1);
-    const writers = replaced.filter((it) => differsFrom(own, it));
+    const writers = all.filter((it) => differsFrom(own, it));
     return { signature, newer, writers, rolledBack: new RolledBackDeploys(own, rolledBack) };
   }
 

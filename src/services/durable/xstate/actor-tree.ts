@@ -77,14 +77,7 @@ export class ActorTree extends IsolatedSystem {
   ignores(body: string): boolean {
     const [to, event, incarnation] = this.#decode(payloadOf(body)) as StoredMessage;
     const target = this.actors.get(to);
-    if (!target || !isMachine(target.logic) || !this.accepts({ incarnation, to, event }))
-      return false;
-    try {
-      return !machineSnapshotOf(target).can(event);
-    } catch {
-      // The step reports the error of the guard.
-      return false;
-    }
+    return !!target && this.accepts({ incarnation, to, event }) && !canHandle(target, event);
   }
 
   /** Moves the deadlines of the delays whose numbers a deploy has changed; see `delays.ts`. */
@@ -199,6 +192,16 @@ export function eventTypeOf(body: string): string {
     return (decode(payloadOf(body)) as StoredMessage)[1].type;
   } catch {
     return 'unreadable';
+  }
+}
+
+/** Whether a machine takes a transition for the event now. Other logic always receives it. */
+export function canHandle(actor: Actor, event: AnyEventObject): boolean {
+  try {
+    return !isMachine(actor.logic) || machineSnapshotOf(actor).can(event);
+  } catch {
+    // The step reports the error of the guard.
+    return true;
   }
 }
 

@@ -3,7 +3,9 @@
  * the timer's event, so a load renames the timer. It keeps the deadline, because processes with
  * either number may load the instance. The sweep changes the deadline once all processes agree.
  */
+import { createHash } from 'node:crypto';
 import type { AnyStateNode } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { type Actor, machineSnapshotOf } from './internals.js';
 import { microsOf, type Timer } from './timers.js';
 
@@ -11,51 +13,80 @@ interface TimerOwner {
   timers: Timer[];
 }
 
-/** Gives an actor's timers the names that its machine has now. Returns the renamed `stored`. */
+/** The delays of a stored state, and a hash of the transitions of each. */
+interface StoredDelays {
+  readonly delays: readonly string[];
+  /** Release 0.4.0 stores none, so its timers get their new numbers at the first load. */
+  readonly delayDigests: readonly number[] | undefined;
+}
+
+const PREFIX = 'xstate.after.';
+
+const digests = new WeakMap<AnyStateNode, readonly number[]>();
+
+/** The event types of the state's delays that are numbers, shortest first. */
+export function orderedDelaysOf(
+  node: AnyStateNode,
+  types = node.after.map(({ eventType }) => eventType),
+): readonly string[] {
+  const suffix = `.${node.id}`;
+  const numberOf = (it: string): number => Number(it.slice(PREFIX.length, -suffix.length));
+  return [...new Set(types)]
+    .filter((it) => it.endsWith(suffix) && !Number.isNaN(numberOf(it)))
+    .sort((a, b) => numberOf(a) - numberOf(b));
+}
+
+export function targetsOfDelay(node: AnyStateNode, type: string): unknown {
+  return node.transitions.get(type)?.map(({ target }) => target?.map(({ path }) => path));
+}
+
+/** The hashes of the targets and action names of each delay, in the order of `declarationsOf`. */
+export function delayDigestsOf(nodes: readonly AnyStateNode[]): readonly number[] {
+  return nodes.flatMap((node) => {
+    return getOrAdd(digests, node, () => {
+      return [...new Set(node.after.map((it) => it.eventType))].map((it) =>
+        digestOfDelay(node, it),
+      );
+    });
+  });
+}
+
+function digestOfDelay(node: AnyStateNode, type: string): number {
+  const actions = node.transitions.get(type)?.flatMap((it) => it.actions) ?? [];
+  const names = actions.map((it) => (typeof it === 'string' ? it : Object(it).type));
+  return createHash('sha256')
+    .update(JSON.stringify([targetsOfDelay(node, type), names]))
+    .digest()
+    .readUInt32LE();
+}
+
+/** Gives an actor's timers the names that its machine has now. Returns the renamed delays. */
 export function renameDelays(
   owner: TimerOwner,
   actor: Actor,
-  stored: readonly string[],
+  stored: StoredDelays,
 ): readonly string[] {
   const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
-  const isPending = (id: string): boolean =>
-    owner.timers.some((it) => it.source === actor && it.id === id);
-  const names = new Map(nodes.flatMap((node) => renumberedDelaysOf(node, stored, isPending)));
+  const names = new Map(nodes.flatMap((node) => renumberedDelaysOf(node, stored)));
   owner.timers = owner.timers.map((timer) => {
     const id = timer.source === actor ? names.get(timer.id ?? '') : undefined;
     return id === undefined ? timer : { ...timer, id, event: { type: id } };
   });
-  return stored.map((it) => names.get(it) ?? it);
+  return stored.delays.map((it) => names.get(it) ?? it);
 }
 
-/** Pairs the stored delays of a state with its present ones, if their number and order is equal. */
+/** Pairs the stored delays of a state with its present ones, if they differ only in numbers. */
 function renumberedDelaysOf(
   node: AnyStateNode,
-  stored: readonly string[],
-  isPending: (id: string) => boolean,
+  { delays, delayDigests }: StoredDelays,
 ): (readonly [before: string, now: string])[] {
-  const suffix = `.${node.id}`;
-  const numberOf = (it: string): number => Number(it.slice('xstate.after.'.length, -suffix.length));
-  const numbered = (all: readonly string[]): string[] =>
-    [...new Set(all)]
-      .filter((it) => it.endsWith(suffix) && !Number.isNaN(numberOf(it)))
-      .sort((a, b) => numberOf(a) - numberOf(b));
-  const before = numbered(stored);
-  const now = numbered(node.after.map(({ eventType }) => eventType));
+  const before = orderedDelaysOf(node, [...delays]);
+  const now = orderedDelaysOf(node);
   if (before.length !== now.length) return [];
   const pairs = before.map((it, at) => [it, now[at] as string] as const);
-  if (pairs.some(([old, id]) => old !== id && (now.includes(old) || before.includes(id))))
-    return [];
-  // A timer that has fired without ending its state is not one that always ends the state.
-  const alwaysLeaves = (id: string): boolean =>
-    node.transitions.get(id)?.some(({ guard, target }) => {
-      return !guard && target?.some((it) => !isWithin(it, node));
-    }) === true;
-  return pairs.filter(([old, id]) => isPending(old) || !alwaysLeaves(id));
-}
-
-function isWithin(node: AnyStateNode | undefined, outer: AnyStateNode): boolean {
-  return node !== undefined && (node === outer || isWithin(node.parent, outer));
+  const isSame = ([old, id]: readonly [string, string]): boolean =>
+    delayDigests?.[delays.indexOf(old)] === digestOfDelay(node, id);
+  return pairs.every(isSame) ? pairs : [];
 }
 
 /** Gives each pending `after` the number that its machine has now. Returns whether any changes. */

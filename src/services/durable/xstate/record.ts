@@ -14,6 +14,7 @@ import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.j
 import { decode, displayed, encode, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
 import { declarationsOf, sourceOfInvoke } from './declarations.js';
+import { delayDigestsOf } from './delays.js';
 import { migrationOf } from './fingerprint.js';
 import {
   type Actor,
@@ -30,7 +31,7 @@ import {
   STOPPED,
 } from './internals.js';
 import type { TreeOptions } from './isolated-system.js';
-import { shapeOf } from './shape.js';
+import { shapeOf, stampOf } from './shape.js';
 import { historyOf, orderOf } from './snapshots.js';
 import { isSetAside, type Timer, type TimerSchedule } from './timers.js';
 import { type MachineState, Upgrade } from './upgrade.js';
@@ -81,6 +82,7 @@ type StoredMachine = readonly [
   delays: MachineState['delays'],
   invokes: MachineState['invokes'],
   completed: MachineState['completed'],
+  delayDigests?: MachineState['delayDigests'],
 ];
 
 type StoredTimer = readonly [
@@ -105,8 +107,8 @@ const MISSING: AnyActorLogic = {
   transition: (snapshot) => snapshot,
 };
 
-/** Throws if a value cannot be stored. */
-export function saveTree(tree: ActorTree, stamp = shapeOf(tree.options.definition).stamp): string {
+/** `deploy` is the id or the stamp of the writer. Throws if a value cannot be stored. */
+export function saveTree(tree: ActorTree, deploy = shapeOf(tree.options.definition).id): string {
   const { actors } = tree;
   const kept = new Set([tree.root]);
   // An actor that a failed transition spawned never starts, but XState keeps its `systemId`.
@@ -126,6 +128,7 @@ export function saveTree(tree: ActorTree, stamp = shapeOf(tree.options.definitio
   for (const actor of actors.values()) if (!kept.has(actor)) actors.delete(actor[ADDRESS].actor);
   if (stored.length > 1) stored.sort((a, b) => a[0] - b[0]);
   const { incarnation, nextNumber } = tree;
+  const stamp = stampOf(deploy);
   const record: StoredRecord = [FORMAT, incarnation, nextNumber, stored, timers, origins, stamp];
   return encode(record);
 }
@@ -215,6 +218,7 @@ function saveMachine(
     delays,
     invokes,
     completed,
+    delays.length > 0 ? delayDigestsOf(nodes) : undefined,
   ];
 }
 
@@ -482,11 +486,22 @@ function restoreMachine(
   upgrade: Upgrade,
 ): void {
   const [value, context, version, result, childNumbers, history, order, ...declared] = stored;
-  const [delays, invokes, completed] = declared;
+  const [delays, invokes, completed, delayDigests] = declared;
   const children = Object.fromEntries(
     childNumbers.map(([id, number]) => [id, tree.resolve({ actor: number })]),
   );
-  const state = { value, context, version, children, history, order, delays, invokes, completed };
+  const state = {
+    value,
+    context,
+    version,
+    children,
+    history,
+    order,
+    delays,
+    delayDigests,
+    invokes,
+    completed,
+  };
   let snapshot: AnyMachineSnapshot | undefined;
   if (actor.logic !== MISSING)
     snapshot = upgrade.restore(actor, actor.logic as AnyStateMachine, state);

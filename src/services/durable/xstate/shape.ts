@@ -8,11 +8,12 @@ import type { AnyActorLogic, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Definition } from '../definition.js';
 import { isTransient } from './declarations.js';
+import { orderedDelaysOf, targetsOfDelay } from './delays.js';
+import { earlierShapeOf, hashOf, ON, type Part, sorted } from './earlier-shape.js';
 import { catalogOf, isMachine, kindOf, nodesOf } from './internals.js';
-import { hashOf, ON, type Part, partsOfReducer, partsOfState, sorted } from './part-digests.js';
 
 export interface StateShape {
-  /** A hash of the state's type, regions and invoke ids. The shapes of release 0.4.0 lack it. */
+  /** A hash of the type, regions, invokes and targets of delays. Release 0.4.0 stores none. */
   readonly outline: string | undefined;
   /** The names of the state's delays in one string. All numbers have the same name. */
   readonly delays: string;
@@ -34,8 +35,8 @@ export interface Shape {
 export interface OwnShape extends Shape {
   /** Identifies the deploy. */
   readonly id: string;
-  /** The start of `id`, with which a record names the deploy that wrote it. */
-  readonly stamp: string;
+  /** The id that release 0.4.0 gives to this build of the definition. */
+  readonly earlierId: string;
   readonly encoded: string;
   readonly names: ReadonlyMap<AnyActorLogic, string>;
 }
@@ -67,21 +68,28 @@ function newShape({ machine, actors, machines }: Definition): OwnShape {
     // Processes may differ in their other machines without disagreeing about this one.
     for (const [name, it] of sorted(actors)) if (!machines.includes(name)) add(it, name);
   }
-  const logics = [...names].map(([logic, name]) => encodeLogic(logic, name));
+  const earlier = earlierShapeOf(names);
+  const logics = [...names.keys()].map((it, at) =>
+    withOutlines(it, earlier.logics[at] as EncodedLogic),
+  );
   const encoded = JSON.stringify([false, logics] satisfies EncodedShape);
   const shape = decodeShape(encoded);
   const structure = [...shape.logics].map(([name, it]) => [name, it.version, [...it.states]]);
   const id = hashOf(JSON.stringify(structure));
-  return { ...shape, id, stamp: stampOf(id), encoded, names };
+  return { ...shape, id, earlierId: earlier.id, encoded, names };
 }
 
-function encodeLogic(logic: AnyActorLogic, name: string): EncodedLogic {
-  if (!isMachine(logic)) {
-    return [name, null, kindOf(logic) === 'job' ? [] : [['', partsOfReducer(logic)]]];
-  }
-  const nodes = sorted([...nodesOf(logic).values()].map((it) => [pathOfState(it), it] as const));
-  const states = nodes.map(([path, it]) => [path, partsOfState(it), outlineOfState(it)] as const);
-  return [name, logic.version ?? null, states];
+function withOutlines(logic: AnyActorLogic, encoded: EncodedLogic): EncodedLogic {
+  if (!isMachine(logic)) return encoded;
+  const [name, version, states] = encoded;
+  const outlines = new Map(
+    [...nodesOf(logic).values()].map((it) => [pathOfState(it), outlineOfState(it)]),
+  );
+  return [
+    name,
+    version,
+    states.map(([path, parts]) => [path, parts, outlines.get(path) as string]),
+  ];
 }
 
 function outlineOfState(node: AnyStateNode): string {
@@ -94,7 +102,8 @@ function outlineOfState(node: AnyStateNode): string {
     const isKnownById = logic === undefined || (given !== undefined && kindOf(logic) === 'job');
     return isKnownById ? id : `${id} ${src}`;
   });
-  const outline = [node.type, regions, isTransient(node), invokes.sort()];
+  const delays = orderedDelaysOf(node).map((it) => targetsOfDelay(node, it));
+  const outline = [node.type, regions, isTransient(node), invokes.sort(), delays];
   return hashOf(JSON.stringify(outline)).slice(0, OUTLINE_CHARS);
 }
 
@@ -123,6 +132,7 @@ function decodeState([, parts, outline]: EncodedState): StateShape {
   return { outline, delays: names.sort().join(), events: all.filter((it) => !delays.includes(it)) };
 }
 
+/** A record names the deploy that has written it with the start of its id. */
 export function stampOf(deployId: string): string {
   return deployId.slice(0, STAMP_CHARS);
 }

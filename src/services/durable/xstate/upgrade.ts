@@ -49,6 +49,7 @@ import { microsOf, type Timer } from './timers.js';
 
 export interface MachineState extends Declarations, SnapshotData {
   readonly version: string | undefined;
+  readonly delayDigests: readonly number[] | undefined;
 }
 
 /** This event selects no transition, but makes XState evaluate the `always` transitions. */
@@ -119,7 +120,7 @@ export class Upgrade {
     const complete = (): void => tree.fireAll(({ id }) => id === DEFERRED.id);
     for (const [actor, found] of this.#changed) {
       const isMigrated = this.#migrated.has(actor);
-      const delays = isMigrated ? found.delays : renameDelays(tree, actor, found.delays);
+      const delays = isMigrated ? found.delays : renameDelays(tree, actor, found);
       const stored = { ...found, delays };
       if (!isMigrated && !needsUpdate(machineSnapshotOf(actor), stored)) continue;
       const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);

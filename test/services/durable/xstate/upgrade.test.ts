@@ -77,7 +77,7 @@ test('a timer keeps its start only if it continues an earlier timer', async (t) 
     ['removed', after(500, 600), after(600), [500]],
     ['added', after(500), after(200, 500), [200, 400]],
     ['number edited, until the sweep', after(500, 600), after(500, 800), [400, 500]],
-    ['two transitions', after(500), guarded, [400]],
+    ['two transitions', after(500), guarded, [500]],
     ['edited and added', after(500), after(600, 800), [500, 700]],
     ['fired and edited', after(10, 500), after(20, 500), [400]],
     ['named', after(500), after('named'), [800]],
