@@ -25,7 +25,9 @@ const CLOCK_ERROR_MICROS_MAX = 1_000_000;
 /** The most places of one backlog in a reply. A host with more capacity reads again. */
 const PLACES_MAX = 128;
 
-/** The shards' clocks differ by more than the time between two calls, so the host's clock counts. */
+/**
+ * The shards' clocks differ by more than the time between two calls, so the host's clock counts.
+ */
 export function queueOf(shard: ShardState, { backlog, unixMicros }: QueuePlace): Queue {
   const { nowMicros, offsetMicros } = shard;
   shard.snapshotVersion = Math.max(shard.snapshotVersion, QUEUED_SNAPSHOT);

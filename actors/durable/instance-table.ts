@@ -45,7 +45,10 @@ const ROW_FIELDS = {
 export const ROW = struct({
   ...ROW_FIELDS,
   history: STORED_HISTORY,
-  /** The place of its jobs in a backlog. Before cluster version 5 it is 0, and the last commit counts. */
+  /**
+   * The place of its jobs in a backlog. Before cluster version 5 it is 0, and the last commit
+   * counts.
+   */
   queuedMicros: amount,
 });
 export type Row = ValueOf<typeof ROW>;

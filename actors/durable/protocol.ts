@@ -120,14 +120,14 @@ export const ORPHANED = '#orphaned';
 
 /**
  * This prefix and the names of promises form the name of a backlog. The backlog owns the unstarted
- * jobs of the instances that wait in it. A host lists a backlog for each of its `concurrency` limits
- * in `machines`, and takes those jobs with `DEQUEUE`. For any other host, they are due.
+ * jobs of the instances that wait in it. A host lists a backlog for each of its `concurrency`
+ * limits in `machines`, and takes those jobs with `DEQUEUE`. For any other host, they are due.
  */
 export const BACKLOG = '/backlog ';
 
 /**
- * From cluster version 5, a host adds this to `machines`. It then dequeues from backlogs with several
- * names too, and the claim of a timer or message leaves the instance in its backlog.
+ * From cluster version 5, a host adds this to `machines`. It then dequeues from backlogs with
+ * several names too, and the claim of a timer or message leaves the instance in its backlog.
  */
 export const PULLS_JOBS = '/pulls-jobs';
 const NAME_SEPARATOR = '\0';
@@ -656,8 +656,8 @@ export const ENQUEUE = {
 export const REQUEUE = { ...ENQUEUE, code: 35 };
 
 /**
- * Returns the oldest instances of each backlog that the host limits, per machine, with the Unix time
- * at which each began to wait. It needs cluster version 5.
+ * Returns the oldest instances of each backlog that the host limits, per machine, with the Unix
+ * time at which each began to wait. It needs cluster version 5.
  */
 export const READ_WAITING = {
   code: 36,

@@ -101,3 +101,18 @@ test('a new transition never runs at the deadline of the one that it replaces', 
     t.same(await delaysOf(next), [60]);
   }
 });
+
+test('the sweep reaches the timers of all machines right after one lease', async (t) => {
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const start = (ms: number) => {
+    const machines = Object.fromEntries([...'abcdm'].map((it) => [it, order({ [ms]: 'expired' })]));
+    return deploy(cluster, order({}), { machines });
+  };
+  const old = await start(30 * MINUTE_MS);
+  for (const machine of 'abcdm') await old.create('1', undefined, machine);
+  old.kill();
+  const next = await start(45 * MINUTE_MS);
+  await cluster.advance(LEASE_MS + 1_500);
+  t.same(await delaysOf(next), [45]);
+});

@@ -160,14 +160,19 @@ export class Sweeper {
     });
     // The first call may only join an announcement that is in flight, and that lacks the change.
     if (hasFoundChange) await this.#announceDeploys().then(() => this.#announceDeploys());
+    const due = new Map<string, Deploy>();
     for (const machine of machines) {
       const deploy = this.#known.get(machine) as Deploy;
       const isAgreed = nowMicros >= deploy.sinceMicros + 1000 * leaseMs;
       if (isAgreed) this.#disputedMicros.delete(machine);
       else this.#disputed(machine, nowMicros);
-      if (isAgreed && deploy.shard < Infinity) {
-        void this.#start('sweep', () => this.#sweep(machine, deploy));
-      }
+      if (isAgreed && deploy.shard < Infinity) due.set(machine, deploy);
+    }
+    if (due.size > 0) {
+      void this.#start('sweep', async () => {
+        // A machine whose sweep must wait for another host does not hold up the other machines.
+        for (const [machine, deploy] of due) await this.#sweep(machine, deploy).catch(() => {});
+      });
     }
     if (nowMicros < this.#nextRecheckMicros) return;
     void this.#start('sweep', async () => {

@@ -186,7 +186,9 @@ export class Steps {
     return failure;
   }
 
-  /** The sender may run a later deploy, even if only this host's deploy has written the recipient. */
+  /**
+   * The sender may run a later deploy, even if only this host's deploy has written the recipient.
+   */
   #isForLaterDeploy(tree: ActorTree | undefined, body: string): boolean {
     const newer = this.options.standing?.()?.newer ?? [];
     if (newer.length === 0) return false;

@@ -34,7 +34,9 @@ export class JobPlacement {
     return { backlog, unixMicros: this.#lastUnixMicros };
   }
 
-  /** Undefined if the jobs may start now: one has no limit, or it is their turn under all limits. */
+  /**
+   * Undefined if the jobs may start now: one has no limit, or it is their turn under all limits.
+   */
   backlogToAwait(jobs: readonly Job[]): string | undefined {
     const limits = this.#usesBacklogs && jobs.length > 0 ? this.#limitsOf(jobs) : undefined;
     return limits && !this.#feeder.admits(limits) ? this.#backlogOf(jobs) : undefined;

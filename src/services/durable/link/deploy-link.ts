@@ -83,8 +83,9 @@ export class DeployLink {
   /** By machine: when this host left work to a later deploy that it has not seen taken yet. */
   readonly #handedOverMs = new Map<string, number>();
   /**
-   * By machine, the ids under which release 0.4.0 has announced the host's definitions to the shard.
-   * The host keeps them, so an upgrade of Conclave is no deploy. Undefined until the first read.
+   * By machine, the ids under which release 0.4.0 has announced the host's definitions to the
+   * shard. The host keeps them, so an upgrade of Conclave is no deploy. Undefined until the first
+   * read.
    */
   #earlierIds: ReadonlyMap<string, string> | undefined;
   /** The callers of the refresh in flight. */

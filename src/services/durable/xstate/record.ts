@@ -404,8 +404,8 @@ export function contentsOf({ key, record, committedMicros, nowMicros }: View): R
 }
 
 /**
- * Gives a decoded child the logic that its invoke's `id` has now. A child machine or a reducer has a
- * state that only its own logic understands, so it follows only a change of its position.
+ * Gives a decoded child the logic that its invoke's `id` has now. A child machine or a reducer has
+ * a state that only its own logic understands, so it follows only a change of its position.
  */
 function followInvokeId(tree: ActorTree, child: StoredActor, actors: readonly StoredActor[]): void {
   const [number, kind, , , parentNumber, id = '', src = ''] = child;

@@ -1,8 +1,8 @@
 /**
  * The _shape_ of a definition is its `version` and its structure: the states, the event names, and
- * the ids and names of its actors. It has no source text, no values and no numbers of delays, so all builds
- * and all processes of one source have the same shape. The store keeps the shape of each deploy, so
- * that a process can compare its own machine with a machine that it does not have.
+ * the ids and names of its actors. It has no source text, no values and no numbers of delays, so
+ * all builds and all processes of one source have the same shape. The store keeps the shape of each
+ * deploy, so that a process can compare its own machine with a machine that it does not have.
  */
 import type { AnyActorLogic, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
