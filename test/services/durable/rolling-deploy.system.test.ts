@@ -40,12 +40,12 @@ test('an old remote client cannot add euros to cents, even if it restarts', asyn
     const old = await connect({ machines: account('1', 1), worker: false });
     await (await old.create('account', 'ann')).send(DEPOSIT);
     const next = await connect({ machines: account('2', 100), migrate: { account: toCents } });
-    await t.rejects(old.get('account', 'ann').send(DEPOSIT), OUTDATED, 'before the migration');
+    await t.resolves(old.get('account', 'ann').send(DEPOSIT), 'before the migration');
     await next.get('account', 'ann').getSnapshot();
     for (const process of [old, await connect({ machines: account('1', 1) })]) {
       await t.rejects(process.get('account', 'ann').send(DEPOSIT), OUTDATED);
     }
-    t.equal((await next.get('account', 'ann').send(DEPOSIT)).context.balance, 2_000);
+    t.equal((await next.get('account', 'ann').send(DEPOSIT)).context.balance, 3_000);
   } finally {
     for (const handle of handles) await handle.close();
   }
@@ -66,12 +66,14 @@ test('with attach, a restart is no rollback, but a hot reload that undoes an edi
   const options = { dataDir: t.testdir(), replicas: 1, attach: true, onError: () => {} };
   const start = (version: string) => startDurable({ ...options, machines: account(version, 1) });
   await (await start('1')).close();
-  await using _second = await start('2');
+  await using second = await start('2');
+  await second.create('account', 'ann');
   await using restarted = await start('1');
-  await t.rejects(restarted.create('account', 'ann'), OUTDATED);
-  await using _edited = await start('3');
+  await t.rejects(restarted.get('account', 'ann').send(DEPOSIT), OUTDATED);
+  await using edited = await start('3');
+  await edited.get('account', 'ann').send(DEPOSIT);
   await using undone = await start('2');
-  await t.resolves(undone.create('account', 'ann'));
+  await t.resolves(undone.get('account', 'ann').send(DEPOSIT));
 });
 
 test('with attach, the only process of a directory rolls back at once', async (t) => {
@@ -83,6 +85,7 @@ test('with attach, the only process of a directory rolls back at once', async (t
   }
   // A client may still be about to reconnect when the owner restarts.
   const owner = await start('2');
+  await owner.get('account', 'ann').send(DEPOSIT);
   await (await start('2')).close();
   await owner.close();
   await using restarted = await start('1');

@@ -4,7 +4,7 @@ import { assign, emit, setup } from 'xstate';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { COMMIT, RequestOf } from '../../../actors/durable/protocol.js';
 import { durableScenario, type Workflow } from '../../../src/entry/durable.js';
-import { marked } from '../../../src/services/durable/instance/interrupted.js';
+import { isMarkedKey, marked } from '../../../src/services/durable/instance/interrupted.js';
 import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { headerOf, stateOf } from '../../../src/services/durable/record/header.js';
 import { decode } from '../../../src/services/durable/record/values.js';
@@ -62,6 +62,7 @@ class EffectsRun extends DurableRun {
   #tags = '';
   /** The encoded calls in the last lock. */
   #locked: readonly string[] = [];
+  #isOverdue = false;
   /** For each stored event, how many more times its action may run. */
   readonly #runsLeft = new Map<string, number>();
 
@@ -99,6 +100,13 @@ class EffectsRun extends DurableRun {
   protected override committed(commit: RequestOf<typeof COMMIT>): void {
     super.committed(commit);
     const { pending, hold } = headerOf(commit.record);
+    if (hold?.type === 'locked' && !hold.isOverdue) this.#stallSometimes(commit.host);
+    if (hold?.type === 'locked' && hold.isOverdue) this.#isOverdue = true;
+    else if (this.#isOverdue) {
+      const isUndo = commit.idempotencyKeys.some(isMarkedKey);
+      this.sim.sometimes(isUndo ? 'undo of an overdue lock' : 'commit under an overdue lock');
+      this.#isOverdue = false;
+    }
     this.#tags = stateOf(commit.record).match(TAGS)?.join('') ?? '';
     // The operator's `retry()` of a suspended instance takes the interrupted steps again.
     const retries = hold?.type === 'suspended' ? 1 : 0;
@@ -114,6 +122,17 @@ class EffectsRun extends DurableRun {
     for (const tag of JSON.stringify(pending).match(TAGS) ?? []) {
       this.#runsLeft.set(tag, (this.#runsLeft.get(tag) ?? 1) + retries);
     }
+  }
+
+  /** Random faults rarely hit a lock, so this one cuts its holder off for longer than a lease. */
+  #stallSometimes(host: string): void {
+    const process = this.processes.find((it) => it.host.name === host);
+    if (process === undefined || !this.random.bernoulli(1, 10)) return;
+    process.isCutOff = true;
+    this.clock.after(this.random.uniform(5_000_000, 8_000_000), () => {
+      process.isCutOff = false;
+      process.retry();
+    });
   }
 
   #acted(tag: string): void {
@@ -133,7 +152,15 @@ test('sim: actions and emits follow their commit at most once, and snapshots are
       const start = (world: World) => new EffectsRun(world, seed % 2 ? inVersion3 : undefined);
       return simulate({ scenario: { ...scenario, start }, seed });
     },
-    reached: ['action', 'emit', 'snapshot', 'durable.undoneCalls', 'durable.operatorInterventions'],
+    reached: [
+      'action',
+      'emit',
+      'snapshot',
+      'durable.undoneCalls',
+      'durable.operatorInterventions',
+      'undo of an overdue lock',
+      'commit under an overdue lock',
+    ],
   });
   t.end();
 });

@@ -263,7 +263,9 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
           host: 'other',
           leaseMicros: Infinity,
         };
-        ports.request(shard, kind, encodeRequest(DEQUEUE, lost), done);
+        ports.request(shard, kind, encodeRequest(DEQUEUE, lost), () =>
+          done({ ok: false, error: 'expired', isUnknown: true }),
+        );
       },
     }),
   ],

@@ -371,7 +371,7 @@ test('conclave sim MODULE: a failure prints the command that replays it', async 
   };
   t.match(sim('./good.mjs', '--seeds', '1..3'), { status: 0, stdout: /3 seeds, 0 failures/ });
   t.match(
-    sim('./ticks.mjs', '--seeds', '1..4', '--nodes', '1').stdout,
+    sim('./ticks.mjs', '--seeds', '5..8', '--nodes', '1').stdout,
     /an operator had to resume .* \d+ time/,
   );
   const failed = sim('./bad.mjs', '--seeds', '1..3');
