@@ -42,13 +42,17 @@ export function targetsOfDelay(node: AnyStateNode, type: string): unknown {
 
 /** The hashes of the targets and action names of each delay, in the order of `declarationsOf`. */
 export function delayDigestsOf(nodes: readonly AnyStateNode[]): readonly number[] {
-  return nodes.flatMap((node) => {
-    return getOrAdd(digests, node, () => {
-      return [...new Set(node.after.map((it) => it.eventType))].map((it) =>
-        digestOfDelay(node, it),
-      );
-    });
-  });
+  const all: number[] = [];
+  // Each commit of an instance with a delay runs this loop, and `flatMap` is several times slower.
+  for (const node of nodes) {
+    if (node.config.after) all.push(...getOrAdd(digests, node, () => digestsOfState(node)));
+  }
+  return all;
+}
+
+function digestsOfState(node: AnyStateNode): readonly number[] {
+  const types = new Set(node.after.map(({ eventType }) => eventType));
+  return [...types].map((it) => digestOfDelay(node, it));
 }
 
 function digestOfDelay(node: AnyStateNode, type: string): number {
