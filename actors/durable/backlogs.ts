@@ -1,4 +1,5 @@
 /** The jobs that wait in a shard until a worker has capacity under its `concurrency` limit. */
+import { limit } from '../../machines/limits.js';
 import { ALL_WORKERS, isCaller } from '../client-address.js';
 import { bytesOfAll, placeOf, type Row } from './instance-table.js';
 import { bytesOfView, type Lease } from './leases.js';
@@ -23,7 +24,7 @@ import { QUEUED_SNAPSHOT, REPLY_BYTES, type ShardState } from './shard-state.js'
 /** A host's clock moves its jobs by at most this time, so a wrong clock starves no job. */
 const CLOCK_ERROR_MICROS_MAX = 1_000_000;
 /** The most places of one backlog in a reply. A host with more capacity reads again. */
-const PLACES_MAX = 128;
+const PLACES_MAX = limit('durable.backlogPlaces', 128, [1, 2]);
 
 /**
  * The shards' clocks differ by more than the time between two calls, so the host's clock counts.
@@ -93,12 +94,12 @@ export function readBacklogs(
 
 export function readWaiting(
   { table }: ShardState,
-  { machines, limit }: RequestOf<typeof READ_WAITING>,
+  { machines, limit: count }: RequestOf<typeof READ_WAITING>,
   offsetMicros = 0,
 ): ReplyOf<typeof READ_WAITING> {
   const heads = table.backlogHeads(machines).filter(({ owner }) => isLimited(owner, machines));
   return heads.map((head) => {
-    const places = table.placesFrom(head, Math.min(limit, PLACES_MAX));
+    const places = table.placesFrom(head, Math.min(count, PLACES_MAX()));
     return { backlog: head.owner, unixMicros: places.map((it) => Math.max(0, it + offsetMicros)) };
   });
 }

@@ -17,6 +17,7 @@ import {
   isBacklog,
   isUnstarted,
   type LIST_OWNED,
+  machineOf,
   ORPHANED,
   type POLL,
   PULLS_JOBS,
@@ -127,7 +128,7 @@ function waitsForCapacity({ owner }: Row, machines: readonly string[]): boolean 
 
 /**
  * The due rows, earliest first. A host without capacity gets the rows that it has in memory
- * already, because it may regain capacity only when their timers fire.
+ * already, because it may regain capacity only when their timers fire or their jobs end.
  */
 function* claimable(
   shard: ShardState,
@@ -144,14 +145,18 @@ function* claimable(
     if (row === undefined) return;
     yield row;
   }
-  if (claimsMax > 0 || !isDue(earliestOf(shard, machines))) return;
+  if (claimsMax > 0) return;
+  const isQueued = (row: Row): boolean => row.queuedMicros > 0 && isBacklog(row.owner);
+  if (!isDue(earliestOf(shard, machines)) && !shard.table.backlogHeads(machines).some(isQueued))
+    return;
   const keys = new Set([...lease.watched, ...(shard.table.ownedBy(lease.host) ?? NONE)]);
   const isOffered = (row: Row): boolean => !isHandedOver(row) || machines.includes(queueOf(row));
   const rows = [...keys]
-    .map((key) => shard.table.get(key))
-    .filter(isDue)
+    .flatMap((key) => shard.table.get(key) ?? [])
+    .filter((row) => (isQueued(row) && machines.includes(machineOf(row.key))) || isDue(row))
     .filter(isOffered);
-  yield* rows.sort((a, b) => a.wakeMicros - b.wakeMicros || a.created - b.created);
+  const timeOf = (row: Row): number => Math.min(row.wakeMicros, row.queuedMicros || Infinity);
+  yield* rows.sort((a, b) => timeOf(a) - timeOf(b) || a.created - b.created);
 }
 
 function earliestOf(shard: ShardState, machines: readonly string[]): Row | undefined {

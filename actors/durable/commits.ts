@@ -90,7 +90,9 @@ export function applyCommit(
     isBacklog(row?.owner) && (commit.jobs === 'new' || row?.owner !== before?.owner);
   if (isEnqueued || (isCaller(host) && workInMicros < commit.leaseMicros))
     shard.notify(`${ALL_WORKERS} `);
-  holdEvents(shard, commit, before, row);
+  // The commit has named only promises, which receive no events.
+  const hasOnlyPromises = queue !== undefined && isBacklog(row?.owner);
+  holdEvents(shard, hasOnlyPromises ? { ...commit, events: NONE } : commit, before, row);
   const isOwner = row?.owner === host;
   return { status: 'done', version, nowMicros, isOwner, dueInMicros, views };
 }

@@ -54,6 +54,7 @@ const INPUT_LIMITS = `
 const ENDS_OF_GUARANTEES = `
   actors/durable/deploy-order.ts DEPLOYS_MAX
   actors/durable/protocol.ts IDEMPOTENCY_KEYS_MAX
+  actors/durable/roll-call.ts HOSTS_MAX
   actors/kv/change-log.ts CHEAP_VALUE_BYTES
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
@@ -97,6 +98,8 @@ const DIAGNOSTICS = `
   src/services/durable/record/history.ts maxBytes maxSteps
   src/services/durable/record/header.ts ERROR_CHARS_MAX
   src/services/durable/record/values.ts WARNINGS_MAX
+  src/services/durable/jobs/attempt.ts maxStringLength
+  src/services/durable/xstate/jobs.ts RETRY_ERROR_CHARS_MAX
   src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
 `;
@@ -132,7 +135,7 @@ const NOT_LIMITS = `
   src/runtime/router/link-table.ts DELAY_MAX limit
   src/runtime/router/request-numbers.ts RANGE
   src/services/durable/options.ts MIB
-  src/services/durable/xstate/shape.ts STABLE_NUMBER_MAX
+  src/services/durable/xstate/earlier-shape.ts STABLE_NUMBER_MAX
   src/services/redis/clients/output-limit.ts MIB g gb k kb m mb
   src/services/redis/clients/settings.ts OWN_BYTES
   src/services/redis/dispatch/missing-types.ts NAME_BYTES_MAX

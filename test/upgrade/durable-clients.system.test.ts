@@ -2,7 +2,9 @@
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import * as current from '../../src/entry/durable.js';
+import { shapeOf, stampOf } from '../../src/services/durable/xstate/shape.js';
 import { note, outcomeOf, untyped } from '../services/durable/fixtures.js';
+import { definitionOf } from '../services/durable/xstate/trees.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave } from '../tools/cli/child.js';
 import { previousRelease, skip } from './previous-release.js';
@@ -69,11 +71,10 @@ test('upgrade: durable clients of 0.4.0 work until a deploy changes a step', {
     t.same((await ref?.getSnapshot())?.context, { count: 1, notes: ['charged'] });
   }
   t.same(errors, []);
+  const definition = definitionOf({}, { machines: { m: order() } });
   const { stdout } = await conclave(['instances', 'deploys', 'order', '--servers', `${servers}`]);
-  t.match(
-    stdout,
-    /^machine .*\norder +\S+ +1 +current +.* ago +(1 worker, 2 callers|2 callers, 1 worker)\n$/,
-  );
+  t.match(stdout, /replaced .* ago +1 \w+, 1 \w+\norder +\S+ +1 +current .* ago +1 caller\n$/);
+  t.match(stdout, stampOf(shapeOf(definition).earlierId), 'both releases compute the same id');
 
   await using edited = await connect(current, order({ cancel: 'done' }));
   await edited.create('order', 'edited');

@@ -116,3 +116,22 @@ test('the sweep reaches the timers of all machines right after one lease', async
   await cluster.advance(LEASE_MS + 1_500);
   t.same(await delaysOf(next), [45]);
 });
+
+test('two inline actions whose delays change places keep their own timers', async (t) => {
+  for (const [remindMs, chargeMs] of [
+    [30_000, 20_000],
+    [30_000, 25_000],
+  ] as const) {
+    const cluster = new TestCluster();
+    const machine = (a: number, b: number) =>
+      order({ [a]: noting('remind'), [b]: noting('charge') });
+    const old = await deploy(cluster, machine(10_000, 20_000));
+    await old.create('1');
+    await old.close();
+    const next = await deploy(cluster, machine(remindMs, chargeMs));
+    await cluster.advance(chargeMs - 1);
+    t.same(await notesOf(next), []);
+    await cluster.advance(MINUTE_MS);
+    t.same(await notesOf(next), ['charge', 'remind']);
+  }
+});

@@ -136,23 +136,32 @@ test('a message for a live deploy is not taken for one that a rollback has left'
   t.equal((await latest.get('1').getSnapshot()).context.refunds, 1);
 });
 
+/** Leaves the deploy that a process of release 0.4.0 would have announced. */
+function announceAsEarlier({ store }: TestCluster, m: any, hasMigrate = false): void {
+  const definition = settingsOf({ machines: { m } }).definitions.get('m');
+  const { earlierId: id, encoded: shape } = shapeOf(definition as any);
+  const given = { machine: 'm', id, shape, version: m.version ?? '', hasMigrate };
+  const deploys = [{ ...given, isChange: false, role: 'running' } as const];
+  store.ask(0, ANNOUNCE, { host: '', leaseMicros: 1000 * LEASE_MS, revision: 0, deploys });
+}
+
+test('after an upgrade of Conclave, an edit of a guard overtakes no deploy', async (t) => {
+  const cluster = new TestCluster();
+  const guarded = (guard?: () => boolean) => account(undefined, 1, { note: { guard } });
+  announceAsEarlier(cluster, guarded());
+  (await deploy(cluster, guarded())).kill();
+  await (await deploy(cluster, refunding)).create('1');
+  const edited = await deploy(
+    cluster,
+    guarded(() => true),
+  );
+  await t.rejects(edited.get('1').send({ type: 'refund' }), OUTDATED);
+});
+
 test('an upgrade of Conclave keeps the place of a deploy, and so an earlier rollback', async (t) => {
   const cluster = new TestCluster();
-  for (const [machine, hasMigrate] of [
-    [plain, false],
-    [account('2', 100), true],
-  ] as const) {
-    const definition = settingsOf({ machines: { m: machine } }).definitions.get('m');
-    const { earlierId: id, encoded: shape } = shapeOf(definition as any);
-    const given = { machine: 'm', id, shape, version: machine.version ?? '', hasMigrate };
-    const deploys = [{ ...given, isChange: false, role: 'running' } as const];
-    cluster.store.ask(0, ANNOUNCE, {
-      host: '',
-      leaseMicros: 1000 * LEASE_MS,
-      revision: 0,
-      deploys,
-    });
-  }
+  announceAsEarlier(cluster, plain);
+  announceAsEarlier(cluster, account('2', 100), true);
   const next = cluster.start(account('2', 100), CENTS);
   await next.create('1');
   next.kill();

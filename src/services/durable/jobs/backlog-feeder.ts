@@ -13,7 +13,7 @@ import {
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { dialectOf } from '../dialect.js';
-import type { LinkOwner, ShardLink } from '../link/shard-link.js';
+import { type LinkOwner, type ShardLink, starvedError } from '../link/shard-link.js';
 import type { JobQueue } from './job-queue.js';
 
 /** An instance in a backlog. */
@@ -42,6 +42,8 @@ export class BacklogFeeder {
   readonly #busy = new Set<ShardLink>();
   #round: Round | undefined;
   #isScheduled = false;
+  /** Whether `maxInstances` kept the host from using a free slot at the last heartbeat. */
+  #isStarved = false;
 
   constructor(host: LinkOwner, queues: readonly JobQueue[]) {
     this.#host = host;
@@ -50,9 +52,13 @@ export class BacklogFeeder {
   }
 
   heartbeat(): void {
-    const { ports } = this.#host;
+    const { ports, freeCapacity } = this.#host;
     if (!this.#isNeeded) return;
-    if (!ports.isOnlyProcess?.()) for (const queue of this.#queues) queue.giveBackWaiting();
+    const keepsAll = freeCapacity === 0 || ports.isOnlyProcess?.();
+    if (!keepsAll) for (const queue of this.#queues) queue.giveBackWaiting();
+    const isStarved = freeCapacity === 0 && this.#choose(Number.MAX_VALUE, 1).length > 0;
+    if (isStarved && !this.#isStarved) ports.onError(starvedError());
+    this.#isStarved = isStarved;
     // An unavailable shard must not hold up the backlogs of the other shards.
     if (this.#round?.isSlow) this.#round = undefined;
     else if (this.#round) this.#round.isSlow = true;
@@ -78,10 +84,17 @@ export class BacklogFeeder {
   admits(queues: readonly JobQueue[]): boolean {
     if (queues.some(({ freeSlots }) => freeSlots === 0)) return false;
     const free = this.#freeSlots();
-    return ![...this.#waiting.values()].flat().some(({ backlog }) => {
-      const names = namesInBacklog(backlog);
-      return names.every((it) => free.get(it)) && queues.some(({ name }) => names.includes(name));
+    const nowMicros = 1000 * this.#host.ports.loop.unixMs();
+    return ![...this.#waiting.values()].flat().some((waiting) => {
+      const names = namesInBacklog(waiting.backlog);
+      const goesFirst = names.every((it) => free.get(it)) || this.#isPassedOver(waiting, nowMicros);
+      return goesFirst && queues.some(({ name }) => names.includes(name));
     });
+  }
+
+  /** Whether an instance is so much older than a job of this time that it must get its slot. */
+  #isPassedOver({ unixMicros }: Waiting, byMicros: number): boolean {
+    return unixMicros + 1000 * this.#host.leaseMs <= byMicros;
   }
 
   get #isNeeded(): boolean {
@@ -124,17 +137,34 @@ export class BacklogFeeder {
     if (hasStale || this.#choose(Number.MAX_VALUE).length > 0) this.#feedSoon();
   }
 
-  /** The oldest instances that have a free slot under each of their limits. */
-  #choose(untilMicros: number): readonly Waiting[] {
+  /**
+   * The oldest instances that have a free slot under each of their limits. An instance whose slots
+   * are never free together would starve, so it takes a slot from an instance that is a lease
+   * newer.
+   */
+  #choose(untilMicros: number, count = this.#host.freeCapacity): readonly Waiting[] {
     const free = this.#freeSlots();
     const chosen: Waiting[] = [];
+    const skipped: Waiting[] = [];
     const all = [...this.#waiting.values()].flat().filter((it) => it.unixMicros <= untilMicros);
-    for (const it of all.sort((a, b) => a.unixMicros - b.unixMicros)) {
-      if (chosen.length === this.#host.freeCapacity) break;
-      const names = namesInBacklog(it.backlog);
-      if (this.#busy.has(it.link) || !names.every((name) => free.get(name))) continue;
-      for (const name of names) free.set(name, (free.get(name) as number) - 1);
-      chosen.push(it);
+    const fits = ({ backlog }: Waiting): boolean =>
+      namesInBacklog(backlog).every((it) => free.get(it));
+    for (const next of all.sort((a, b) => a.unixMicros - b.unixMicros)) {
+      if (this.#busy.has(next.link)) continue;
+      while (chosen.length < count && fits(next)) {
+        const names = namesInBacklog(next.backlog);
+        const at = skipped.findIndex((it) => {
+          const shares = namesInBacklog(it.backlog).some((name) => names.includes(name));
+          return shares && this.#isPassedOver(it, next.unixMicros);
+        });
+        const [taken = next] = at < 0 ? [] : skipped.splice(at, 1);
+        for (const name of namesInBacklog(taken.backlog)) {
+          free.set(name, Math.max(0, (free.get(name) ?? 0) - 1));
+        }
+        chosen.push(taken);
+        if (taken === next) break;
+      }
+      if (chosen.at(-1) !== next && namesInBacklog(next.backlog).length > 1) skipped.push(next);
     }
     return chosen;
   }

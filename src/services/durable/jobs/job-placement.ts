@@ -38,7 +38,9 @@ export class JobPlacement {
    * Undefined if the jobs may start now: one has no limit, or it is their turn under all limits.
    */
   backlogToAwait(jobs: readonly Job[]): string | undefined {
-    const limits = this.#usesBacklogs && jobs.length > 0 ? this.#limitsOf(jobs) : undefined;
+    // A host at `maxInstances` could not dequeue the instance again.
+    if (!this.#usesBacklogs || jobs.length === 0 || this.#host.freeCapacity === 0) return undefined;
+    const limits = this.#limitsOf(jobs);
     return limits && !this.#feeder.admits(limits) ? this.#backlogOf(jobs) : undefined;
   }
 

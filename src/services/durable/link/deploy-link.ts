@@ -84,8 +84,8 @@ export class DeployLink {
   readonly #handedOverMs = new Map<string, number>();
   /**
    * By machine, the ids under which release 0.4.0 has announced the host's definitions to the
-   * shard. The host keeps them, so an upgrade of Conclave is no deploy. Undefined until the first
-   * read.
+   * shard, if a different deploy follows. A new id would overtake that deploy. Undefined until
+   * the first read.
    */
   #earlierIds: ReadonlyMap<string, string> | undefined;
   /** The callers of the refresh in flight. */
@@ -201,7 +201,10 @@ export class DeployLink {
     this.#transmit(READ_DEPLOYS, request, undefined, (reply) => {
       const report = reply as Report | ConclaveError;
       if (report instanceof ConclaveError) return this.#end(report);
-      const known = deploys.filter((_, at) => report.standings[at]?.isKnown);
+      const known = deploys.filter((_, at) => {
+        const standing = report.standings[at];
+        return standing !== undefined && this.#host.deploys.isFollowedByChange(standing);
+      });
       this.#earlierIds = new Map(known.map(({ machine, id }) => [machine, id]));
       // A batch that has run by now has the wrong stamp.
       if (known.length > 0) this.generation++;

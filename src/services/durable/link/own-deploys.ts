@@ -93,6 +93,12 @@ export class OwnDeploys {
     return encoded.length > SHAPE_CHARS_MAX() ? announcement : { ...announcement, shape: encoded };
   }
 
+  /** Whether any later deploy differs, even one that was rolled back. */
+  isFollowedByChange({ machine, later }: DeployStanding): boolean {
+    const own = shapeOf(this.#definitionOf(machine));
+    return later.some(({ shape }) => differsFrom(own, decodeShape(shape)));
+  }
+
   /** Returns `before` if nothing has changed. It reports a rollback once, for all shards. */
   standingAfter(
     before: Standing | undefined,

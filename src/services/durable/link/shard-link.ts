@@ -294,7 +294,7 @@ export class ShardLink {
   }
 }
 
-function starvedError(): ConclaveError {
+export function starvedError(): ConclaveError {
   const problem = 'timers, messages or jobs are waiting, because this process is at maxInstances';
   return new ConclaveError('LIMIT', `${problem}; raise the limit, or add a process`);
 }

@@ -90,7 +90,9 @@ function renumberedDelaysOf(
   const pairs = before.map((it, at) => [it, now[at] as string] as const);
   const isSame = ([old, id]: readonly [string, string]): boolean =>
     delayDigests?.[delays.indexOf(old)] === digestOfDelay(node, id);
-  return pairs.every(isSame) ? pairs : [];
+  // Two changed delays with equal hashes may have changed places, as two inline actions can.
+  const changed = pairs.filter(([old, id]) => old !== id).map(([, id]) => digestOfDelay(node, id));
+  return pairs.every(isSame) && new Set(changed).size === changed.length ? pairs : [];
 }
 
 /** Gives each pending `after` the number that its machine has now. Returns whether any changes. */

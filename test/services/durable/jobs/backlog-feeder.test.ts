@@ -159,6 +159,56 @@ test('workers share the instances that need two limits, and pass those that lack
   t.same(ran.sort(), ['encode 2,caption 2', 'encode 3,caption 3']);
 });
 
+test('an instance with two limits starts although its slots are never free together', async (t) => {
+  const cluster = new TestCluster(SHARDS);
+  const started: string[] = [];
+  const job = (ms: number) =>
+    untyped.fromPromise(({ self }: Untyped) => {
+      started.push(self._parent.id);
+      return new Promise<void>((done) => process.backend.host.ports.loop.after(ms, done));
+    });
+  const actors = { a: job(1_010), b: job(1_130) };
+  const machineOf = (...names: string[]) =>
+    untyped.createMachine({ invoke: names.map((src) => ({ src })) }, { actors });
+  const machines = { a: machineOf('a'), b: machineOf('b'), both: machineOf('a', 'b') };
+  const process: TestProcess = cluster.start(machines.a, { machines, concurrency: { a: 1, b: 1 } });
+  for (let at = 0; at < 20; at++) {
+    for (const machine of 'ab') await process.create(`${at}`, undefined, machine);
+    if (at === 0) await process.create('both', undefined, 'both');
+    await cluster.advance(1_000);
+  }
+  t.equal(started.filter((it) => it === 'both').length, 2);
+});
+
+test('a worker at maxInstances runs the jobs of the instances that it watches', async (t) => {
+  for (const concurrency of [{ job: 2 }, {}]) {
+    const cluster = new TestCluster(SHARDS);
+    const job = untyped.fromPromise(() => {
+      return new Promise<void>((done) => worker.backend.host.ports.loop.after(2_000, done));
+    });
+    const busy = { invoke: { src: 'job', onDone: 'ready' } };
+    const states = { idle: { on: { go: 'busy' } }, busy, ready: {} };
+    const machine = untyped.createMachine({ initial: 'idle', states }, { actors: { job } });
+    const worker: TestProcess = cluster.start(machine, { concurrency, maxInstances: 10 });
+    const caller = cluster.start(machine, {}, CALLER);
+    for (let id = 0; id < 10; id++) (await worker.create(`${id}`)).subscribe(() => {});
+    for (let id = 0; id < 10; id++) await caller.get(`${id}`).send({ type: 'go' });
+    await cluster.advance(3 * LEASE_MS);
+    t.same((await caller.count()).states, { ready: 10 });
+  }
+});
+
+test('the events that a waiting instance emits do not pile up for its promises', async (t) => {
+  const cluster = new TestCluster();
+  cluster.limits = { 'durable.heldBytes': 1 };
+  const on = { ping: { actions: untyped.emit({ type: 'pong' }) } };
+  const actors = { job: new Jobs().promise };
+  const machine = untyped.createMachine({ invoke: { src: 'job' }, on }, { actors });
+  const worker = cluster.start(machine, { concurrency: { job: 1 } });
+  for (const id of '12') await worker.create(id);
+  for (let left = 3; left > 0; left--) await t.resolves(worker.get('2').send({ type: 'ping' }));
+});
+
 test('workers share a backlog in a cluster of release 0.4.0, and with its callers', async (t) => {
   for (const ports of [RELEASE_0_4, {}]) {
     const { cluster, started, worker } = studio();
