@@ -10,12 +10,12 @@
  * The counts are saved in `dist/test/results.json`.
  */
 import { writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { recordDurations } from './durations.js';
 import { runJobs } from './job-queue.js';
 import { endAllOnSignal } from './run-file.js';
-import { COMPILED, concurrencyOf, filesAt, filesOf } from './suites.js';
+import { COMPILED, compiledPathOf, concurrencyOf, filesAt, filesOf } from './suites.js';
 import { TestRun } from './test-run.js';
 
 const { values, positionals } = parseArgs({
@@ -30,7 +30,7 @@ const [first, ...more] = positionals;
 const suite = first === 'system' || first === 'extended' || first === 'long' ? first : 'quick';
 const named = suite === 'quick' ? positionals : more;
 const paths =
-  named.length > 0 ? named.flatMap((it) => filesAt(resolve(it), suite)) : filesOf(suite);
+  named.length > 0 ? named.flatMap((it) => filesAt(compiledPathOf(it), suite)) : filesOf(suite);
 
 endAllOnSignal();
 const testRun = new TestRun();

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, relative, sep } from 'node:path';
+import { isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -49,6 +49,15 @@ export function filesOf(suite: Suite): string[] {
     .map((name) => join(COMPILED, name.replace(/ts$/, 'js')))
     .filter((path) => suiteOf(path) === suite || (suite === 'extended' && hasRepeats(path)))
     .sort();
+}
+
+/** Accepts the source of a test file or folder too. */
+export function compiledPathOf(given: string): string {
+  const path = resolve(given);
+  const name = relative(join(ROOT, 'test'), path);
+  return name.startsWith('..') || isAbsolute(name)
+    ? path
+    : join(COMPILED, name.replace(/\.ts$/, '.js'));
 }
 
 /** Returns the file itself, or the suite's files below a folder. */
