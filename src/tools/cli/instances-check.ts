@@ -56,7 +56,7 @@ async function check(url: string, invocation: InstancesInvocation): Promise<Depl
     }
     const reader = shardReaderOf(access, invocation.values.timeoutMs);
     const storedMachines = (await readOverdue(reader)).keys();
-    return await dryRun(reader, settings, only ? [only] : [...storedMachines]);
+    return await dryRun(reader, settings, only ? [only] : [...storedMachines], dialectOf(access));
   } finally {
     await access.close();
   }

@@ -61,9 +61,14 @@ function chooseWithdrawn(deploys: readonly ListedDeploy[], timeoutMs: number): L
     );
   }
   if (withdrawn.length > 0) return withdrawn;
-  const problem = "nothing was rolled back, because each machine's current deploy is its first or";
-  const remedy = "stop the processes that 'conclave instances deploys' shows for that deploy";
-  throw new ConclaveError('REFUSED', `${problem} still runs; ${remedy}`);
+  const reasons = [...machines].map((machine) => {
+    const own = deploys.filter((it) => it.machine === machine && !it.isRolledBack);
+    const count = own.at(-1)?.hosts.length ?? 0;
+    if (own.length <= 1) return `'${machine}' has no earlier deploy to return to`;
+    return `the latest deploy of '${machine}' still runs, so stop its processes (${count}) first`;
+  });
+  const reason = reasons.join('; ') || 'the store has no deploys';
+  throw new ConclaveError('REFUSED', `nothing was rolled back: ${reason}`);
 }
 
 function timeoutAdviceOf(deploys: readonly ListedDeploy[], timeoutMs: number): string | undefined {
@@ -87,7 +92,9 @@ function printDeploys(
   const rolledBack = withdrawn.map(({ machine, id }) => ({ machine, id: stampOf(id) }));
   output.report({ deploys, rolledBack });
   const rows = deploys.map(({ machine, id, version, status, ageMs, processes }) => {
-    const roles = [...tally(processes.map(({ role }) => role))].map(([it, n]) => plural(n, it));
+    const roles = [...tally(processes.map(({ role }) => role).sort())].map(([it, n]) =>
+      plural(n, it),
+    );
     const added = `${longDuration(ageMs)} ago`;
     return [machine, id, version ?? '-', status, added, roles.join(', ') || 'none'];
   });

@@ -6,6 +6,9 @@ import { clientAddress } from '../../../actors/client-address.js';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { ANNOUNCE, READ, shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
+import { dryRun } from '../../../src/services/durable/api/queries.js';
+import { dialectOf } from '../../../src/services/durable/dialect.js';
+import { readerOf } from '../../../src/services/durable/host/calls.js';
 import { settingsOf } from '../../../src/services/durable/options.js';
 import { headerOf } from '../../../src/services/durable/record/header.js';
 import { shapeOf } from '../../../src/services/durable/xstate/shape.js';
@@ -431,7 +434,7 @@ test('a rollback keeps the messages that only the later deploy handles', async (
 
 test('a rollback sets a delayed event aside, until an operator delivers or drops it', async (t) => {
   const cluster = new TestCluster();
-  const old = await deploy(cluster, plain);
+  const old = await deploy(cluster, plain, { history: true });
   const cancel = { actions: raise({ type: 'refund' }, { delay: 2 * ROLLBACK_MS }) };
   const machine = account(undefined, 1, { ...REFUNDS, cancel });
   const next = await deploy(cluster, machine);
@@ -440,6 +443,8 @@ test('a rollback sets a delayed event aside, until an operator delivers or drops
   await cluster.advance(3 * ROLLBACK_MS);
   const aside = { message: /set aside the delayed event 'refund'/ };
   t.match(cluster.errors, [{ message: /was rolled back/ }, aside, aside]);
+  const step = { source: 'timer', event: { type: 'refund' }, error: /set aside/ };
+  t.match((await old.get('dropped').history()).at(-1), step);
   t.equal((await old.get('delivered').send(DEPOSIT)).context.balance, 10);
   t.same([await old.get('delivered').timers(), (await old.count()).states], [[], {}]);
   await t.rejects(old.get('delivered').retry(), {
@@ -467,6 +472,10 @@ test('after a rollback, a migrated instance needs a migration back', async (t) =
   await cluster.advance(ROLLBACK_MS);
   t.equal((await old.get('untouched').send(DEPOSIT)).context.balance, 20);
   await t.rejects(old.get('migrated').send(DEPOSIT), { message: /version 2 .*rolled back/ });
+  const settings = settingsOf({ machines: { m: account('1') } });
+  const reader = readerOf(old.backend, undefined);
+  const report = await dryRun(reader, settings, ['m'], dialectOf(old.backend.host.ports));
+  t.match(report, { total: 2, broken: 1 }, 'the check of the deploy agrees');
   const m: Migrate = ({ value, context }) => ({
     value,
     context: { balance: context.balance / 100 },

@@ -1,15 +1,19 @@
 /** The queries over all instances of a machine: counts, lists, and the dry run of a deploy. */
 import type { AnyMachineSnapshot } from 'xstate';
-import { isInState, type View } from '../../../../actors/durable/protocol.js';
+import { isInState, READ_DEPLOYS, type View } from '../../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import type { RequestOptions } from '../../../store/clients/base-client.js';
+import type { Definition } from '../definition.js';
+import type { Dialect } from '../dialect.js';
 import { type Backend, readerOf } from '../host/calls.js';
 import type { Host } from '../host/host.js';
 import { Draft } from '../instance/draft.js';
 import { loadFailure } from '../instance-errors.js';
 import type { HostSettings, ShardReader } from '../ports.js';
 import { headerOf, indexedStateOf, isBlocked, stateOf } from '../record/header.js';
+import { RolledBackDeploys } from '../xstate/later-deploys.js';
 import { outlineOf } from '../xstate/record.js';
+import { decodeShape, shapeOf } from '../xstate/shape.js';
 import { type InstanceCounts, readCounts, sumCounts } from './counts.js';
 import {
   type IndexQuery,
@@ -91,16 +95,25 @@ export async function dryRun(
   reader: ShardReader,
   { definitions, maxRecordBytes }: HostSettings,
   machines: readonly string[],
+  { ordersDeploys }: Dialect,
 ): Promise<DeployReport> {
   const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
   for (const machine of new Set(machines)) {
     const definition = definitions.get(machine);
+    const later =
+      ordersDeploys && definition ? await laterDeploysOf(reader, machine, definition) : undefined;
     for await (const { view } of listInstances(reader, { machine, states: [] })) {
       report.total++;
       try {
         if (definition === undefined)
           throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
-        const given = { key: view.key, definition, maxRecordBytes, ...NO_HOST };
+        const given = {
+          key: view.key,
+          definition,
+          maxRecordBytes,
+          rolledBack: () => later,
+          ...NO_HOST,
+        };
         const draft = new Draft(given, view, { mode: 'postpone' });
         if (!draft.load()?.retime().isOutdated) continue;
         const error = draft.migrate('complete');
@@ -112,6 +125,26 @@ export async function dryRun(
     }
   }
   return report;
+}
+
+/** A definition that the store knows takes the instances of all later deploys by a rollback. */
+async function laterDeploysOf(
+  reader: ShardReader,
+  machine: string,
+  definition: Definition,
+): Promise<RolledBackDeploys> {
+  const own = shapeOf(definition);
+  const fields = { machine, version: '', shape: '', isChange: false, hasMigrate: false };
+  const deploys = [own.earlierId, own.id].map(
+    (id) => ({ ...fields, id, role: 'running' }) as const,
+  );
+  const request = { host: '', leaseMicros: 0, revision: 0, deploys };
+  const { standings } = await reader.ask(0, READ_DEPLOYS, request);
+  const later = standings.find(({ isKnown }) => isKnown)?.later ?? [];
+  return new RolledBackDeploys(
+    own,
+    later.map((it) => ({ ...it, ...decodeShape(it.shape) })),
+  );
 }
 
 /** The snapshot that the upgrade of a view would commit. Throws `INCOMPATIBLE`. */

@@ -25,6 +25,7 @@ import type { StoreAccess } from '../../../store/store-access.js';
 import { KvStore, STORE_OPTIONS, type StoreOptions } from '../../kv/start-store.js';
 import { inEmptyContext, withEmptyContext } from '../async-context.js';
 import { FAILED, indexPathsOf, RETRYING, type StatePath, SUSPENDED } from '../definition.js';
+import { dialectOf } from '../dialect.js';
 import { DURABLE_CONTENT } from '../durable-content.js';
 import { type Backend, call, checkTimeout, readerOf } from '../host/calls.js';
 import { Host } from '../host/host.js';
@@ -392,7 +393,8 @@ export class Durable<M extends Machines = Machines> {
     warnOfUnknownOptions('checkDeploy', options, CALL_OPTIONS);
     const settings = settingsOf((next ?? {}) as MachineOptions);
     const machines = [...settings.definitions.keys(), ...this.#backend.host.machines];
-    return dryRun(readerOf(this.#backend, options), settings, machines);
+    const dialect = dialectOf(this.#backend.host.ports);
+    return dryRun(readerOf(this.#backend, options), settings, machines, dialect);
   }
 
   /**

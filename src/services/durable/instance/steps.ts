@@ -181,9 +181,19 @@ export class Steps {
   }
 
   #setAside(number: number, type: string): StepFailure | undefined {
-    const failure = this.draft.step(`the event '${type}'`, (it) => setAside(it.timers, number));
-    if (failure === undefined) this.lifecycle.errors.push(eventSetAside(this.options.key, type));
-    return failure;
+    const { draft } = this;
+    const error = eventSetAside(this.options.key, type);
+    const failure = draft.step(`the event '${type}'`, (it) => setAside(it.timers, number));
+    if (failure !== undefined) return failure;
+    this.lifecycle.errors.push(error);
+    const { snapshot, timers } = draft.load() as ActorTree;
+    draft.recorder?.begin(
+      'timer',
+      snapshot.value,
+      timers.find((it) => it.number === number)?.event,
+    );
+    draft.recorder?.rollBack(error);
+    return undefined;
   }
 
   /**

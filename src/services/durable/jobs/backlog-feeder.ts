@@ -28,6 +28,9 @@ interface Round {
   isSlow: boolean;
 }
 
+/** Other workers dequeue without a hint, so a round reads the backlogs again after this time. */
+const FRESH_MS = 50;
+
 type Done = () => void;
 
 /** @internal */
@@ -42,6 +45,7 @@ export class BacklogFeeder {
   readonly #busy = new Set<ShardLink>();
   #round: Round | undefined;
   #isScheduled = false;
+  #freshUntilMs = 0;
   /** Whether `maxInstances` kept the host from using a free slot at the last heartbeat. */
   #isStarved = false;
 
@@ -118,6 +122,11 @@ export class BacklogFeeder {
     if (this.#host.isClosed || this.#round !== undefined) return;
     const round = { isSlow: false };
     this.#round = round;
+    const nowMs = this.#host.ports.loop.elapsedMs();
+    if (nowMs >= this.#freshUntilMs) {
+      this.#freshUntilMs = nowMs + FRESH_MS;
+      for (const link of this.#waiting.keys()) this.#stale.add(link);
+    }
     this.#readStale(round, () => {
       const seen = [...this.#waiting.values()].flat().map(({ unixMicros }) => unixMicros);
       const seenMicros = seen.filter(Number.isFinite).reduce((a, b) => Math.max(a, b), 0);

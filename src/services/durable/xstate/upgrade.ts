@@ -159,7 +159,7 @@ export class Upgrade {
     const { definition, rolledBack } = this.#tree.options;
     if (definition.migrate || !rolledBack?.()?.hasMigratedTo(machine, stored.version)) return;
     const problem = `it has the version ${stored.version} of a deploy that was rolled back`;
-    throw this.#refusal(actor, stored.value, problem);
+    throw this.#refusal(actor, stored.value, problem, undefined, 'deploy that version again');
   }
 
   /** A running actor must not continue with the logic of its sibling, unless `migrate` agrees. */
@@ -301,10 +301,11 @@ export class Upgrade {
     value: StateValue,
     problem: string,
     advice = "convert it with the option 'migrate'",
+    undo = 'deploy the previous machine',
   ): ConclaveError {
     const child = actor._parent === undefined ? '' : ` (child '${pathOf(actor).join('/')}')`;
     const what = `${this.#tree.options.key}${child} in state '${leavesOf(value).join(', ')}'`;
-    const remedy = `The record is kept: deploy the previous machine, or ${advice}`;
+    const remedy = `The record is kept: ${undo}, or ${advice}`;
     return new ConclaveError('INCOMPATIBLE', `cannot load ${what}: ${problem}. ${remedy}`);
   }
 }

@@ -14,6 +14,7 @@ import {
 } from '../../../../actors/durable/protocol.js';
 import type { Migrate } from '../../../../src/entry/durable.js';
 import { dryRun } from '../../../../src/services/durable/api/queries.js';
+import { dialectOf } from '../../../../src/services/durable/dialect.js';
 import { readerOf } from '../../../../src/services/durable/host/calls.js';
 import { Sweeper } from '../../../../src/services/durable/host/sweeper.js';
 import { type MachineOptions, settingsOf } from '../../../../src/services/durable/options.js';
@@ -216,7 +217,12 @@ test('a dry run counts the instances of each outcome, with ten examples', async 
       machines: { [name]: untyped.createMachine(config) },
       ...options,
     });
-    const { examples, ...counts } = await dryRun(readerOf(backend, {}), settings, ['m']);
+    const { examples, ...counts } = await dryRun(
+      readerOf(backend, {}),
+      settings,
+      ['m'],
+      dialectOf(backend.host.ports),
+    );
     t.same([counts, examples.length], [{ total: 11, upgraded, broken }, Math.min(broken, 10)]);
   }
 });

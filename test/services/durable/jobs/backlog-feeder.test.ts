@@ -114,6 +114,19 @@ test('one worker runs the jobs of all shards in the order of their creation', as
   }
 });
 
+test('each of several workers takes the oldest job, and not the one that it last saw', async (t) => {
+  const { cluster, started, worker } = studio();
+  const caller = worker({}, CALLER);
+  const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
+  for (const id of ids) await caller.create(id, 300);
+  for (let left = 3; left > 0; left--) {
+    worker({ render: 1 });
+    await cluster.advance(100);
+  }
+  await cluster.advance(LEASE_MS);
+  t.same(started, ids);
+});
+
 test('a worker takes no job that it cannot start, not even for a moment', async (t) => {
   const { cluster, worker } = studio();
   const first = worker({ render: 1 });
