@@ -92,11 +92,18 @@ function compare(
   // The newer code may have a fix, so this host must not count or end a failure.
   let hasFailure = resumes || type === 'abandoned' || type === 'upgrade';
   try {
-    const run = (): Batch => Batch.run(options, view, tree, requests, 'postpone', Infinity);
-    // An undo takes no step. Until it is committed, no event can be stored for the newer deploy.
-    const hasFailed = ({ lifecycle: { undone, errors } }: Batch): boolean =>
-      undone.length === 0 && errors.some(({ code }) => code !== 'EVENT_IGNORED');
-    hasFailure ||= hasFailed(run());
+    if (!hasFailure) {
+      const { undone, errors } = Batch.run(
+        options,
+        view,
+        tree,
+        requests,
+        'postpone',
+        Infinity,
+      ).lifecycle;
+      // An undo takes no step. Until it is committed, no event can be stored for the newer deploy.
+      hasFailure = undone.length === 0 && errors.some(({ code }) => code !== 'EVENT_IGNORED');
+    }
   } catch {
     hasFailure = true;
   }

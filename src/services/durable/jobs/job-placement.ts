@@ -27,8 +27,10 @@ export class JobPlacement {
     const isWorker = !isCaller(this.#host.name);
     const hasUnlimited = isWorker && this.#limitsOf(jobs) === undefined;
     if (hasUnlimited && kind === 'new') return undefined;
-    let backlog = hasUnlimited ? UNSTARTED : this.#backlogOf(jobs);
-    if (isWorker && kind === 'new') backlog = this.backlogToAwait(jobs) ?? '';
+    let backlog: string;
+    if (hasUnlimited) backlog = UNSTARTED;
+    else if (isWorker && kind === 'new') backlog = this.backlogToAwait(jobs) ?? '';
+    else backlog = this.#backlogOf(jobs);
     const unixMicros = Math.floor(1000 * this.#host.ports.loop.unixMs());
     this.#lastUnixMicros = Math.max(unixMicros, this.#lastUnixMicros + 1);
     return { backlog, unixMicros: this.#lastUnixMicros };

@@ -144,7 +144,7 @@ export class JobRunner {
   /** If the jobs should move to a backlog now, releases them and returns its name. */
   releaseSurplus(): string | undefined {
     const awaited = this.#isMovable ? this.#awaited : undefined;
-    const backlog = this.#isSurplus ? (awaited ?? this.#backlog) : awaited;
+    const backlog = awaited ?? (this.#isSurplus ? this.#backlog : undefined);
     this.#isSurplus = false;
     this.#awaited = undefined;
     if (backlog !== undefined) this.release();
