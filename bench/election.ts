@@ -12,6 +12,13 @@ import { join } from 'node:path';
 import { stream } from '../src/runtime/random/prng.js';
 import { usage } from '../src/runtime/support/errors.js';
 import { ELECTION_MS } from '../src/store/replicas/options.js';
+import {
+  PAPER_NODES,
+  PAPER_RANGES,
+  type PaperResults,
+  RECOMMENDED,
+  type TimeoutRange,
+} from '../src/tools/viz/model/paper-elections.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import {
@@ -23,13 +30,6 @@ import {
   TIMEOUT_OPTIONS,
 } from './framework/options.js';
 import { mean, percentile, supports } from './framework/statistics.js';
-import {
-  PAPER_NODES,
-  PAPER_RANGES,
-  type PaperResults,
-  RECOMMENDED,
-  type TimeoutRange,
-} from './paper-elections.js';
 import { oddsWithin } from './peers/election-odds.js';
 import { type ElectionSetup, ElectionTrials, type Trial } from './peers/election-trials.js';
 import { Sandbox } from './systems/sandbox.js';
