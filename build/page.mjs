@@ -51,7 +51,7 @@ export async function makePage(version) {
   const reloader = isDraft ? await bundle('reloader.ts') : '';
   const attributes = `type="module" id="reloader" data-version="${version}"`;
   const parts = {
-    CSP: contentPolicy([script, reloader].filter(Boolean)),
+    CSP: contentPolicy([script, reloader].filter(Boolean), { allowsWorkers: true }),
     RELOADER: isDraft ? `<script ${attributes}>${reloader}</script>` : '',
     STYLE: styles(/^(?!gallery)/),
     CHARTS: drawings,

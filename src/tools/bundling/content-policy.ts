@@ -2,7 +2,10 @@
 import { createHash } from 'node:crypto';
 
 /** Allows only these inline scripts, and no requests to other origins. */
-export function contentPolicy(scripts: readonly string[], { allowsEval = false } = {}): string {
+export function contentPolicy(
+  scripts: readonly string[],
+  { allowsEval = false, allowsWorkers = false } = {},
+): string {
   const sources = scripts.map(
     (it) => `'sha256-${createHash('sha256').update(it).digest('base64')}'`,
   );
@@ -10,6 +13,7 @@ export function contentPolicy(scripts: readonly string[], { allowsEval = false }
   return [
     "default-src 'none'",
     `script-src ${sources.join(' ')}`,
+    ...(allowsWorkers ? ['worker-src blob:'] : []),
     "style-src 'unsafe-inline'",
     'img-src data:',
     "connect-src 'self'",

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ConclaveError } from '../../runtime/support/errors.js';
+import { ELECTIONS_HASH } from '../viz/model/shared-moment.js';
 import type { Content } from './page-server.js';
 
 export const PAGE = new URL('../../../playground/index.html', import.meta.url);
@@ -13,6 +14,11 @@ export function playgroundLink(file: string): string {
   // A relative address cannot lead to another Windows drive.
   const hasSameRoot = pathname.split('/')[1] === PAGE.pathname.split('/')[1];
   return hasSameRoot ? posix.relative(pathname, PAGE.pathname) : PAGE.href;
+}
+
+/** Returns the address of the election time view for a link in this file. It needs no server. */
+export function electionViewLink(file: string): string {
+  return playgroundLink(file) + ELECTIONS_HASH;
 }
 
 /** Throws `INPUT` if the visualizer has not been built. */

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
+import { electionViewLink } from '../../../src/tools/live/page-file.js';
 import { replayTrace } from '../../../src/tools/sim/index.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
 
@@ -243,3 +245,37 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   await page.locator('.space-pane.large').waitFor();
   t.end();
 });
+
+test('page: a click on the tail of a curve replays that election', inChromium, async (t) => {
+  const page = await open(t, electionViewAddress());
+  const rows = page.locator('.elections tbody tr');
+  await page.locator('.election-plot g circle').first().waitFor();
+  await page.getByLabel('Nodes', { exact: true }).fill('2');
+  await page.getByRole('button', { name: 'Add curve' }).click();
+  await page.getByRole('alert').getByText('from 3 to 9').waitFor();
+  await page.getByLabel('Nodes', { exact: true }).fill('3');
+  await page.getByRole('button', { name: 'Add curve' }).click();
+  await rows.first().locator('a[href]').first().waitFor();
+  t.equal(await rows.count(), 3, 'the earlier curves remain');
+
+  // The curves grow, so read the slowest time and click its dot within one frame.
+  const slowest = await page.evaluate(`(() => {
+    const dot = document.querySelector('.election-plot g:last-of-type circle:last-of-type');
+    const { x, y, width } = dot.getBoundingClientRect();
+    const at = { bubbles: true, clientX: x + width / 2, clientY: y + width / 2 };
+    dot.dispatchEvent(new PointerEvent('pointermove', at));
+    dot.dispatchEvent(new MouseEvent('click', at));
+    return /took (.* ms)/.exec(document.querySelector('.election-plot .hint').textContent)[1];
+  })()`);
+  await page.locator('#status', { hasText: `The election takes ${slowest}.` }).waitFor();
+  await page.locator('.node.paused').waitFor();
+
+  await page.goBack();
+  await rows.nth(2).waitFor();
+  await page.close();
+});
+
+/** The address that a report in the current folder links to. */
+function electionViewAddress(): string {
+  return new URL(electionViewLink('report.html'), pathToFileURL('report.html')).href;
+}

@@ -8,6 +8,7 @@ import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
+import { raftElection } from './raft/election.js';
 import { raftFailover } from './raft/failover.js';
 import { raftLab } from './raft/lab.js';
 import { raftWithOldDisk } from './raft/old-disk.js';
@@ -47,6 +48,7 @@ export const LABS: readonly Scenario[] = [
   raftFailover,
   raftSilence,
   identityScenario,
+  raftElection,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

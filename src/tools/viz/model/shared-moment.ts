@@ -4,6 +4,9 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 
+/** The URL fragment of the election time view. */
+export const ELECTIONS_HASH = '#elections';
+
 export type Chosen =
   | { readonly type: 'none' }
   /** `index` also selects an entry in the actor's log. */

@@ -45,7 +45,7 @@ export function areAlike(a: ActorState, b: ActorState): boolean {
   return a.status === b.status && first.colour === second.colour && first.width === second.width;
 }
 
-const DARK = matchMedia('(prefers-color-scheme: dark)');
+const DARK = '(prefers-color-scheme: dark)';
 /** The values of CSS variables for each theme. They are cached because the lookup is slow. */
 const PALETTES = new Map<string, Map<string, string>>();
 
@@ -55,7 +55,7 @@ export class Pen {
   readonly #palette: Map<string, string>;
 
   constructor(context: CanvasRenderingContext2D) {
-    const theme = `${document.documentElement.dataset['theme']} ${DARK.matches}`;
+    const theme = `${document.documentElement.dataset['theme']} ${matchMedia(DARK).matches}`;
     this.context = context;
     this.#palette = getOrAdd(PALETTES, theme, () => new Map());
   }

@@ -99,6 +99,7 @@ export function listen(app: App, showHelp: () => void): void {
   document.addEventListener('keydown', (event) => {
     const target = event.target as HTMLElement;
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(target, event.key)) return;
+    if (document.body.classList.contains('in-elections')) return;
     // Space activates a focused button. Clicked buttons lose the focus (see pointer-focus.ts).
     if (event.key === ' ' && target.closest('button, a, summary') !== null) return;
     if (event.key === '?') showHelp();

@@ -1,4 +1,7 @@
-/** The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. */
+/**
+ * The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. The web
+ * workers of the election time view run this script too, so no module may use the DOM as it loads.
+ */
 import { messageOf } from '../../../runtime/support/errors.js';
 import { emptyPlayer } from '../model/live-player.js';
 import { DEFAULT_SETUP, Player } from '../model/player.js';
@@ -12,6 +15,8 @@ import { CommandLine } from './command-line.js';
 import { DataTableView } from './data-view.js';
 import { button, byId, dialogButtons, h, showPlaceholder } from './dom.js';
 import { DurableView } from './durable-view.js';
+import { ElectionView } from './election-view.js';
+import { serveElections } from './election-workers.js';
 import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
@@ -87,7 +92,9 @@ function start(): void {
   installTabs(byId('tabs'), () => app.changed());
   const stories = new StoryView(app, byId('story'), byId('stories'));
   const setup = new SetupView(app, byId('run'));
+  const elections = new ElectionView(app);
   app.add(
+    elections,
     stories,
     new LevelView(byId('story')),
     new TopicsView(app, byId('topics')),
@@ -137,22 +144,28 @@ function start(): void {
     app.play(!isMotionReduced && !location.hash.includes('run='));
     if (location.hash === '') stories.offerFirst(app);
   }
+  elections.followAddress();
   saveRunBeforeReload(app);
   // Expose the app for the browser console and for tests.
   Object.assign(window, { conclave: app });
 }
 
-// A restarted server has a new token. If the user opens its URL in the same tab, only the fragment
-// changes, so the browser does not load the page again by itself.
-window.addEventListener('hashchange', (event) => {
-  if (!WITH_TOKEN.test(event.oldURL) && !WITH_TOKEN.test(event.newURL)) return;
-  event.stopImmediatePropagation();
-  location.reload();
-});
-const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
-const isServer = 'server' in document.body.dataset;
-if (durableToken !== undefined) new DurableView(durableToken);
-else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
-else start();
-document.documentElement.dataset['ready'] = 'true';
-performance.mark('ready');
+function openPage(): void {
+  // A restarted server has a new token. If the user opens its URL in the same tab, only the
+  // fragment changes, so the browser does not load the page again by itself.
+  window.addEventListener('hashchange', (event) => {
+    if (!WITH_TOKEN.test(event.oldURL) && !WITH_TOKEN.test(event.newURL)) return;
+    event.stopImmediatePropagation();
+    location.reload();
+  });
+  const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
+  const isServer = 'server' in document.body.dataset;
+  if (durableToken !== undefined) new DurableView(durableToken);
+  else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
+  else start();
+  document.documentElement.dataset['ready'] = 'true';
+  performance.mark('ready');
+}
+
+if (typeof document === 'undefined') serveElections();
+else openPage();

@@ -1,4 +1,5 @@
 /** Creates a link to the current view, and restores the view from such a link. */
+import { outcomeOf } from '../model/election-curve.js';
 import { toHash } from '../model/share.js';
 import {
   addMoment,
@@ -8,8 +9,11 @@ import {
   type SharedMoment,
 } from '../model/shared-moment.js';
 import { levelHash } from '../stories/levels.js';
-import type { App, Selection } from './app.js';
+import { type App, type Selection, SPEEDS } from './app.js';
 import { byId } from './dom.js';
+
+/** A short election is slowed down, so that it plays for about this long. */
+const ELECTION_PLAY_MICROS = 15_000_000;
 
 /** Puts the link in the address bar, and on the clipboard if the browser allows it. */
 export async function share(app: App): Promise<void> {
@@ -57,7 +61,16 @@ function chosenOf(selection: Selection): Chosen {
 
 /** Restores the moment in a link. Returns false if the link names none. */
 export function showMoment(app: App, hash: string): boolean {
-  if (new URLSearchParams(hash).get('show') === 'violation') {
+  const show = new URLSearchParams(hash).get('show');
+  if (show === 'election' && app.simulated !== undefined) {
+    const { failedAt = 0, text } = outcomeOf(app.simulated.session);
+    window.scrollTo(0, 0);
+    app.seek(failedAt);
+    app.setSpeed(Math.min(SPEEDS.usual, (app.player.endTime - failedAt) / ELECTION_PLAY_MICROS));
+    app.notify(`${text} Press Play to watch.`);
+    return true;
+  }
+  if (show === 'violation') {
     // A final check or a liveness check fails after the last event, where the link's run ends.
     app.isPlaying = false;
     if (app.player.jumpForward('violation') === undefined) app.player.toEnd();

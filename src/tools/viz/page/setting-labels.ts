@@ -30,6 +30,13 @@ const WORDS: Readonly<Record<string, SettingLabel>> = {
   spares: { label: 'spare nodes', help: 'nodes that start outside the group and can be added' },
   snapshotEvery: { label: 'entries per snapshot', help: '0 disables snapshots' },
   snapshotBytes: { label: 'snapshot, bytes', help: '' },
+  timeoutFromMillis: { label: 'minimum timeout, ms', help: '' },
+  timeoutToMillis: { label: 'maximum timeout, ms', help: '' },
+  latencyMicros: { label: 'one-way latency, µs', help: '' },
+  lossPpm: { label: 'message loss, ppm', help: 'applies only during the election' },
+  plainRaft: { label: 'plain Raft', help: 'as in the paper: random timeouts, and no pre-vote' },
+  failureDetector: { label: 'failure detector', help: 'followers probe a silent leader' },
+  shortLogs: { label: 'short logs', help: 'a minority of the nodes cannot win' },
   shards: { label: 'shards', help: 'key partitions that can move between groups' },
   joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
