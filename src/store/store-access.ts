@@ -9,8 +9,11 @@ import type { Store } from './store.js';
 /** Receives the hints that leaders send to the waiters of locks and to durable hosts. */
 export interface Notifications {
   clusterVersion(): number;
-  /** Returns the listener's address. `name` names its endpoint, if it needs one. */
-  listen(name: string, listener: (ticket: string) => void): string;
+  /**
+   * Returns the listener's address. `name` names its endpoint, if it needs one. `rerouted` is
+   * called after an election or a change of servers, when notifications may have been lost.
+   */
+  listen(name: string, listener: (ticket: string) => void, rerouted?: () => void): string;
 }
 
 export interface StoreAccess
@@ -39,8 +42,10 @@ export interface StoreAccess
 export function notificationsOf(system: ActorSystem): Notifications {
   return {
     clusterVersion: () => system.clusterVersion,
-    listen: (name, listener) => {
-      system.endpoint(name).onMessage = ({ payload }) => listener(stringOf(payload));
+    listen: (name, listener, rerouted) => {
+      const endpoint = system.endpoint(name);
+      endpoint.onMessage = ({ payload }) => listener(stringOf(payload));
+      if (rerouted) endpoint.onNotice(({ type }) => type === 'elected' && rerouted());
       return system.addressOf(name);
     },
   };

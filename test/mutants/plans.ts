@@ -23,7 +23,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/^actors\/durable\//, SHARDS],
   [/^(machines|actors)\/raft\/|\/log-cache/, RAFT],
   [/^src\/runtime\/storage\//, ['raft', 'kv', 'raft', 'servers']],
-  [/^src\/store\/remote\//, ['remote']],
+  [/^src\/store\/remote\//, ['remote', 'remote', 'remote-failover']],
   [/^src\/store\/clients\//, ['remote', 'remote', 'servers']],
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],

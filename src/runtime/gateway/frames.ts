@@ -66,6 +66,11 @@ export class FrameReader<Bytes extends Uint8Array = Buffer> {
     this.#take = take;
   }
 
+  /** The size of the incomplete frame, or 0 if there is none. */
+  get incompleteBytes(): number {
+    return this.#partBytes > 0 ? this.#neededBytes : 0;
+  }
+
   /** Throws `BadFrame` if a frame is empty or exceeds the limit. */
   read(piece: Bytes): void {
     if (this.#partBytes + piece.byteLength < this.#neededBytes) {

@@ -23,6 +23,10 @@ import type { RemotePorts } from './remote-ports.js';
 
 /** A client that sends nothing, or stays backlogged, for this many heartbeats is disconnected. */
 const SILENT_TICKS_MAX = 24;
+/** A client that has missed a ping may have left, although its connection is still open here. */
+const MISSED_PING_TICKS = 6;
+/** A client counts as a listener for this many heartbeats after a notification. */
+const LISTENER_TICKS = 3;
 const BACKLOG_BYTES = limit('remote.backlogBytes', UNSENT_BYTES_MAX, [1, 500]);
 const NO_REPLY = new Uint8Array(0);
 
@@ -47,6 +51,7 @@ export class ClientConnection implements ConnectionHandler {
   );
   readonly #inFlight = { calls: 0, bytes: 0 };
   #silentTicks = 0;
+  #ticksSinceNotification = Infinity;
   #hasEnded = false;
 
   constructor(connection: Connection, owner: ConnectionOwner) {
@@ -79,6 +84,7 @@ export class ClientConnection implements ConnectionHandler {
     for (const client of clients) {
       if (client.address === undefined) continue;
       parts ??= [clientFrame(TO_CLIENT, message)];
+      if (message.type === 'notification') client.#ticksSinceNotification = 0;
       client.#connection.write(parts);
     }
   }
@@ -92,7 +98,17 @@ export class ClientConnection implements ConnectionHandler {
     return this.#connection.waitingBytes > BACKLOG_BYTES();
   }
 
+  get mayHaveLeft(): boolean {
+    return this.#silentTicks >= MISSED_PING_TICKS;
+  }
+
+  /** A watcher is always a listener, because its leader sends empty pushes as heartbeats. */
+  get isListener(): boolean {
+    return this.#ticksSinceNotification < LISTENER_TICKS;
+  }
+
   tick(): void {
+    this.#ticksSinceNotification++;
     if (++this.#silentTicks > SILENT_TICKS_MAX) this.destroy();
   }
 

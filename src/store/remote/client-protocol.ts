@@ -26,6 +26,8 @@ import { BadFrame, CLIENT, LENGTH_BYTES } from '../../runtime/gateway/frames.js'
 export const CLIENT_PROTOCOL = 1;
 /** A server sends its status at this interval, and both ends check for a dead connection. */
 export const HEARTBEAT_MS = 500;
+/** A client that receives notifications gets the status more often, to notice a freeze sooner. */
+export const LISTENER_HEARTBEAT_MS = HEARTBEAT_MS / 2;
 /** A larger frame closes the connection. The largest command has 15 MiB. */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 /** A call beyond these limits on the calls in flight gets an empty reply, and is sent again. */
@@ -83,10 +85,16 @@ const STATUS = struct({
   shortages: list(struct({ code: oneOf('MEMORY_FULL', 'DISK_FULL'), message: text })),
   /** The addresses of the cluster's servers. Release 0.3.0 sends no field from here on. */
   members: appended(list(text), []),
-  /** The replicas of the groups whose leader this server cannot reach. */
+  /** The replicas of the groups whose leader or majority this server cannot reach. */
   unservedNodes: appended(list(text), []),
   /** The cluster from whose backup or recovered data this cluster was created, or ''. */
   restoredFrom: appended(text, ''),
+  /** This server's own entry in `members`, or ''. Release 0.4.0 sends no field from here on. */
+  member: appended(text, ''),
+  /** The number of elections that this server has learned of. A new leader has no subscriptions. */
+  elections: appended(count, 0),
+  /** The server sends its next status to this client within this time. */
+  heartbeatMs: appended(count, HEARTBEAT_MS),
 });
 
 export const TO_CLIENT = union('a server message', {
@@ -104,6 +112,16 @@ export type ToClient = ValueOf<typeof TO_CLIENT>;
 export type RelayedCall = Extract<ToServer, { type: 'call' }>;
 export type Welcome = ValueOf<typeof WELCOME>;
 export type ServerStatus = ValueOf<typeof STATUS>;
+
+/** A call to no replica. A server of any release answers it at once, with an empty reply. */
+export const PROBE: RelayedCall = {
+  type: 'call',
+  id: 0,
+  to: '',
+  kind: 'rsmRead',
+  timeoutMs: 0,
+  payload: new Uint8Array(0),
+};
 
 /**
  * Shortens the lists that grow with the cluster, so that the status fits in a `welcome`. A client

@@ -9,16 +9,19 @@ import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { limit } from '../../../machines/limits.js';
 import type { Connection, ConnectionHandler } from '../../runtime/gateway/transport.js';
+import type { Notice } from '../../runtime/host/notices.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { fallbackReply } from '../clients/configuration-fallback.js';
 import { ClientConnection } from './client-connection.js';
 import {
   HEARTBEAT_MS,
+  LISTENER_HEARTBEAT_MS,
   type RelayedCall,
   type ServerStatus,
   type ToClient,
 } from './client-protocol.js';
+import { QuorumWatch } from './quorum-watch.js';
 import type { RelayEndpoint, RelayStore } from './relay-store.js';
 import type { RemotePorts } from './remote-ports.js';
 import { type CallTarget, checkedPayload, type OperationCheck } from './request-check.js';
@@ -29,6 +32,8 @@ const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
 type Authenticate = (token: string) => string | undefined;
+
+type UrgentField = 'shortages' | 'elections' | 'unservedNodes';
 
 type ClientAbilities = Pick<ClientConnection, 'routesByGroup'>;
 
@@ -42,7 +47,11 @@ export class ClientRelay {
   readonly #clients = new Set<ClientConnection>();
   /** It runs only while a client is connected. */
   #heartbeat: Timer | undefined;
-  #wasShort = false;
+  #tickCount = 0;
+  readonly #quorums: QuorumWatch;
+  #elections = 0;
+  /** The urgent fields of the last status; see `#reportChange`. */
+  #reported = urgentFieldsOf({ shortages: [], elections: 0, unservedNodes: [] });
 
   constructor(store: RelayStore, check: OperationCheck, ports: RemotePorts) {
     const { replicas } = store;
@@ -52,6 +61,8 @@ export class ClientRelay {
     this.#ports = ports;
     this.#endpoint = replicas.system.endpoint(CLIENTS);
     this.#endpoint.onMessage = (message) => this.#notify(message);
+    this.#quorums = new QuorumWatch(replicas, ports.loop);
+    this.#endpoint.onNotice((notice) => this.#handleNotice(notice));
     replicas.addDeathListener(this.#endpoint);
     replicas.health.collectors.push({
       collect: (add) => add('remote_clients', this.#clients.size),
@@ -60,7 +71,7 @@ export class ClientRelay {
       for (const client of this.#clients) if (this.#whyCutOff(client)) client.destroy();
     });
     // The monitor emits these events just before it decides whether to refuse writes.
-    const checkCapacity = (): void => ports.loop.gather(() => this.#reportShortage());
+    const checkCapacity = (): void => ports.loop.gather(() => this.#reportChange());
     events.on('memory', checkCapacity);
     events.on('disk', checkCapacity);
     replicas.lifecycle.onStateChange(() => {
@@ -84,7 +95,9 @@ export class ClientRelay {
         if (departed !== undefined) this.#reportDeparture(departed);
       },
     });
-    if (this.#clients.size === 0) this.#heartbeat = loop.every(HEARTBEAT_MS, () => this.#tick());
+    if (this.#clients.size === 0) {
+      this.#heartbeat = loop.every(LISTENER_HEARTBEAT_MS, () => this.#tick());
+    }
     this.#clients.add(client);
     return client;
   }
@@ -118,30 +131,52 @@ export class ClientRelay {
   #status(): ServerStatus {
     const { layout, system, capacity } = this.#store.replicas;
     const { peers } = this.#store.topology;
+    const unserved = peers ? [...peers.unservedNodes, ...this.#quorums.nodesWithoutQuorum] : [];
     return {
       nodes: (layout.controllers ?? layout.nodes).map(layout.addressOf),
       clusterVersion: system.clusterVersion,
       shortages: capacity?.shortage ? [capacity.shortage] : [],
       members: peers?.addresses ?? [],
-      unservedNodes: peers?.unservedNodes.map(layout.addressOf) ?? [],
+      unservedNodes: [...new Set(unserved)].map(layout.addressOf),
       restoredFrom: peers?.restoredFrom ?? '',
+      member: peers?.address ?? '',
+      elections: this.#elections,
+      heartbeatMs: HEARTBEAT_MS,
     };
   }
 
   #tick(): void {
-    for (const client of this.#clients) client.tick();
-    if (this.#store.replicas.lifecycle.conflict === undefined) this.#sendStatus();
-    else this.#disconnectAll();
+    const isHeartbeat = (++this.#tickCount * LISTENER_HEARTBEAT_MS) % HEARTBEAT_MS === 0;
+    if (isHeartbeat) for (const client of this.#clients) client.tick();
+    if (this.#store.replicas.lifecycle.conflict !== undefined) this.#disconnectAll();
+    else if (isHeartbeat) this.#sendStatus(this.#status());
+    else this.#sendToListeners(this.#status());
   }
 
-  #reportShortage(): void {
-    const isShort = this.#store.replicas.capacity?.shortage !== undefined;
-    if (isShort !== this.#wasShort) this.#sendStatus();
-    this.#wasShort = isShort;
+  #handleNotice(notice: Notice): void {
+    if (notice.type === 'elected') this.#elections++;
+    else if (notice.type === 'suspect') this.#quorums.suspect(notice);
+    this.#reportChange();
   }
 
-  #sendStatus(): void {
-    ClientConnection.broadcast(this.#clients, { type: 'status', status: this.#status() });
+  /** Sends the status before the next heartbeat, if clients must react to it. */
+  #reportChange(): void {
+    if (!this.hasClients) return;
+    const status = this.#status();
+    if (urgentFieldsOf(status) !== this.#reported) this.#sendStatus(status);
+  }
+
+  #sendStatus(status: ServerStatus): void {
+    this.#reported = urgentFieldsOf(status);
+    const others = [...this.#clients].filter(({ isListener }) => !isListener);
+    this.#sendToListeners(status);
+    ClientConnection.broadcast(others, { type: 'status', status });
+  }
+
+  #sendToListeners(common: ServerStatus): void {
+    const listeners = [...this.#clients].filter(({ isListener }) => isListener);
+    const status = { ...common, heartbeatMs: LISTENER_HEARTBEAT_MS };
+    ClientConnection.broadcast(listeners, { type: 'status', status });
   }
 
   /** Workers of durable statecharts need not wait for the locks of a client that is gone. */
@@ -205,11 +240,21 @@ export class ClientRelay {
     ClientConnection.broadcast(receivers, { type: 'notification', ticket });
     const { replicas, topology } = this.#store;
     if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
-    for (const { address = '' } of receivers) addresses.delete(address);
+    for (const { address = '', mayHaveLeft } of receivers) {
+      if (!mayHaveLeft) addresses.delete(address);
+    }
     if (addresses.size === 0) return;
     const rest = bytesOf(`${[...addresses].join()} ${ticket}`);
     for (const peer of replicas.system.servers.peerNames) {
       this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload: rest });
     }
   }
+}
+
+function urgentFieldsOf({
+  shortages,
+  elections,
+  unservedNodes,
+}: Pick<ServerStatus, UrgentField>): string {
+  return [shortages.length, elections, ...unservedNodes].join();
 }

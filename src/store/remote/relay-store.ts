@@ -5,13 +5,18 @@ import type { Store } from '../store.js';
 
 type Replicas = Store['replicas'];
 type Peers = NonNullable<Store['topology']['peers']>;
-type PeersField = 'addresses' | 'configurationFallback' | 'restoredFrom' | 'unservedNodes';
+type PeersField =
+  | 'address'
+  | 'addresses'
+  | 'configurationFallback'
+  | 'restoredFrom'
+  | 'unservedNodes';
 
 interface RelayPeers extends Pick<Peers, PeersField> {
   readonly availability: Omit<Peers['availability'], 'unserved'>;
 }
 
-export type RelayEndpoint = Pick<Endpoint, 'call' | 'send' | 'onMessage' | 'nodeDied'>;
+export type RelayEndpoint = Pick<Endpoint, 'call' | 'send' | 'onMessage' | 'onNotice' | 'nodeDied'>;
 
 export interface RelayStore {
   readonly shards: number;
@@ -21,7 +26,7 @@ export interface RelayStore {
   };
   readonly replicas: {
     readonly rsm: Pick<Replicas['rsm'], 'sessionTtlMicros'>;
-    readonly layout: Pick<Replicas['layout'], 'nodes' | 'controllers' | 'addressOf'>;
+    readonly layout: Pick<Replicas['layout'], 'nodes' | 'voters' | 'controllers' | 'addressOf'>;
     readonly health: Pick<Replicas['health'], 'collectors' | 'callFailed'>;
     readonly lifecycle: Pick<Replicas['lifecycle'], 'isStopping' | 'conflict' | 'onStateChange'>;
     readonly capacity: Pick<NonNullable<Replicas['capacity']>, 'shortage'> | undefined;

@@ -27,7 +27,7 @@ export class RemoteStore implements StoreAccess {
   readonly #ports: RemotePorts;
   readonly #connector: ServerConnector;
   readonly #clients = new Set<RsmEndpoint>();
-  readonly #listeners: ((ticket: string) => void)[] = [];
+  readonly #listeners: { notified(ticket: string): void; rerouted(): void }[] = [];
   readonly #healthUsers: ((health: ReplicaHealth) => void)[] = [];
   readonly #shutdownSteps: ShutdownSteps[] = [];
   #isDisconnected = false;
@@ -46,8 +46,12 @@ export class RemoteStore implements StoreAccess {
     this.#connector = new ServerConnector(options, ports, {
       status: (status) => this.#setStatus(status),
       notified: (ticket) => {
-        for (const listener of this.#listeners) listener(ticket);
+        for (const listener of this.#listeners) listener.notified(ticket);
       },
+      rerouted: () => {
+        for (const listener of this.#listeners) listener.rerouted();
+      },
+      expectsNotifications: () => this.#listeners.length > 0,
       takeOver: (done) => this.#tryTakeover(done),
       failed: (error) => this.#fail(error),
     });
@@ -104,8 +108,8 @@ export class RemoteStore implements StoreAccess {
   readonly lastShortage = (): ConclaveError | undefined =>
     this.#shortage && new ConclaveError(this.#shortage.code, this.#shortage.message);
 
-  listen(_name: string, listener: (ticket: string) => void): string {
-    this.#listeners.push(listener);
+  listen(_name: string, notified: (ticket: string) => void, rerouted = (): void => {}): string {
+    this.#listeners.push({ notified, rerouted });
     return this.#connector.welcome.address;
   }
 

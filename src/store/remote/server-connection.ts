@@ -8,6 +8,7 @@ import {
   clientFrame,
   HEARTBEAT_MS,
   messageIn,
+  PROBE,
   type RelayedCall,
   type ServerStatus,
   TO_CLIENT,
@@ -16,9 +17,15 @@ import {
   type Welcome,
   WINDOW_BYTES,
 } from './client-protocol.js';
+import { SilenceDetector } from './silence-detector.js';
 
 /** A server that sends nothing for this many heartbeats counts as dead. */
 const SILENT_TICKS_MAX = 6;
+/**
+ * A handshake counts as stalled after this many heartbeats. With fewer, the clients of a failed
+ * server would double the TLS handshakes of the other servers just when those are busiest.
+ */
+const STALLED_TICKS = 2;
 /** A server waits 12 s for a silent client, so more frequent pings would only cost it CPU. */
 const PING_INTERVAL_MS = 2_000;
 const CLOSED = 'it closed the connection; it may be starting, or run an older release';
@@ -29,6 +36,10 @@ const OTHER_PROTOCOL =
 export interface ServerListener {
   status(status: ServerStatus): void;
   notified(ticket: string): void;
+  /** See `ProbedConnection.expectsNotifications`. */
+  expectsNotifications(): boolean;
+  /** `ServerConnection.isSilent` has changed. */
+  silenceChanged(): void;
   /** The code is `REFUSED` if another attempt would fail too, and else `UNREACHABLE`. */
   ended(cause: ConclaveError): void;
 }
@@ -37,6 +48,8 @@ export interface Handshake {
   readonly hello: Omit<Extract<ToServer, { type: 'hello' }>, 'type'>;
   /** Must either set the connection's `listener`, or close the connection. */
   welcomed(welcome: Welcome, status: ServerStatus): void;
+  /** The server has not answered within `STALLED_TICKS`. The handshake continues. */
+  stalled(): void;
   /** The connection has ended before it had a listener. See `ServerListener.ended`. */
   failed(cause: ConclaveError): void;
 }
@@ -57,6 +70,8 @@ export class ServerConnection {
   readonly #loop: EventLoop;
   readonly #handshake: Handshake;
   readonly #heartbeat: Timer;
+  readonly #detector: SilenceDetector;
+  #helloMs: number;
   #hasEnded = false;
   #lastId = 0;
   #inFlightBytes = 0;
@@ -71,10 +86,22 @@ export class ServerConnection {
   ) {
     this.#loop = loop;
     this.#handshake = handshake;
+    this.#helloMs = loop.elapsedMs();
+    this.#detector = new SilenceDetector(loop, {
+      hasCalls: () => this.#inFlight.size > 0,
+      expectsNotifications: () => this.listener?.expectsNotifications() === true,
+      transferBytes: () => this.#inFlightBytes + this.#reader.incompleteBytes,
+      sendProbe: () => this.#send(PROBE),
+      silenceChanged: () => this.listener?.silenceChanged(),
+    });
     this.#connection = transport.dial(place, {
-      opened: () => this.#send({ type: 'hello', ...handshake.hello }),
+      opened: () => {
+        this.#helloMs = loop.elapsedMs();
+        this.#send({ type: 'hello', ...handshake.hello });
+      },
       received: (bytes) => {
         this.#silentTicks = 0;
+        this.#detector.bytesReceived();
         if (!this.#reader.tryRead(bytes)) this.close(OTHER_PROTOCOL, true);
       },
       drained: () => {},
@@ -86,9 +113,15 @@ export class ServerConnection {
     this.#heartbeat = loop.every(HEARTBEAT_MS, () => this.#tick());
   }
 
+  /** Whether the answer to a probe is late; see `SilenceDetector`. */
+  get isSilent(): boolean {
+    return this.#detector.isSilent;
+  }
+
   /** Calls `done` once. The server enforces the call's timeout. */
   call(call: Omit<RelayedCall, 'type' | 'id'>, done: (reply?: Uint8Array) => void): void {
     this.#queued.add({ call: { ...call, type: 'call', id: ++this.#lastId }, done });
+    this.#detector.start();
     this.#fillWindow();
   }
 
@@ -107,20 +140,26 @@ export class ServerConnection {
     }
   }
 
+  /** Removes the unanswered calls, oldest first. The connection must then be closed. */
+  takeCalls(): readonly PendingCall[] {
+    const pending = [...this.#inFlight.values(), ...this.#queued];
+    this.#inFlight.clear();
+    this.#queued.clear();
+    return pending;
+  }
+
   close(reason = 'the client was closed', isFinal = false): void {
     if (this.#hasEnded) return;
     const { listener } = this;
     this.#hasEnded = true;
     this.listener = undefined;
     this.#loop.cancel(this.#heartbeat);
+    this.#detector.close();
     this.#connection.destroy();
     // The transport words its reasons for a server that dials another server.
     const message = reason.replace('this server', 'this client').replace('--certs', 'certs');
     const cause = new ConclaveError(isFinal ? 'REFUSED' : 'UNREACHABLE', message);
-    const pending = [...this.#inFlight.values(), ...this.#queued];
-    this.#inFlight.clear();
-    this.#queued.clear();
-    for (const { done } of pending) done();
+    for (const { done } of this.takeCalls()) done();
     if (listener === undefined) this.#handshake.failed(cause);
     else listener.ended(cause);
   }
@@ -134,13 +173,16 @@ export class ServerConnection {
       return;
     }
     const it = messageIn(TO_CLIENT, body);
-    if (it.type === 'reply') this.#settle(it.id, it.payload.length > 0 ? it.payload : undefined);
+    if ('status' in it) this.#detector.statusReceived(it.status.heartbeatMs);
+    if (it.type === 'reply' && it.id === PROBE.id) this.#detector.probeAnswered();
+    else if (it.type === 'reply') this.#settle(it.id, it.payload.length ? it.payload : undefined);
     else if (it.type === 'notification') this.listener?.notified(it.ticket);
     else if (it.type === 'status') this.listener?.status(it.status);
     else if (it.type === 'refused') this.close(it.reason, it.isFinal);
     else if (this.listener === undefined) {
       // Appends can grow a value, and thus a reply, to any size.
       this.#reader.limitBytes = Infinity;
+      this.#detector.recordRoundTrip(this.#helloMs);
       this.#handshake.welcomed(it.welcome, it.status);
     }
   }
@@ -159,7 +201,9 @@ export class ServerConnection {
 
   #tick(): void {
     if (++this.#silentTicks > SILENT_TICKS_MAX) this.close('it does not answer');
-    else if (this.listener !== undefined && this.#loop.elapsedMs() >= this.#nextPingMs) {
+    else if (this.listener === undefined) {
+      if (this.#silentTicks === STALLED_TICKS) this.#handshake.stalled();
+    } else if (this.#loop.elapsedMs() >= this.#nextPingMs) {
       this.#nextPingMs = this.#loop.elapsedMs() + PING_INTERVAL_MS;
       this.#send({ type: 'ping' });
     }

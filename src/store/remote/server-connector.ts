@@ -1,6 +1,6 @@
 /**
  * Keeps a remote client connected. It dials the servers one after another, checks each welcome, and
- * dials again whenever the pool is empty or cannot serve every group.
+ * dials again whenever the pool is empty, is silent or cannot serve every group.
  */
 import type { ClientRole } from '../../../actors/client-address.js';
 import { parsePlace, placeText } from '../../runtime/gateway/place.js';
@@ -8,15 +8,15 @@ import type { Place, Transport } from '../../runtime/gateway/transport.js';
 import { otherContent } from '../../runtime/support/content-kinds.js';
 import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
-import { CLIENT_PROTOCOL, type ServerStatus, type Welcome } from './client-protocol.js';
+import { CLIENT_PROTOCOL, type Welcome } from './client-protocol.js';
 import type { RemotePorts } from './remote-ports.js';
 import { type ForeignServer, whyReplaced } from './replaced-cluster.js';
 import { ServerConnection, type ServerListener } from './server-connection.js';
 import { type PooledServer, ServerPool } from './server-pool.js';
 
 const BACKOFF_MS = { min: 20, max: 500 };
-/** While a group is unserved, the client looks for further servers at about this interval. */
-const SEARCH_MS = 2_000;
+/** The longest backoff of a client that has a connection, and looks for a better one. */
+const SEARCH_MS = 3_000;
 
 /** A server to try. Only an attach port has a `token` and a `proof`. */
 export interface Candidate extends Place {
@@ -33,22 +33,27 @@ export interface ConnectorOptions {
 }
 
 /** `status` receives only the status of the pool's primary server. */
-interface ConnectorOwner extends Omit<ServerListener, 'ended'> {
+interface ConnectorOwner extends Omit<ServerListener, 'ended' | 'silenceChanged'> {
+  /** The client has a new connection, or a group has a new leader. */
+  rerouted(): void;
   /** No server is reachable. The owner may start one in this process, and must then call `done`. */
   takeOver(done: (hasStarted: boolean) => void): void;
   /** The client can never use the store again. */
   failed(error: unknown): void;
 }
 
-/** One attempt at each unconnected server, until one accepts. */
+/**
+ * One attempt at each unconnected server, until one accepts. The next attempt starts when the
+ * previous one fails or stalls.
+ */
 interface DialRound {
   /** The addresses of all candidates, connected or not. */
   readonly places: readonly string[];
   untried: Candidate[];
   readonly failures: { readonly place: string; readonly error: unknown }[];
   readonly foreign: ForeignServer[];
-  /** The connection that waits for its welcome. */
-  handshake: ServerConnection | undefined;
+  /** The connections that wait for their welcome. */
+  readonly handshakes: Set<ServerConnection>;
   done(failure?: ConclaveError): void;
 }
 
@@ -67,8 +72,10 @@ export class ServerConnector {
   #timer: Timer | undefined;
   /** Whether the pool has lost a server or a group since the last round began. */
   #hasDegraded = false;
-  /** Describes the time since the client last had a connection. */
+  /** Describes the time since the client last made a connection, or needed none. */
   #outage = { rounds: 0, hasWarned: false };
+  /** The addresses that have failed since they last accepted the client, the latest one last. */
+  #failedPlaces: readonly string[] = [];
   #members: readonly string[] = [];
   /** Whether the client has last reached a server at that server's own address. */
   #usesMemberAddresses = false;
@@ -86,8 +93,12 @@ export class ServerConnector {
     this.#hasDegraded = false;
     const candidates = this.#options.candidates(this.#members);
     const places = candidates.map(placeText);
-    const untried = candidates.filter((it) => !this.pool.has(placeText(it)));
-    this.#round = { places, untried, failures: [], foreign: [], handshake: undefined, done };
+    this.#failedPlaces = this.#failedPlaces.filter((it) => places.includes(it));
+    const rank = (it: Candidate): number => this.#failedPlaces.indexOf(placeText(it));
+    const untried = candidates
+      .filter((it) => !this.pool.has(placeText(it)))
+      .sort((a, b) => rank(a) - rank(b));
+    this.#round = { places, untried, failures: [], foreign: [], handshakes: new Set(), done };
     this.#dialNext(this.#round);
   }
 
@@ -95,7 +106,7 @@ export class ServerConnector {
   abortRound(): void {
     if (this.#round === undefined) return;
     this.#round.untried = [];
-    this.#round.handshake?.close('it did not answer in time');
+    for (const it of [...this.#round.handshakes]) it.close('it did not answer in time');
   }
 
   close(): void {
@@ -106,32 +117,48 @@ export class ServerConnector {
   }
 
   #dialNext(round: DialRound): void {
-    const candidate = this.pool.isSufficient ? undefined : round.untried.shift();
-    if (candidate === undefined) {
-      this.#endRound(round, failureOf(round));
-      return;
-    }
+    const candidate = round.untried.shift();
+    if (candidate !== undefined) this.#dial(round, candidate);
+    else if (round.handshakes.size === 0) this.#endRound(round, failureOf(round));
+  }
+
+  #dial(round: DialRound, candidate: Candidate): void {
     const { transport, role } = this.#options;
     const { token = '', proof = '' } = candidate;
     const place = placeText(candidate);
     const secret = this.#secret;
-    const failed = (error: unknown): void => {
-      round.failures.push({ place, error });
+    const tryNext = (): void => {
+      if (round !== this.#round) return;
+      // The client itself ends the attempts that it no longer needs.
+      if (!this.pool.isSufficient) this.#recordFailure(place);
       this.#dialNext(round);
     };
+    const failed = (error: unknown): void => {
+      round.failures.push({ place, error });
+      tryNext();
+    };
+    const { loop } = this.#ports;
     try {
-      const connection = new ServerConnection(transport, candidate, this.#ports.loop, {
+      const connection: ServerConnection = new ServerConnection(transport, candidate, loop, {
         hello: { protocol: CLIENT_PROTOCOL, role, secret, token, routesByGroup: true },
         welcomed: (welcome, status): void => {
           if (welcome.proof !== proof) connection.close('it does not own the data directory');
           else this.#checkWelcome(round, { place, connection, status }, welcome);
         },
-        failed,
+        stalled: tryNext,
+        failed: (error) => {
+          round.handshakes.delete(connection);
+          failed(error);
+        },
       });
-      round.handshake = connection;
+      round.handshakes.add(connection);
     } catch (error) {
       failed(error);
     }
+  }
+
+  #recordFailure(place: string): void {
+    this.#failedPlaces = [...this.#failedPlaces.filter((it) => it !== place), place];
   }
 
   #checkWelcome(round: DialRound, server: PooledServer, welcome: Welcome): void {
@@ -145,7 +172,9 @@ export class ServerConnector {
       this.welcome = welcome;
       this.#usesMemberAddresses = status.members.includes(place);
       this.#outage = { rounds: 0, hasWarned: false };
+      round.handshakes.delete(connection);
       this.#use(server);
+      this.#failedPlaces = this.#failedPlaces.filter((it) => it !== place);
       this.#endRound(round, undefined);
       this.#stayConnected();
     }
@@ -153,6 +182,7 @@ export class ServerConnector {
 
   #endRound(round: DialRound, failure: ConclaveError | undefined): void {
     this.#round = undefined;
+    for (const connection of [...round.handshakes]) connection.close();
     const reason = this.#whyReplaced(round);
     if (reason !== undefined) this.#fail(new ConclaveError('REFUSED', reason));
     if (this.#stage === 'dialling') this.#stage = 'waiting';
@@ -168,27 +198,50 @@ export class ServerConnector {
   }
 
   #use(server: PooledServer): void {
-    const update = (status: ServerStatus): void => {
-      const wasSufficient = this.pool.isSufficient;
-      server.status = status;
-      this.pool.update(server);
-      if (server === this.pool.primary) {
-        this.#members = status.members;
-        this.#owner.status(status);
-      }
-      if (wasSufficient && !this.pool.isSufficient) this.#degraded();
-    };
-    server.connection.listener = {
-      status: update,
+    const { place, connection } = server;
+    connection.listener = {
+      status: (status) => {
+        const before = server.status;
+        server.status = status;
+        this.#serverChanged(server);
+        if (status.elections !== before.elections) this.#owner.rerouted();
+        if (status.unservedNodes.length > before.unservedNodes.length) this.#degraded();
+      },
+      silenceChanged: () => {
+        this.#serverChanged(server);
+        if (!connection.isSilent) return;
+        this.#recordFailure(place);
+        this.#degraded();
+      },
       notified: (ticket) => this.#owner.notified(ticket),
+      expectsNotifications: () => this.#owner.expectsNotifications(),
       ended: (cause) => {
+        const { member, members } = server.status;
+        this.#recordFailure(member);
+        // A load balancer that has closed a connection may be the client's only way to a server.
+        if (connection.isSilent || members.includes(place)) this.#recordFailure(place);
         this.pool.remove(server);
         // The client would send the refused request again, to every server.
         if (cause.code === 'REFUSED') this.#fail(cause);
         else this.#degraded();
       },
     };
-    update(server.status);
+    this.#updatePool(server);
+    this.#owner.rerouted();
+  }
+
+  #updatePool(server: PooledServer): void {
+    this.pool.update(server);
+    if (server !== this.pool.primary) return;
+    this.#members = server.status.members;
+    this.#owner.status(server.status);
+  }
+
+  #serverChanged(server: PooledServer): void {
+    this.#updatePool(server);
+    if (!this.pool.isSufficient) return;
+    this.#outage.rounds = 0;
+    this.abortRound();
   }
 
   #degraded(): void {
@@ -205,9 +258,9 @@ export class ServerConnector {
     try {
       this.connect((failure) => {
         if (failure === undefined || this.#stage === 'closed') return;
-        if (this.#hasDegraded) this.#stayConnected();
+        if (this.#hasDegraded || this.pool.isSufficient) this.#stayConnected();
         else if (this.pool.primary === undefined) this.#handleOutage(failure);
-        else this.#retryAfter(SEARCH_MS * (0.5 + randomFraction(loop)));
+        else this.#retryAfter(backoffMs(this.#outage.rounds++, loop, SEARCH_MS));
       });
     } catch (error) {
       this.#fail(error);
@@ -251,23 +304,24 @@ export function clusterCandidates(
   loop: EventLoop,
   isAllowed: (member: Place) => boolean,
 ): ConnectorOptions['candidates'] {
-  // A random start spreads the clients over the servers. Each round starts at the next server.
-  let first = loop.random();
-  const rotated = (list: readonly Place[]): readonly Place[] =>
-    list.map((_, at) => list[(first + at) % list.length] as Place);
+  // A random order spreads the clients over the servers, also those that leave a failed server.
+  const shuffled = (list: readonly Place[]): readonly Place[] =>
+    list
+      .map((place) => ({ place, key: loop.random() }))
+      .sort((a, b) => a.key - b.key)
+      .map(({ place }) => place);
   return (members) => {
-    first++;
     // The given addresses come first: behind NAT, the client cannot reach the servers' own ones.
     const learned = members
       .map((it) => parsePlace(it))
       .filter((it) => isAllowed(it) && !given.some((place) => placeText(place) === placeText(it)));
-    return [...rotated(given), ...rotated(learned)];
+    return [...shuffled(given), ...shuffled(learned)];
   };
 }
 
 /** The jitter keeps the clients of a failed server from returning all at once. */
-export function backoffMs(round: number, loop: EventLoop): number {
-  const limitMs = Math.min(BACKOFF_MS.max, BACKOFF_MS.min * 2 ** round);
+export function backoffMs(round: number, loop: EventLoop, maxMs = BACKOFF_MS.max): number {
+  const limitMs = Math.min(maxMs, BACKOFF_MS.min * 2 ** round);
   return (limitMs * (1 + randomFraction(loop))) / 2;
 }
 

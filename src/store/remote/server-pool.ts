@@ -2,6 +2,9 @@
  * The connections of a remote client. The client normally has one. While that server reaches no
  * leader of some group, the client also connects to the other servers, and sends each call through
  * a server that reaches the call's group. It returns to one connection as soon as one suffices.
+ *
+ * A silent server keeps its calls until another server answers. The pool then moves the calls,
+ * which keep their sessions, and closes the silent connection.
  */
 import type { ServerStatus } from './client-protocol.js';
 import type { ServerConnection } from './server-connection.js';
@@ -14,7 +17,7 @@ export interface PooledServer {
 }
 
 export class ServerPool {
-  /** Sorted by the number of replicas that each server cannot serve, and then by age. */
+  /** Sorted by `unservedCount`, and then by age. */
   #servers: readonly PooledServer[] = [];
 
   /** The server that serves the most. Undefined while the client is disconnected. */
@@ -24,11 +27,18 @@ export class ServerPool {
 
   /** Whether one server serves every group, so that the client needs no further connection. */
   get isSufficient(): boolean {
-    return this.primary?.status.unservedNodes.length === 0;
+    return this.primary !== undefined && unservedCount(this.primary) === 0;
   }
 
-  has(place: string): boolean {
-    return this.#servers.some((it) => it.place === place);
+  /** Whether dialling this address could only reach a server that the pool already has. */
+  has(address: string): boolean {
+    return this.#servers.some(({ place, connection, status: { member, members } }) => {
+      // An address that is not a member's may be a load balancer, which knows other servers.
+      const mayLeadElsewhere = members.length > 1 && !members.includes(place);
+      return (
+        address === member || (address === place && !(connection.isSilent && mayLeadElsewhere))
+      );
+    });
   }
 
   /** The connection for a call to this replica. */
@@ -37,12 +47,12 @@ export class ServerPool {
     return (serving ?? this.primary)?.connection;
   }
 
-  /** Adds a server, or takes its new status into account. */
+  /** Adds a server, or takes its new status or its silence into account. */
   update(server: PooledServer): void {
     const all = this.#servers.includes(server) ? this.#servers : [...this.#servers, server];
-    const unservedCount = ({ status }: PooledServer): number => status.unservedNodes.length;
     this.#servers = all.toSorted((a, b) => unservedCount(a) - unservedCount(b));
-    if (this.isSufficient) this.#closeFrom(1);
+    const answering = this.#servers.filter(({ connection }) => !connection.isSilent);
+    if (answering.length > 0) this.#closeFrom(this.isSufficient ? 1 : answering.length);
   }
 
   remove(server: PooledServer): void {
@@ -56,6 +66,19 @@ export class ServerPool {
   #closeFrom(index: number): void {
     const surplus = this.#servers.slice(index);
     this.#servers = this.#servers.slice(0, index);
-    for (const { connection } of surplus) connection.close();
+    for (const { connection } of surplus) {
+      // If the calls failed, the client would take that for a failure of their replicas.
+      for (const { call, done } of connection.takeCalls()) {
+        const next = this.connectionTo(call.to);
+        if (next === undefined) done();
+        else next.call(call, done);
+      }
+      connection.close();
+    }
   }
+}
+
+/** The number of replicas that a server cannot serve. A silent server serves none. */
+function unservedCount({ connection, status }: PooledServer): number {
+  return connection.isSilent ? Number.MAX_SAFE_INTEGER : status.unservedNodes.length;
 }

@@ -41,9 +41,9 @@ export function ownStore(content: SharedContent, options: SharedOptions): Promis
       : undefined;
     const access = localAccess(store, await store.started);
     if (isMember) store.replicas.system.servers.acceptClient = (it) => relay.accept(it);
-    const listen: StoreAccess['listen'] = (name, listener) => {
+    const listen: StoreAccess['listen'] = (name, listener, rerouted) => {
       relay.onWork = listener;
-      return access.listen(name, listener);
+      return access.listen(name, listener, rerouted);
     };
     return { ...access, listen, isOnlyProcess: () => !isMember && !isShared?.() };
   });

@@ -377,6 +377,10 @@ export class Peers {
     }
   }
 
+  get address(): string {
+    return this.#member.place;
+  }
+
   /** The address of each server, including this one. */
   get addresses(): readonly string[] {
     return this.#servers.map((it) => this.#placeOf(it));

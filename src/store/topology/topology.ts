@@ -19,7 +19,12 @@ export interface StoreClient {
 /** The state of the cluster that a server reports to its remote clients. */
 type ClusterView = Pick<
   Peers,
-  'availability' | 'unservedNodes' | 'addresses' | 'restoredFrom' | 'configurationFallback'
+  | 'availability'
+  | 'unservedNodes'
+  | 'address'
+  | 'addresses'
+  | 'restoredFrom'
+  | 'configurationFallback'
 >;
 
 /** Implemented by `FixedTopology` and `ShardedTopology`. */

@@ -128,6 +128,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'A healthy connection stays open, and carries all messages of its client and no others.',
   ],
   L20: ['silence detected', 'Both ends close a silent connection in time, and the client redials.'],
+  L30: [
+    'client failover',
+    'Writes and watches soon leave a frozen or cut-off server, and no lease ends.',
+  ],
 
   // MapReduce.
   S24: ['correct result', "A job's output equals that of a sequential run."],

@@ -4,15 +4,18 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import { encodeQueries } from '../../../actors/rsm/wire.js';
 import { encodeAsk } from '../../../actors/shards/group-commands.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import type { Notice } from '../../../src/runtime/host/notices.js';
 import { openAttachPort, readAttachPort } from '../../../src/store/remote/attach-port.js';
 import {
   CALLS_MAX,
   CLIENT_PROTOCOL,
   clientFrame,
   messageIn,
+  PROBE,
   TO_CLIENT,
   TO_SERVER,
   type ToClient,
@@ -36,6 +39,14 @@ const HELLO = {
 } as const;
 const VALID = encodeQueries([Uint8Array.of(1)]).slice();
 const INVALID = encodeQueries([Uint8Array.of(1), Uint8Array.of(2)]).slice();
+const VOTERS = [
+  ['g1@a', 'g1@b', 'g1@c'],
+  ['g2@a', 'g2@b', 'dead'],
+];
+const CLUSTER = {
+  description: { cluster: 'own', content: 'kv', shards: 1, isSharded: false },
+  peers: { unservedNodes: [], availability: {} },
+};
 const CALL = {
   type: 'call',
   id: 1,
@@ -51,23 +62,30 @@ function check(bytes: Uint8Array): boolean {
 }
 
 /** A relay whose replicas never reply. */
-function startRelay() {
+function startRelay(topology = {}) {
   const loop = new ManualLoop();
   const events = new EventEmitter();
   const calls: object[] = [];
+  const forwarded: object[] = [];
+  const endpoint = {
+    call: (it: object) => calls.push(it),
+    send: (it: object) => forwarded.push(it),
+    onMessage: (_: object) => {},
+    onNotice: (listener: (notice: Notice) => void) => events.on('notice', listener),
+  };
   const replicas = {
     events,
     rsm: { sessionTtlMicros: 1 },
-    layout: { nodes: ['n1', 'dead'], addressOf: String },
+    layout: { nodes: ['n1', 'dead'], voters: VOTERS, addressOf: String },
     health: { collectors: [] },
     lifecycle: { onStateChange: (listener: () => void) => events.on('state', listener) },
     capacity: {},
-    system: { clusterVersion: 4, endpoint: () => ({ call: (it: object) => calls.push(it) }) },
+    system: { clusterVersion: 4, servers: { peerNames: ['b'] }, endpoint: () => endpoint },
     addDeathListener: () => {},
     isDead: (node: string) => node === 'dead',
   };
   const description = { content: 'kv', shards: 1, isSharded: false };
-  const store = { shards: 1, replicas, topology: { description } } as unknown as Store;
+  const store = { shards: 1, replicas, topology: { description, ...topology } } as unknown as Store;
   const relay = new ClientRelay(store, check, { ...NODE_PORTS, loop });
   const setLifecycle = (fields: object): void => {
     Object.assign(replicas.lifecycle, fields);
@@ -91,7 +109,7 @@ function startRelay() {
     loop.advance();
     return received;
   };
-  return { relay, store, replicas, loop, calls, send, setLifecycle, stop };
+  return { relay, store, replicas, loop, calls, forwarded, endpoint, send, setLifecycle, stop };
 }
 
 test('relay: an invalid message ends the connection for good, and reaches no replica', async (t) => {
@@ -168,6 +186,41 @@ test('relay: clients learn at once when a shortage starts and ends', async (t) =
     received.map((it) => 'status' in it && it.status.shortages),
     [[], [shortage], []],
   );
+});
+
+test('relay: it answers a probe at once, also while calls wait', async (t) => {
+  const { send } = startRelay();
+  t.match(send(HELLO, CALL, PROBE), [{ type: 'welcome' }, { type: 'reply', id: PROBE.id }]);
+});
+
+test('relay: clients learn at once of the groups whose majority is silent', async (t) => {
+  const { send, replicas, loop } = startRelay(CLUSTER);
+  const received = send(HELLO);
+  const unserved = (): unknown =>
+    received.map((it) => 'status' in it && it.status.unservedNodes).at(-1);
+  const suspect = (node: string, silentMicros: number): void => {
+    replicas.events.emit('notice', { type: 'suspect', node, silentMicros });
+  };
+  suspect('@b', 0);
+  suspect('g2@b', 1);
+  t.equal(received.length, 1, 'a new connection or a stalled thread is no partition');
+  suspect('@b', 1);
+  t.same(unserved(), VOTERS[1]);
+  suspect('@c', 1);
+  t.same(unserved(), VOTERS.flat());
+  loop.advance(1000);
+  t.same(unserved(), []);
+});
+
+test('relay: it passes notifications on once their client has missed a ping', async (t) => {
+  const { send, endpoint, forwarded, loop } = startRelay(CLUSTER);
+  const [greeting] = send(HELLO);
+  const payload = bytesOf(`${greeting?.type === 'welcome' && greeting.welcome.address} ticket`);
+  for (const count of [0, 1]) {
+    loop.advance(2000);
+    endpoint.onMessage({ from: 'n1', kind: 'lockWake', payload });
+    t.equal(forwarded.length, count);
+  }
 });
 
 test('attach port: it needs the token, and the next owner learns of its clients', async (t) => {

@@ -89,7 +89,7 @@ test('remote store: a refused request closes it, and each call gives the reason'
   servers.send(refusal(true));
   const closed = { code: 'CLOSED', message: /^no / };
   await Promise.all([before, read(servers)].map((it) => t.rejects(it, closed)));
-  t.same([servers.warnings, servers.dialCount, servers.handleCount()], [['CLOSED'], 1, 0]);
+  t.same([servers.warnings, servers.dialled.length, servers.handleCount()], [['CLOSED'], 1, 0]);
   t.equal(servers.store.closeReason?.code, 'REFUSED');
 });
 
@@ -102,7 +102,7 @@ test('remote store: it backs off while servers refuse it, and warns once per out
     servers.greetings = { a: refusal(true) };
     servers.loop.advance(5000);
     t.equal(servers.warnings.length, count);
-    t.ok(servers.dialCount < 40 * count);
+    t.ok(servers.dialled.length < 40 * count);
     servers.greetings = { a: welcome() };
     servers.loop.advance(500);
     t.equal(servers.connections.size, 1);

@@ -28,6 +28,9 @@ export const STATUS: ServerStatus = {
   members: [],
   unservedNodes: [],
   restoredFrom: '',
+  member: '',
+  elections: 0,
+  heartbeatMs: 500,
 };
 const WELCOME: Welcome = {
   address: 'me',
@@ -62,7 +65,9 @@ export class ScriptedServers {
   readonly store: RemoteStore;
   /** By host name. The client is given the hosts that are listed at first. */
   greetings: Record<string, Greeting>;
-  dialCount = 0;
+  /** The hosts that the client has dialled, in order. */
+  readonly dialled: string[] = [];
+  readonly #latest = new Map<string, ConnectionHandler>();
 
   constructor(greetings: Record<string, Greeting>, options: Partial<RemoteOptions> = {}) {
     const { loop } = this;
@@ -77,7 +82,8 @@ export class ScriptedServers {
 
   dial(...[{ host }, client]: Parameters<Transport['dial']>): Connection {
     const greeting = this.greetings[host] ?? 'connection refused';
-    this.dialCount++;
+    this.dialled.push(host);
+    this.#latest.set(host, client);
     this.connections.add(client);
     this.loop.soon(() => {
       if (typeof greeting === 'string') client.closed(greeting);
@@ -105,6 +111,17 @@ export class ScriptedServers {
   send(bytes: Buffer): void {
     for (const client of [...this.connections]) client.received(bytes);
     this.loop.advance();
+  }
+
+  /** Sends the bytes on the latest connection to one host. */
+  sendFrom(host: string, bytes: Buffer): void {
+    this.#latest.get(host)?.received(bytes);
+    this.loop.advance();
+  }
+
+  /** The hosts to which the client has an open connection. */
+  get connected(): string[] {
+    return [...this.#latest].flatMap(([host, it]) => (this.connections.has(it) ? [host] : []));
   }
 
   /** Closes the connections. The client then finds these servers. */

@@ -9,7 +9,10 @@ const statusWithout = (...unservedNodes: string[]) =>
 test('server pool: each call uses a server that serves its group', (t) => {
   const closed: string[] = [];
   const serverAt = (place: string, status: ServerStatus): PooledServer => {
-    const connection = { close: () => closed.push(place) } as unknown as ServerConnection;
+    const connection = {
+      close: () => closed.push(place),
+      takeCalls: () => [],
+    } as unknown as ServerConnection;
     return { place, connection, status };
   };
   const a = serverAt('a', statusWithout('g1', 'g3'));

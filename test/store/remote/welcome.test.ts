@@ -43,6 +43,7 @@ function welcomeFrom(status: ServerStatus): Promise<ServerStatus> {
         resolve(received);
         connection.close();
       },
+      stalled: () => {},
       failed,
     });
   });
@@ -59,6 +60,9 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
     members: names(counts.members, (at) => `conclave-${at}.conclave.prod.svc.cluster.local:6370`),
     unservedNodes: names(counts.unserved, (at) => `g${at}-1@${server}`),
     restoredFrom: 'older',
+    member: `${'h'.repeat(253)}:65535`,
+    elections: 1,
+    heartbeatMs: 500,
   };
 }
 

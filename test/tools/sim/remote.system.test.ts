@@ -1,5 +1,5 @@
 import { t as file, test } from 'tap';
-import { findScenario, simulate } from '../../../src/tools/sim/index.js';
+import { findScenario, simulate, usualNodes } from '../../../src/tools/sim/index.js';
 
 file.setTimeout(0);
 
@@ -13,5 +13,13 @@ test('remote: clients and relays keep every invariant, and reach every rare stat
     for (const name of Object.keys(run.counters)) unreached.delete(name);
   }
   t.same([...unreached], []);
+  t.end();
+});
+
+test('remote-failover: clients leave a failed server in time, and keep a slow one', (t) => {
+  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 4); seed++) {
+    const nodes = usualNodes('remote-failover', seed);
+    t.same(simulate({ scenario: 'remote-failover', seed, nodes }).violations, [], `SEED=${seed}`);
+  }
   t.end();
 });

@@ -79,11 +79,14 @@ export class WatchHub {
   constructor(router: KeyRouter, notifications: Pick<Notifications, 'listen'>, loop: EventLoop) {
     this.router = router;
     this.loop = loop;
-    this.#address = notifications.listen('watchers', (text) => {
+    const notified = (text: string): void => {
       if (text.charCodeAt(0) !== PUSH_MARK) return;
       const bytes = briefBytes(text.length - 1);
       for (let at = 0; at < bytes.length; at++) bytes[at] = text.charCodeAt(at + 1);
       for (const push of decode(PUSHES, bytes)) this.#receive(push);
+    };
+    this.#address = notifications.listen('watchers', notified, () => {
+      for (const subscription of this.#subscriptions.values()) this.#renew(subscription);
     });
   }
 

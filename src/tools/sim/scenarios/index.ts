@@ -15,6 +15,7 @@ import { raftWithOldDisk } from './raft/old-disk.js';
 import { raftScenario } from './raft/raft.js';
 import { raftSilence } from './raft/silence.js';
 import { redisScenario } from './redis/redis.js';
+import { remoteFailover } from './remote/failover.js';
 import { remoteScenario } from './remote/remote.js';
 import { RETIRED_SCENARIOS } from './retired.js';
 import { serversScenario } from './servers.js';
@@ -49,6 +50,7 @@ export const LABS: readonly Scenario[] = [
   raftSilence,
   identityScenario,
   raftElection,
+  remoteFailover,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

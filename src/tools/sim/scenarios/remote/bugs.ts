@@ -1,11 +1,17 @@
 /** Injected bugs for remote clients and their relay. Each wraps a production component. */
 import { LENGTH_BYTES } from '../../../../runtime/gateway/frames.js';
 import type { Transport } from '../../../../runtime/gateway/transport.js';
+import type { Notice } from '../../../../runtime/host/notices.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
-import { messageIn, TO_SERVER } from '../../../../store/remote/client-protocol.js';
+import {
+  messageIn,
+  PROBE,
+  TO_SERVER,
+  type ToServer,
+} from '../../../../store/remote/client-protocol.js';
 import { SECOND } from './plan.js';
 import type { RemoteProcess } from './process.js';
-import type { StreamHandler } from './stream.js';
+import type { StreamEnd, StreamHandler } from './stream.js';
 
 export interface RemoteParts {
   dial(correct: Transport['dial'], process: RemoteProcess): Transport['dial'];
@@ -43,16 +49,7 @@ export const REMOTE_BUGS: Readonly<Record<string, RemoteBug>> = {
   'sends-no-pings': {
     what: 'An idle client sends no pings, so its relay disconnects it.',
     caughtBy: ['S110'],
-    parts: {
-      dial: (dial) => (place, handler) => {
-        const connection = dial(place, handler);
-        const write = connection.write.bind(connection);
-        connection.write = (frames) => {
-          if (!frames.some(isPing)) write(frames);
-        };
-        return connection;
-      },
-    },
+    parts: { dial: without(({ type }) => type === 'ping') },
   },
   'keeps-closed-client': {
     what: 'A relay keeps the record of a client whose connection has closed.',
@@ -88,6 +85,59 @@ export const REMOTE_BUGS: Readonly<Record<string, RemoteBug>> = {
   },
 };
 
-function isPing(frame: Uint8Array): boolean {
-  return messageIn(TO_SERVER, frame.subarray(LENGTH_BYTES)).type === 'ping';
+export interface FailoverBug extends RemoteBug {
+  /** The relays do not react to these notices. */
+  readonly ignores?: Notice['type'];
+}
+
+export const FAILOVER_BUGS: Readonly<Record<string, FailoverBug>> = {
+  'waits-for-silent-server': {
+    what: 'A client tries no other server until it has closed its connection.',
+    caughtBy: ['L30'],
+    parts: {
+      dial: (dial) => {
+        let last: StreamEnd | undefined;
+        return (place, handler) => {
+          if (last?.isClosed === false) throw new Error('the client has a connection');
+          last = dial(place, handler) as StreamEnd;
+          return last;
+        };
+      },
+    },
+  },
+  'suspects-without-probe': {
+    what: 'A client leaves its server because a call is slow, without probing the connection.',
+    caughtBy: ['S110'],
+    parts: { dial: without((it) => it.type === 'call' && it.id === PROBE.id) },
+  },
+  'hides-lost-majority': {
+    what: 'A server does not tell its clients that its peers are silent.',
+    caughtBy: ['L30'],
+    parts: {},
+    ignores: 'suspect',
+  },
+  'hides-elections': {
+    what: 'A server does not tell its watchers of a new leader, which has no subscriptions.',
+    caughtBy: ['L30'],
+    parts: {},
+    ignores: 'elected',
+  },
+  'moves-without-session': {
+    what: 'A client moves a write without a session, so the old copy executes too.',
+    caughtBy: ['S15'],
+    parts: (REMOTE_BUGS['retries-without-session'] as RemoteBug).parts,
+  },
+};
+
+/** A transport that drops these messages of the client. */
+function without(isDropped: (message: ToServer) => boolean): RemoteParts['dial'] {
+  return (dial) => (place, handler) => {
+    const connection = dial(place, handler);
+    const write = connection.write.bind(connection);
+    connection.write = (frames) => {
+      const messages = frames.map((it) => messageIn(TO_SERVER, it.subarray(LENGTH_BYTES)));
+      if (!messages.some(isDropped)) write(frames);
+    };
+    return connection;
+  };
 }

@@ -6,16 +6,23 @@
 import type { Micros } from '../../../../../actors/ports.js';
 import { FrameReader, LENGTH_BYTES } from '../../../../runtime/gateway/frames.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
-import { messageIn, TO_CLIENT, TO_SERVER } from '../../../../store/remote/client-protocol.js';
+import {
+  messageIn,
+  PROBE,
+  TO_CLIENT,
+  TO_SERVER,
+} from '../../../../store/remote/client-protocol.js';
 import { millis } from '../../choices.js';
 import type { Simulation } from '../../simulation.js';
-import { SECOND } from './plan.js';
+import { MILLI, SECOND } from './plan.js';
 import type { RemoteProcess } from './process.js';
 import type { RelayHost } from './relay-host.js';
 import { StreamEnd, type StreamHandler } from './stream.js';
 
 /** The documented times for which each end tolerates silence. */
 const TIMEOUT_MICROS = { client: 3 * SECOND, server: 12 * SECOND };
+/** A client may leave a server that has been silent for this long, once another has answered. */
+const SUSPECT_MICROS = 100 * MILLI;
 /** The ends check their timeouts only periodically, so they may be this late. */
 const SLACK_MICROS = SECOND;
 
@@ -27,8 +34,8 @@ export interface DialOptions {
   readonly process: RemoteProcess;
   readonly relay: RelayHost;
   readonly handler: StreamHandler & { opened(): void };
-  /** Whether another connection of the client has made this one unnecessary. */
-  isSurplus(): boolean;
+  /** The client's other connections that have received a welcome. */
+  others(): readonly CheckedConnection[];
   /** May inject a fault. */
   beforeWrite(end: StreamEnd): void;
 }
@@ -41,6 +48,8 @@ export class CheckedConnection {
   /** Whether the client's latest status, or any status so far, had no unserved groups. */
   servesAll = false;
   hasServedAll = false;
+  /** Whether any status so far had an unserved group. */
+  #hasLackedGroup = false;
   readonly #sim: Simulation;
   readonly #options: DialOptions;
   readonly #clientReader = new FrameReader<Uint8Array>((body) => this.#clientReceived(body));
@@ -100,6 +109,10 @@ export class CheckedConnection {
     this.client.sendPacket();
   }
 
+  get relay(): RelayHost {
+    return this.#options.relay;
+  }
+
   get stage(): ConnectionStage {
     return this.handshake === 'pending' ? 'handshake' : 'connection';
   }
@@ -122,21 +135,34 @@ export class CheckedConnection {
     const { process, peer } = this[side];
     const silentMicros = sim.now - this.#provenAliveAt[side];
     const hasFault = this.client.hasStalled || this.server.hasStalled;
+    const hasOther = this.#options.others().length > 0;
     sim.narrate(process.name, `closes its connection to ${peer.process.name}`);
     if (process.mayDisconnect || this.handshake === 'refused') return;
     // A cut-off relay keeps only the clients that it has accepted, because those route by group.
     if (side === 'server' && !this.#isAccepted && this.#options.relay.isCutOff) return;
     if (hasFault && silentMicros >= TIMEOUT_MICROS[side]) {
       sim.sometimes(`remote: a ${side} ended a silent ${this.stage}`);
-    } else if (side === 'client' && this.#options.isSurplus()) {
+    } else if (side === 'client' && this.#isSurplus) {
       sim.sometimes('remote: a client closed a surplus connection');
+    } else if (side === 'client' && hasFault && silentMicros >= SUSPECT_MICROS && hasOther) {
+      sim.sometimes('remote: a client left a silent server for another');
     } else this.#fail('S110', side, 'closed its healthy connection to');
+  }
+
+  /** Whether another connection of the client has made this one unnecessary. */
+  get #isSurplus(): boolean {
+    const others = this.#options.others();
+    if (this.handshake === 'pending') return others.length > 0;
+    return this.#hasLackedGroup && others.some(({ hasServedAll }) => hasServedAll);
   }
 
   #clientReceived(body: Uint8Array): void {
     const message = messageIn(TO_CLIENT, body);
-    if ('status' in message) this.servesAll = message.status.unservedNodes.length === 0;
-    this.hasServedAll ||= this.servesAll;
+    if ('status' in message) {
+      this.servesAll = message.status.unservedNodes.length === 0;
+      this.hasServedAll ||= this.servesAll;
+      this.#hasLackedGroup ||= !this.servesAll;
+    }
     if (message.type !== 'welcome' && message.type !== 'refused') return;
     const { process, relay } = this.#options;
     const verb = message.type === 'welcome' ? 'connects to' : 'is refused by';
@@ -147,14 +173,14 @@ export class CheckedConnection {
 
   #serverReceived(body: Uint8Array): void {
     const call = messageIn(TO_SERVER, body);
-    if (call.type !== 'call') return;
+    if (call.type !== 'call' || call.id === PROBE.id) return;
     this.#calls.set(call.id, { to: call.to, dueAt: this.#sim.now + 1000 * call.timeoutMs });
   }
 
   #serverWrites(body: Uint8Array): void {
     const reply = messageIn(TO_CLIENT, body);
     this.#isAccepted ||= reply.type === 'welcome';
-    if (reply.type !== 'reply') return;
+    if (reply.type !== 'reply' || reply.id === PROBE.id) return;
     const call = this.#calls.get(reply.id);
     this.#calls.delete(reply.id);
     // An empty reply in the turn that reads the call cannot have come from a timeout.

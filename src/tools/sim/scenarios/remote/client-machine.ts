@@ -26,9 +26,9 @@ interface MachineWorld {
 export class ClientMachine {
   readonly process: RemoteProcess;
   readonly store: RemoteStore;
+  dialCount = 0;
   readonly #world: MachineWorld;
   #connections: readonly CheckedConnection[] = [];
-  #dialCount = 0;
   /** When the client last had a connection, or an attempt at one. */
   #activeAt: Micros;
 
@@ -53,6 +53,15 @@ export class ClientMachine {
       });
     };
     process.later(0, () => connect(0));
+  }
+
+  /** The oldest open connection. */
+  get connection(): CheckedConnection | undefined {
+    return this.#welcomed.find(({ client }) => !client.isClosed);
+  }
+
+  get #welcomed(): readonly CheckedConnection[] {
+    return this.#connections.filter((it) => it.client.isHeld && it.handshake === 'welcome');
   }
 
   /** Call this before closing the store. */
@@ -96,15 +105,14 @@ export class ClientMachine {
   readonly #dial: Transport['dial'] = ({ host }, handler) => {
     const { sim, relays, faults } = this.#world;
     const { process } = this;
-    const id = `${process.name}.${++this.#dialCount}`;
+    const id = `${process.name}.${++this.dialCount}`;
     const faultRandom = sim.stream(`faults.${id}`);
     const connection: CheckedConnection = new CheckedConnection(sim, {
       random: sim.stream(`connection.${id}`),
       process,
       relay: relays.find(({ name }) => name === host) as RelayHost,
       handler,
-      isSurplus: () =>
-        this.#connections.some((it) => it !== connection && it.client.isHeld && it.hasServedAll),
+      others: () => this.#welcomed.filter((it) => it !== connection),
       beforeWrite: (end) => faults.beforeWrite(end, connection.stage, faultRandom),
     });
     this.#connections = [...this.#connections, connection];

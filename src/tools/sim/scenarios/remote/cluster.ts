@@ -19,11 +19,16 @@ export class RemoteCluster {
   readonly targets: FaultTargets;
   readonly #clients: ClientMachine[] = [];
 
-  constructor({ sim, durationMicros }: World, plan: RemotePlan, parts = CORRECT_PARTS) {
+  constructor(
+    { sim, durationMicros }: World,
+    plan: RemotePlan,
+    parts = CORRECT_PARTS,
+    start = startReplicas,
+  ) {
     sim.mark(JSON.stringify(plan));
     this.sim = sim;
     this.parts = parts;
-    this.replicas = startReplicas(sim, plan);
+    this.replicas = start(sim, plan);
     for (let at = 1; at <= plan.relays; at++) this.relays.push(new RelayHost(`relay${at}`, this));
     this.faults = new RemoteFaults(sim, plan);
     this.faults.disturbRelays(this.relays, this.replicas.groups, durationMicros);

@@ -12,6 +12,8 @@ export interface Silence {
   muteUntil: Micros;
 }
 
+export const FAST_LINK = { latencyMicros: 0, packetBytes: Infinity };
+
 export class RemoteProcess extends SimThread {
   readonly name: string;
   readonly silence: Silence;
@@ -21,6 +23,10 @@ export class RemoteProcess extends SimThread {
   readonly intervals = new Set<Timer | undefined>();
   /** Set while the process has a reason of its own to close its connections. */
   mayDisconnect = false;
+  /** The machine's link adds this latency to each packet, and limits the packet's size. */
+  link = FAST_LINK;
+  /** While the process is frozen: the timers that have become due. */
+  #overdue: Map<Timer | undefined, () => void> | undefined;
   readonly #sim: Simulation;
   #isInTurn = false;
 
@@ -51,16 +57,17 @@ export class RemoteProcess extends SimThread {
   }
 
   override after(delayMs: number, run: () => void): Timer {
-    const timer = super.after(delayMs, () => {
+    const fire = (): void => {
       this.timeouts.delete(timer);
       run();
-    });
+    };
+    const timer: Timer = super.after(delayMs, () => this.#fire(timer, fire));
     this.timeouts.add(timer);
     return timer;
   }
 
   override every(periodMs: number, run: () => void): Timer {
-    const timer = super.every(periodMs, run);
+    const timer: Timer = super.every(periodMs, () => this.#fire(timer, run));
     this.intervals.add(timer);
     return timer;
   }
@@ -68,7 +75,25 @@ export class RemoteProcess extends SimThread {
   override cancel(timer: Timer | undefined): void {
     this.timeouts.delete(timer);
     this.intervals.delete(timer);
+    this.#overdue?.delete(timer);
     super.cancel(timer);
+  }
+
+  /** Stops the timers and the sockets. As in Node.js, the timers resume first. */
+  freeze(micros: Micros): void {
+    const overdue = new Map<Timer | undefined, () => void>();
+    const until = this.#sim.now + micros + 1;
+    this.#overdue = overdue;
+    Object.assign(this.silence, { deafUntil: until, muteUntil: until });
+    this.#sim.after(micros, () => {
+      for (const run of overdue.values()) this.turn(run);
+      this.#overdue = undefined;
+    });
+  }
+
+  #fire(timer: Timer, run: () => void): void {
+    if (this.#overdue === undefined) run();
+    else this.#overdue.set(timer, run);
   }
 
   /** Schedules a turn for the scenario. It does not count as a timer of the process. */

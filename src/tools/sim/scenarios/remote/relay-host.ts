@@ -3,6 +3,7 @@ import { CLIENTS } from '../../../../../actors/client-address.js';
 import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
 import type { Envelope } from '../../../../../actors/ports.js';
 import { PEER_PORT } from '../../../../runtime/gateway/place.js';
+import type { Notice } from '../../../../runtime/host/notices.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import { RequestNumbers } from '../../../../runtime/router/request-numbers.js';
 import { ConclaveError } from '../../../../runtime/support/errors.js';
@@ -44,7 +45,10 @@ interface ServerIncarnation {
 export class RelayHost {
   readonly name: string;
   readonly silence: Silence = { deafUntil: 0, muteUntil: 0 };
+  /** While set, no notification passes between this server and the others. */
+  isIsolated = false;
   readonly #world: RelayWorld;
+  #onNotice: (notice: Notice) => void = () => {};
   readonly #random: Prng;
   readonly #capacity: { shortage: typeof DISK_FULL | undefined } = { shortage: undefined };
   /** The replicas that each current fault keeps this server from reaching. */
@@ -144,6 +148,11 @@ export class RelayHost {
     process.later(MILLI, () => endpoint.onMessage({ from, kind: 'lockWake', payload } as Envelope));
   }
 
+  /** Delivers a notice from the server's gateway. */
+  notice(notice: Notice): void {
+    this.process.later(MILLI, () => this.#onNotice(notice));
+  }
+
   /** The relay must keep one record for each connection, and no timer without a connection. */
   checkLeaks(): void {
     const { process, sockets, collectors } = this.#running;
@@ -181,9 +190,13 @@ export class RelayHost {
       },
       send: ({ to, payload }) => {
         const peer = this.#world.relays.find(({ name }) => to === `${CLIENTS}@${name}`);
+        if (this.isIsolated || peer?.isIsolated) return;
         peer?.notify(`${CLIENTS}@${this.name}`, payload as Uint8Array);
       },
       onMessage: () => {},
+      onNotice: (listener) => {
+        this.#onNotice = listener;
+      },
       nodeDied: (node) => network.nodeDied(node),
     };
   }
@@ -207,6 +220,7 @@ export class RelayHost {
     const isDead = (node: string): boolean => this.isDead(node);
     const dataNodes = groups.flat().filter((it) => !controllers.includes(it));
     return {
+      address: `${this.name}:${PEER_PORT}`,
       addresses: this.#world.relays.map(({ name }) => `${name}:${PEER_PORT}`),
       availability: {
         servesAnyGroup: !dataNodes.every(isDead),
@@ -239,7 +253,12 @@ export class RelayHost {
       },
       replicas: {
         rsm: { sessionTtlMicros },
-        layout: { nodes: groups.flat(), ...(isSharded && { controllers }), addressOf: (it) => it },
+        layout: {
+          nodes: groups.flat(),
+          voters: groups,
+          ...(isSharded && { controllers }),
+          addressOf: (it) => it,
+        },
         health: { collectors, callFailed: () => {} },
         lifecycle,
         capacity: this.#capacity,

@@ -25,6 +25,7 @@ export const remoteScenario: Scenario = {
     'remote: a client closed a surplus connection',
     'remote: a client ended a silent connection',
     'remote: a client ended a silent handshake',
+    'remote: a client left a silent server for another',
     'remote: a client used several relays at once',
     'remote: a full relay rejected a write',
     'remote: a server ended a silent connection',

@@ -95,7 +95,15 @@ export class StreamEnd implements Connection {
   sendPacket(): void {
     if (this.#isSending) return;
     this.#isSending = true;
-    this.#sim.after(1 + this.#random.below(LATENCY_MICROS_MAX), () => this.#deliverPacket());
+    const micros = 1 + this.#link.latencyMicros + this.#random.below(LATENCY_MICROS_MAX);
+    this.#sim.after(micros, () => this.#deliverPacket());
+  }
+
+  /** The slower link of the two machines. */
+  get #link(): RemoteProcess['link'] {
+    const own = this.process.link;
+    const other = this.peer.process.link;
+    return own.latencyMicros > other.latencyMicros ? own : other;
   }
 
   get #stalledUntil(): Micros {
@@ -125,7 +133,7 @@ export class StreamEnd implements Connection {
 
   #deliverBytes(): void {
     const { peer } = this;
-    const { length } = this.#unsent;
+    const length = Math.min(this.#unsent.length, this.#link.packetBytes);
     const count = this.#random.bernoulli(1, 5) ? this.#random.uniform(1, length) : length;
     const bytes = this.#unsent.slice(0, count);
     this.#unsent = this.#unsent.subarray(count);

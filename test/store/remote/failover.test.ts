@@ -1,0 +1,109 @@
+/** The choice of the next server. The scenario `remote-failover` checks how long a move takes. */
+import { test } from 'tap';
+import { PROBE, type ServerStatus } from '../../../src/store/remote/client-protocol.js';
+import { frameOf, type Greeting, ScriptedServers, STATUS, welcome } from './scripted-servers.js';
+
+const FROZEN = Buffer.alloc(0);
+const PROBE_REPLY = frameOf({ type: 'reply', id: PROBE.id, payload: new Uint8Array(0) });
+const members = ['a:1', 'b:1', 'c:1'];
+const ALL = { a: server('a'), b: server('b'), c: server('c') };
+
+function server(host: string, fields: Partial<ServerStatus> = {}): Buffer {
+  return welcome({ members, member: `${host}:1`, ...fields });
+}
+
+/** Connects to the first host, and starts a call that gets no reply. */
+async function calling(given: Record<string, Greeting>, later: Record<string, Greeting> = ALL) {
+  const servers = new ScriptedServers(given);
+  await servers.connect();
+  servers.greetings = later;
+  const client = servers.store.client().shard(0);
+  client.requestWithin('read', Uint8Array.of(1), undefined, () => {});
+  return servers;
+}
+
+test('client failover: a failed server is tried last', async (t) => {
+  const servers = await calling(ALL);
+  servers.loop.advance(1400);
+  t.same(servers.dialled, ['a', 'b', 'c', 'a', 'b']);
+  t.same(servers.connected, ['b']);
+  const [first] = servers.calls;
+  t.equal(servers.calls.filter(({ payload }) => `${payload}` === `${first?.payload}`).length, 5);
+  servers.restart(ALL);
+  t.same(servers.connected, ['c'], 'also after a connection has closed');
+});
+
+test('client failover: the calls stay if the old server answers first', async (t) => {
+  const servers = await calling(ALL, { b: FROZEN, c: FROZEN });
+  servers.loop.advance(400);
+  t.same(servers.connected, ['a', 'b']);
+  servers.sendFrom('a', PROBE_REPLY);
+  t.same(servers.connected, ['a']);
+  t.equal(servers.calls.filter(({ id }) => id !== PROBE.id).length, 1);
+});
+
+test('client failover: a second frozen server delays the move by one second', async (t) => {
+  const servers = await calling(ALL, { ...ALL, b: FROZEN });
+  servers.loop.advance(1300);
+  t.same(servers.connected, ['c']);
+});
+
+test('client failover: it soon tries again if the other servers are busy', async (t) => {
+  const servers = await calling(ALL, { b: 'reset', c: 'reset' });
+  servers.loop.advance(300);
+  servers.greetings = ALL;
+  servers.loop.advance(20);
+  t.same(servers.connected, ['b']);
+});
+
+test('client failover: if all servers are frozen, it uses the first that resumes', async (t) => {
+  const servers = await calling(ALL, { a: FROZEN, b: FROZEN, c: FROZEN });
+  servers.loop.advance(1500);
+  servers.sendFrom('c', ALL.c);
+  t.same(servers.connected, ['c']);
+  await servers.store.close();
+  t.equal(servers.handleCount(), 0);
+});
+
+test('client failover: the only server keeps its calls until the connection times out', async (t) => {
+  const only = { alias: server('a', { members: ['a:1'] }) };
+  const servers = await calling(only, only);
+  servers.loop.advance(3000);
+  t.same(servers.dialled, ['alias']);
+});
+
+test('client failover: it knows its server by both addresses, and retries a load balancer', async (t) => {
+  const servers = await calling({ balancer: ALL.a }, { balancer: ALL.b });
+  servers.loop.advance(300);
+  t.same(servers.dialled, ['balancer', 'b', 'c', 'balancer']);
+  t.equal(servers.connections.size, 1);
+  servers.restart({ balancer: ALL.c });
+  t.same(servers.dialled.slice(4), ['balancer']);
+});
+
+test('client failover: a reply that has begun to arrive gets more time', async (t) => {
+  const servers = await calling(ALL);
+  const reply = frameOf({ type: 'reply', id: 1, payload: new Uint8Array(200_000) });
+  servers.loop.advance();
+  servers.send(reply.subarray(0, 1000));
+  servers.loop.advance(1000);
+  t.same(servers.dialled, ['a']);
+  servers.loop.advance(400);
+  t.same(servers.dialled, ['a', 'b']);
+});
+
+test('client failover: an idle client probes only if it waits for notifications', async (t) => {
+  const servers = new ScriptedServers(ALL);
+  await servers.connect();
+  servers.loop.advance(2000);
+  t.same(servers.calls, []);
+  let reroutedCount = 0;
+  servers.store.listen(
+    '',
+    () => {},
+    () => reroutedCount++,
+  );
+  servers.send(frameOf({ type: 'status', status: { ...STATUS, members } }));
+  servers.loop.advance(700);
+  t.same([servers.connected, reroutedCount], [['b'], 1]);
+});
