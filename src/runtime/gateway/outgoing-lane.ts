@@ -30,7 +30,7 @@ const BACKOFF_TICKS = [0, 0, 1, 2, 3];
  * After a lane loses its connection, it redials with these delays before it falls back to the
  * backoff. A dying process may still accept the first attempt.
  */
-const PROBE_DELAYS_MS = [0, 5, 40, 80, 160];
+const PROBE_DELAYS_MS = [0, 5, 15, 40, 80, 160];
 /** Queued messages are dropped once the peer has been unreachable for more ticks than this. */
 const QUEUE_TIMEOUT_TICKS = 5;
 /** The timeout for connecting and the handshake, about 5 s. */
@@ -57,7 +57,10 @@ export interface OutgoingLaneOptions {
   readonly authenticate: (answer: Identity) => string | undefined;
   /** Called when the lane goes up or down, and after each failed connection attempt. */
   readonly onChange: (isUp: boolean, reason: string | undefined) => void;
-  /** Called when the peer refuses one of the quick redials that follow a lost connection. */
+  /**
+   * Called when the peer refuses one of the quick redials that follow a lost connection, or closes
+   * it without an answer. The port of a dying process stays open a little longer than its sockets.
+   */
   readonly onRefused?: () => void;
   /** The first sample of the other server's clock has arrived on this connection. */
   readonly onClockSample?: () => void;
@@ -347,19 +350,20 @@ export class OutgoingLane {
     // A message may have been sent in part, so the rest of the queue cannot be reused.
     if (this.#isUp) this.#dropQueue();
     if (this.#isUp) this.#probeCount = 0;
+    const isRefused = !this.#isUp && this.#reason === undefined;
     this.#isUp = false;
     if (this.#isClosed) {
       this.#onClosed();
       return;
     }
     this.#options.onChange(false, why);
+    if (isRefused && this.#probeCount !== undefined) this.#options.onRefused?.();
     this.#probe(why);
   }
 
   /** Finds out quickly whether the peer's process has ended or only the connection was lost. */
   #probe(reason: string): void {
     if (this.#probeCount === undefined) return;
-    if (reason === REFUSED) this.#options.onRefused?.();
     // One lane is enough to watch a closed port. The others redial when the peer connects again.
     const isWatching = reason !== REFUSED || this.#options.lane === 'control';
     const delayMs = isWatching ? PROBE_DELAYS_MS[this.#probeCount++] : undefined;

@@ -2,7 +2,7 @@ import { test } from 'tap';
 import { frameOf, HELLO, receivedFrame } from '../../../src/runtime/gateway/frames.js';
 import { encodeGreeting } from '../../../src/runtime/gateway/hello.js';
 import { Peer } from '../../../src/runtime/gateway/peer.js';
-import type { Transport } from '../../../src/runtime/gateway/transport.js';
+import { REFUSED, type Transport } from '../../../src/runtime/gateway/transport.js';
 import { TICK_MS } from '../../../src/runtime/gateway/watch.js';
 
 const IDENTITY = { cluster: 'shop', server: 'b', instance: '2' };
@@ -41,4 +41,47 @@ test('peer: a new server suspects the firewall only after DNS caches have expire
   answerFor(30_000);
   t.match(reasons.at(-1), /firewall/);
   t.end();
+});
+
+test('peer: a lost connection is a failure hint only if the redial fails too', async (t) => {
+  const hintsAfter = (redial: (handler: Parameters<Transport['dial']>[1]) => void): number => {
+    const handlers: Parameters<Transport['dial']>[1][] = [];
+    let hints = 0;
+    const dial: Transport['dial'] = (_, handler) => {
+      handlers.push(handler);
+      const destroy = () => handler.closed(undefined);
+      return { write: () => {}, end: () => {}, destroy, waitingBytes: 0 };
+    };
+    const peer = new Peer({
+      server: 'b',
+      place: { host: 'b', port: 1 },
+      self: { ...IDENTITY, server: 'a', instance: '1' },
+      transport: { dial } as Transport,
+      now: () => 0,
+      authenticate: () => undefined,
+      onDown: () => hints++,
+      onChange: () => {},
+    });
+    const [control] = handlers;
+    control?.received(Buffer.from(frameOf(HELLO, encodeGreeting(IDENTITY))));
+    control?.closed(undefined);
+    t.equal(hints, 0);
+    redial(handlers.at(-1) as Parameters<Transport['dial']>[1]);
+    void peer.close();
+    return hints;
+  };
+  const answer = (greeting: Parameters<typeof encodeGreeting>[0]) => {
+    return hintsAfter((it) => it.received(Buffer.from(frameOf(HELLO, encodeGreeting(greeting)))));
+  };
+  t.equal(
+    hintsAfter((it) => it.closed(REFUSED)),
+    1,
+  );
+  t.equal(
+    hintsAfter((it) => it.closed(undefined)),
+    1,
+    'a dying process still accepts a connection',
+  );
+  t.equal(answer(IDENTITY), 0);
+  t.equal(answer({ refused: 'another version' }), 0, 'a process that answers is alive');
 });
