@@ -44,6 +44,7 @@ export function actionsOf(r: RaftReducers) {
     refuseVote: on('requestVote', r.refuseVote),
     rejectStaleAppend: on('appendEntries', r.rejectStaleAppend),
     rejectStaleSnapshot: on('installSnapshot', r.rejectStaleSnapshot),
+    repeatPreVote: on('preVoteResult', r.repeatPreVote),
     replaceLeader: on('leaderDown', r.replaceLeader),
     resolveSplitVote: on('requestVote', r.resolveSplitVote),
     suspectLeader: on(['leaderDown', 'silenceTimer'], r.suspectLeader),

@@ -41,10 +41,12 @@ export function recognizeLeader(
   const { from, now } = event;
   const follower = draftOf(adopt(context, event.term));
   follower.leaderId = from;
-  follower.votersSyncMicros = 0;
+  follower.slowVoter = null;
+  follower.awaitsResult = false;
   // The leader sent this message before it died, so the message must not delay the election.
   if (event.term === context.deadTerm) return replaceLeader(follower, event);
   follower.contactAt = now;
+  follower.leaderLoss = null;
   return armElection(postponeIn(follower, now), now);
 }
 

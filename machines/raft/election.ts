@@ -1,7 +1,7 @@
 /** Leader election: requesting, granting and counting votes (Raft §5.2, §5.4.1). */
-import { isQuorum, isVoter, type NodeId, votersOf } from './configuration.js';
+import { isQuorum, isVoter, votersOf } from './configuration.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { campaignBy, isOutrankedBy } from './failover.js';
+import { campaignBy, isOutrankedBy, keepOrdinaryTimeout, lossAtPreVote } from './failover.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
 import { meetsVoteFloor } from './lost-entries.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
@@ -14,7 +14,7 @@ import {
   type RaftContext,
   type Result,
 } from './state.js';
-import { armElection, postponeElection, shortestTimeout } from './timing.js';
+import { armElection, awaitResult, postponeElection, recentSync, slowDiskOf } from './timing.js';
 
 type Request = EventOf<'preVote'> | EventOf<'requestVote'>;
 
@@ -56,15 +56,14 @@ export function canCampaign(context: RaftContext): boolean {
 /**
  * Leader stickiness (thesis §4.2.3): true if this node is the leader, or had contact with the
  * leader within the minimum election timeout. Such a node refuses votes, so a removed or
- * partitioned node cannot depose a healthy leader. Leases depend on this rule. The timeout grows on
- * slow disks, so a leader that stalls briefly on its disk still counts as alive. So does the
- * leader of a sleeping follower.
+ * partitioned node cannot depose a healthy leader. Leases depend on this rule. The leader of a
+ * sleeping follower counts as alive.
  */
 export function hasLiveLeader(context: RaftContext, now: Micros): boolean {
   const { options, contactAt, leader } = context;
   if (!options.checkQuorum) return false;
   if (leader !== null || context.isAsleep) return true;
-  return contactAt !== null && now < contactAt + shortestTimeout(context, now);
+  return contactAt !== null && now < contactAt + options.electionMinMicros;
 }
 
 /** Starts a pre-vote: asks whether this node could win, without raising any term (thesis §9.6). */
@@ -72,12 +71,18 @@ export function askPreVotes(context: RaftContext, event: RaftEvent): Result {
   const now = nowOf(event) ?? context.electionDeadline;
   const asking = changeContext(context, {
     votes: [context.id],
-    votersSyncMicros: 0,
+    slowVoter: null,
+    awaitsResult: false,
     ballotToken: null,
     leaderId: null,
+    leaderLoss: lossAtPreVote(context, now),
   });
   const sends = requests(asking, 'preVote', context.currentTerm + 1, false);
-  return chain([postponeElection(asking, now), sends], (next) => armElection(next, now));
+  return chain(
+    [postponeElection(asking, now), sends],
+    (next) => keepOrdinaryTimeout(next, now),
+    (next) => armElection(next, now),
+  );
 }
 
 /** Starts an election: increments the term, votes for itself and requests votes (Raft §5.2). */
@@ -92,8 +97,8 @@ export function campaign(context: RaftContext, event: RaftEvent): Result {
   });
   const sends = requests(candidate, 'requestVote', currentTerm, event.type === 'timeoutNow');
   const [saved, effects] = saveHardState(context, [candidate, sends]);
-  const waiting = postponeElection(changeContext(saved, { ballotToken: saved.writtenToken }), now);
-  return chain([waiting, effects], (next) => armElection(next, now));
+  const waiting = changeContext(saved, { ballotToken: saved.writtenToken });
+  return chain([waiting, effects], (next) => awaitResult(next, now));
 }
 
 function requests(
@@ -126,10 +131,10 @@ export function answerVote(context: RaftContext, event: EventOf<'requestVote'>):
     isUpToDate(known.log, event.lastTerm, event.lastIndex) &&
     meetsVoteFloor(known, event);
   const result = { type: 'voteResult', term: known.currentTerm, isGranted } as const;
-  const answer = reply(context, from, result, 'durable');
+  const answer = reply(context, event, result, 'durable');
   if (!isGranted) return saveHardState(context, [known, [answer]]);
-  const voted = postponeElection(changeContext(known, { votedFor: from }), now);
-  return chain(saveHardState(context, [voted, [answer]]), (next) => armElection(next, now));
+  const voted = changeContext(known, { votedFor: from });
+  return chain(saveHardState(context, [voted, [answer]]), (next) => awaitResult(next, now));
 }
 
 /**
@@ -138,14 +143,14 @@ export function answerVote(context: RaftContext, event: EventOf<'requestVote'>):
  * (C2, C5).
  */
 export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): Result {
-  const { from, term, now } = event;
+  const { term, now } = event;
   const isGranted =
     isOpenTo(context, event) &&
     isUpToDate(context.log, event.lastTerm, event.lastIndex) &&
     meetsVoteFloor(context, event);
   const answered = isGranted ? term : context.currentTerm;
   const result = { type: 'preVoteResult', term: answered, isGranted } as const;
-  return [context, [reply(context, from, result, replyTiming(context, now))]];
+  return [context, [reply(context, event, result, replyTiming(context, now))]];
 }
 
 /** Whether the pre-vote is for a new term, and this node has no live leader either. */
@@ -195,17 +200,18 @@ export function isRival(context: RaftContext, { term, now }: EventOf<'requestVot
 /** Rejects a vote and ignores its term, because the current leader is alive (thesis §4.2.3). */
 export function refuseVote(context: RaftContext, event: Request): Result {
   const result = { type: 'voteResult', term: context.currentTerm, isGranted: false } as const;
-  return [context, [reply(context, event.from, result, replyTiming(context, event.now))]];
+  return [context, [reply(context, event, result, replyTiming(context, event.now))]];
 }
 
 /** Sends a vote result. If the local disk is slow, the reply includes its sync latency. */
 function reply(
   { slowDisk }: RaftContext,
-  to: NodeId,
+  { from: to, now }: Request,
   result: Extract<PlainMessage, { type: 'preVoteResult' | 'voteResult' }>,
   after: 'now' | 'durable',
 ): RaftEffect {
-  const message = slowDisk === null ? result : { ...result, syncMicros: slowDisk.syncMicros };
+  const syncMicros = recentSync(slowDisk, now);
+  const message = syncMicros === 0 ? result : { ...result, syncMicros };
   return { type: 'send', to, message, after };
 }
 
@@ -221,11 +227,14 @@ export function countVote(context: RaftContext, event: EventOf<'voteResult'>): R
 function countIf(
   isValid: boolean,
   context: RaftContext,
-  { from, syncMicros = 0 }: EventOf<'preVoteResult'> | EventOf<'voteResult'>,
+  event: EventOf<'preVoteResult' | 'voteResult'>,
 ): Result {
+  const { from, now, syncMicros = 0 } = event;
   // Record the voter's sync latency even from a late reply: it lengthens the next timeout.
-  const isSlower = syncMicros > context.votersSyncMicros;
-  const updated = isSlower ? changeContext(context, { votersSyncMicros: syncMicros }) : context;
+  const isSlower = syncMicros > recentSync(context.slowVoter, now);
+  const updated = isSlower
+    ? changeContext(context, { slowVoter: slowDiskOf(context, event) })
+    : context;
   if (!isValid || context.votes.includes(from)) return [updated, []];
   return [changeContext(updated, { votes: [...context.votes, from] }), []];
 }

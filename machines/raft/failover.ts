@@ -8,20 +8,36 @@
  *
  * The followers campaign one after another, in the order of `successionRank`. A follower cannot
  * know whose log is the most up to date. It learns that from the first pre-vote, and campaigns
- * immediately if its own log is ahead of the sender's.
+ * immediately if its own log is ahead of the sender's. A follower may also notice the failure
+ * before the others do, so it repeats a pre-vote that they refuse.
  */
 import type { NodeId } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import { isUpToDate, lastTerm } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
-import { chain, changeContext, type LogEnd, type RaftContext, type Result } from './state.js';
-import { armElection, postponeElection, shortestTimeout, successionRank } from './timing.js';
+import {
+  chain,
+  changeContext,
+  type LeaderLoss,
+  type LogEnd,
+  type RaftContext,
+  type Result,
+} from './state.js';
+import {
+  armElection,
+  chooseTimeout,
+  postponeElection,
+  shortestTimeout,
+  successionRank,
+} from './timing.js';
 
 /**
  * After a hint, the followers campaign at intervals of this fraction of the minimum election
  * timeout. An interval should be longer than a round trip.
  */
 const STAGGER_SHARE = 1 / 30;
+/** A refused pre-vote is first repeated after this fraction of the minimum election timeout. */
+const REPEAT_SHARE = 1 / 150;
 /** After a split vote, the best candidate waits for this fraction of the timeout, then retries. */
 const SPLIT_RETRY_SHARE = 1 / 3;
 
@@ -40,13 +56,17 @@ export function isUsableHint(context: RaftContext, hint: EventOf<'leaderDown'>):
 
 /** Handles a certain hint. A dead leader serves no reads, so its lease no longer matters. */
 export function replaceLeader(context: RaftContext, { now }: { readonly now: Micros }): Result {
-  const released = changeContext(context, { contactAt: null, deadTerm: context.currentTerm });
+  const released = changeContext(context, {
+    contactAt: null,
+    deadTerm: context.currentTerm,
+    leaderLoss: lossAtHint(context, now),
+  });
   return campaignInTurn(released, now, now);
 }
 
 /**
- * Handles an uncertain hint. The follower sends a pre-vote to the leader alone, and campaigns
- * unless the leader answers within half an interval (`trustLeader`).
+ * Handles an uncertain hint. The follower probes the leader, and campaigns in its turn unless the
+ * leader answers before that (`trustLeader`). The first follower in line does not wait.
  *
  * With lease reads, the leader may be alive and serving reads. The follower then keeps refusing
  * votes, and campaigns only when the lease has expired.
@@ -56,12 +76,47 @@ export function suspectLeader(context: RaftContext, { now }: { readonly now: Mic
   // The follower has already acted on an earlier hint.
   if (contactAt === null) return [context, []];
   if (options.leaseReads) {
-    return campaignInTurn(context, Math.max(now, contactAt + shortestTimeout(context, now)), now);
+    return campaignInTurn(context, Math.max(now, contactAt + options.electionMinMicros), now);
   }
-  const firstAt = now + Math.ceil(staggerMicros(context, now) / 2);
-  return chain([changeContext(context, { contactAt: null }), [probeLeader(context)]], (next) =>
-    campaignInTurn(next, firstAt, now),
-  );
+  const leaderLoss = lossAtHint(context, now);
+  const suspicious = changeContext(context, { contactAt: null, leaderLoss });
+  return chain([suspicious, [probeLeader(context)]], (next) => campaignInTurn(next, now, now));
+}
+
+function lossAtHint(context: RaftContext, now: Micros): LeaderLoss {
+  const timeoutAt = (context.contactAt ?? now) + chooseTimeout(context, 0);
+  return context.leaderLoss ?? { at: now, timeoutAt };
+}
+
+/** Without a failure hint, a follower loses its leader when it starts a pre-vote. */
+export function lossAtPreVote(context: RaftContext, now: Micros): LeaderLoss | null {
+  return context.leaderLoss ?? (context.leaderId === null ? null : { at: now, timeoutAt: now });
+}
+
+/**
+ * An early pre-vote may get no reply. The node then asks again when its election timeout would have
+ * expired, so that a hint never delays an election.
+ */
+export function keepOrdinaryTimeout(context: RaftContext, now: Micros): Result {
+  const timeoutAt = context.leaderLoss?.timeoutAt ?? now;
+  return timeoutAt > now ? campaignBy(context, timeoutAt, now) : [context, []];
+}
+
+/**
+ * Whether a voter may have refused a pre-vote only because it has not lost the leader yet. Every
+ * voter loses a dead leader within an election timeout, so later refusals have another reason.
+ */
+export function isEarlyRefusal(context: RaftContext, event: EventOf<'preVoteResult'>): boolean {
+  const { options, leaderLoss } = context;
+  if (event.isGranted || !options.staggeredElections || leaderLoss === null) return false;
+  return event.now < leaderLoss.at + options.electionMaxMicros;
+}
+
+/** Repeats the pre-vote soon. The backoff doubles, up to the interval between two followers. */
+export function repeatPreVote(context: RaftContext, { now }: EventOf<'preVoteResult'>): Result {
+  const firstMicros = Math.ceil(REPEAT_SHARE * context.options.electionMinMicros);
+  const backoff = Math.max(firstMicros, now - (context.leaderLoss?.at ?? now));
+  return campaignBy(context, now + Math.min(backoff, staggerMicros(context)), now);
 }
 
 /** Sends a pre-vote to the leader alone. A live leader refuses it, and wakes if it is asleep. */
@@ -116,9 +171,9 @@ export function campaignBy(context: RaftContext, at: Micros, now: Micros): Resul
 /** Schedules this follower's campaign. The first follower in line campaigns at `firstAt`. */
 function campaignInTurn(context: RaftContext, firstAt: Micros, now: Micros): Result {
   const { rank } = successionRank(context);
-  return campaignBy(context, firstAt + rank * staggerMicros(context, now), now);
+  return campaignBy(context, firstAt + rank * staggerMicros(context), now);
 }
 
-function staggerMicros(context: RaftContext, now: Micros): Micros {
-  return Math.ceil(STAGGER_SHARE * shortestTimeout(context, now));
+function staggerMicros({ options }: RaftContext): Micros {
+  return Math.ceil(STAGGER_SHARE * options.electionMinMicros);
 }

@@ -8,7 +8,7 @@ import {
   isRival,
   shouldWithdraw,
 } from './election.js';
-import { isLeaderAnswer, isUsableHint } from './failover.js';
+import { isEarlyRefusal, isLeaderAnswer, isUsableHint } from './failover.js';
 import { lacksQuorum } from './leadership.js';
 import { isCatchingUp, isRemoved } from './membership.js';
 import type { EventOf, RaftEvent } from './messages.js';
@@ -72,6 +72,9 @@ export const GUARDS = {
   },
   isLeaderAnswer: ({ context, event }: Guarded) => {
     return isLeaderAnswer(context, event as EventOf<'preVoteResult'>);
+  },
+  isEarlyRefusal: ({ context, event }: Guarded) => {
+    return isEarlyRefusal(context, event as EventOf<'preVoteResult'>);
   },
   isBetterCandidate: ({ context, event }: Guarded) => {
     return isBetterCandidate(context, event as EventOf<'preVote'>);

@@ -36,7 +36,7 @@ import {
   type Result,
 } from './state.js';
 import { beginQuorumSelection, clearDeferred, endQuorumSelection } from './thrifty.js';
-import { shortestTimeout } from './timing.js';
+import { diskTimeout, shortestTimeout } from './timing.js';
 import { advanceTransfer, answerAdmin, failed, reviewTransfer } from './transfer.js';
 
 /**
@@ -71,6 +71,7 @@ export function becomeLeader(context: RaftContext, event: RaftEvent): Result {
     leader,
     leaderId: context.id,
     votes: [],
+    awaitsResult: false,
     incoming: null,
   });
   return chain(
@@ -101,7 +102,7 @@ export function stepDown(context: RaftContext): Result {
   for (const [to, it] of progress) {
     if (it.transfer !== null) effects.push({ type: 'releaseSnapshot', to });
   }
-  const next = changeContext(context, { leader: null, leaderId: null, votersSyncMicros: 0 });
+  const next = changeContext(context, { leader: null, leaderId: null, slowVoter: null });
   const waiters = [...reads.flatMap((it) => it.waiters), ...early];
   const { currentTerm: term } = context;
   const error: Refusal = 'notLeader';
@@ -145,9 +146,9 @@ export function sendHeartbeats(context: RaftContext, event: EventOf<'heartbeatTi
 export function lacksQuorum(context: RaftContext, now: Micros): boolean {
   const { options, leader, id, unsynced } = context;
   if (!options.checkQuorum || leader === null) return false;
-  const since = now - shortestTimeout(context, now);
   const oldest = unsynced[0];
-  if (oldest !== undefined && oldest.at < since) return true;
+  if (oldest !== undefined && oldest.at < now - diskTimeout(context)) return true;
+  const since = now - shortestTimeout(context, now);
   return !isQuorum(configurationOf(context), (it) => {
     return it === id || (progressOf(leader, it)?.lastReplyAt ?? since) > since;
   });

@@ -138,6 +138,11 @@ export const raftMachine = setup({
                 guard: 'isNewerRefusal',
                 actions: 'adoptTerm',
               },
+              {
+                guard: 'isEarlyRefusal',
+                actions: 'repeatPreVote',
+                description: 'voter refuses',
+              },
               { actions: 'countPreVote' },
             ],
             preVote: [

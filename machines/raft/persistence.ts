@@ -12,7 +12,9 @@ import { limit } from '../limits.js';
 import type { RaftEffect } from './effects.js';
 import { type Appended, appendTo, bytesOf, type Index, type TermCount } from './log-metadata.js';
 import type { EventOf, Micros } from './messages.js';
+import { excludeOwnWrite } from './silence.js';
 import {
+  chain,
   changeContext,
   draftOf,
   type PlacedEntries,
@@ -20,7 +22,7 @@ import {
   type Result,
   type Write,
 } from './state.js';
-import { slowDiskOf } from './timing.js';
+import { awaitResult, slowDiskOf } from './timing.js';
 
 /** The number of tokens reserved for a snapshot, which is written as several records. */
 export const SNAPSHOT_TOKENS = 2 ** 20;
@@ -115,25 +117,36 @@ export function cutWrites(writes: readonly Write[], last: number): readonly Writ
 /** Handles `persisted`: all writes up to a token are now on disk. */
 export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): Result {
   const { upTo } = event;
-  const { unsynced, unsyncedSnapshots, termToken, ballotToken } = context;
+  const { unsynced, termToken, ballotToken } = context;
   const next = draftOf(context);
   for (const { token, lastIndex } of unsynced) {
     if (token <= upTo) next.durableIndex = Math.max(next.durableIndex, lastIndex);
   }
   next.unsynced = unsynced.filter(({ token }) => token > upTo);
   next.slowDisk = slowDiskOf(context, event);
+  next.silence = excludeOwnWrite(context, event.now);
   if (termToken !== null && termToken <= upTo) next.termToken = null;
   // A candidate's vote for itself counts only once it is durable.
   if (ballotToken !== null && ballotToken <= upTo) {
     next.votes = [...context.votes, context.id];
     next.ballotToken = null;
   }
-  // Delete the records that the newest durable snapshot replaces. Do not wait for unsynced
-  // snapshots, because there may always be another one.
-  const latest = unsyncedSnapshots.findLast(({ token }) => token <= upTo);
-  if (latest === undefined) return [next, []];
+  const result = forgetReplacedRecords(next, upTo);
+  // A vote is sent only now. If its write was slow, the rest of the election will be slow too.
+  const isSlowVote = next.awaitsResult && next.slowDisk !== null && next.termToken !== termToken;
+  return isSlowVote ? chain(result, (voted) => awaitResult(voted, event.now)) : result;
+}
+
+/**
+ * Deletes the records that the newest durable snapshot replaces. It does not wait for unsynced
+ * snapshots, because there may always be another one.
+ */
+function forgetReplacedRecords(context: RaftContext, upTo: number): Result {
+  const latest = context.unsyncedSnapshots.findLast(({ token }) => token <= upTo);
+  if (latest === undefined) return [context, []];
   const { before, index: snapshotIndex } = latest;
-  next.unsyncedSnapshots = unsyncedSnapshots.filter(({ token }) => token > upTo);
+  const unsyncedSnapshots = context.unsyncedSnapshots.filter(({ token }) => token > upTo);
+  const next = changeContext(context, { unsyncedSnapshots });
   return [next, [{ type: 'forgetRecords', before, snapshotIndex }]];
 }
 

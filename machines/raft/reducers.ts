@@ -16,7 +16,7 @@ import {
   refuseVote,
   withdraw,
 } from './election.js';
-import { replaceLeader, resolveSplitVote, suspectLeader } from './failover.js';
+import { repeatPreVote, replaceLeader, resolveSplitVote, suspectLeader } from './failover.js';
 import {
   becomeLeader,
   countAppendResult,
@@ -95,6 +95,7 @@ export const RAFT_REDUCERS = {
   refuseVote,
   rejectStaleAppend,
   rejectStaleSnapshot,
+  repeatPreVote,
   replaceLeader,
   requestChange,
   resolveSplitVote,

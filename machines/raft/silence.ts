@@ -6,31 +6,19 @@
  * too, the follower acts as it does on an uncertain failure hint (`failover.ts`). Pre-vote
  * therefore keeps the leader unless a majority finds it silent.
  *
- * The follower learns how long to wait from the leader's earlier answers. Their delays include the
- * round trip, and the pauses that made heartbeats late. The phi accrual detector (Hayashibara et
- * al., 2004) and Dynatune (arXiv 2507.15154) use the mean and the variance of such delays. This
- * detector uses a decaying maximum, because garbage collection and scheduling cause rare, long
- * delays.
+ * The follower learns how long to wait from the leader's earlier answers (`answer-delays.ts`).
  *
  * An answer does not restart the election timeout, which thus remains the upper bound. A node that
  * has stepped down may answer a probe exactly as a leader does.
  */
+import { learnedWait, withDelay } from './answer-delays.js';
 import type { NodeId } from './configuration.js';
 import { probeLeader } from './failover.js';
 import type { EventOf, Micros } from './messages.js';
 import { chain, draftOf, type RaftContext, type Result, type SilenceDetector } from './state.js';
-import { shortestTimeout } from './timing.js';
 
-/** The follower waits for this multiple of the longest recent delay. */
-const DELAY_FACTOR = 5;
 /** After this many messages in quick succession, the follower expects the next one as quickly. */
 const BUSY_STREAK = 3;
-/**
- * Sample number `n` multiplies the longest delay by `n / (n + DECAY)`. The follower thus soon
- * forgets the delays of its own startup. From `STEADY_SAMPLES` on, the half-life is 70 samples.
- */
-const DECAY = 4;
-const STEADY_SAMPLES = 400;
 /** A new follower takes this many samples even in an idle group. */
 const FIRST_SAMPLES = 3;
 
@@ -49,8 +37,8 @@ function toleranceMicros({ options }: RaftContext): Micros {
   return Math.ceil((options.silenceMicros ?? 0) / 2);
 }
 
-function answerTimeout(context: RaftContext): Micros {
-  return Math.max(toleranceMicros(context), DELAY_FACTOR * context.silence.delayMicros);
+function answerTimeout(context: RaftContext, now: Micros): Micros {
+  return Math.max(toleranceMicros(context), learnedWait(context.silence.delays, now));
 }
 
 /** When the leader's next message is late. A leader that is not busy sends only heartbeats. */
@@ -62,16 +50,14 @@ function lateAt(context: RaftContext): Micros {
 
 /**
  * Whether this node follows a leader that is known to answer well within the election timeout. On a
- * slow network or with a slow disk, only that timeout applies.
+ * slow network, only that timeout applies.
  */
 function expectsQuickAnswer(context: RaftContext, now: Micros): boolean {
   const { options, silence, leader, leaderId, contactAt } = context;
-  if (silence.samples === 0 || leader !== null || leaderId === null || contactAt === null) {
-    return false;
-  }
-  if (shortestTimeout(context, now) > options.electionMinMicros) return false;
-  const waitMicros = options.heartbeatMicros + toleranceMicros(context) + answerTimeout(context);
-  return waitMicros < options.electionMinMicros;
+  if (silence.delays.samples === 0) return false;
+  if (leader !== null || leaderId === null || contactAt === null) return false;
+  const lateMicros = options.heartbeatMicros + toleranceMicros(context);
+  return lateMicros + answerTimeout(context, now) < options.electionMinMicros;
 }
 
 /**
@@ -127,10 +113,11 @@ export function noteLeaderMessage(
   const streak = isQuick ? Math.min(silence.streak + 1, BUSY_STREAK) : 0;
   const noted = withDetector(context, { messageAt: now, streak });
   const hasEntries = event.type === 'appendEntries' && event.count > 0;
-  const maySample = hasEntries || silence.samples < FIRST_SAMPLES;
+  const { samples } = silence.delays;
+  const maySample = hasEntries || samples < FIRST_SAMPLES;
   // The detector does nothing without a sample, so the first probe is repeated until it is
   // answered.
-  const isDue = silence.samples === 0 || (maySample && !hasRecentProbe(noted, now));
+  const isDue = samples === 0 || (maySample && !hasRecentProbe(noted, now));
   if (!isDue) return awaitMessage(noted, now);
   return chain(sendProbe(noted, now), (next) => awaitMessage(next, now));
 }
@@ -138,20 +125,28 @@ export function noteLeaderMessage(
 /** Probes the leader, and sets the timer for its answer. */
 export function probeLateLeader(context: RaftContext, { now }: Timed): Result {
   const probed = sendProbe(withDetector(context, { streak: 0 }), now);
-  return chain(probed, (next) => setTimer(next, now + answerTimeout(next), now));
+  return chain(probed, (next) => setTimer(next, now + answerTimeout(next, now), now));
 }
 
 /** Learns from an answer. A delay of a whole election timeout was a failure, and is not learned. */
 export function learnDelay(context: RaftContext, { now }: Timed): Result {
-  const { delayMicros, samples, probedAt } = context.silence;
+  const { delays, probedAt } = context.silence;
   const answered = withDetector(context, { probed: null, messageAt: now });
   if (!hasRecentProbe(context, now)) return awaitMessage(answered, now);
-  const decayed = Math.floor((delayMicros * samples) / (samples + DECAY));
-  const learned = withDetector(answered, {
-    delayMicros: Math.max(decayed, now - (probedAt as Micros)),
-    samples: Math.min(samples + 1, STEADY_SAMPLES),
-  });
-  return awaitMessage(learned, now);
+  const learned = withDelay(delays, now - (probedAt as Micros), now);
+  return awaitMessage(withDetector(answered, { delays: learned }), now);
+}
+
+/**
+ * Called when this node's writes have become durable. A thread that blocks on its disk reads no
+ * answer, so a long write without any message from the leader does not count toward the delay.
+ */
+export function excludeOwnWrite(context: RaftContext, now: Micros): SilenceDetector {
+  const { silence, unsynced } = context;
+  const writtenAt = unsynced[0]?.at;
+  if (silence.probed === null || writtenAt === undefined) return silence;
+  if (silence.messageAt > writtenAt || now - writtenAt < toleranceMicros(context)) return silence;
+  return { ...silence, probedAt: Math.min(now, (silence.probedAt as Micros) + now - writtenAt) };
 }
 
 /** Handles a timer that needs no probe, and sets it again if the node still expects a message. */
@@ -189,8 +184,8 @@ function setTimer(context: RaftContext, timerAt: Micros, now: Micros): Result {
 
 /** This runs for every append, so it lists the fields instead of spreading them; see `draftOf`. */
 function withDetector(context: RaftContext, changes: Partial<SilenceDetector>): RaftContext {
-  const { messageAt, streak, probed, probedAt, delayMicros, samples, timerAt } = context.silence;
-  const copy = { messageAt, streak, probed, probedAt, delayMicros, samples, timerAt };
+  const { messageAt, streak, probed, probedAt, delays, timerAt } = context.silence;
+  const copy = { messageAt, streak, probed, probedAt, delays, timerAt };
   const next = draftOf(context);
   next.silence = Object.assign(copy, changes);
   return next;

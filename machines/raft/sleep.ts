@@ -20,7 +20,7 @@ import {
   type Result,
   withLeader,
 } from './state.js';
-import { armElection, postponeElection, shortestTimeout } from './timing.js';
+import { armElection, postponeElection } from './timing.js';
 
 /** Whether the leader has no pending work, and every member has its whole log on disk. */
 function isIdle({ leader, log, commitIndex, unsynced }: RaftContext): boolean {
@@ -106,7 +106,7 @@ function wakeLeader(context: RaftContext, now: Micros): Result {
  */
 function wakeFollower(context: RaftContext, event: RaftEvent, now: Micros): Result {
   const isAboutLeader = event.type === 'wake' && event.node === context.leaderId;
-  const halfTimeout = Math.floor(shortestTimeout(context, now) / 2);
+  const halfTimeout = Math.floor(context.options.electionMinMicros / 2);
   const silentMicros = isAboutLeader ? Math.min(event.silentMicros, halfTimeout) : 0;
   // The leader's lease relies on the last real contact, so `contactAt` must not move back.
   const contactAt = Math.max(context.contactAt ?? 0, now - silentMicros);

@@ -3,6 +3,7 @@
  * depend on the number of entries. The paper's variables are in `figure-2.ts`.
  */
 import type { Reduced } from '../reducer.js';
+import { type AnswerDelays, NO_DELAYS } from './answer-delays.js';
 import type { Configuration, Membership, NodeId } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import type { FollowerIndexes, PersistentState, VolatileState } from './figure-2.js';
@@ -262,10 +263,19 @@ export interface Retention {
   readonly before: number | null;
 }
 
+/** A sync latency that is high enough to lengthen timeouts (`timing.ts`). */
 export interface SlowDisk {
   readonly syncMicros: Micros;
-  /** The disk counts as fast again after this time, unless another slow sync is reported. */
+  /** The latency stops lengthening elections at this time, unless it is measured again. */
   readonly until: Micros;
+}
+
+/** The loss of a leader, which decides when a pre-vote is repeated (`failover.ts`). */
+export interface LeaderLoss {
+  /** When this node stopped trusting the leader. */
+  readonly at: Micros;
+  /** When this node would have started its pre-vote without a failure hint. */
+  readonly timeoutAt: Micros;
 }
 
 /** What a follower has observed of its leaders' timing (`silence.ts`). */
@@ -278,10 +288,8 @@ export interface SilenceDetector {
   readonly probed: NodeId | null;
   /** When the pending or the last probe was sent. */
   readonly probedAt: Micros | null;
-  /** The longest recent delay of an answer. */
-  readonly delayMicros: Micros;
-  /** The number of delays measured. The follower suspects no leader before the first. */
-  readonly samples: number;
+  /** What the follower remembers of the delays of earlier answers. */
+  readonly delays: AnswerDelays;
   /** When the silence timer fires; null if it is not set. */
   readonly timerAt: Micros | null;
 }
@@ -316,10 +324,12 @@ export interface RaftContext extends PersistentState, VolatileState {
   readonly electionDeadline: Micros;
   /** When the election timer fires; null if it is not set. It may fire before the deadline. */
   readonly electionTimerAt: Micros | null;
-  /** Set while the local disk is slow enough to lengthen the election timeout (`timing.ts`). */
+  /** Set if the local disk's latest syncs were slow. */
   readonly slowDisk: SlowDisk | null;
-  /** The highest sync latency that voters reported in this election; 0 if none is slow. */
-  readonly votersSyncMicros: Micros;
+  /** The slowest disk that a voter reported in this election, if any was slow. */
+  readonly slowVoter: SlowDisk | null;
+  /** This node has voted, possibly for itself, and waits for the result of that election. */
+  readonly awaitsResult: boolean;
 
   // Writes in flight (`persistence.ts`).
   /** The last entry that is on the local disk. */
@@ -350,6 +360,8 @@ export interface RaftContext extends PersistentState, VolatileState {
   readonly deadTerm: Term;
   /** The latest term for which this node has yielded to a better candidate, or 0. */
   readonly outrankedTerm: Term;
+  /** The latest loss of a leader; null while this node trusts one. */
+  readonly leaderLoss: LeaderLoss | null;
   readonly silence: SilenceDetector;
   /** The node has no timers, and relies on its host to detect failures (`sleep.ts`). */
   readonly isAsleep: boolean;
@@ -393,6 +405,7 @@ export function initialContext(input: RaftInput): RaftContext {
     contactAt: options.leaseReads && firstMicros === undefined ? now : null,
     deadTerm: 0,
     outrankedTerm: 0,
+    leaderLoss: null,
     electionMicros,
     electionDeadline: now + electionMicros,
     electionTimerAt: null,
@@ -401,8 +414,7 @@ export function initialContext(input: RaftInput): RaftContext {
       streak: 0,
       probed: null,
       probedAt: null,
-      delayMicros: 0,
-      samples: 0,
+      delays: NO_DELAYS,
       timerAt: null,
     },
     isAsleep: false,
@@ -411,7 +423,8 @@ export function initialContext(input: RaftInput): RaftContext {
     placed: [],
     termToken: null,
     slowDisk: null,
-    votersSyncMicros: 0,
+    slowVoter: null,
+    awaitsResult: false,
     durableIndex: log.lastIndex,
     voteFloor: input.mayBeOutdated === true ? UNKNOWN_FLOOR : null,
     votes: [],
@@ -502,6 +515,7 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     contactAt: context.contactAt,
     deadTerm: context.deadTerm,
     outrankedTerm: context.outrankedTerm,
+    leaderLoss: context.leaderLoss,
     electionMicros: context.electionMicros,
     electionDeadline: context.electionDeadline,
     electionTimerAt: context.electionTimerAt,
@@ -512,7 +526,8 @@ export function draftOf(context: RaftContext): Draft<RaftContext> {
     placed: context.placed,
     termToken: context.termToken,
     slowDisk: context.slowDisk,
-    votersSyncMicros: context.votersSyncMicros,
+    slowVoter: context.slowVoter,
+    awaitsResult: context.awaitsResult,
     durableIndex: context.durableIndex,
     voteFloor: context.voteFloor,
     votes: context.votes,

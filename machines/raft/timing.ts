@@ -7,9 +7,9 @@
  * A heartbeat moves the deadline but does not touch the timer. If the timer fires early, it is set
  * again for the remaining time. It is replaced only when the deadline moves earlier.
  *
- * Elections wait for disk syncs, so timeouts grow when a disk is slow. Leases do not grow
- * (`leaseEnd`): the leader can rely only on the configured minimum, because it does not know which
- * followers wait longer (`hasLiveLeader`).
+ * Noticing a dead leader needs no disk, so followers and pre-candidates always use the configured
+ * timeout, and so do leases. An election waits for disk syncs, so a slow disk lengthens the timeout
+ * of a node that has voted. It also lengthens the leader's waits for its quorum and for a transfer.
  */
 import { votersOf } from './configuration.js';
 import type { RaftEffect } from './effects.js';
@@ -33,25 +33,51 @@ import {
 const SYNCS_PER_ELECTION = 4;
 /** The cap on the minimum election timeout, however slow the disk is. */
 const STRETCHED_MICROS_MAX: Micros = 10_000_000;
-/** A slow sync stops affecting timeouts after this long. */
-const SLOW_FOR_MICROS: Micros = 60_000_000;
+/** A slow sync lengthens elections for the duration of one such election, plus this long. */
+const SLOW_MARGIN_MICROS: Micros = 1_000_000;
 
-/** The minimum election timeout, lengthened if the local disk or a voter's disk is slow. */
+/**
+ * The minimum election timeout. On a leader, and on a node that has voted, it is longer while the
+ * local disk or a voter's disk has recently been slow.
+ */
 export function shortestTimeout(context: RaftContext, now: Micros): Micros {
-  const { options, slowDisk, votersSyncMicros } = context;
-  if (slowDisk === null && votersSyncMicros === 0) return options.electionMinMicros;
-  const own = slowDisk !== null && now < slowDisk.until ? slowDisk.syncMicros : 0;
-  const needed = SYNCS_PER_ELECTION * Math.max(own, votersSyncMicros);
-  return Math.max(options.electionMinMicros, Math.min(needed, STRETCHED_MICROS_MAX));
+  const { options, slowDisk, slowVoter, leader, awaitsResult } = context;
+  if (leader === null && !awaitsResult) return options.electionMinMicros;
+  return stretched(context, Math.max(recentSync(slowDisk, now), recentSync(slowVoter, now)));
 }
 
-/** Returns the local sync latency if it is high enough to lengthen timeouts, otherwise null. */
+/**
+ * How long a leader waits for its own write or for a transfer. The latest latencies count whatever
+ * their age, because an idle disk is not measured again until that wait is over.
+ */
+export function diskTimeout(context: RaftContext): Micros {
+  const { slowDisk, slowVoter } = context;
+  return stretched(context, Math.max(slowDisk?.syncMicros ?? 0, slowVoter?.syncMicros ?? 0));
+}
+
+function stretched({ options }: RaftContext, syncMicros: Micros): Micros {
+  const needed = Math.min(SYNCS_PER_ELECTION * syncMicros, STRETCHED_MICROS_MAX);
+  return Math.max(options.electionMinMicros, needed);
+}
+
+/** The disk's sync latency, or 0 if the disk is fast or the measurement has expired. */
+export function recentSync(disk: SlowDisk | null, now: Micros): Micros {
+  return disk !== null && now < disk.until ? disk.syncMicros : 0;
+}
+
+/** Returns the event's sync latency if it is high enough to lengthen timeouts, otherwise null. */
 export function slowDiskOf(
-  { options }: RaftContext,
-  { now, syncMicros = 0 }: EventOf<'persisted'>,
+  context: RaftContext,
+  { now, syncMicros = 0 }: EventOf<'persisted' | 'preVoteResult' | 'voteResult'>,
 ): SlowDisk | null {
-  const isSlow = SYNCS_PER_ELECTION * syncMicros > options.electionMinMicros;
-  return isSlow ? { syncMicros, until: now + SLOW_FOR_MICROS } : null;
+  const timeout = stretched(context, syncMicros);
+  if (timeout === context.options.electionMinMicros) return null;
+  return { syncMicros, until: now + timeout + SLOW_MARGIN_MICROS };
+}
+
+/** Restarts the election timeout after a vote. The node then waits as long as an election takes. */
+export function awaitResult(context: RaftContext, now: Micros): Result {
+  return armElection(postponeElection(changeContext(context, { awaitsResult: true }), now), now);
 }
 
 /** Restarts the election timeout from `now`. */
@@ -101,11 +127,20 @@ export function rearmElection(
   const shortest = shortestTimeout(context, now);
   const share = shortest / options.electionMinMicros;
   const timeout = Math.round(share * chooseTimeout(context, draw));
-  const deadline = electionDeadline - shortest + timeout;
+  const deadline = Math.max(electionDeadline - shortest + timeout, graceUntil(context, now));
   return armElection(
     changeContext(fired, { electionMicros: timeout, electionDeadline: deadline }),
     now,
   );
+}
+
+/**
+ * A timer fires late if the thread was blocked on its disk. A shared disk has blocked the leader
+ * too, so the leader gets the time for one more heartbeat.
+ */
+function graceUntil({ options, slowDisk, electionDeadline }: RaftContext, now: Micros): Micros {
+  const isLate = now - electionDeadline > options.heartbeatMicros;
+  return isLate && recentSync(slowDisk, now) > 0 ? now + options.heartbeatMicros : 0;
 }
 
 /**
@@ -124,7 +159,7 @@ export function successionRank(context: RaftContext): { rank: number; count: num
  * into equal slots, so they do not split the vote. Each times out a quarter of the way into its
  * slot. By then the other followers, whose last heartbeat may be slightly newer, grant votes.
  */
-function chooseTimeout(context: RaftContext, draw: number): Micros {
+export function chooseTimeout(context: RaftContext, draw: number): Micros {
   const { options, leaderId } = context;
   if (!options.staggeredElections || leaderId === null) return randomTimeout(options, draw);
   const { rank, count } = successionRank(context);

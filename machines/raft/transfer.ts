@@ -16,7 +16,7 @@ import {
   withLeader,
 } from './state.js';
 import { clearDeferred } from './thrifty.js';
-import { shortestTimeout } from './timing.js';
+import { diskTimeout } from './timing.js';
 
 type Request = EventOf<'transferRequested'>;
 
@@ -27,7 +27,7 @@ export function mayTransfer(context: RaftContext, { target }: Request): boolean 
 
 export function beginTransfer(context: RaftContext, event: Request): Result {
   const { target, waiter, now } = event;
-  const deadline = now + shortestTimeout(context, now);
+  const deadline = now + diskTimeout(context);
   const transfer = { target, waiter, deadline };
   return chain(
     // The target may now be elected despite stickiness, so the lease is no longer safe.

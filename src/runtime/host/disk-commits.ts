@@ -45,6 +45,8 @@ export class DiskCommits {
   readonly #meter = new SyncMeter();
   #written = 0;
   #slowUntil: Micros = 0;
+  /** The latest fsync was slow. The next one then runs in the background, however late it is. */
+  #wasSlow = false;
   /** A background fsync is in progress, or its result has not been collected yet. */
   #isSyncing = false;
   #hasEnded = false;
@@ -75,7 +77,8 @@ export class DiskCommits {
     const { log, now, ticks } = this.#options;
     const started = now();
     const isInline = mayBlock || !this.#disk?.isDurable;
-    const isBackground = !isInline || this.#isSyncing || started < this.#slowUntil;
+    const isSlow = this.#wasSlow || started < this.#slowUntil;
+    const isBackground = !isInline || this.#isSyncing || isSlow;
     if (this.#disk !== undefined && isBackground) {
       this.#begin(this.#disk);
       return false;
@@ -159,7 +162,9 @@ export class DiskCommits {
     const micros = now - started;
     // Switch to background syncs even if a process pause caused the delay. They cost little.
     if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
-    const running = this.#meter.note(micros, (this.#options.ticks.count(-1) - ticksBefore) >>> 0);
+    this.#wasSlow = micros > SLOW_MICROS;
+    const ticks = (this.#options.ticks.count(-1) - ticksBefore) >>> 0;
+    const running = this.#meter.note(micros, ticks, now);
     const waited = running < CPU_WAIT_MICROS ? 0 : this.#readCpuWait(now);
     this.#options.onSync?.(running, Math.min(running, Math.max(waited, gapMicros)));
     return running;

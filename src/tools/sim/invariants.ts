@@ -166,6 +166,8 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L1: ['leader elected', 'All live nodes follow one leader.'],
   L2: ['stable leader', 'The leader does not change.'],
   L21: ['quick failover', 'On a fast network, a silent leader is replaced before any timeout.'],
+  L30: ['hiccups forgotten', 'Failover is quick again 15 s after any pause, slow sync or delay.'],
+  L31: ['detector never slower', 'A hiccup never delays failover beyond the election timeout.'],
   L3: ['writes resume', 'A new proposal is committed.'],
   L4: ['logs converge', 'All logs and states converge.'],
   L5: ['snapshot catch-up', 'A lagging follower catches up with few snapshots.'],

@@ -36,7 +36,7 @@ export class SyncTimer {
     this.longestMicros = Math.max(this.longestMicros, now - beganAt);
     const runningMicros = Math.max(0, (this.#pausedAt ?? now) - beganAt - this.#pausedMicros);
     const ticks = Math.floor(runningMicros / TICK_MICROS);
-    if (this.#pausedAt === undefined) this.#meter.note(now - beganAt, ticks);
+    if (this.#pausedAt === undefined) this.#meter.note(now - beganAt, ticks, now);
     else this.#unseen ??= { beganAt, ticks };
   }
 
@@ -48,7 +48,7 @@ export class SyncTimer {
     this.#pausedMicros += now - Math.max(this.#pausedAt ?? now, this.#beganAt);
     this.#pausedAt = undefined;
     if (this.#unseen !== undefined)
-      this.#meter.note(now - this.#unseen.beganAt, this.#unseen.ticks);
+      this.#meter.note(now - this.#unseen.beganAt, this.#unseen.ticks, now);
     this.#unseen = undefined;
   }
 }

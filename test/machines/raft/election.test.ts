@@ -297,7 +297,7 @@ test('failure hints: a safe hint shortens the timeout, but not a live lease', as
   for (const [hint, options, expected] of [
     [CERTAIN_HINT, { leaseReads: true }, [1, 5]],
     [CERTAIN_HINT, { preVote: false }, [1, 5]],
-    [HINT, {}, [3, 8]],
+    [HINT, {}, [1, 5]],
     [HINT, { leaseReads: true }, [130, 135]],
     [HINT, { preVote: false }, [131, 131]],
     [HINT, { checkQuorum: false }, [131, 131]],
@@ -316,9 +316,9 @@ test('failure hints: a safe hint shortens the timeout, but not a live lease', as
 test("failure hints: only the leader's refusal of the probe cancels the campaign", async (t) => {
   for (const [peer, term, isGranted, expected] of [
     ['b', 2, false, TIMEOUT_MS + 1],
-    ['c', 2, false, 8],
-    ['b', 1, false, 8],
-    ['b', 2, true, 8],
+    ['c', 2, false, 5],
+    ['b', 1, false, 5],
+    ['b', 2, true, 5],
   ] as const) {
     const a = followerOf('b');
     t.hasStrict(messageTo('b', a.handle(HINT)), { type: 'preVote', term: 3 });
@@ -333,6 +333,36 @@ test('failure hints: a late heartbeat of a dead leader does not cancel the campa
   a.handle(CERTAIN_HINT);
   a.from('b').appendEntries();
   t.equal(millisUntilCampaign(a), 5);
+});
+
+test('failure hints: a refused pre-vote is repeated until every voter has timed out', async (t) => {
+  const a = followerOf('c', { staggeredElections: true });
+  a.handle(HINT);
+  const askedAt: number[] = [];
+  for (let millis = 1; millis <= 2 * TIMEOUT_MS + 100; millis++) {
+    if (a.advance(1).length === 0) continue;
+    askedAt.push(millis);
+    a.from('b').preVoteResult({ term: 2, isGranted: false });
+  }
+  t.strictSame(
+    askedAt.slice(0, 6),
+    [1, 3, 6, 11, 16, 21],
+    'the backoff doubles, up to an interval',
+  );
+  t.equal(askedAt.at(-1), 304, 'later refusals have another reason');
+  t.equal(a.term, 2);
+});
+
+test('failure hints: an unanswered early pre-vote does not postpone the ordinary one', async (t) => {
+  const asksAt = (hint?: typeof HINT) => {
+    const a = followerOf('c', { staggeredElections: true });
+    if (hint !== undefined) a.handle(hint);
+    a.advance(10);
+    let millis = 11;
+    while (a.advance(1).length === 0) millis++;
+    return millis;
+  };
+  t.equal(asksAt(HINT), asksAt());
 });
 
 test('split votes: only a candidate that outranks all its rivals retries early', async (t) => {

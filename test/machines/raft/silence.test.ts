@@ -65,12 +65,12 @@ test('silence: a follower probes a late leader, and grants votes only without an
   t.hasStrict(a.from('b').preVote({ term: 3 }), { isGranted: false });
   a.advance(1);
   t.hasStrict(a.from('b').preVote({ term: 3 }), { isGranted: true });
-  t.equal(millisUntilCampaign(a), 10);
+  t.equal(millisUntilCampaign(a), 1);
   t.strictSame([a.role, a.term], ['preCandidate', 2], 'pre-vote still protects the leader');
 });
 
 test('silence: an idle leader is late only after its heartbeat was due', async (t) => {
-  t.equal(millisUntilCampaign(idleFollower()), 100 + 90);
+  t.equal(millisUntilCampaign(idleFollower()), 100 + 81);
 });
 
 test('silence: a healthy leader gets one probe per election timeout', async (t) => {
@@ -90,7 +90,7 @@ test('silence: a removed learner stops probing', async (t) => {
 });
 
 test('silence: any message from the leader ends the suspicion', async (t) => {
-  for (const silentMs of [50, 85]) {
+  for (const silentMs of [50, 80]) {
     for (const respond of [answer, (a: TestNode) => a.from('c').appendEntries()]) {
       const a = makeBusy(idleFollower());
       a.advance(silentMs);
@@ -107,27 +107,54 @@ test('silence: messages from other nodes or terms do not end the suspicion', asy
   a.from('b').appendEntries({ term: 1 });
   a.from('b').preVoteResult({ term: 2, isGranted: false });
   a.from('c').preVoteResult({ isGranted: true });
-  t.equal(millisUntilCampaign(a), 40);
+  t.equal(millisUntilCampaign(a), 31);
 });
 
 test('silence: the wait follows the delay of answers, up to the election timeout', async (t) => {
   const waits = [8, 20, 60, 100].map((it) => millisUntilCampaign(makeBusy(idleFollower(it))));
-  t.strictSame(waits, [90, 150, 350, BY_TIMEOUT]);
+  t.strictSame(waits, [81, 141, 341, BY_TIMEOUT]);
 });
 
-test('silence: delays at startup are forgotten in seconds, and later ones in minutes', async (t) => {
+test('silence: delays at startup are forgotten within a few samples', async (t) => {
   const started = idleFollower(200);
   runHealthy(started, 2);
-  t.equal(millisUntilCampaign(makeBusy(started)), 90);
-  const waitAfterPause = (seconds: number) => {
+  t.equal(millisUntilCampaign(makeBusy(started)), 81);
+});
+
+test('silence: a single delay expires in seconds, and a recurring one fades in minutes', async (t) => {
+  const waitAfter = (pauses: number, seconds: number) => {
     const a = idleFollower();
-    runHealthy(a, 300);
-    makeBusy(a).advance(79);
-    answer(a);
-    runHealthy(a, seconds);
+    runHealthy(a, 100);
+    for (let left = pauses; left > 0; left--) {
+      makeBusy(a).advance(79);
+      answer(a);
+    }
+    // Heartbeats cause no samples.
+    runHealthy(a, seconds, '');
     return millisUntilCampaign(makeBusy(a));
   };
-  t.strictSame([0, 30, 120].map(waitAfterPause), [245, 169, 90]);
+  const seconds = [0, 11, 13, 60, 120];
+  t.strictSame(
+    seconds.map((it) => waitAfter(1, it)),
+    [236, 236, 81, 81, 81],
+  );
+  t.strictSame(
+    seconds.map((it) => waitAfter(2, it)),
+    [236, 236, 174, 115, 81],
+  );
+});
+
+test("silence: a follower's own slow disk neither delays nor teaches it", async (t) => {
+  const a = idleFollower();
+  runHealthy(a, 100);
+  runHealthy(a, 1, '');
+  a.pauseDisk();
+  a.from('c').appendEntries({ entries: '2' });
+  a.pause(300);
+  a.resumeDisk();
+  answer(a);
+  a.handle({ type: 'persisted', upTo: 0, syncMicros: 300_000 });
+  t.equal(millisUntilCampaign(makeBusy(a)), 81);
 });
 
 test('silence: a follower learns from a leader that it replaced too early', async (t) => {
@@ -141,8 +168,8 @@ test('silence: a follower learns from a leader that it replaced too early', asyn
     a.from('c').preVoteResult({ term: 2, isGranted: false });
     return millisUntilCampaign(makeBusy(a, 'b'));
   };
-  t.equal(waitAfterReturn(50), 40 + 250 + 30);
-  t.equal(waitAfterReturn(600), 40 + 40 + 30, 'that leader had really failed');
+  t.equal(waitAfterReturn(50), 40 + 250 + 20);
+  t.equal(waitAfterReturn(600), 40 + 40 + 20, 'that leader had really failed');
 });
 
 test('silence: answers without heartbeats do not postpone the election timeout', async (t) => {
@@ -158,7 +185,7 @@ test('silence: a follower that was paused itself probes again', async (t) => {
   a.advance(40);
   a.pause(200);
   t.strictSame(routesOf(a.advance(0)), PROBE);
-  t.equal(millisUntilCampaign(a), 50);
+  t.equal(millisUntilCampaign(a), 41);
 });
 
 test('silence: a sleeping follower probes only when its leader is wanted', async (t) => {
@@ -173,7 +200,7 @@ test('silence: a sleeping follower probes only when its leader is wanted', async
     a.from('c').sleep();
     t.strictSame(a.advance(60_000), []);
     want(a);
-    t.equal(millisUntilCampaign(a), 50);
+    t.equal(millisUntilCampaign(a), 41);
   }
 });
 
@@ -190,7 +217,4 @@ test('silence: only the election timeout applies where a suspicion could do harm
   }
   const unmeasured = makeBusy(follower({ options: OPTIONS }));
   t.equal(millisUntilCampaign(unmeasured), BY_TIMEOUT, 'no round trip is known');
-  const slow = idleFollower();
-  slow.handle({ type: 'persisted', upTo: 0, syncMicros: 200_000 });
-  t.equal(millisUntilCampaign(makeBusy(slow)), 801, 'the disk is slow');
 });

@@ -88,20 +88,30 @@ test('raft: no answer names a term that is not on disk (Figure 2)', async (t) =>
   t.match(deliver(append(310 * MILLI, { term: 5 })).sent, [{ after: 'now', message: { term: 5 } }]);
 });
 
-test('raft: timeouts grow with the sync latency up to a limit, and shrink again', async (t) => {
-  const deliver = node();
-  const silenceAfter = (syncMicros: number, now: number) => {
-    deliver({ type: 'persisted', now, upTo: 0, syncMicros });
-    return deliver(append(now)).context.electionDeadline - now;
+test("raft: a voter's timeout grows with the sync latency up to a limit, and shrinks again", async (t) => {
+  const afterVote = (syncMicros: number, idleMicros = 0) => {
+    const deliver = node();
+    deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros });
+    const now = SECOND + idleMicros;
+    const request = { from: 'c', term: 2, lastIndex: 9, lastTerm: 1, isTransfer: false };
+    const voted = deliver({ type: 'requestVote', now, ...request });
+    const following = deliver(append(now, { term: 2 }));
+    t.equal(following.context.electionDeadline, now + 150 * MILLI, 'a follower needs no disk');
+    return voted.context.electionDeadline - now;
   };
-  t.equal(silenceAfter(1 * MILLI, SECOND), 150 * MILLI);
-  t.equal(silenceAfter(300 * MILLI, 2 * SECOND), 1200 * MILLI);
-  t.equal(silenceAfter(2 * SECOND, 3 * SECOND), 8 * SECOND);
-  t.equal(silenceAfter(60 * SECOND, 4 * SECOND), 10 * SECOND);
-  t.equal(silenceAfter(1 * MILLI, 5 * SECOND), 150 * MILLI);
-  silenceAfter(2 * SECOND, 6 * SECOND);
-  const idle = deliver(append(70 * SECOND)).context.electionDeadline - 70 * SECOND;
-  t.equal(idle, 150 * MILLI, 'the latency of a minute ago is ignored');
+  t.equal(afterVote(1 * MILLI), 150 * MILLI);
+  t.equal(afterVote(300 * MILLI), 1200 * MILLI);
+  t.equal(afterVote(2 * SECOND), 8 * SECOND);
+  t.equal(afterVote(60 * SECOND), 10 * SECOND);
+  t.equal(afterVote(2 * SECOND, 9 * SECOND), 150 * MILLI, 'an old latency is ignored');
+});
+
+test('raft: a candidate that finds its disk slow waits from the end of that write', async (t) => {
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  deliver(grant('preVoteResult', 300 * MILLI, 2));
+  const { context } = deliver({ type: 'persisted', now: SECOND, upTo: 1, syncMicros: 700 * MILLI });
+  t.equal(context.electionDeadline, 3800 * MILLI);
 });
 
 test('raft: a node starts no new election until its current term is on disk', async (t) => {
@@ -119,15 +129,39 @@ test('raft: a node starts no new election until its current term is on disk', as
   );
 });
 
-test('raft: a leader that was stalled by a slow disk does not step down', async (t) => {
+test("raft: a follower's slow disk does not delay its pre-vote or its votes", async (t) => {
+  const deliver = node();
+  deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros: SECOND });
+  deliver(append(SECOND));
+  const now = SECOND + 150 * MILLI;
   const fields = { from: 'c', term: 2, lastIndex: 9, lastTerm: 1, isTransfer: false };
-  for (const [syncMicros, isGranted] of [[MILLI, true] as const, [SECOND, false] as const]) {
-    const deliver = node();
-    deliver(append(10 * MILLI));
-    deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros });
-    const { sent } = deliver({ type: 'preVote', now: SECOND, ...fields });
-    t.match(sent, [{ message: { type: 'preVoteResult', isGranted } }]);
-  }
+  t.match(deliver({ type: 'preVote', now, ...fields }).sent, [{ message: { isGranted: true } }]);
+  const { electionDeadline } = deliver({ type: 'electionTimer', now, draw: 0 }).context;
+  t.ok(electionDeadline < SECOND + 300 * MILLI);
+  const asked = deliver({ type: 'electionTimer', now: electionDeadline, draw: 0 });
+  t.equal(asked.sent.length, 2);
+  t.equal(asked.context.electionDeadline, electionDeadline + 150 * MILLI, 'nor the next one');
+});
+
+test('raft: a follower that was blocked on its disk waits for one more heartbeat', async (t) => {
+  const deliver = node();
+  deliver(append(10 * MILLI));
+  deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros: SECOND });
+  const { context } = deliver({ type: 'electionTimer', now: SECOND, draw: 0 });
+  t.equal(context.electionDeadline, SECOND + DEFAULT_OPTIONS.heartbeatMicros);
+});
+
+test('raft: a leader that was idle for long still waits for its slow disk', async (t) => {
+  const deliver = leader(SECOND);
+  deliver({ type: 'persisted', now: 2 * SECOND, upTo: 2, syncMicros: SECOND });
+  const entries = new Uint8Array(1);
+  deliver({ type: 'propose', now: 100 * SECOND, count: 1, entries, waiters: [] });
+  const staysAt = (now: number) => {
+    const where = { matchIndex: 0, rejectedIndex: 0, conflictIndex: 0, conflictTerm: 0 };
+    deliver({ type: 'appendResult', from: 'b', term: 2, round: 1, isSuccess: true, ...where, now });
+    return deliver({ type: 'heartbeatTimer', now }).context.leader !== null;
+  };
+  t.strictSame([103 * SECOND, 105 * SECOND].map(staysAt), [true, false]);
 });
 
 test('raft: a candidate waits as long as the disks of its voters take', async (t) => {
@@ -145,7 +179,7 @@ test('raft: the slowest disk among the voters counts, in any order of their repl
     const states = latencies.map((millis) => {
       return deliver({ ...grant('voteResult', 300 * MILLI, 2), syncMicros: millis * MILLI });
     });
-    t.equal(states.at(-1)?.context.votersSyncMicros, Math.max(...latencies) * MILLI);
+    t.equal(states.at(-1)?.context.slowVoter?.syncMicros, Math.max(...latencies) * MILLI);
   }
 });
 
@@ -177,4 +211,6 @@ test('raft: a voter with a slow disk reports its sync latency to the candidate',
   a.handle({ type: 'persisted', upTo: 0, syncMicros: SECOND });
   t.hasStrict(a.from('b').preVote({ term: 3 }), { syncMicros: SECOND });
   t.hasStrict(a.from('b').requestVote({ term: 3 }), { syncMicros: SECOND });
+  a.pause(5000);
+  t.notOk(a.from('b').preVote({ term: 4 })?.syncMicros, 'until that latency is old');
 });

@@ -127,6 +127,19 @@ test('host: a turn syncs inline on a fast disk, but not after a slow sync', asyn
   t.equal(commits.takeDurable(), 6);
 });
 
+test('host: an idle disk counts as slow until a later sync is fast', async (t) => {
+  const { commits, time, write, end } = stage();
+  time.syncMicros = 300 * MILLI;
+  write(2);
+  time.now += 60_000 * MILLI;
+  time.syncMicros = 100;
+  t.notOk(write(3), 'a leader would send no heartbeats during an inline sync');
+  end();
+  t.equal(commits.takeDurable(), 3);
+  t.ok(commits.syncMicros <= 100, 'the old latency is forgotten');
+  t.ok(write(4));
+});
+
 test('host: clients that shared a sync can send again before the next one', async (t) => {
   const { commits, time, journal, write, end, wakes } = stage();
   time.syncMicros = 300 * MILLI;

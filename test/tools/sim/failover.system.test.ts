@@ -14,7 +14,10 @@ test('raft: true hints replace a dead leader, and false ones leave a healthy lea
 
 test('raft: a silent leader is replaced quickly, and a slow one is kept', (t) => {
   const run = (seed: number) => simulate({ scenario: 'raft-silence', seed, durationMicros });
-  checkSeeds(t, { seeds: 4, run, reached: ['raft: silent leader replaced while sleeping'] });
+  const reached = ['while sleeping', 'after hiccups'].map(
+    (it) => `raft: silent leader replaced ${it}`,
+  );
+  checkSeeds(t, { seeds: 4, run, reached });
   t.end();
 });
 

@@ -53,7 +53,7 @@ export class ElectionTimeouts {
     for (const [name, deadline] of this.#deadlines) {
       const context = this.#checker.contextOf(name);
       if (context === undefined) continue;
-      const isSlow = context.slowDisk !== null || context.votersSyncMicros > 0;
+      const isSlow = context.awaitsResult && (context.slowDisk ?? context.slowVoter) !== null;
       if (isAfterGap || isSlow || isExempt(context) || sim.actor(name).isPaused)
         this.#restart(context);
       else if (sim.now > deadline) {

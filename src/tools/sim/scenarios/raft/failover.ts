@@ -2,7 +2,8 @@
  * Scenario `raft-failover`: failure hints on a healthy network. It alternates between two phases.
  *
  * 1. The leader is healthy, and the followers receive false, late and duplicated hints. The leader
- *    must keep its term (L2), and no node may be elected during its lease (S29).
+ *    must keep its term (L2), and no node may be elected during its lease (S29). Without a lease,
+ *    a majority that includes the first follower in line may depose it, so it gets no such hint.
  * 2. The leader is killed, and the followers receive true hints. They must elect a new leader
  *    before any election timeout could have expired (L1).
  *
@@ -135,9 +136,20 @@ class FailoverRun {
     }
     this.#healthy = leader;
     if (left > 0) {
-      this.#hints.sendRandom(HINT_SPREAD_MICROS);
-      sim.after(random.uniform(0, 200 * MILLI), () => this.#sendFalseHints(left - 1));
+      this.#hints.sendRandom(HINT_SPREAD_MICROS, (nodes) => this.#harmless(nodes, leader));
+      // A heartbeat ends each follower's suspicion before the next hint.
+      const gapMicros = this.#options.leaseReads ? 0 : TIMINGS.heartbeatMicros + 10 * MILLI;
+      sim.after(gapMicros + random.uniform(0, 200 * MILLI), () => this.#sendFalseHints(left - 1));
     } else sim.after(TIMINGS.heartbeatMicros, () => this.#proposeAndKill(leader));
+  }
+
+  /** The first follower in line does not wait for the answer to its probe. The others do. */
+  #harmless(nodes: readonly string[], leader: Tenure): readonly string[] {
+    const names = this.#names;
+    const followers = nodes.filter((name) => name !== leader.name);
+    if (this.#options.leaseReads || followers.length <= names.length / 2) return nodes;
+    const first = names[(names.indexOf(leader.name) + 1) % names.length];
+    return nodes.filter((name) => name !== first);
   }
 
   /** Kills the leader while it replicates an entry, so that the followers' logs often differ. */

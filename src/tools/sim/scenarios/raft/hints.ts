@@ -65,15 +65,18 @@ export class HintSource {
     });
   }
 
-  /** Sends a hint about one of the latest leaders, dead or alive, to all nodes or to some. */
-  sendRandom(spreadMicros: number): void {
+  /**
+   * Sends a hint about one of the latest leaders, dead or alive, to all nodes or to some. `limit`
+   * can narrow the chosen nodes.
+   */
+  sendRandom(spreadMicros: number, limit = (nodes: readonly string[]) => nodes): void {
     const random = this.#random;
     const tenure = this.#tenures[random.bernoulli(2, 3) ? 0 : random.below(LEADERS_KEPT)];
     if (tenure === undefined) return;
     const { isAlive, incarnation } = this.#sim.actor(tenure.name);
     const isDead = !isAlive || incarnation !== tenure.incarnation;
     const all = [...this.#ports.keys()];
-    const nodes = random.bernoulli(1, 2) ? all : all.filter(() => random.bernoulli(1, 2));
+    const nodes = limit(random.bernoulli(1, 2) ? all : all.filter(() => random.bernoulli(1, 2)));
     const hint = { term: tenure.term, isCertain: isDead && random.bernoulli(2, 3) };
     const withinMicros = random.pick([0, spreadMicros] as const);
     const text = `{${nodes}} get a ${isDead ? 'true' : 'false'} hint that ${tenure.name} is down`;

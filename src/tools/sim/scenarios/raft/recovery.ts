@@ -10,7 +10,7 @@
 import { isJoint, membersOf } from '../../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../../machines/raft/invariants.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
-import { shortestTimeout } from '../../../../../machines/raft/timing.js';
+import { diskTimeout } from '../../../../../machines/raft/timing.js';
 import type { Simulation } from '../../simulation.js';
 import type { RaftChecker } from './checker.js';
 import type { RaftClient, RaftOperator } from './clients.js';
@@ -128,18 +128,17 @@ export class Recovery {
   }
 
   #watchTimeouts(): void {
-    const { sim } = this.#parts;
     for (const it of this.#contexts()) {
       if (it === undefined || (it.slowDisk === null && !this.#waitsForSlowVoter(it))) continue;
-      const longest = 2 * shortestTimeout(it, sim.actor(it.id).clock.now());
+      const longest = 2 * diskTimeout(it);
       if (longest > this.#timeoutMicros) this.#timeoutMicros = longest;
     }
   }
 
   /** A candidate waits for the latency that a voter reported, even if that voter is now fast. */
-  #waitsForSlowVoter({ id, votersSyncMicros }: RaftContext): boolean {
+  #waitsForSlowVoter({ id, slowVoter }: RaftContext): boolean {
     const snapshot = this.#parts.checker.snapshotOf(id);
-    if (votersSyncMicros === 0 || snapshot === undefined) return false;
+    if (slowVoter === null || snapshot === undefined) return false;
     return ['preCandidate', 'candidate'].includes(roleOf(snapshot));
   }
 

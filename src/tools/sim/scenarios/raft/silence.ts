@@ -1,16 +1,19 @@
 /**
  * Scenario `raft-silence`: the detection of a silent leader, with the default options of a cluster.
- * No host sends a failure hint. A run has three steps:
+ * No host sends a failure hint. A run has four steps:
  *
  * 1. On a fast network, a leader freezes or is cut off while its group is busy, idle or asleep. The
  *    followers must replace it long before their election timeout (L21).
  * 2. The leader pauses for longer and longer, or the network becomes slow and lossy. The followers
  *    must learn that, and keep the leader (L2).
  * 3. The leader freezes. Whatever they have learned, the followers must replace it (L1).
+ * 4. Nodes, disks or links have hiccups, and then the leader freezes. Failover must be as quick as
+ *    without the detector (L31), and quick again once the hiccups are 15 s old (L30).
  *
  * Other scenarios run the detector under all other faults (`withSilenceDetector`).
  */
 import { defineRaftActor, raftPorts } from '../../../../../actors/raft/raft-actor.js';
+import { NO_DELAYS } from '../../../../../machines/raft/answer-delays.js';
 import { createRaftMachine } from '../../../../../machines/raft/machine.js';
 import {
   changeContext,
@@ -24,6 +27,7 @@ import { injectedBugs } from '../injected-bugs.js';
 import { type RaftBugs, right } from './bugs/raft-bug.js';
 import { CheckedGroup } from './checked-group.js';
 import { TIMINGS } from './failover.js';
+import { runHiccup } from './hiccups.js';
 import { runSteps, type Steps } from './steps.js';
 import type { Step } from './targeted-faults.js';
 import { millis } from './watched.js';
@@ -49,6 +53,11 @@ const ACTIVITIES = [
 const PAUSES_MILLIS = [70, 90, 120, 160, 220, 300];
 const LATENCIES_MILLIS = [10, 20, 35, 50, 50, 50];
 
+/** Failover takes at most `FORGOTTEN.failoverMicros` when the last hiccup is this old. */
+const FORGOTTEN = { afterMicros: 15 * SECOND, failoverMicros: 250 * MILLI };
+/** The time for the messages and syncs of an election. */
+const ELECTION_MICROS = 30 * MILLI;
+
 const BUGS: RaftBugs = {
   'silence-ignored': {
     what: 'a follower waits for its election timeout although its probe got no answer',
@@ -61,8 +70,41 @@ const BUGS: RaftBugs = {
     reducers: {
       learnDelay: (context, event) => {
         const [next, effects] = right.learnDelay(context, event);
-        return [changeContext(next, { silence: { ...next.silence, delayMicros: 0 } }), effects];
+        const delays = { ...NO_DELAYS, samples: next.silence.delays.samples };
+        return [changeContext(next, { silence: { ...next.silence, delays } }), effects];
       },
+    },
+  },
+  'delay-never-forgotten': {
+    what: 'a learned delay fades only with new samples, which an idle group does not take',
+    caughtBy: ['L30'],
+    reducers: {
+      learnDelay: (context, event) => {
+        const [next, effects] = right.learnDelay(context, event);
+        const longest = { ...next.silence.delays.longest, at: Number.MAX_SAFE_INTEGER };
+        const delays = { ...next.silence.delays, longest };
+        return [changeContext(next, { silence: { ...next.silence, delays } }), effects];
+      },
+    },
+  },
+  'slow-disk-delays-suspicion': {
+    what: "a follower does not suspect its leader after one slow sync of the follower's own disk",
+    caughtBy: ['L30', 'L21'],
+    reducers: {
+      suspectLeader: (context, event) => {
+        return context.slowDisk === null ? right.suspectLeader(context, event) : [context, []];
+      },
+    },
+  },
+  'refused-pre-vote-waits': {
+    what: 'a follower waits for a whole election timeout after its early pre-vote was refused',
+    caughtBy: ['L31'],
+    reducers: {
+      suspectLeader: (context, event) => {
+        const [next, effects] = right.suspectLeader(context, event);
+        return [changeContext(next, { leaderLoss: null }), effects];
+      },
+      repeatPreVote: (context) => [context, []],
     },
   },
 };
@@ -93,6 +135,8 @@ class SilenceRun {
   readonly #client: Endpoint;
   /** The winner of the latest election. */
   #leader = { name: 'n1', term: 0 };
+  /** The leader that each node knows. */
+  readonly #leaders = new Map<string, string | null>();
   #isWriting = true;
   #isDone = false;
 
@@ -106,7 +150,8 @@ class SilenceRun {
     const input = { options: CLUSTER_OPTIONS, beginTogether: true };
     const ports = () => raftPorts({ apply: () => {}, restore: () => {} });
     const observe = ({ after }: Step): void => {
-      const { leader, id: name, currentTerm: term } = after.context;
+      const { leader, id: name, currentTerm: term, leaderId } = after.context;
+      this.#leaders.set(name, leaderId);
       if (leader !== null && term > this.#leader.term) this.#leader = { name, term };
     };
     new CheckedGroup(sim, { voters: this.#names }).spawn({ definition, input, ports, observe });
@@ -117,7 +162,7 @@ class SilenceRun {
   run(): ScenarioRun {
     return {
       faults: { actors: this.#names, network: this.#names, classes: [] },
-      livenessMicros: 60 * SECOND,
+      livenessMicros: 180 * SECOND,
       isDone: () => this.#isDone,
     };
   }
@@ -142,6 +187,8 @@ class SilenceRun {
       yield* this.#warmUp();
       yield* random.bernoulli(1, 2) ? this.#pauseLeader() : this.#slowNetwork();
       yield* this.#silenceLeader('L1', 3 * CLUSTER_OPTIONS.electionMaxMicros);
+      this.#world.sim.network.setAll(PLAIN_LINK);
+      yield* this.#failOverAfterHiccups();
     }
     this.#isDone = true;
   }
@@ -153,15 +200,51 @@ class SilenceRun {
 
   *#failOverQuickly({ name, idleMicros, failoverMicros }: (typeof ACTIVITIES)[number]): Steps {
     yield* this.#warmUp();
+    yield* this.#idle(idleMicros);
+    yield* this.#silenceLeader('L21', failoverMicros);
+    this.#world.sim.sometimes(`raft: silent leader replaced while ${name}`);
+  }
+
+  *#failOverAfterHiccups(): Steps {
+    const { sim, random } = this.#world;
+    const { electionMinMicros: min, electionMaxMicros: max } = CLUSTER_OPTIONS;
+    const firstSlotMicros = Math.floor((max - min) / (this.#names.length - 1) / 4);
+    yield* this.#hiccups('busy');
+    yield* this.#silenceLeader('L31', min + firstSlotMicros + ELECTION_MICROS);
+    // An idle group takes no samples, so only the clock can end what the followers have learned.
+    const activity = random.bernoulli(3, 4) ? 'idle' : 'busy';
+    yield* this.#hiccups(activity);
+    if (activity === 'idle') yield* this.#idle(FORGOTTEN.afterMicros);
+    else yield FORGOTTEN.afterMicros;
+    yield* this.#silenceLeader('L30', FORGOTTEN.failoverMicros);
+    sim.sometimes('raft: silent leader replaced after hiccups');
+  }
+
+  /**
+   * Runs a few hiccups, and waits until every node follows the current leader again. An `idle`
+   * group gets its last writes at the start of the last hiccup.
+   */
+  *#hiccups(afterwards: 'busy' | 'idle'): Steps {
+    const { sim, random } = this.#world;
+    yield* this.#warmUp();
+    for (let left = random.uniform(1, 3); left > 0; left--) {
+      sim.after(2 * WRITE_INTERVAL_MICROS, () => {
+        this.#isWriting = left > 1 || afterwards === 'busy';
+      });
+      yield* runHiccup(this.#world, { names: this.#names, leader: this.#leader.name });
+      do yield CLUSTER_OPTIONS.heartbeatMicros / 2;
+      while (!this.#names.every((name) => this.#leaders.get(name) === this.#leader.name));
+    }
+  }
+
+  /** Stops the writes for some time. A client that finds the group asleep then asks each node. */
+  *#idle(micros: number): Steps {
     this.#isWriting = false;
-    yield idleMicros;
-    // A client that gets no reply asks the other nodes.
-    for (const to of name === 'sleeping' ? this.#names : []) {
+    yield micros;
+    for (const to of micros > CLUSTER_OPTIONS.sleepMicros ? this.#names : []) {
       if (to === this.#leader.name) continue;
       this.#client.send({ to, kind: 'raftRead', payload: new Uint8Array() });
     }
-    yield* this.#silenceLeader('L21', failoverMicros);
-    this.#world.sim.sometimes(`raft: silent leader replaced while ${name}`);
   }
 
   *#silenceLeader(invariant: string, limitMicros: number): Steps {

@@ -45,8 +45,8 @@ export const STORAGE_BUGS: RaftBugs = {
     caughtBy: ['disk.latency'],
     meter: () => {
       return new (class extends SyncMeter {
-        override note(micros: number): number {
-          return super.note(micros, Number.POSITIVE_INFINITY);
+        override note(micros: number, _ticks: number, now: number): number {
+          return super.note(micros, Number.POSITIVE_INFINITY, now);
         }
       })();
     },
