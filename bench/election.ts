@@ -107,9 +107,19 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
       ...(isDefault ? [] : [rangeName({ minMs, maxMs })]),
       ...changes,
     ];
-    const [label, series] = [name.join(', '), name.join(', ').replace('leader ', '')];
+    // The label says that only a thread fails. `bench failover` kills or freezes a whole server.
+    const label = name.join(', ').replace('leader', 'thread');
     const mode = { isServe: true, isProtected: true, kills };
-    return { name: label, label, series, share: 1, minMs, maxMs, ...setup, ...mode };
+    return {
+      name: name.join(', '),
+      label,
+      series: label,
+      share: 1,
+      minMs,
+      maxMs,
+      ...setup,
+      ...mode,
+    };
   };
   const { changes, ...setup } = setupOf(PAPER_NODES);
   const { minMs, maxMs } = range ?? RECOMMENDED;

@@ -101,6 +101,11 @@ export interface Row {
   readonly isDetail?: boolean;
   /** The repeated measurements behind the value. `--compare` estimates the noise from them. */
   readonly samples?: readonly number[];
+  /**
+   * Reports the median of all runs' `samples`, or the highest value of any run. Default: the median
+   * of the runs' values.
+   */
+  readonly pooled?: 'median' | 'max';
   /** True if a histogram of `samples` is printed below the table. */
   readonly hasHistogram?: boolean;
   /** Adds the value to a plot. The rows of one `series` form a line over `x`. */
@@ -115,15 +120,16 @@ export interface PlotSpec {
   readonly title: string;
   readonly xLabel: string;
   readonly yLabel: string;
-  /** Default: a line per series. `bars` has a group of bars per x. `cdf` has cumulative lines. */
-  readonly kind?: 'bars' | 'cdf';
+  /**
+   * Default: a line per series. `bars` has a group of bars per x. `cdf` has cumulative lines.
+   * `strips` has a row per series, with a dot at each x.
+   */
+  readonly kind?: 'bars' | 'cdf' | 'strips';
   /** Default `linear`. */
   readonly xScale?: 'linear' | 'log';
   readonly yScale?: 'linear' | 'log';
   /** A sentence that explains how to read the plot. */
   readonly caption?: string;
-  /** A labelled vertical line, which marks an event. */
-  readonly marker?: { readonly x: number; readonly label: string };
   /** Series that are quoted from a publication. They are drawn as hollow points. */
   readonly quoted?: readonly string[];
   /** True if the HTML report shows the plot with the collapsed tables instead of at the top. */

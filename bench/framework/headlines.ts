@@ -13,13 +13,20 @@ export interface Quantity {
   readonly text: string;
 }
 
+/** Another system's figure, with Conclave's relative speed in words. */
+export interface PeerFigure extends Quantity {
+  readonly ratio: string;
+  readonly isFaster: boolean;
+}
+
 export interface Headline {
   readonly title: string;
   /** How the figure was measured, such as `50 clients`. */
   readonly condition: string;
   readonly ours: Quantity;
-  /** etcd's figure, with Conclave's relative speed in words. */
-  readonly etcd?: Quantity & { readonly ratio: string; readonly isFaster: boolean };
+  readonly etcd?: PeerFigure | undefined;
+  /** Only failover depends on etcd's timeout. */
+  readonly tunedEtcd?: PeerFigure | undefined;
   /** The latencies or the range behind Conclave's figure. */
   readonly details: readonly Quantity[];
 }
@@ -27,11 +34,7 @@ export interface Headline {
 type Rows = ReadonlyMap<string, ReportedRow>;
 
 const HEADLINE_CLIENTS = 50;
-/** Conclave loses if it is behind by more than this factor. A smaller difference is noise. */
-const LOSS_FACTOR = 1.1;
-/** With more losses, the sentence only names them, so that it stays readable. */
-const LOSSES_WITH_FIGURES_MAX = 4;
-const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze', SIGTERM: 'a planned stop' };
+const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze' };
 
 export const listOf = (phrases: readonly string[]): string =>
   new Intl.ListFormat('en-GB').format(phrases);
@@ -41,27 +44,27 @@ function rowsByName(reports: readonly BenchmarkReport[]): Rows {
   return new Map(main.flatMap(({ rows }) => rows.map((row) => [row.name, row])));
 }
 
-function quantity(label: string, summary: Summary, unit: string): Quantity {
+export function quantity(label: string, summary: Summary, unit: string): Quantity {
   const number = formatMedian(summary, summary.median < 100 ? 2 : 3);
   const suffix = unit.endsWith('/s') ? '/s' : unit === '%' ? unit : ` ${unit}`;
   return { label, value: summary.median, text: number + suffix };
 }
 
-/** Conclave's speed relative to etcd, as the median of the ratios within each run. */
-function ratioRow(rows: Rows, name: string): ReportedRow | undefined {
-  return rows.get(`etcd: ${name.replace(/, median$/, '')}, ratio`);
+function peerFigure(rows: Rows, peer: string, name: string): PeerFigure | undefined {
+  const other = rows.get(`${peer}: ${name}`);
+  if (other === undefined) return undefined;
+  const row = rows.get(`${peer}: ${name.replace(/, median$/, '')}, ratio`);
+  const ratio = row?.cell?.ratio ? formatRatio(row, row.cell.ratio, peer) : MISSING;
+  const figure = quantity(other.cell?.group ?? peer, other, other.unit);
+  return { ...figure, ratio, isFaster: (row?.median ?? 1) < 1 };
 }
 
-/** Returns both systems' figures for a row. `name` lacks the prefix of the system. */
-function figuresOf(rows: Rows, name: string): Pick<Headline, 'ours' | 'etcd'> | undefined {
-  const [own, other] = [rows.get(`conclave: ${name}`), rows.get(`etcd: ${name}`)];
+/** Returns each system's figure for a row. `name` lacks the prefix of the system. */
+function figuresOf(rows: Rows, name: string) {
+  const own = rows.get(`conclave: ${name}`);
   if (own === undefined) return undefined;
-  const ours = quantity('Conclave', own, own.unit);
-  if (other === undefined) return { ours };
-  const row = ratioRow(rows, name);
-  const ratio = row?.cell?.ratio ? formatRatio(row, row.cell.ratio, 'etcd') : MISSING;
-  const etcd = quantity(other.cell?.group ?? 'etcd', other, other.unit);
-  return { ours, etcd: { ...etcd, ratio, isFaster: (row?.median ?? 1) < 1 } };
+  const [etcd, tunedEtcd] = ['etcd', 'tuned etcd'].map((peer) => peerFigure(rows, peer, name));
+  return { ours: quantity('Conclave', own, own.unit), etcd, tunedEtcd };
 }
 
 /** Returns the measured numbers of clients, which `--clients` can change. */
@@ -110,69 +113,32 @@ export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
 }
 
 export function headlineTable(headlines: readonly Headline[]): Table {
-  const peer = headlines.find(({ etcd }) => etcd !== undefined)?.etcd?.label;
-  const lines = headlines.map(({ title, condition, ours, etcd, details }) => {
+  const peers = (['etcd', 'tunedEtcd'] as const).flatMap((key) => {
+    const label = headlines.find((it) => it[key] !== undefined)?.[key]?.label;
+    return label === undefined ? [] : [{ key, label }];
+  });
+  const lines = headlines.map((headline) => {
+    const { title, condition, ours, details } = headline;
     const tail = details.at(-1);
-    const others = peer ? [etcd?.text, etcd?.ratio] : [tail && `${tail.label} ${tail.text}`];
+    const others =
+      peers.length > 0
+        ? peers.flatMap(({ key }) => [headline[key]?.text, headline[key]?.ratio])
+        : [tail && `${tail.label} ${tail.text}`];
     return [`${title}, ${condition}`, ours.text, ...others.map((text) => text ?? MISSING)];
   });
-  return plainTable(['Conclave', ...(peer ? [peer, RATIO_TITLE] : [''])], lines);
+  const titles = peers.length > 0 ? peers.flatMap(({ label }) => [label, RATIO_TITLE]) : [''];
+  return plainTable(['Conclave', ...titles], lines);
 }
 
-/** Describes each result in which etcd is clearly better. */
-function lossesToEtcd(rows: Rows): string[] {
-  const subjects = [
-    ...clientCounts(rows).flatMap((clients) => [
-      [loadName('SET', clients), `writes with ${counted(clients, 'client')}`],
-      [loadName('GET', clients), `reads with ${counted(clients, 'client')}`],
-    ]),
-    [`${loadName('SET', HEADLINE_CLIENTS)}, p99`, 'p99 write latency'],
-    [`${loadName('GET', HEADLINE_CLIENTS)}, p99`, 'p99 read latency'],
-    ['SET, cold start', 'the first writes after a start'],
-    ...Object.entries(FAULTS).map(([fault, event]) => [
-      `${fault}, median`,
-      `failover after ${event}`,
-    ]),
-    ['idle, CPU', 'idle CPU'],
-    ['idle, memory', 'idle memory'],
-  ];
-  const losses = subjects.flatMap(([name = '', subject = '']) => {
-    const { ours, etcd } = figuresOf(rows, name) ?? {};
-    if (ours === undefined || etcd === undefined) return [];
-    // The rows without a ratio are costs, where less is better.
-    const speed = ratioRow(rows, name)?.median ?? etcd.value / ours.value;
-    const figures = ours.text === etcd.text ? '' : ` (${ours.text} against ${etcd.text})`;
-    return speed < 1 / LOSS_FACTOR ? [{ subject, figures }] : [];
-  });
-  const hasFigures = losses.length <= LOSSES_WITH_FIGURES_MAX;
-  return losses.map(({ subject, figures }) => (hasFigures ? subject + figures : subject));
-}
-
-/** Returns one sentence on where Conclave loses. Without another system, it names the costs. */
-export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefined {
+/** Returns the sentences that the headline figures need: the protocols, and the timeouts. */
+export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
   const rows = rowsByName(reports);
-  const ratios = [...rows.values()].filter(({ cell }) => cell?.ratio !== undefined);
-  if (ratios.length === 0) return costsOf(rows);
-  const toEtcd = lossesToEtcd(rows);
-  const redis = ratios.filter(({ cell }) => cell?.column === 'Redis');
-  const toRedis = redis.filter(({ median }) => 1 / median > LOSS_FACTOR).length;
-  const clauses = [
-    ...(toEtcd.length > 0 ? [`to etcd in ${listOf(toEtcd)}`] : []),
-    ...(toRedis > 0 ? [`to an unreplicated Redis in ${toRedis} of ${redis.length} loads`] : []),
+  const timeouts = reports.find(({ name }) => name === 'failover')?.configuration['timeouts'];
+  const hasEtcd = [...rows.keys()].some((name) => name.startsWith('etcd: SET'));
+  const ofEtcd = hasEtcd ? ", and etcd's use gRPC" : '';
+  const protocol = `Conclave's writes and reads use the Redis protocol${ofEtcd}.`;
+  return [
+    ...(clientCounts(rows).length > 0 ? [protocol] : []),
+    ...(timeouts === undefined ? [] : [`Election timeouts: ${timeouts}.`]),
   ];
-  if (clauses.length === 0) return 'Conclave is not clearly behind in any of these main results.';
-  return `Conclave loses ${clauses.join(', and ')}.`;
-}
-
-function costsOf(rows: Rows): string | undefined {
-  const [cold, warm, memory] = ['SET, cold start', loadName('SET', 1), 'idle, memory'].map(
-    (name) => figuresOf(rows, name)?.ours,
-  );
-  const costs = [
-    ...(cold && warm && warm.value > LOSS_FACTOR * cold.value
-      ? [`one client's first writes after a start (${cold.text}, against ${warm.text} later)`]
-      : []),
-    ...(memory ? [`idle memory (${memory.text})`] : []),
-  ];
-  return costs.length === 0 ? undefined : `Conclave is weakest in ${listOf(costs)}.`;
 }

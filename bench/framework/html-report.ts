@@ -1,7 +1,8 @@
 /** Renders the results as one HTML file without scripts: headlines, charts, then tables. */
 import { escapeXml } from '../../src/tools/charts/xml.js';
 import type { BenchmarkDocument } from './document.js';
-import { type Headline, headlinesOf, type Quantity, weaknessOf } from './headlines.js';
+import { conditionsOf, type Headline, headlinesOf, type Quantity } from './headlines.js';
+import { weaknessOf } from './losses.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedPlot } from './runner.js';
 import { PLOT_STYLE, svgPlot } from './svg-plot.js';
@@ -18,7 +19,7 @@ header { display: flex; flex-wrap: wrap; align-items: baseline; justify-content:
 h1 { font-size: 1.5rem; margin: 0; letter-spacing: -0.02em; }
 h2 { font-size: 1.15rem; margin: 2rem 0 0.5rem; }
 p, figcaption { color: var(--faint); margin: 0.3rem 0; } .warning { color: var(--warning); }
-header p, section p, footer { font-size: 0.8rem; }
+header p, section p, .conditions, footer { font-size: 0.8rem; }
 .cards { display: grid; gap: 0.8rem; margin-top: 0.9rem;
   grid-template-columns: repeat(auto-fit, minmax(14rem, 1fr)); }
 .card { background: var(--paper); border: 1px solid var(--grid); border-radius: 10px;
@@ -31,7 +32,7 @@ header p, section p, footer { font-size: 0.8rem; }
   font-size: 0.8rem; font-weight: 600; color: var(--paper); background: var(--c0); }
 .ratio.behind { background: var(--warning); }
 .bars { display: grid; grid-template-columns: auto 1fr auto; gap: 0.15rem 0.5rem;
-  align-items: center; font-size: 0.8rem; white-space: nowrap; }
+  align-items: center; align-content: start; font-size: 0.8rem; white-space: nowrap; }
 .bars span { color: var(--faint); } .bars data { text-align: right; }
 .bars i { height: 0.5rem; min-width: 2px; border-radius: 2px; background: var(--c0); }
 .bars i ~ i { background: var(--peer); }
@@ -59,9 +60,9 @@ tr > :first-child { text-align: left; padding-left: 0; white-space: normal; min-
 `;
 
 /** The charts of these benchmarks come first, in this order. */
-const LEADING = ['throughput', 'election', 'failover'];
-/** The charts that share the first screen with the headline figures. */
-const HEADLINE_PLOTS = ['writes', 'reads', 'cdf'];
+const LEADING = ['throughput', 'failover', 'election'];
+/** The charts that share the first screen with the headline figures, and show the same runs. */
+const HEADLINE_PLOTS = ['writes', 'reads', 'trials'];
 
 const tag = (name: string, text: string): string => `<${name}>${escapeXml(text)}</${name}>`;
 
@@ -95,14 +96,20 @@ function barList(quantities: readonly Quantity[]): string {
   return `<div class="bars">${lines.join('')}</div>`;
 }
 
-/** A card compares a figure with etcd's. Without etcd, it shows the figure's details instead. */
-function card({ title, condition, ours, etcd, details }: Headline): string {
+/**
+ * A card compares a figure with etcd's, and its badge names the stronger etcd. Without etcd, the
+ * card shows the figure's details instead.
+ */
+function card({ title, condition, ours, etcd, tunedEtcd, details }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
-  const ratio = etcd && `<span class="ratio${etcd.isFaster ? ' behind' : ''}">${etcd.ratio}</span>`;
+  const rival = tunedEtcd ?? etcd;
+  const words = `${rival?.ratio}${tunedEtcd ? ' (tuned etcd)' : ''}`;
+  const badge = rival && `<span class="ratio${rival.isFaster ? ' behind' : ''}">${words}</span>`;
+  const peers = [tunedEtcd, etcd].filter((it) => it !== undefined);
   return [
     `<div class="card">${tag('h2', title)}${tag('p', condition)}`,
-    `<div class="result"><span>${figure}</span>${ratio ?? ''}</div>`,
-    `${barList(etcd === undefined ? details : [ours, etcd])}</div>`,
+    `<div class="result"><span>${figure}</span>${badge ?? ''}</div>`,
+    `${barList(peers.length === 0 ? details : [ours, ...peers])}</div>`,
   ].join('');
 }
 
@@ -136,6 +143,7 @@ export function htmlReport(document: BenchmarkDocument): string {
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
     `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
+    `<p class="conditions">${escapeXml(conditionsOf(benchmarks).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),

@@ -89,7 +89,7 @@ export async function runBenchmark(
     quick,
     seed,
     runs,
-    ...configurationOf(benchmark, context),
+    ...configurationOf(benchmark, context, rows),
     rows,
     comparisons: resolved(benchmark.comparisons).flatMap((each) => compare(each, measured)),
     plots: resolved(benchmark.plots).flatMap((plot) => gatherPlot(plot, measured)),
@@ -125,6 +125,7 @@ function optionValue(benchmark: Benchmark, settings: RunSettings, name: string):
 function configurationOf(
   benchmark: Benchmark,
   context: RunContext,
+  rows: readonly ReportedRow[],
 ): Pick<BenchmarkReport, 'configuration' | 'settings'> {
   const formatted = (format: typeof describeValue) => {
     const options = benchmark.options.map((it) => [it.name, format(it, context.option(it.name))]);
@@ -132,8 +133,20 @@ function configurationOf(
   };
   return {
     configuration: formatted(({ unit }, value) => `${value} ${unit}`),
-    settings: Object.entries(formatted(describeValue)).map((pair) => pair.join(': ')),
+    settings: Object.entries({ ...formatted(describeValue), ...trialsRun(rows) }).map((pair) =>
+      pair.join(': '),
+    ),
   };
+}
+
+/** The option `trials` is only an upper limit, so the settings state the trials that were run. */
+function trialsRun(rows: readonly ReportedRow[]): { trials?: string } {
+  const counts = rows.flatMap(({ cell, values }) => (cell?.column === 'trials' ? values : []));
+  if (counts.length === 0) return {};
+  const range = new Set(
+    [Math.min(...counts), Math.max(...counts)].map((it) => it.toLocaleString('en-US')),
+  );
+  return { trials: `${[...range].join(' to ')} per case and run` };
 }
 
 function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
@@ -143,14 +156,17 @@ function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
       gathered.set(row.name, [...(gathered.get(row.name) ?? []), row]);
   }
   return [...gathered.values()].map((rows) => {
-    const { name, unit, cell, isDetail, hasHistogram } = rows[0] as Row;
+    const { name, unit, cell, isDetail, hasHistogram, pooled } = rows[0] as Row;
     const other = rows.find((row) => row.unit !== unit);
     if (other) throw new Error(`the row '${name}' has the units ${unit} and ${other.unit}`);
     const samples = rows.flatMap((row) => row.samples ?? []);
+    const summary = summarise(rows.map(({ value }) => value));
     return {
       name,
       unit,
-      ...summarise(rows.map(({ value }) => value)),
+      ...summary,
+      ...(pooled === 'median' && { median: summarise(samples).median }),
+      ...(pooled === 'max' && { median: summary.max }),
       ...(isDetail !== true && { cell: cell ?? { case: name, column: '' } }),
       ...(samples.length > 0 && { samples }),
       ...(hasHistogram === true && { hasHistogram }),

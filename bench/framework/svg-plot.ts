@@ -18,7 +18,6 @@ export const PLOT_STYLE = `
 .plot .paper { fill: var(--paper); stroke: var(--grid); }
 .plot .title { fill: var(--ink); font-size: 15px; font-weight: 600; }
 .plot .grid { stroke: var(--grid); }
-.plot .marker { stroke: var(--ink); stroke-dasharray: 4 3; }
 .plot .line { stroke: var(--c); stroke-width: 2; stroke-linejoin: round; fill: none; }
 .plot .dot, .plot .bar { fill: var(--c); }
 .plot .ring { stroke: var(--ink); stroke-width: 1.5; fill: var(--paper); }
@@ -79,7 +78,7 @@ const tickLabel = (value: number): string => value.toLocaleString('en-US');
 
 /** The other systems have the same colour in every plot. Conclave is always the first series. */
 function colour(name: string, index: number): string {
-  const fixed = name.startsWith('etcd') ? 'peer' : name.startsWith('Redis') ? 'c1' : undefined;
+  const fixed = /^(tuned )?etcd/.test(name) ? 'peer' : name.startsWith('Redis') ? 'c1' : undefined;
   return `style="--c:var(--${fixed ?? `c${index % COLOURS}`})"`;
 }
 
@@ -159,11 +158,6 @@ function lines(plot: ReportedPlot, top: number): string[] {
       text(tickLabel(tick), across(tick), BOTTOM + 17, MIDDLE),
     ]),
   ];
-  if (plot.marker !== undefined) {
-    const at = across(plot.marker.x);
-    parts.push(`<path class="marker" d="M${at} ${top}V${BOTTOM}"/>`);
-    parts.push(text(plot.marker.label, at + 5, top + 15));
-  }
   for (const [index, { name, points }] of plot.series.entries()) {
     const isQuoted = plot.quoted?.includes(name) === true;
     const path = points.map((point) => `${across(point.x)} ${up(point.median)}`).join('L');
@@ -178,17 +172,43 @@ function lines(plot: ReportedPlot, top: number): string[] {
   return parts;
 }
 
-/** Returns an `<svg>` element with the title, the legend and the series. */
-export function svgPlot(plot: ReportedPlot): string {
+/** Draws a labelled row per series, with a dot at each of its x values. */
+function strips(plot: ReportedPlot): string[] {
+  const top = 40;
+  const x = scaleOf(plot.xScale, xValuesOf(plot));
+  const left = PADDING + CHARACTER_WIDTH * Math.max(...plot.series.map(({ name }) => name.length));
+  const across = (value: number) => round(left + x.position(value) * (WIDTH - 2 * PADDING - left));
+  const grid = x.ticks.flatMap((tick) => [
+    `<path class="grid" d="M${across(tick)} ${top}V${BOTTOM}"/>`,
+    text(tickLabel(tick), across(tick), BOTTOM + 17, MIDDLE),
+  ]);
+  const rows = plot.series.map(({ name, points }, index) => {
+    const y = round(top + ((index + 0.5) * (BOTTOM - top)) / plot.series.length);
+    const dots = points.map((point) => {
+      const title = `<title>${formatNumber(point.x)}</title>`;
+      const place = `cx="${across(point.x)}" cy="${y}" r="5"`;
+      return `<circle class="dot" ${place} opacity="0.7">${title}</circle>`;
+    });
+    return `${text(name, PADDING, y + 4)}<g ${colour(name, 0)}>${dots.join('')}</g>`;
+  });
+  return [...grid, ...rows];
+}
+
+/** Draws the legend, the label of the y axis and the series. */
+function seriesWithLegend(plot: ReportedPlot): string[] {
   const legend = legendOf(plot);
   const top = legend.bottom + 38;
+  const series = (plot.kind === 'bars' ? bars : lines)(plot, top);
+  return [...legend.parts, text(plot.yLabel, PADDING, top - 14), ...series];
+}
+
+/** Returns an `<svg>` element with the title, the legend and the series. */
+export function svgPlot(plot: ReportedPlot): string {
   const parts = [
     `<rect class="paper" x="0.5" y="0.5" width="${WIDTH - 1}" height="${HEIGHT - 1}" rx="10"/>`,
     text(plot.title, PADDING, 24, 'class="title"'),
-    ...legend.parts,
-    text(plot.yLabel, PADDING, top - 14),
     text(plot.xLabel, WIDTH / 2, HEIGHT - 10, MIDDLE),
-    ...(plot.kind === 'bars' ? bars : lines)(plot, top),
+    ...(plot.kind === 'strips' ? strips(plot) : seriesWithLegend(plot)),
   ];
   const box = `viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${escapeXml(plot.title)}"`;
   return `<svg class="plot" ${box}>${parts.join('')}</svg>`;

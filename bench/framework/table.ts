@@ -82,7 +82,13 @@ function tableOf(
 
 /** Puts the unit in the group's header if the whole group has that unit, else in the column's. */
 function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): Column {
-  if (cell?.ratio !== undefined) return { group: '', title: RATIO_TITLE };
+  if (cell?.ratio !== undefined) {
+    // A ratio of rates names its system. A ratio of times needs the header to do that.
+    const isAmbiguous = heads.filter((head) => head.cell?.ratio === 'times').length > 1;
+    return isAmbiguous
+      ? { group: RATIO_TITLE, title: `against ${cell.column}` }
+      : { group: '', title: RATIO_TITLE };
+  }
   const { group = '', column = '' } = cell ?? {};
   const isShared = heads.every((head) => head.cell?.group !== group || head.unit === unit);
   if (group !== '' && column !== '' && unit !== '×' && isShared) {

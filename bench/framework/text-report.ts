@@ -1,7 +1,8 @@
 /** Renders a report for a terminal. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from './document.js';
-import { headlinesOf, headlineTable, weaknessOf } from './headlines.js';
+import { conditionsOf, headlinesOf, headlineTable } from './headlines.js';
+import { weaknessOf } from './losses.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
@@ -132,12 +133,12 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
 /** Renders the headline figures, and the sentence on where Conclave loses. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const weakness = weaknessOf(reports);
-  const definition =
-    'Failover is election time as a client sees it: the longest gap in its writes.';
+  const definition = "Failover is the longest gap in a client's writes.";
   const hasFailover = reports.some(({ name }) => name === 'failover');
+  const conditions = [...(hasFailover ? [definition] : []), ...conditionsOf(reports)];
   return [
     ...renderTable(headlineTable(headlinesOf(reports)), columns),
-    ...(hasFailover ? [hanging('', definition, columns)] : []),
+    hanging('', conditions.join(' '), columns),
     ...(weakness === undefined ? [] : [hanging('', weakness, columns)]),
   ].join('\n');
 }

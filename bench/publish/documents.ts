@@ -4,7 +4,8 @@
  */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
-import { headlinesOf, headlineTable, listOf, weaknessOf } from '../framework/headlines.js';
+import { conditionsOf, headlinesOf, headlineTable, listOf } from '../framework/headlines.js';
+import { weaknessOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { type Table, tablesOf } from '../framework/table.js';
@@ -111,7 +112,12 @@ function provenance(results: Results): string {
   );
 }
 
-/** Returns the headline figures, and the sentence on where Conclave loses. */
+/** Names the losses in all published tables. */
+function losses(results: Results): string {
+  return wrap(weaknessOf(STEPS.flatMap(({ name }) => reportOf(results, name) ?? [])) ?? NO_RESULTS);
+}
+
+/** Returns the headline figures, and the sentences on where Conclave loses. */
 function summary(results: Results): string {
   const steps = ['cluster', 'failover'];
   const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
@@ -119,11 +125,12 @@ function summary(results: Results): string {
   if (headlines.length === 0) return NO_RESULTS;
   const cores = results.get('cluster')?.machine.cores ?? 'the same';
   const setup = `Each system has three servers, which share ${cores} cores with the clients.`;
-  const text = `${warningOf(results, steps)}${setup} ${weaknessOf(reports) ?? ''}`;
-  return [markdownTable(headlineTable(headlines)), wrap(text.trim())].join('\n\n');
+  const text = `${warningOf(results, steps)}${[setup, ...conditionsOf(reports)].join(' ')}`;
+  return [markdownTable(headlineTable(headlines)), wrap(text), losses(results)].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
+  losses,
   provenance,
   summary,
 };

@@ -1,7 +1,9 @@
 /** Keeps noise out of the documentation: a figure needs several runs, and shows their spread. */
 import type { BenchmarkReport, ReportedPlot, ReportedRow } from '../framework/runner.js';
-import { formatMedian, type Summary, spreadPercent } from '../framework/statistics.js';
+import { formatMedian, type Summary, spreadPercent, summarise } from '../framework/statistics.js';
 import { RUNS } from './steps.js';
+
+const COUNTS = ['trials', 'elections', 'seconds'];
 
 const isRepeated = ({ values }: Summary): boolean => values.length >= RUNS;
 
@@ -18,10 +20,11 @@ export function publishable(report: BenchmarkReport, omitted?: RegExp): Benchmar
   return { ...report, rows, plots: report.plots.filter(isWanted).filter(isPlotPublishable) };
 }
 
-/** Formats a table cell, such as `12,000 ±8%`. Trials are counted over all runs. */
+/** Formats a table cell, such as `12,000 ±8%`. Counts are added up over all runs. */
 export function formatPublished(row: ReportedRow): string {
-  if (row.unit === 'trials')
+  if (COUNTS.includes(row.unit))
     return row.values.reduce((sum, it) => sum + it).toLocaleString('en-US');
+  if (row.cell?.column === 'worst') return formatMedian(summarise([row.max]), 2);
   const spread = spreadPercent(row) > 0 ? ` ±${spreadPercent(row)}%` : '';
   return `${formatMedian(row)}${row.unit === '×' ? '×' : ''}${spread}`;
 }

@@ -16,7 +16,7 @@ export interface Step {
 /** Every step has this many runs, and a figure with fewer is not published. */
 export const RUNS = 3;
 /** The limit of all steps together. */
-export const SECONDS_MAX = 2_400;
+export const SECONDS_MAX = 3_600;
 /** A run with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
@@ -46,8 +46,10 @@ export const STEPS: readonly Step[] = [
     ...timed('cluster', `${THROUGHPUT} --option servers=3 --against etcd`, 65, 14),
     omitted: /^write latency$/,
   },
-  // A timeline shows one trial, and the maximum of a few trials is mostly noise.
-  { ...timed('failover', 'failover', 50, 12), omitted: /^SIG|, max$/ },
+  {
+    ...sized('failover', 1100, '--option trials=3', '--quick --duration 12s'),
+    omitted: /^trials$/,
+  },
   { ...timed('election', 'election', 52, 24), omitted: /, (max|p99)$/ },
   {
     ...timed('server', `${THROUGHPUT} --against redis`, 30, 12),

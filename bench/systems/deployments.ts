@@ -37,6 +37,10 @@ export interface Deployment {
   readonly connect: Connect;
   /** Waits until every server acknowledges a write. Resolves with the index of the leader. */
   ready(): Promise<number>;
+  /** Resolves with the index of the leader, without a write. Waits for the end of an election. */
+  leader(): Promise<number>;
+  /** Resolves with the Raft term of the leader. */
+  term(): Promise<number>;
   /** Starts a server again, on its data, after its process has exited. */
   restart(server: number): void;
 }
@@ -48,26 +52,40 @@ interface Recipe {
   readonly commands: readonly (readonly (string | number)[])[];
   readonly connect?: Connect;
   readonly hasChannel?: boolean;
-  /** Resolves with the leader's index, or with -1 during an election. Default: server 0. */
-  leader?(): Promise<number>;
+  /** Resolves if the server accepts writes. Default: writes one key. */
+  probe?(server: number): Promise<unknown>;
+  /** Asks who leads the first group. Default: server 0, in term 0. */
+  leadership?(): Promise<Leadership>;
+}
+
+interface Leadership {
+  /** The leader's index, or -1 during an election. */
+  readonly server: number;
+  readonly term: number;
 }
 
 async function deploy(sandbox: Sandbox, recipe: Recipe): Promise<Deployment> {
   const { name, ports, commands, connect = connectResp, hasChannel } = recipe;
+  const { probe = (server) => writeOnce(connect, ports[server] as number) } = recipe;
   const spawn = (server: number) => sandbox.spawn(commands[server]?.map(String) ?? [], hasChannel);
   const processes = commands.map((_, server) => spawn(server));
+  const askLeadership = async (): Promise<Leadership> => {
+    const leadership = (await recipe.leadership?.()) ?? { server: 0, term: 0 };
+    if (leadership.server < 0) throw new Error('there is no leader');
+    return leadership;
+  };
   const ready = () =>
     sandbox.until(name, async () => {
-      await Promise.all(ports.map((port) => writeOnce(connect, port)));
-      const leader = (await recipe.leader?.()) ?? 0;
-      if (leader < 0) throw new Error('there is no leader');
-      return leader;
+      await Promise.all(ports.map((_, server) => probe(server)));
+      return (await askLeadership()).server;
     });
   await ready();
+  const leader = async () => (await sandbox.until(name, askLeadership)).server;
+  const term = async () => (await sandbox.until(name, askLeadership)).term;
   const restart = (server: number): void => {
     processes[server] = spawn(server);
   };
-  return { ports, processes, connect, ready, restart };
+  return { ports, processes, connect, ready, leader, term, restart };
 }
 
 function serveCommand(sandbox: Sandbox, port: number, settings: DeploymentSettings) {
@@ -114,36 +132,38 @@ async function planCluster(sandbox: Sandbox, settings: DeploymentSettings) {
   return { name: 'the Conclave cluster', ports, peerPorts, commands };
 }
 
-function leaderIn(status: string): number {
-  return Number(/"groups":.*?"leader":(?:null|"[^"]*@s(\d+)")/s.exec(status)?.[1] ?? -1);
+function leadershipIn(status: string): Leadership {
+  const server = /"groups":.*?"leader":(?:null|"[^"]*@s(\d+)")/s.exec(status)?.[1] ?? -1;
+  const term = /"groups":.*?"term":(\d+)/s.exec(status)?.[1] ?? 0;
+  return { server: Number(server), term: Number(term) };
 }
 
 /** Starts a cluster for Redis clients. */
 export async function startCluster(sandbox: Sandbox, settings: DeploymentSettings) {
   const plan = await planCluster(sandbox, settings);
-  const leader = () => ask(plan.ports[0] as number, ['CONCLAVE.STATUS']).then(leaderIn);
-  return deploy(sandbox, { ...plan, leader });
+  const leadership = () => ask(plan.ports[0] as number, ['CONCLAVE.STATUS']).then(leadershipIn);
+  return deploy(sandbox, { ...plan, leadership });
 }
 
-/** Starts a cluster for clerks, which connect to the peer ports. */
-export async function startStoreCluster(
-  sandbox: Sandbox,
-  settings: DeploymentSettings,
-): Promise<Pick<Deployment, 'ports' | 'ready'>> {
+/** Starts a cluster for clerks. Its `ports` are the peer ports, which `connect` cannot use. */
+export async function startStoreCluster(sandbox: Sandbox, settings: DeploymentSettings) {
   const { name, ports, peerPorts, commands } = await planCluster(sandbox, settings);
-  for (const command of commands) sandbox.spawn([...command.map(String), '--store']);
   // A server opens its admin port once it accepts writes.
-  const status = (port: number) =>
-    askServer({ host: '127.0.0.1', port }, ['status'], sandbox.signal);
-  const ready = () =>
-    sandbox.until(name, async () => {
-      let leader = -1;
-      for (const port of ports) leader = leaderIn(await status(port));
-      if (leader < 0) throw new Error('there is no leader');
-      return leader;
-    });
-  await ready();
-  return { ports: peerPorts, ready };
+  const status = (server: number) =>
+    askServer({ host: '127.0.0.1', port: ports[server] as number }, ['status'], sandbox.signal);
+  return deploy(sandbox, {
+    name,
+    ports: peerPorts,
+    commands: commands.map((command) => [...command, '--store']),
+    probe: status,
+    leadership: () => status(0).then(leadershipIn),
+  });
+}
+
+interface EtcdStatus {
+  readonly leader?: string;
+  readonly raftTerm: string;
+  readonly header: { readonly member_id: string };
 }
 
 /** Starts an etcd cluster with one member per replica. */
@@ -161,14 +181,17 @@ export async function startEtcd(sandbox: Sandbox, settings: DeploymentSettings) 
     ...['--logger', 'zap', '--log-level', 'error', ...(fsync ? [] : ['--unsafe-no-fsync'])],
     ...(electionMs ? ['--election-timeout', electionMs, '--heartbeat-interval', heartbeatMs] : []),
   ]);
-  const isLeader = async (port: number): Promise<boolean> => {
+  const statusOf = async (port: number): Promise<EtcdStatus> => {
     const request = { method: 'POST', body: '{}', signal: AbortSignal.timeout(STATUS_MS) };
     const reply = await fetch(`${url(port)}/v3/maintenance/status`, request);
-    const status = (await reply.json()) as { leader?: string; header: { member_id: string } };
-    return status.leader === status.header.member_id;
+    return (await reply.json()) as EtcdStatus;
   };
-  const leader = async () => (await Promise.all(ports.map(isLeader))).indexOf(true);
-  return deploy(sandbox, { name: 'etcd', ports, commands, connect: connectGrpc, leader });
+  const leadership = async (): Promise<Leadership> => {
+    const all = await Promise.all(ports.map(statusOf));
+    const server = all.findIndex(({ leader, header }) => leader === header.member_id);
+    return { server, term: Number(all[server]?.raftTerm) };
+  };
+  return deploy(sandbox, { name: 'etcd', ports, commands, connect: connectGrpc, leadership });
 }
 
 /** Starts one Redis server that appends every write to a file. Redis does not replicate. */

@@ -1,7 +1,7 @@
 import { test } from 'tap';
 import type { RatioKind, Row } from '../../bench/framework/benchmark.js';
-import { weaknessOf } from '../../bench/framework/headlines.js';
 import { htmlReport } from '../../bench/framework/html-report.js';
+import { weaknessOf } from '../../bench/framework/losses.js';
 import { tablesOf } from '../../bench/framework/table.js';
 import { summaryText } from '../../bench/framework/text-report.js';
 import { MACHINE, reportOfRuns } from './reports.js';
@@ -87,6 +87,32 @@ test('bench summary: the sentence agrees with the ratio when the speed drifts', 
     name: 'failover',
   });
   t.match(summaryText([report], 100), /loses to etcd in failover after a kill/);
+});
+
+test('bench table: the range of a ratio includes the quotient of the figures beside it', async (t) => {
+  const cellsOf = async (...runs: [number, number][]) => {
+    const report = await reportOfRuns(runs.map((it) => compared('SIGKILL', 'times', ...it)));
+    return tablesOf(report)[0]?.lines[0]?.cells.slice(0, 3);
+  };
+  t.same(await cellsOf([62, 52], [48, 41], [66, 34]), ['62', '41', '1.2–1.9× slower']);
+  t.same(await cellsOf([10, 20], [30, 20], [20, 20]), ['20', '20', '1.5× slower to 2× faster']);
+});
+
+test('bench summary: losses come from every table, also from a case without a phrase', async (t) => {
+  const row = (system: string, column: string, value: number): Row => {
+    const cell = { case: 'scan', group: system, column };
+    return { name: `${system}: scan, ${column}`, unit: 'ms', value, cell };
+  };
+  const tail = [row('Conclave', 'p99', 9), row('tuned etcd', 'p99', 4)];
+  const reports = [
+    await reportOfRuns([compared('list', 'times', 30, 20)], { name: 'store' }),
+    await reportOfRuns([tail], { name: 'other' }),
+  ];
+  t.equal(
+    weaknessOf(reports),
+    'Conclave loses to etcd in store "list" (30 ms against 20 ms). ' +
+      'It loses to the tuned etcd in the p99 of other "scan" (9 ms against 4 ms).',
+  );
 });
 
 test('bench summary: a rounded figure lies within the range of its runs', async (t) => {

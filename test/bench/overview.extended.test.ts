@@ -35,7 +35,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
   t.match(stdout, /etcd \d+\.\d+\.\d+ .* Redis \d+\.\d+\.\d+/, 'the versions are named');
   t.match(stdout, /^write, first ≤\d.*× etcd .*× Redis$/m);
   t.match(stdout, /^idle, all processes( +\d[\d.,]*){6}$/m);
-  t.match(stdout, /^serve, leader killed +\d/m);
+  t.match(stdout, /^serve, thread killed +\d/m);
   t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
   for (const fault of ['kill', 'freeze']) {
     t.match(
@@ -49,8 +49,10 @@ test('bench --overview: prints three results on one screen, and writes a report'
   const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
   for (const title of [
     'Election time',
-    'leader is killed',
-    'leader freezes',
+    'Conclave, killed',
+    'tuned etcd, frozen',
+    'Election timeouts: Conclave 600–1,200 ms',
+    'use the Redis protocol',
     'Write throughput',
     'Read throughput',
     'Failover after a freeze',

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { test } from 'tap';
 import { statisticsOf } from '../../bench/election.js';
-import { gapOverTime, longestGap } from '../../bench/failover.js';
 import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark.js';
 import { changesOf } from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
@@ -12,6 +11,7 @@ import type { Connection } from '../../bench/load/connection.js';
 import { LoadGenerator } from '../../bench/load/generator.js';
 import { interleave } from '../../bench/load/interleave.js';
 import { type BenchRequest, bench } from '../../bench/main.js';
+import { longestGap } from '../../bench/peers/steady-writer.js';
 import { loadResults } from '../../bench/publish/files.js';
 import { BENCHMARKS } from '../../bench/registry.js';
 import { MACHINE, reportOf, reportOfRuns } from './reports.js';
@@ -127,6 +127,7 @@ test('bench failover: the gap may start at the fault, or after a late reply', as
   const gapOf = (times: number[], endMs: number) =>
     longestGap(
       times.map((doneMs) => ({ sentMs: 0, doneMs })),
+      0,
       endMs,
     );
   t.same([gapOf([-500, 80, 85], 90), gapOf([2, 300], 305), gapOf([5], 400)], [80, 298, 395]);
@@ -223,10 +224,16 @@ test('bench election: says when a case has too few trials for a conclusion', asy
   t.notMatch(notesWith(100), 'Too few');
 });
 
-test('bench failover: the timeline shows no gap before the fault', async (t) => {
-  const writes = [-20, -10, 0, 35, 40].map((doneMs) => ({ sentMs: doneMs, doneMs }));
-  const points = gapOverTime(writes).map(({ ms, gapMs }) => `${ms}: ${gapMs}`);
-  t.same(points.slice(-6), ['-10: 0', '0: 0', '10: 10', '20: 20', '30: 30', '40: 0']);
+test('bench: the settings state the trials that ran, and trials are pooled over runs', async (t) => {
+  const run = (...samples: number[]): Row[] => [
+    { name: 'n', unit: 'trials', value: samples.length, cell: { case: 'c', column: 'trials' } },
+    { name: 'median', unit: 'ms', value: samples[0] as number, samples, pooled: 'median' },
+    { name: 'worst', unit: 'ms', value: Math.max(...samples), pooled: 'max' },
+  ];
+  const options = [{ name: 'trials', unit: 'trials', value: 50, description: '' }];
+  const { rows, settings } = await reportOfRuns([run(1), run(2), run(7, 8, 9)], { options });
+  t.same(settings, ['trials: 1 to 3 per case and run']);
+  t.same(rows.map(({ median }) => median).slice(1), [7, 9]);
 });
 
 test('bench plot: a CDF of runs with different ranges never falls', async (t) => {

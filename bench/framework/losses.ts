@@ -1,0 +1,137 @@
+/**
+ * Finds every result in which another system beats Conclave. The lists come from the tables
+ * themselves, so a new benchmark or case cannot be left out.
+ */
+import { listOf, quantity } from './headlines.js';
+import type { BenchmarkReport, ReportedRow } from './runner.js';
+
+/** Conclave loses if it is behind by more than this factor. A smaller difference is noise. */
+const LOSS_FACTOR = 1.1;
+/** With more losses, the sentence only names them, so that it stays readable. */
+const LOSSES_WITH_FIGURES_MAX = 4;
+/** The units of times and costs, where less is better. */
+const COST_UNITS = ['ms', 's', 'MB', '%'];
+
+/** The usual cases in words. Other cases keep their label from the table. */
+const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
+  [/^conclave: SET, (\d+ clients?), pipeline 1.*/, 'writes with $1'],
+  [/^conclave: GET, (\d+ clients?), pipeline 1.*/, 'reads with $1'],
+  [/^conclave: SET, cold start.*/, 'the first writes after a start'],
+  [/^conclave: idle, (.*)/, 'idle $1'],
+  [/^conclave: SIGKILL, .*/, 'failover after a kill'],
+  [/^conclave: SIGTERM, .*/, 'failover after a planned stop'],
+  [/^conclave: SIGSTOP, .*/, 'failover after a freeze'],
+  [/^conclave: SIGSTOP again, .*/, 'failover 1 s after a short freeze'],
+  [/^conclave: SIGSTOP after a (.*), .*/, 'failover after a $1 and a freeze'],
+  [/^Conclave: (put|transfer), (.*)/, "clerks' $1s on $2"],
+  [/^Conclave: write to (.*), (.* connections?)$/, 'a write to $1 on $2'],
+  [/^Conclave: write to (.*)/, 'a write to $1'],
+  [/^Conclave: list (.*)/, 'a list of $1'],
+];
+
+interface Loss {
+  readonly benchmark: string;
+  readonly subject: string;
+  readonly figures: string;
+}
+
+function systemOf({ cell }: ReportedRow): string | undefined {
+  if (cell === undefined || cell.ratio !== undefined) return undefined;
+  return /^(conclave|tuned etcd|etcd|redis)/i.exec(cell.group ?? cell.column)?.[1]?.toLowerCase();
+}
+
+/** The statistic of a row, such as `p99`. It is empty if the column only names the system. */
+const statisticOf = ({ cell }: ReportedRow): string => (cell?.group ? cell.column : '');
+
+function subjectOf(row: ReportedRow, benchmark: string): string {
+  const known = PHRASES.find(([pattern]) => pattern.test(row.name));
+  if (known !== undefined) return row.name.replace(...known);
+  return `${benchmark} "${row.cell?.case}"`;
+}
+
+/**
+ * Returns the losses in one line of a table. A lost ratio stands for the whole line. Otherwise each
+ * time or cost counts, such as a p99 or the worst trial.
+ */
+function lossesInCase(rows: readonly ReportedRow[], peer: string, benchmark: string): Loss[] {
+  const pairs = rows
+    .filter((row) => systemOf(row) === 'conclave')
+    .flatMap((ours) => {
+      const isSame = (it: ReportedRow) =>
+        it.unit === ours.unit && statisticOf(it) === statisticOf(ours);
+      const theirs = rows.find((row) => systemOf(row) === peer && isSame(row));
+      return theirs === undefined ? [] : [{ ours, theirs }];
+    });
+  const ratio = rows.find(({ cell }) => cell?.ratio && cell.column.toLowerCase() === peer);
+  const lossOf = ({ ours, theirs }: (typeof pairs)[number], prefix = ''): Loss => {
+    const [own, other] = [ours, theirs].map((row) => quantity('', row, row.unit).text);
+    const figures = own === other ? '' : ` (${own} against ${other})`;
+    return { benchmark, subject: prefix + subjectOf(ours, benchmark), figures };
+  };
+  if (ratio !== undefined && ratio.median < 1 / LOSS_FACTOR)
+    return pairs.slice(0, 1).map((it) => lossOf(it));
+  return pairs
+    .slice(ratio === undefined ? 0 : 1)
+    .filter(({ ours }) => COST_UNITS.includes(ours.unit))
+    .filter(({ ours, theirs }) => ours.median > LOSS_FACTOR * theirs.median)
+    .map((pair) => {
+      const statistic = statisticOf(pair.ours);
+      return lossOf(pair, /^(p\d|worst)/.test(statistic) ? `the ${statistic} of ` : '');
+    });
+}
+
+function lossesTo(peer: string, reports: readonly BenchmarkReport[]): Loss[] {
+  return reports.flatMap(({ name, rows }) => {
+    const cases = new Set(rows.flatMap(({ cell }) => cell?.case ?? []));
+    const rowsOf = (label: string) => rows.filter(({ cell }) => cell?.case === label);
+    return [...cases].flatMap((label) => lossesInCase(rowsOf(label), peer, name));
+  });
+}
+
+function describe(losses: readonly Loss[]): string {
+  const hasFigures = losses.length <= LOSSES_WITH_FIGURES_MAX;
+  return listOf(losses.map(({ subject, figures }) => (hasFigures ? subject + figures : subject)));
+}
+
+/** Redis does not replicate and wins nearly everywhere, so its wins are counted, not listed. */
+function describeRedis(reports: readonly BenchmarkReport[]): string {
+  const isRatio = ({ cell }: ReportedRow) => cell?.ratio !== undefined && cell.column === 'Redis';
+  const loads = reports.flatMap(({ rows }) => rows.filter(isRatio));
+  const lost = loads.filter(({ median }) => median < 1 / LOSS_FACTOR).length;
+  const costs = lossesTo('redis', reports).flatMap(({ benchmark, subject }) => {
+    if (benchmark !== 'throughput') return [benchmark.replace('restart', 'restart time')];
+    return subject.startsWith('idle') ? [subject.replace('idle memory', 'memory')] : [];
+  });
+  return listOf([...(lost > 0 ? [`${lost} of ${loads.length} loads`] : []), ...new Set(costs)]);
+}
+
+/** Returns the sentences on where Conclave loses. Without another system, it names the costs. */
+export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefined {
+  const rows = reports.flatMap((report) => report.rows);
+  if (!rows.some((row) => ![undefined, 'conclave'].includes(systemOf(row)))) return costsOf(rows);
+  const lists = [
+    ['etcd', describe(lossesTo('etcd', reports))],
+    ['the tuned etcd', describe(lossesTo('tuned etcd', reports))],
+    ['an unreplicated Redis', describeRedis(reports)],
+  ].filter(([, list]) => list !== '');
+  if (lists.length === 0) return 'Conclave is not clearly behind in any of these main results.';
+  const sentences = lists.map(([peer, list], at) => {
+    return `${at === 0 ? 'Conclave' : 'It'} loses to ${peer} in ${list}.`;
+  });
+  return sentences.join(' ');
+}
+
+function costsOf(rows: readonly ReportedRow[]): string | undefined {
+  const names = ['SET, cold start', 'SET, 1 client, pipeline 1', 'idle, memory'];
+  const [cold, warm, memory] = names.map((name) => {
+    const row = rows.find((it) => it.name === `conclave: ${name}`);
+    return row && quantity('', row, row.unit);
+  });
+  const costs = [
+    ...(cold && warm && warm.value > LOSS_FACTOR * cold.value
+      ? [`one client's first writes after a start (${cold.text}, against ${warm.text} later)`]
+      : []),
+    ...(memory ? [`idle memory (${memory.text})`] : []),
+  ];
+  return costs.length === 0 ? undefined : `Conclave is weakest in ${listOf(costs)}.`;
+}
