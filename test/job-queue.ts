@@ -2,11 +2,16 @@
 
 export interface Job {
   readonly expectedSeconds: number;
+  /** The job runs first, while no other job does. */
+  readonly isAlone?: boolean;
   run(): Promise<void>;
 }
 
 export async function runJobs(jobs: readonly Job[], concurrency: number): Promise<void> {
-  const waiting = jobs.toSorted((a, b) => b.expectedSeconds - a.expectedSeconds);
+  for (const job of jobs) if (job.isAlone) await job.run();
+  const waiting = jobs
+    .filter(({ isAlone }) => !isAlone)
+    .sort((a, b) => b.expectedSeconds - a.expectedSeconds);
   const work = async (): Promise<void> => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) await job.run();
   };

@@ -27,6 +27,13 @@ export function suiteOf(path: string): Suite {
   return suites.find((suite) => path.endsWith(`.${suite}.test.js`)) ?? 'quick';
 }
 
+/**
+ * A file such as `x.alone.system.test.ts` creates its own load, so no other test runs beside it.
+ */
+export function runsAlone(path: string): boolean {
+  return path.endsWith(`.alone.${suiteOf(path)}.test.js`);
+}
+
 /** The number of jobs at a time. System tests often wait for a timer, a disk or a process. */
 export function concurrencyOf(suite: Suite): number {
   return Math.max(2, availableParallelism() + (suite === 'system' ? 1 : 0));

@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import { type NamedRun, planBatches, runBatch, secondsOf } from './batches.js';
 import { expectedSeconds } from './durations.js';
 import type { Job } from './job-queue.js';
-import { COMPILED, nameOf, SILENT_MS, type Suite, suiteOf } from './suites.js';
+import { COMPILED, nameOf, runsAlone, SILENT_MS, type Suite, suiteOf } from './suites.js';
 
 /**
  * The expected duration of a full batch. Larger batches save little more, and take longer to repeat
@@ -37,8 +37,14 @@ export class TestRun {
     const files = paths.map((path) => {
       return { path, name: nameOf(path), expectedSeconds: expectedSeconds(path) };
     });
-    return planBatches(files, batchSeconds).map((batch) => ({
+    const alone = files.filter(({ path }) => runsAlone(path));
+    const others = planBatches(
+      files.filter((it) => !alone.includes(it)),
+      batchSeconds,
+    );
+    return [...alone.map((it) => [it]), ...others].map((batch, at) => ({
       expectedSeconds: secondsOf(batch),
+      isAlone: at < alone.length,
       run: async () => {
         const silentMs = Math.max(...batch.map(({ path }) => SILENT_MS[suiteOf(path)]));
         for (const run of await runBatch(batch, silentMs, { env })) this.#add(run);
