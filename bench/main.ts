@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import { ConclaveError, messageOf, usage } from '../src/runtime/support/errors.js';
 import { hanging } from '../src/tools/cli/hanging.js';
 import type { ProgressStep } from '../src/tools/cli/progress.js';
+import { electionViewLink } from '../src/tools/live/page-file.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { comparisonText, readResults } from './framework/compare.js';
@@ -138,7 +139,7 @@ export async function bench(
     // After a failure, save the earlier results, which may have taken an hour.
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
     if (benchmarks.length > 0 && html !== undefined) {
-      (output.writeFile ?? writeFileSync)(html, htmlReport(document));
+      (output.writeFile ?? writeFileSync)(html, htmlReport(document, electionViewLink(html)));
       print(`\n${hanging('', `Report with charts: ${html}`, columns)}`);
     }
   }

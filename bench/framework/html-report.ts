@@ -46,7 +46,7 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
   .bars i { grid-column: 1 / -1; height: 0.3rem; } }
 .charts { display: grid; gap: 0.8rem; margin-top: 0.8rem;
   grid-template-columns: repeat(auto-fill, minmax(min(100%, 19rem), 1fr)); }
-figure { margin: 0; } figcaption { font-size: 0.78rem; padding: 0 0.3rem; margin-bottom: 0; }
+a { color: var(--c0); } figure { margin: 0; } figcaption { font-size: 0.78rem; padding: 0 0.3rem; margin-bottom: 0; }
 svg { display: block; width: 100%; height: auto; }
 section { border-top: 1px solid var(--grid); padding: 0.8rem 0; }
 h3 { font: inherit; margin: 0; } summary { cursor: pointer; font-size: 0.8rem; }
@@ -126,7 +126,14 @@ function section(report: BenchmarkReport): string {
   ].join('');
 }
 
-export function htmlReport(document: BenchmarkDocument): string {
+function explorerParagraph(link: string): string {
+  const anchor = `<a href="${escapeXml(link)}">Explore simulated elections</a>`;
+  const elsewhere = 'On another computer, run <code>npm run playground</code> and press Elections.';
+  return `<p class="conditions">What about other timeouts? ${anchor}. ${elsewhere}</p>`;
+}
+
+/** `electionView` is the address of the playground's election time view. */
+export function htmlReport(document: BenchmarkDocument, electionView?: string): string {
   const { machine, versions, benchmarks, load, commit, date } = document;
   const software = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const time = date && `${date.slice(0, 16).replace('T', ' ')} UTC`;
@@ -135,6 +142,7 @@ export function htmlReport(document: BenchmarkDocument): string {
   const reports = [...benchmarks].sort((a, b) => rank(a) - rank(b));
   const plots = reports.flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
   const weakness = weaknessOf(benchmarks);
+  const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
   return [
     '<!doctype html><html lang="en"><head><meta charset="utf-8">',
@@ -145,6 +153,7 @@ export function htmlReport(document: BenchmarkDocument): string {
     `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
     `<p class="conditions">${escapeXml(conditionsOf(benchmarks).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
+    electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),
     '<h2>All results</h2>',

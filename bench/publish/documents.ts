@@ -96,20 +96,24 @@ function stepPassage(results: Results, step: string): string {
     .join('\n\n');
 }
 
-/** Names the commit and the machine of the results. */
+/** Names the commits and the machines of the results. */
 function provenance(results: Results): string {
   const all = [...results.values()];
-  const [first] = all;
-  if (first === undefined) return NO_RESULTS;
-  const commits = [...new Set(all.map(({ commit }) => commit ?? 'unknown'))];
-  const at = `${commits.length === 1 ? 'commit' : 'commits'} ${listOf(commits)}`;
-  const days = listOf([...new Set(all.flatMap(({ date }) => date?.slice(0, 10) ?? []))]);
+  if (all.length === 0) return NO_RESULTS;
+  const setupOf = ({ machine, versions }: StepResult): string =>
+    `${machineLine(machine)}, with Node.js ${versions['node']}`;
+  const sentences = [...new Set(all.map(setupOf))].map((setup, at) => {
+    const steps = all.filter((it) => setupOf(it) === setup);
+    const commits = [...new Set(steps.map(({ commit }) => commit ?? 'unknown'))];
+    const days = listOf([...new Set(steps.flatMap(({ date }) => date?.slice(0, 10) ?? []))]);
+    const names = listOf(steps.map(({ step }) => step));
+    const start = at === 0 ? 'Measured' : `The results of ${names} were measured`;
+    const origin = `${commits.length === 1 ? 'commit' : 'commits'} ${listOf(commits)}`;
+    return `${start} on ${days} at ${origin} on ${setup}.`;
+  });
   const percent = Math.max(...all.map(({ load }) => load?.cpuPercent ?? 0));
-  return wrap(
-    `Measured on ${days} at ${at} on ${machineLine(first.machine)}, with Node.js ` +
-      `${first.versions['node']}. Other programs used at most ${percent}% of the CPU when a ` +
-      'benchmark started.',
-  );
+  const load = `Other programs used at most ${percent}% of the CPU when a benchmark started.`;
+  return wrap([...sentences, load].join(' '));
 }
 
 /** Names the losses in all published tables. */

@@ -53,6 +53,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
     'tuned etcd, frozen',
     'Election timeouts: Conclave 600–1,200 ms',
     'use the Redis protocol',
+    'playground/index.html#elections',
     'Write throughput',
     'Read throughput',
     'Failover after a freeze',
