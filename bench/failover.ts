@@ -38,6 +38,8 @@ type System = Subject['system'];
 /** etcd's `--election-timeout`: its default, and the shortest that is in common use. */
 const ETCD_MS = { etcd: 1000, 'tuned etcd': 100 } as const;
 
+const FULL_LOAD = 'under full load';
+
 /** Cases that share their servers and their schedule. No phase learns from an earlier one. */
 interface Phase {
   /** The phase's share of the time budget. */
@@ -127,7 +129,8 @@ const AFTER_HICCUPS: Phase = {
     const paused = await startAll([CASES.afterPause], sandbox, context);
     // The stall is injected into Node.js, so etcd cannot have it.
     Object.assign(sandbox.environment, stallableIn(sandbox));
-    return [...paused, onConclave(CASES.afterSlowSync, await start('conclave', sandbox, context))];
+    // Its hiccup is the shortest, so it starts first. Otherwise two trials would overlap.
+    return [onConclave(CASES.afterSlowSync, await start('conclave', sandbox, context)), ...paused];
   }),
 };
 
@@ -149,20 +152,18 @@ const OWN_SERVER: Phase = {
 /** Each system runs alone, because the load takes all cores. */
 async function loadRows(context: RunContext): Promise<Row[]> {
   const seconds = context.option('load');
-  const rows: Row[] = [];
-  for (const system of seconds > 0 ? systemsOf(context) : []) {
+  const cell = { case: FULL_LOAD, column: '' };
+  const rows: Row[] = [{ name: 'full load', unit: 'seconds', value: seconds, cell, pooled: 'sum' }];
+  for (const system of systemsOf(context)) {
     context.progress(`${system}, full load`);
     const { elections, writes } = await Sandbox.run(context.signal, async (sandbox) => {
       return runFullLoad(await start(system, sandbox, context), seconds, context.signal);
     });
-    const row = (name: string, unit: string, value: number): Row => {
-      const cell = { case: `${titleOf(system)} under full load`, column: '' };
-      return { name: `${system}: full load, ${name}`, unit, value, cell };
-    };
+    const name = `${system}: full load`;
+    const cell = { case: FULL_LOAD, group: titleOf(system), column: '' };
     rows.push(
-      row('seconds', 'seconds', seconds),
-      row('elections', 'elections', elections),
-      row('writes', 'writes/s', writes / seconds),
+      { name: `${name}, elections`, unit: 'elections', value: elections, cell, pooled: 'sum' },
+      { name: `${name}, writes`, unit: 'writes/s', value: writes / seconds, isDetail: true },
     );
   }
   return rows;
@@ -175,7 +176,8 @@ function phasesOf({ isOverview, quick }: RunContext): Phase[] {
 
 /** The load counts toward the time budget, and gets at most a third of it. */
 function hasLoad(context: RunContext): boolean {
-  return !context.isOverview && 3 * loadSecondsOf(context) <= secondsOf(context);
+  const seconds = loadSecondsOf(context);
+  return !context.isOverview && seconds > 0 && 3 * seconds <= secondsOf(context);
 }
 
 function loadSecondsOf(context: RunContext): number {
@@ -212,17 +214,22 @@ function gapRows(subject: Subject, subjects: readonly Subject[]): Row[] {
     const cell = { case: label, group: titleOf(system), column };
     return { name: `${system}: ${name}, ${statistic}`, unit, value, cell };
   };
-  // The systems take turns, so the table needs only one column of trials.
-  const count = row('trials', 'trials', gapsMs.length);
+  const rivals = subjects.filter((it) => it.case === subject.case);
   const isOurs = system === 'conclave';
-  const trials = { ...count, cell: { case: label, column: 'trials' }, isDetail: !isOurs };
-  if (gapsMs.length === 0) return [trials];
+  // The table has one column of trials, with the smallest sample of any system.
+  const fewest = Math.min(...rivals.map((it) => it.gapsMs.length));
+  const column = { case: label, column: 'trials' };
+  const trials: Row[] = [
+    ...(isOurs ? [{ name: `${name}, trials`, unit: 'trials', value: fewest, cell: column }] : []),
+    { ...row('trials', 'trials', gapsMs.length), isDetail: true },
+  ];
+  if (gapsMs.length === 0) return trials;
   const { median, max } = summarise(gapsMs);
-  const oursMs = (subjects.find((it) => it.case === subject.case) as Subject).gapsMs;
+  const oursMs = (rivals[0] as Subject).gapsMs;
   const cell = { case: label, column: system, ratio: 'times' } as const;
   const hasRatio = !isOurs && oursMs.length > 0;
   return [
-    trials,
+    ...trials,
     { ...row('median', 'ms', median), samples: gapsMs, pooled: 'median' },
     { ...row('max', 'ms', max, 'worst'), pooled: 'max' },
     ...(hasRatio ? [{ ...row('ratio', '×', median / summarise(oursMs).median), cell }] : []),

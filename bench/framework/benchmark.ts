@@ -102,10 +102,10 @@ export interface Row {
   /** The repeated measurements behind the value. `--compare` estimates the noise from them. */
   readonly samples?: readonly number[];
   /**
-   * Reports the median of all runs' `samples`, or the highest value of any run. Default: the median
-   * of the runs' values.
+   * Reports the median of all runs' `samples`, the highest value of any run, or their sum. Default:
+   * the median of the runs' values.
    */
-  readonly pooled?: 'median' | 'max';
+  readonly pooled?: 'median' | 'max' | 'sum';
   /** True if a histogram of `samples` is printed below the table. */
   readonly hasHistogram?: boolean;
   /** Adds the value to a plot. The rows of one `series` form a line over `x`. */

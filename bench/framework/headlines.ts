@@ -97,7 +97,11 @@ function failoverHeadline(rows: Rows, fault: keyof typeof FAULTS): Headline | un
     quantity('fastest trial', summarise([Math.min(...samples)]), 'ms'),
     quantity('slowest trial', summarise([Math.max(...samples)]), 'ms'),
   ];
-  const condition = `median of ${counted(samples.length, 'trial')}`;
+  const counts = [...rows.values()].flatMap((row) => {
+    return row.name.endsWith(`: ${fault}, median`) ? (row.samples?.length ?? []) : [];
+  });
+  const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
+  const condition = `median of ${fewest < most ? `${fewest}–` : ''}${counted(most, 'trial')}`;
   return { title: `Failover after ${FAULTS[fault]}`, condition, ...figures, details };
 }
 

@@ -46,7 +46,8 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
   .bars i { grid-column: 1 / -1; height: 0.3rem; } }
 .charts { display: grid; gap: 0.8rem; margin-top: 0.8rem;
   grid-template-columns: repeat(auto-fill, minmax(min(100%, 19rem), 1fr)); }
-a { color: var(--c0); } figure { margin: 0; } figcaption { font-size: 0.78rem; padding: 0 0.3rem; margin-bottom: 0; }
+a { color: var(--c0); }
+figure { margin: 0; } figcaption { font-size: 0.78rem; padding: 0 0.3rem; margin-bottom: 0; }
 svg { display: block; width: 100%; height: auto; }
 section { border-top: 1px solid var(--grid); padding: 0.8rem 0; }
 h3 { font: inherit; margin: 0; } summary { cursor: pointer; font-size: 0.8rem; }

@@ -10,7 +10,7 @@ const LOSS_FACTOR = 1.1;
 /** With more losses, the sentence only names them, so that it stays readable. */
 const LOSSES_WITH_FIGURES_MAX = 4;
 /** The units of times and costs, where less is better. */
-const COST_UNITS = ['ms', 's', 'MB', '%'];
+const COST_UNITS = ['ms', 's', 'MB', '%', 'elections'];
 
 /** The usual cases in words. Other cases keep their label from the table. */
 const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
@@ -23,6 +23,7 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
   [/^conclave: SIGSTOP, .*/, 'failover after a freeze'],
   [/^conclave: SIGSTOP again, .*/, 'failover 1 s after a short freeze'],
   [/^conclave: SIGSTOP after a (.*), .*/, 'failover after a $1 and a freeze'],
+  [/^conclave: full load, .*/, 'needless elections'],
   [/^Conclave: (put|transfer), (.*)/, "clerks' $1s on $2"],
   [/^Conclave: write to (.*), (.* connections?)$/, 'a write to $1 on $2'],
   [/^Conclave: write to (.*)/, 'a write to $1'],

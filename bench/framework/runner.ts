@@ -167,6 +167,7 @@ function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
       ...summary,
       ...(pooled === 'median' && { median: summarise(samples).median }),
       ...(pooled === 'max' && { median: summary.max }),
+      ...(pooled === 'sum' && { median: summary.values.reduce((sum, value) => sum + value) }),
       ...(isDetail !== true && { cell: cell ?? { case: name, column: '' } }),
       ...(samples.length > 0 && { samples }),
       ...(hasHistogram === true && { hasHistogram }),

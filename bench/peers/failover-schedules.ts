@@ -12,7 +12,7 @@ export const MAIN_CASES: readonly FailoverCase[] = [CASES.killed, CASES.frozen];
 /** The subjects of a round start this far apart, so that their trials do not overlap. */
 const STAGGER_MS = 2500;
 /** The approximate length of a round of hiccups. */
-export const ROUND_MS = 24_000;
+export const ROUND_MS = 27_000;
 
 export type Schedule = (
   subjects: readonly Subject[],

@@ -15,7 +15,7 @@ const DELAY_FACTOR = 5;
  * The longest delay counts for this long. A leader that pauses again within this time is kept, so
  * pauses cause at most one election in this time.
  */
-const LONGEST_FOR_MICROS: Micros = 12_000_000;
+const LONGEST_FOR_MICROS: Micros = 14_000_000;
 /** A recurring delay fades to nothing over this time. */
 const RECURRING_FOR_MICROS: Micros = 120_000_000;
 /** A recurring delay is capped at this value, which bounds failover after any past delays. */

@@ -112,11 +112,12 @@ export function isEarlyRefusal(context: RaftContext, event: EventOf<'preVoteResu
   return event.now < leaderLoss.at + options.electionMaxMicros;
 }
 
-/** Repeats the pre-vote soon. The backoff doubles, up to the interval between two followers. */
+/** Repeats the pre-vote soon. The backoff doubles, up to the heartbeat interval. */
 export function repeatPreVote(context: RaftContext, { now }: EventOf<'preVoteResult'>): Result {
-  const firstMicros = Math.ceil(REPEAT_SHARE * context.options.electionMinMicros);
-  const backoff = Math.max(firstMicros, now - (context.leaderLoss?.at ?? now));
-  return campaignBy(context, now + Math.min(backoff, staggerMicros(context)), now);
+  const { options, leaderLoss } = context;
+  const firstMicros = Math.ceil(REPEAT_SHARE * options.electionMinMicros);
+  const backoff = Math.max(firstMicros, now - (leaderLoss?.at ?? now));
+  return campaignBy(context, now + Math.min(backoff, options.heartbeatMicros), now);
 }
 
 /** Sends a pre-vote to the leader alone. A live leader refuses it, and wakes if it is asleep. */

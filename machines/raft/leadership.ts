@@ -147,7 +147,7 @@ export function lacksQuorum(context: RaftContext, now: Micros): boolean {
   const { options, leader, id, unsynced } = context;
   if (!options.checkQuorum || leader === null) return false;
   const oldest = unsynced[0];
-  if (oldest !== undefined && oldest.at < now - diskTimeout(context)) return true;
+  if (oldest !== undefined && oldest.at < now - diskTimeout(context, now)) return true;
   const since = now - shortestTimeout(context, now);
   return !isQuorum(configurationOf(context), (it) => {
     return it === id || (progressOf(leader, it)?.lastReplyAt ?? since) > since;

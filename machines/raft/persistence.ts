@@ -22,7 +22,7 @@ import {
   type Result,
   type Write,
 } from './state.js';
-import { awaitResult, slowDiskOf } from './timing.js';
+import { awaitResult, extendAfterBlock, slowDiskOf } from './timing.js';
 
 /** The number of tokens reserved for a snapshot, which is written as several records. */
 export const SNAPSHOT_TOKENS = 2 ** 20;
@@ -125,6 +125,7 @@ export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): 
   next.unsynced = unsynced.filter(({ token }) => token > upTo);
   next.slowDisk = slowDiskOf(context, event);
   next.silence = excludeOwnWrite(context, event.now);
+  extendAfterBlock(next, event.now);
   if (termToken !== null && termToken <= upTo) next.termToken = null;
   // A candidate's vote for itself counts only once it is durable.
   if (ballotToken !== null && ballotToken <= upTo) {

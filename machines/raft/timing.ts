@@ -47,12 +47,12 @@ export function shortestTimeout(context: RaftContext, now: Micros): Micros {
 }
 
 /**
- * How long a leader waits for its own write or for a transfer. The latest latencies count whatever
- * their age, because an idle disk is not measured again until that wait is over.
+ * How long a leader waits for its own write or for a transfer. The local disk's latest latency
+ * counts whatever its age, because an idle disk is not measured again until that wait is over.
  */
-export function diskTimeout(context: RaftContext): Micros {
+export function diskTimeout(context: RaftContext, now: Micros): Micros {
   const { slowDisk, slowVoter } = context;
-  return stretched(context, Math.max(slowDisk?.syncMicros ?? 0, slowVoter?.syncMicros ?? 0));
+  return stretched(context, Math.max(slowDisk?.syncMicros ?? 0, recentSync(slowVoter, now)));
 }
 
 function stretched({ options }: RaftContext, syncMicros: Micros): Micros {
@@ -127,7 +127,7 @@ export function rearmElection(
   const shortest = shortestTimeout(context, now);
   const share = shortest / options.electionMinMicros;
   const timeout = Math.round(share * chooseTimeout(context, draw));
-  const deadline = Math.max(electionDeadline - shortest + timeout, graceUntil(context, now));
+  const deadline = electionDeadline - shortest + timeout;
   return armElection(
     changeContext(fired, { electionMicros: timeout, electionDeadline: deadline }),
     now,
@@ -135,12 +135,18 @@ export function rearmElection(
 }
 
 /**
- * A timer fires late if the thread was blocked on its disk. A shared disk has blocked the leader
- * too, so the leader gets the time for one more heartbeat.
+ * Called when a write has become durable. If the election timer is overdue, the thread was blocked
+ * on its disk and has read no messages. A shared disk has blocked the leader too, so the follower
+ * keeps trusting it for one more heartbeat. Refusing votes for longer is always safe.
  */
-function graceUntil({ options, slowDisk, electionDeadline }: RaftContext, now: Micros): Micros {
-  const isLate = now - electionDeadline > options.heartbeatMicros;
-  return isLate && recentSync(slowDisk, now) > 0 ? now + options.heartbeatMicros : 0;
+export function extendAfterBlock(draft: Draft<RaftContext>, now: Micros): void {
+  const { options, contactAt, electionTimerAt, leaderId } = draft;
+  if (leaderId === null || contactAt === null || electionTimerAt === null) return;
+  const until = now + options.heartbeatMicros;
+  if (now < electionTimerAt + options.heartbeatMicros / 2 || until <= draft.electionDeadline)
+    return;
+  draft.contactAt = Math.max(contactAt, until - options.electionMinMicros);
+  draft.electionDeadline = until;
 }
 
 /**

@@ -27,7 +27,7 @@ export function mayTransfer(context: RaftContext, { target }: Request): boolean 
 
 export function beginTransfer(context: RaftContext, event: Request): Result {
   const { target, waiter, now } = event;
-  const deadline = now + diskTimeout(context);
+  const deadline = now + diskTimeout(context, now);
   const transfer = { target, waiter, deadline };
   return chain(
     // The target may now be elected despite stickiness, so the lease is no longer safe.

@@ -339,17 +339,14 @@ test('failure hints: a refused pre-vote is repeated until every voter has timed 
   const a = followerOf('c', { staggeredElections: true });
   a.handle(HINT);
   const askedAt: number[] = [];
-  for (let millis = 1; millis <= 2 * TIMEOUT_MS + 100; millis++) {
+  for (let millis = 1; millis <= 3 * TIMEOUT_MS; millis++) {
     if (a.advance(1).length === 0) continue;
     askedAt.push(millis);
     a.from('b').preVoteResult({ term: 2, isGranted: false });
   }
-  t.strictSame(
-    askedAt.slice(0, 6),
-    [1, 3, 6, 11, 16, 21],
-    'the backoff doubles, up to an interval',
-  );
-  t.equal(askedAt.at(-1), 304, 'later refusals have another reason');
+  t.strictSame(askedAt.slice(0, 7), [1, 3, 6, 12, 24, 48, 96], 'the backoff doubles');
+  t.strictSame(askedAt.slice(7, 9), [146, 149], 'the ordinary timeout still counts');
+  t.strictSame(askedAt.slice(9), [199, 249, 299, 349], 'once per heartbeat, for one timeout');
   t.equal(a.term, 2);
 });
 

@@ -133,14 +133,14 @@ test('silence: a single delay expires in seconds, and a recurring one fades in m
     runHealthy(a, seconds, '');
     return millisUntilCampaign(makeBusy(a));
   };
-  const seconds = [0, 11, 13, 60, 120];
+  const seconds = [0, 13, 15, 60, 120];
   t.strictSame(
     seconds.map((it) => waitAfter(1, it)),
     [236, 236, 81, 81, 81],
   );
   t.strictSame(
     seconds.map((it) => waitAfter(2, it)),
-    [236, 236, 174, 115, 81],
+    [236, 236, 172, 115, 81],
   );
 });
 

@@ -144,11 +144,15 @@ test("raft: a follower's slow disk does not delay its pre-vote or its votes", as
 });
 
 test('raft: a follower that was blocked on its disk waits for one more heartbeat', async (t) => {
-  const deliver = node();
-  deliver(append(10 * MILLI));
-  deliver({ type: 'persisted', now: SECOND, upTo: 0, syncMicros: SECOND });
-  const { context } = deliver({ type: 'electionTimer', now: SECOND, draw: 0 });
-  t.equal(context.electionDeadline, SECOND + DEFAULT_OPTIONS.heartbeatMicros);
+  const a = follower({ options: { preVote: true, checkQuorum: true } });
+  a.pauseDisk();
+  a.from('c').appendEntries({ entries: '2' });
+  a.pause(2000);
+  a.resumeDisk();
+  t.strictSame(a.advance(DEFAULT_OPTIONS.heartbeatMicros / MILLI - 1), []);
+  t.hasStrict(a.from('b').preVote({ term: 3, lastIndex: 9, lastTerm: 2 }), { isGranted: false });
+  a.advance(2);
+  t.hasStrict(a.from('b').preVote({ term: 3, lastIndex: 9, lastTerm: 2 }), { isGranted: true });
 });
 
 test('raft: a leader that was idle for long still waits for its slow disk', async (t) => {
@@ -181,6 +185,17 @@ test('raft: the slowest disk among the voters counts, in any order of their repl
     });
     t.equal(states.at(-1)?.context.slowVoter?.syncMicros, Math.max(...latencies) * MILLI);
   }
+});
+
+test('raft: a leader forgets the slow disks of its voters', async (t) => {
+  const deliver = node();
+  deliver({ type: 'electionTimer', now: 300 * MILLI, draw: 0 });
+  deliver({ ...grant('preVoteResult', 300 * MILLI, 2), syncMicros: SECOND });
+  deliver({ type: 'persisted', now: 310 * MILLI, upTo: 1 });
+  deliver(grant('voteResult', 320 * MILLI, 2));
+  const now = 10 * SECOND;
+  const { context } = deliver({ type: 'transferRequested', now, target: 'c', waiter: 'admin' });
+  t.equal(context.leader?.transfer?.deadline, now + 150 * MILLI);
 });
 
 test('raft: a former leader no longer waits for the slow disks of its election', async (t) => {

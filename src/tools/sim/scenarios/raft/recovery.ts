@@ -128,9 +128,10 @@ export class Recovery {
   }
 
   #watchTimeouts(): void {
+    const { sim } = this.#parts;
     for (const it of this.#contexts()) {
       if (it === undefined || (it.slowDisk === null && !this.#waitsForSlowVoter(it))) continue;
-      const longest = 2 * diskTimeout(it);
+      const longest = 2 * diskTimeout(it, sim.actor(it.id).clock.now());
       if (longest > this.#timeoutMicros) this.#timeoutMicros = longest;
     }
   }
