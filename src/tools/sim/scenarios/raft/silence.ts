@@ -8,7 +8,7 @@
  *    must learn that, and keep the leader (L2).
  * 3. The leader freezes. Whatever they have learned, the followers must replace it (L1).
  * 4. Nodes, disks or links have hiccups, and then the leader freezes. Failover must be as quick as
- *    without the detector (L31), and quick again once the hiccups are 15 s old (L30).
+ *    without the detector (L32), and quick again once the hiccups are 15 s old (L31).
  *
  * Other scenarios run the detector under all other faults (`withSilenceDetector`).
  */
@@ -77,7 +77,7 @@ const BUGS: RaftBugs = {
   },
   'delay-never-forgotten': {
     what: 'a learned delay fades only with new samples, which an idle group does not take',
-    caughtBy: ['L30'],
+    caughtBy: ['L31'],
     reducers: {
       learnDelay: (context, event) => {
         const [next, effects] = right.learnDelay(context, event);
@@ -89,7 +89,7 @@ const BUGS: RaftBugs = {
   },
   'slow-disk-delays-suspicion': {
     what: "a follower does not suspect its leader after one slow sync of the follower's own disk",
-    caughtBy: ['L30', 'L21'],
+    caughtBy: ['L31', 'L21'],
     reducers: {
       suspectLeader: (context, event) => {
         return context.slowDisk === null ? right.suspectLeader(context, event) : [context, []];
@@ -98,7 +98,7 @@ const BUGS: RaftBugs = {
   },
   'refused-pre-vote-waits': {
     what: 'a follower waits for a whole election timeout after its early pre-vote was refused',
-    caughtBy: ['L31'],
+    caughtBy: ['L32'],
     reducers: {
       suspectLeader: (context, event) => {
         const [next, effects] = right.suspectLeader(context, event);
@@ -210,13 +210,13 @@ class SilenceRun {
     const { electionMinMicros: min, electionMaxMicros: max } = CLUSTER_OPTIONS;
     const firstSlotMicros = Math.floor((max - min) / (this.#names.length - 1) / 4);
     yield* this.#hiccups('busy');
-    yield* this.#silenceLeader('L31', min + firstSlotMicros + ELECTION_MICROS);
+    yield* this.#silenceLeader('L32', min + firstSlotMicros + ELECTION_MICROS);
     // An idle group takes no samples, so only the clock can end what the followers have learned.
     const activity = random.bernoulli(3, 4) ? 'idle' : 'busy';
     yield* this.#hiccups(activity);
     if (activity === 'idle') yield* this.#idle(FORGOTTEN.afterMicros);
     else yield FORGOTTEN.afterMicros;
-    yield* this.#silenceLeader('L30', FORGOTTEN.failoverMicros);
+    yield* this.#silenceLeader('L31', FORGOTTEN.failoverMicros);
     sim.sometimes('raft: silent leader replaced after hiccups');
   }
 
