@@ -52,6 +52,8 @@ export class ClientConnection implements ConnectionHandler {
   readonly #inFlight = { calls: 0, bytes: 0 };
   #silentTicks = 0;
   #ticksSinceNotification = Infinity;
+  /** Another server has accepted this client since the client's last bytes arrived here. */
+  isElsewhere = false;
   #hasEnded = false;
 
   constructor(connection: Connection, owner: ConnectionOwner) {
@@ -61,6 +63,7 @@ export class ClientConnection implements ConnectionHandler {
 
   received(bytes: Uint8Array): void {
     if (this.#hasEnded) return;
+    this.isElsewhere = false;
     if (this.address !== undefined && !this.#isBacklogged) this.#silentTicks = 0;
     try {
       this.#reader.read(bytes);
@@ -99,7 +102,7 @@ export class ClientConnection implements ConnectionHandler {
   }
 
   get mayHaveLeft(): boolean {
-    return this.#silentTicks >= MISSED_PING_TICKS;
+    return this.isElsewhere || this.#silentTicks >= MISSED_PING_TICKS;
   }
 
   /** A watcher is always a listener, because its leader sends empty pushes as heartbeats. */

@@ -30,6 +30,12 @@ import { type CallTarget, checkedPayload, type OperationCheck } from './request-
 const CLIENTS_MAX = limit('remote.clients', 10_000, [3, 5]);
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
+/**
+ * The receiver of a notification whose ticket is the address of a client that another server has
+ * accepted. No client has this address, so an earlier release ignores the notification.
+ */
+const ACCEPTED = 'accepted';
+
 /** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
 type Authenticate = (token: string) => string | undefined;
 
@@ -109,6 +115,8 @@ export class ClientRelay {
     const { cluster = '', ...description } = this.#store.topology.description;
     const { sessionTtlMicros } = this.#store.replicas.rsm;
     const welcome = { ...description, cluster, address, proof, sessionTtlMicros };
+    // The client's old server may never see its connection close, and must forward notifications.
+    if (cluster !== '') this.#sendToPeers('lockWake', `${ACCEPTED} ${address}`);
     return { type: 'welcome', welcome, status: this.#status() };
   }
 
@@ -231,6 +239,10 @@ export class ClientRelay {
     const text = stringOf(payload);
     const [to = ''] = text.split(' ', 1);
     const ticket = text.slice(to.length + 1);
+    if (to === ACCEPTED) {
+      for (const client of this.#clients) client.isElsewhere ||= client.address === ticket;
+      return;
+    }
     const isForAll = to === ALL_WORKERS;
     if (isForAll) this.onWork(ticket);
     const addresses = new Set(to.split(','));
@@ -238,15 +250,18 @@ export class ClientRelay {
       return isForAll ? !isCaller(address) : addresses.has(address);
     });
     ClientConnection.broadcast(receivers, { type: 'notification', ticket });
-    const { replicas, topology } = this.#store;
+    const { topology } = this.#store;
     if (topology.description.cluster === undefined || splitAddress(from)?.name === CLIENTS) return;
     for (const { address = '', mayHaveLeft } of receivers) {
       if (!mayHaveLeft) addresses.delete(address);
     }
-    if (addresses.size === 0) return;
-    const rest = bytesOf(`${[...addresses].join()} ${ticket}`);
-    for (const peer of replicas.system.servers.peerNames) {
-      this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload: rest });
+    if (addresses.size > 0) this.#sendToPeers(kind, `${[...addresses].join()} ${ticket}`);
+  }
+
+  #sendToPeers(kind: Envelope['kind'], text: string): void {
+    const payload = bytesOf(text);
+    for (const peer of this.#store.replicas.system.servers.peerNames) {
+      this.#endpoint.send({ to: CLIENTS + serverAddress(peer), kind, payload });
     }
   }
 }

@@ -17,6 +17,8 @@ import { type PooledServer, ServerPool } from './server-pool.js';
 const BACKOFF_MS = { min: 20, max: 500 };
 /** The longest backoff of a client that has a connection, and looks for a better one. */
 const SEARCH_MS = 3_000;
+/** How often a round dials a load balancer again after a stalled handshake. */
+const BALANCER_RETRIES = 2;
 
 /** A server to try. Only an attach port has a `token` and a `proof`. */
 export interface Candidate extends Place {
@@ -50,6 +52,7 @@ interface DialRound {
   /** The addresses of all candidates, connected or not. */
   readonly places: readonly string[];
   untried: Candidate[];
+  balancerRetries: number;
   readonly failures: { readonly place: string; readonly error: unknown }[];
   readonly foreign: ForeignServer[];
   /** The connections that wait for their welcome. */
@@ -98,8 +101,36 @@ export class ServerConnector {
     const untried = candidates
       .filter((it) => !this.pool.has(placeText(it)))
       .sort((a, b) => rank(a) - rank(b));
-    this.#round = { places, untried, failures: [], foreign: [], handshakes: new Set(), done };
-    this.#dialNext(this.#round);
+    const round: DialRound = {
+      places,
+      untried,
+      balancerRetries: BALANCER_RETRIES,
+      failures: [],
+      foreign: [],
+      handshakes: new Set(),
+      done,
+    };
+    this.#round = round;
+    // The members' own addresses may be unreachable behind a load balancer. The balancer's address
+    // may also be just another name of the failed server. The client therefore dials both.
+    const dialsBoth = !this.#usesMemberAddresses && !this.#mayBeBalancer(untried[0]);
+    this.#dialNext(round);
+    const at = dialsBoth ? round.untried.findIndex((it) => this.#mayBeBalancer(it)) : -1;
+    if (at >= 0) this.#dial(round, round.untried.splice(at, 1)[0] as Candidate);
+  }
+
+  /** An address that is not a member's may lead to a different server each time. */
+  #mayBeBalancer(candidate: Candidate | undefined): boolean {
+    const members = this.#members;
+    return candidate !== undefined && members.length > 1 && !members.includes(placeText(candidate));
+  }
+
+  /** A load balancer may have chosen a frozen server. Its other addresses are tried first. */
+  #retryIfBalancer(round: DialRound, candidate: Candidate): void {
+    const hasOther = round.untried.some((it) => this.#mayBeBalancer(it));
+    if (hasOther || !this.#mayBeBalancer(candidate) || round.balancerRetries === 0) return;
+    round.balancerRetries--;
+    round.untried.unshift(candidate);
   }
 
   /** Makes the current round fail now. */
@@ -145,7 +176,10 @@ export class ServerConnector {
           if (welcome.proof !== proof) connection.close('it does not own the data directory');
           else this.#checkWelcome(round, { place, connection, status }, welcome);
         },
-        stalled: tryNext,
+        stalled: () => {
+          this.#retryIfBalancer(round, candidate);
+          tryNext();
+        },
         failed: (error) => {
           round.handshakes.delete(connection);
           failed(error);
@@ -161,6 +195,10 @@ export class ServerConnector {
     this.#failedPlaces = [...this.#failedPlaces.filter((it) => it !== place), place];
   }
 
+  #forgetFailure(place: string): void {
+    this.#failedPlaces = this.#failedPlaces.filter((it) => it !== place);
+  }
+
   #checkWelcome(round: DialRound, server: PooledServer, welcome: Welcome): void {
     const { place, connection, status } = server;
     const { cluster, content } = welcome;
@@ -174,7 +212,7 @@ export class ServerConnector {
       this.#outage = { rounds: 0, hasWarned: false };
       round.handshakes.delete(connection);
       this.#use(server);
-      this.#failedPlaces = this.#failedPlaces.filter((it) => it !== place);
+      this.#forgetFailure(place);
       this.#endRound(round, undefined);
       this.#stayConnected();
     }
@@ -209,9 +247,10 @@ export class ServerConnector {
       },
       silenceChanged: () => {
         this.#serverChanged(server);
-        if (!connection.isSilent) return;
-        this.#recordFailure(place);
-        this.#degraded();
+        if (connection.isSilent) {
+          this.#recordFailure(place);
+          this.#degraded();
+        } else this.#forgetFailure(place);
       },
       notified: (ticket) => this.#owner.notified(ticket),
       expectsNotifications: () => this.#owner.expectsNotifications(),

@@ -216,11 +216,24 @@ test('relay: it passes notifications on once their client has missed a ping', as
   const { send, endpoint, forwarded, loop } = startRelay(CLUSTER);
   const [greeting] = send(HELLO);
   const payload = bytesOf(`${greeting?.type === 'welcome' && greeting.welcome.address} ticket`);
+  forwarded.length = 0;
   for (const count of [0, 1]) {
     loop.advance(2000);
     endpoint.onMessage({ from: 'n1', kind: 'lockWake', payload });
     t.equal(forwarded.length, count);
   }
+});
+
+test('relay: it passes notifications on once another server has accepted their client', async (t) => {
+  const [old, next] = [startRelay(CLUSTER), startRelay(CLUSTER)];
+  const [greeting] = old.send(HELLO);
+  next.send(HELLO);
+  const [announcement] = next.forwarded as { to: string }[];
+  old.endpoint.onMessage({ ...announcement, from: announcement?.to });
+  old.forwarded.length = 0;
+  const payload = bytesOf(`${greeting?.type === 'welcome' && greeting.welcome.address} ticket`);
+  old.endpoint.onMessage({ from: 'n1', kind: 'lockWake', payload });
+  t.match(old.forwarded, [{ payload }]);
 });
 
 test('attach port: it needs the token, and the next owner learns of its clients', async (t) => {

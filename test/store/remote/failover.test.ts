@@ -75,10 +75,31 @@ test('client failover: the only server keeps its calls until the connection time
 test('client failover: it knows its server by both addresses, and retries a load balancer', async (t) => {
   const servers = await calling({ balancer: ALL.a }, { balancer: ALL.b });
   servers.loop.advance(300);
-  t.same(servers.dialled, ['balancer', 'b', 'c', 'balancer']);
+  t.same(servers.dialled, ['balancer', 'b', 'balancer', 'c']);
   t.equal(servers.connections.size, 1);
   servers.restart({ balancer: ALL.c });
   t.same(servers.dialled.slice(4), ['balancer']);
+});
+
+test('client failover: unreachable members do not delay the way through a load balancer', async (t) => {
+  const hidden = { a: FROZEN, b: FROZEN, c: FROZEN };
+  const movesWithin = async (ms: number, first: Greeting): Promise<boolean> => {
+    const servers = await calling({ balancer: ALL.a }, { ...hidden, balancer: first });
+    servers.loop.advance(300);
+    servers.greetings = { ...hidden, balancer: ALL.b };
+    servers.loop.advance(ms - 300);
+    return servers.calls.filter(({ id }) => id !== PROBE.id).length === 2;
+  };
+  t.ok(await movesWithin(300, ALL.b));
+  t.ok(await movesWithin(1300, FROZEN), 'the balancer first chose the frozen server');
+});
+
+test('client failover: an earlier pause does not delay the next reconnection', async (t) => {
+  const hidden = await calling({ balancer: ALL.a }, { a: FROZEN, b: FROZEN, c: FROZEN });
+  hidden.loop.advance(300);
+  hidden.send(PROBE_REPLY);
+  hidden.restart({ a: FROZEN, b: FROZEN, c: FROZEN, balancer: ALL.b });
+  t.same(hidden.connected, ['balancer']);
 });
 
 test('client failover: a reply that has begun to arrive gets more time', async (t) => {

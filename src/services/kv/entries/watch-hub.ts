@@ -148,7 +148,12 @@ export class WatchHub {
 
   #receive({ shard, filter, history, after, revision, isLast, records }: Push): void {
     const subscription = this.#subscriptions.get(shard);
-    if (subscription?.filter !== filter) return;
+    if (subscription === undefined) return;
+    if (subscription.filter !== filter) {
+      // A server that was frozen may have forwarded an old request, which replaced the current one.
+      this.#renew(subscription);
+      return;
+    }
     subscription.silentTicks = 0;
     subscription.pushedBytes += isLast ? CREDIT_BYTES() : records.length;
     this.#renewIfNeeded(subscription);
