@@ -14,7 +14,7 @@ export interface Quantity {
 }
 
 /** Another system's figure, with Conclave's relative speed in words. */
-export interface PeerFigure extends Quantity {
+interface PeerFigure extends Quantity {
   readonly ratio: string;
   readonly isFaster: boolean;
 }
