@@ -13,6 +13,7 @@ import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
 import { summarise } from './framework/statistics.js';
 import { CASES, type FailoverCase, stallableIn } from './peers/failover-cases.js';
 import {
+  allAtOnce,
   backToBack,
   inRounds,
   inTurn,
@@ -88,15 +89,6 @@ function trialPhase(
     return subjects.flatMap((subject) => gapRows(subject, subjects));
   };
 }
-
-/**
- * A trial is mostly idle waiting, so the overview saves time by running all systems at once. Its
- * rounds end with the kill, which saves the last restart.
- */
-const allAtOnce: Schedule = async (subjects, run) => {
-  const laneOf = (system: System) => subjects.filter((it) => it.system === system).reverse();
-  await Promise.all(systemsOf(run.context).map((system) => inTurn(laneOf(system), run)));
-};
 
 /** The cases that this platform can run. Windows can only kill a process. */
 const possible = (cases: readonly FailoverCase[]): FailoverCase[] =>
@@ -287,7 +279,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
     ...(has('full load, elections')
       ? [`Full load is ${FULL_LOAD_CLIENTS} clients that write. No server fails during it.`]
       : []),
-    ...(isShared ? ["All systems ran at once. 'bench failover' runs them in turn."] : []),
+    ...(isShared ? ["All systems were running at once. 'bench failover' has more cases."] : []),
     ...(isCut ? ['Time ran out before every case had a trial. Raise --duration.'] : []),
   ];
 }

@@ -128,7 +128,8 @@ export function headlineTable(headlines: readonly Headline[]): Table {
       peers.length > 0
         ? peers.flatMap(({ key }) => [headline[key]?.text, headline[key]?.ratio])
         : [tail && `${tail.label} ${tail.text}`];
-    return [`${title}, ${condition}`, ours.text, ...others.map((text) => text ?? MISSING)];
+    const label = `${title}, ${condition.replace('median of ', '')}`;
+    return [label, ours.text, ...others.map((text) => text ?? MISSING)];
   });
   const titles = peers.length > 0 ? peers.flatMap(({ label }) => [label, RATIO_TITLE]) : [''];
   return plainTable(['Conclave', ...titles], lines);

@@ -41,7 +41,7 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
 @media (max-width: 68rem) { .cards { grid-template-columns: 1fr 1fr; } }
 @media (max-width: 36rem) { .cards { gap: 0.5rem; } .card { padding: 0.6rem; }
   .card h2 { font-size: 0.8rem; } .result b { font-size: 1.8rem; }
-  .result span:first-child { width: 100%; } .ratio { margin: 0.1rem 0; }
+  .result span:first-child { width: 100%; } .ratio { margin: 0.1rem 0; font-size: 0.72rem; }
   .bars { grid-template-columns: 1fr auto; grid-auto-flow: dense; font-size: 0.72rem; }
   .bars i { grid-column: 1 / -1; height: 0.3rem; } }
 .charts { display: grid; gap: 0.8rem; margin-top: 0.8rem;
@@ -104,7 +104,8 @@ function barList(quantities: readonly Quantity[]): string {
 function card({ title, condition, ours, etcd, tunedEtcd, details }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
   const rival = tunedEtcd ?? etcd;
-  const words = `${rival?.ratio}${tunedEtcd ? ' (tuned etcd)' : ''}`;
+  const than = rival?.ratio.endsWith('equal') ? 'to' : 'than';
+  const words = tunedEtcd ? `${tunedEtcd.ratio} ${than} tuned etcd` : etcd?.ratio;
   const badge = rival && `<span class="ratio${rival.isFaster ? ' behind' : ''}">${words}</span>`;
   const peers = [tunedEtcd, etcd].filter((it) => it !== undefined);
   return [
@@ -152,7 +153,7 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
     `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
-    `<p class="conditions">${escapeXml(conditionsOf(benchmarks).join(' '))}</p>`,
+    ...conditionsOf(benchmarks).map((text) => `<p class="conditions">${escapeXml(text)}</p>`),
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,

@@ -133,7 +133,7 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
 /** Renders the headline figures, and the sentence on where Conclave loses. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const weakness = weaknessOf(reports);
-  const definition = "Failover is the longest gap in a client's writes.";
+  const definition = "Failover is the longest gap in a client's writes, as a median.";
   const hasFailover = reports.some(({ name }) => name === 'failover');
   const conditions = [...(hasFailover ? [definition] : []), ...conditionsOf(reports)];
   return [

@@ -5,7 +5,7 @@ import type { Budget } from '../framework/budget.js';
 import type { Deployment } from '../systems/deployments.js';
 import type { Sandbox } from '../systems/sandbox.js';
 import { CASES, type FailoverCase } from './failover-cases.js';
-import { runTrial, type Subject } from './failover-trial.js';
+import { type Exclusively, runTrial, type Subject } from './failover-trial.js';
 
 /** The cases of the overview. They get a trial even in the shortest run. */
 export const MAIN_CASES: readonly FailoverCase[] = [CASES.killed, CASES.frozen];
@@ -14,17 +14,21 @@ const STAGGER_MS = 2500;
 /** The approximate length of a round of hiccups. */
 export const ROUND_MS = 27_000;
 
-export type Schedule = (
-  subjects: readonly Subject[],
-  run: { readonly budget: Budget; readonly context: RunContext; readonly sandbox: Sandbox },
-) => Promise<void>;
+interface ScheduleRun {
+  readonly budget: Budget;
+  readonly context: RunContext;
+  readonly sandbox: Sandbox;
+  readonly exclusively?: Exclusively;
+}
+
+export type Schedule = (subjects: readonly Subject[], run: ScheduleRun) => Promise<void>;
 
 function report({ system, case: { name }, gapsMs }: Subject, context: RunContext): void {
   context.progress(`${system}, ${name}, trial ${gapsMs.length + 1}`);
 }
 
 /** The subjects take turns, one trial at a time. */
-export const inTurn: Schedule = async (subjects, { budget, context }) => {
+export const inTurn: Schedule = async (subjects, { budget, context, exclusively }) => {
   const lastTrialMs = new Map<Subject, number>();
   const lastRecoveryMs = new Map<Subject, number>();
   const finished = new Set<Deployment>();
@@ -39,7 +43,7 @@ export const inTurn: Schedule = async (subjects, { budget, context }) => {
       if (!isDue(subject)) continue;
       report(subject, context);
       const startMs = performance.now();
-      const recover = await runTrial(subject, context);
+      const recover = await runTrial(subject, context, exclusively);
       const endMs = performance.now();
       lastTrialMs.set(subject, endMs - startMs);
       // A restart takes longer than a trial, so it is skipped if no trial would fit after it.
@@ -49,6 +53,22 @@ export const inTurn: Schedule = async (subjects, { budget, context }) => {
       lastRecoveryMs.set(subject, performance.now() - endMs);
     }
   }
+};
+
+/**
+ * Much of a trial is warm-up, so the overview saves time by running all systems at once. Only one
+ * system at a time has a gap or restarts. Rounds end with the kill, which saves the last restart.
+ */
+export const allAtOnce: Schedule = async (subjects, run) => {
+  let previous: Promise<unknown> = Promise.resolve();
+  const exclusively: Exclusively = (step) => {
+    const result = previous.then(step);
+    previous = result.catch(() => {});
+    return result;
+  };
+  const systems = [...new Set(subjects.map(({ system }) => system))];
+  const lanes = systems.map((system) => subjects.filter((it) => it.system === system).reverse());
+  await Promise.all(lanes.map((lane) => inTurn(lane, { ...run, exclusively })));
 };
 
 /** Each subject runs its trials back to back. Its first freeze only prepares the second one. */

@@ -39,6 +39,9 @@ export interface Subject {
 /** Brings the failed leader back. */
 export type Recover = () => Promise<void>;
 
+/** Runs a step that other trials must not disturb, or that would disturb them. */
+export type Exclusively = <T>(step: () => Promise<T>) => Promise<T>;
+
 async function command(child: ChildProcess, word: string, signal: AbortSignal): Promise<void> {
   const reply = once(child, 'message', { signal });
   child.send(word);
@@ -100,7 +103,11 @@ async function measureGap(
 }
 
 /** Fails the leader, and adds the gap to the subject's results. */
-export async function runTrial(subject: Subject, context: RunContext): Promise<Recover> {
+export async function runTrial(
+  subject: Subject,
+  context: RunContext,
+  exclusively: Exclusively = (step) => step(),
+): Promise<Recover> {
   const { deployment, gapsMs } = subject;
   const { name, fault, hiccup, isShortFreeze } = subject.case;
   const { signal, seed, run } = context;
@@ -112,22 +119,29 @@ export async function runTrial(subject: Subject, context: RunContext): Promise<R
     if (hiccup === undefined) {
       const jitterMs = stream(seed, `failover ${run} ${name} ${gapsMs.length}`).below(JITTER_MS);
       await sleep((fault === 'SIGSTOP' ? WARM_UP_MS : BEFORE_MS) + jitterMs, undefined, { signal });
-      // A restarted server can take over the leadership. The fault would then hit a follower.
-      if ((await deployment.leader()) !== leader) return async () => {};
     }
-    gapsMs.push(await measureGap(subject, child, writer, context));
+    const gapMs = await exclusively(async () => {
+      // A restarted server can take over the leadership. The fault would then hit a follower.
+      const isLeader = hiccup !== undefined || (await deployment.leader()) === leader;
+      return isLeader ? measureGap(subject, child, writer, context) : undefined;
+    });
+    if (gapMs === undefined) return async () => {};
+    gapsMs.push(gapMs);
   } finally {
     writer.close();
   }
   return async () => {
     if (fault === 'thread') return command(child, 'restart', signal);
-    if (fault === 'SIGSTOP') {
-      if (isShortFreeze !== true) await sleep(FROZEN_MS, undefined, { signal });
-      child.kill('SIGCONT');
-      await sleep(THAW_MS, undefined, { signal });
-    } else {
-      deployment.restart(leader);
+    if (fault !== 'SIGSTOP') {
+      await exclusively(() => {
+        deployment.restart(leader);
+        return deployment.ready();
+      });
+      return;
     }
+    if (isShortFreeze !== true) await sleep(FROZEN_MS, undefined, { signal });
+    child.kill('SIGCONT');
+    await sleep(THAW_MS, undefined, { signal });
     await deployment.ready();
   };
 }

@@ -49,8 +49,8 @@ test('bench summary: four figures, each with a ratio that says who is faster', a
       ['', 'Conclave', 'etcd 3', 'Conclave is'],
       ['Writes, 50 clients', '11,500/s', '5,000/s', '2.3× etcd'],
       ['Reads, 50 clients', '21,000/s', '6,000/s', '3.5× etcd'],
-      ['Failover after a kill, median of 3 trials', '50 ms', '1,000 ms', '20× faster'],
-      ['Failover after a freeze, median of 3 trials', '300 ms', '200 ms', '1.5× slower'],
+      ['Failover after a kill, 3 trials', '50 ms', '1,000 ms', '20× faster'],
+      ['Failover after a freeze, 3 trials', '300 ms', '200 ms', '1.5× slower'],
     ],
   );
 });
