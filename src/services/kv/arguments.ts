@@ -30,6 +30,35 @@ export function checkOptions<T extends object>(where: string, options: T, names:
   refuseMisspelt(where, options, names);
 }
 
+const CONDITIONAL = 'use atomic with checks: [{ key, revision }]';
+const RANGE = 'use prefix, or after and leave the loop at the last key that you need';
+const EXPIRING = 'use atomic with puts: [{ key, value, ttlMs }]';
+
+/** The options that other stores have in these methods, and the calls that replace them here. */
+const MISPLACED_OPTIONS = {
+  put: { revision: CONDITIONAL },
+  delete: { revision: CONDITIONAL },
+  list: { start: RANGE, end: RANGE },
+  putIf: { ttlMs: EXPIRING },
+  atomic: { ttlMs: EXPIRING },
+};
+
+/** Refuses the unknown options that would change or return the wrong data if they were ignored. */
+export function refuseMisplaced(method: keyof typeof MISPLACED_OPTIONS, options: unknown): void {
+  if (!options) return;
+  for (const [name, advice] of Object.entries(MISPLACED_OPTIONS[method])) {
+    const value = (options as Record<string, unknown>)[name];
+    // A revision of null is a condition too: it requires a missing key.
+    if (value === undefined || (value === null && name !== 'revision')) continue;
+    throw new ConclaveError('USAGE', `${method} has no option '${name}': ${advice}`);
+  }
+}
+
+/** `map` and `forEach` pass an index or a key, and then their collection, as extra arguments. */
+export function isCollection(argument: unknown): boolean {
+  return Symbol.iterator in Object(argument);
+}
+
 /** UTF-8 cannot encode a lone surrogate: distinct keys would collide and values would change. */
 function wellFormed(text: string, hint = ''): string {
   if (text.isWellFormed()) return text;

@@ -40,6 +40,8 @@ import {
   checkedName,
   checkedVersion,
   checkOptions,
+  isCollection,
+  refuseMisplaced,
   ttlMicrosOf,
   type Value,
 } from './arguments.js';
@@ -171,10 +173,14 @@ export class Clerk {
    * @example
    * await clerk.put('cache/x', 'v', { ttlMs: 60_000 });
    */
-  put(key: string, value: Value, options?: PutOptions): Promise<number> {
-    if (options) warnOfUnknownOptions('put', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+  put(key: string, value: Value, options?: PutOptions): Promise<number>;
+  put(key: string, value: Value, options?: PutOptions, collection?: unknown): Promise<number> {
+    if ((typeof options === 'number' || typeof options === 'bigint') && !isCollection(collection)) {
+      const message = 'put takes no number: pass { ttlMs } for a TTL, or use putIf for a version';
+      return this.#Promise.reject(usage(message));
+    }
     const limits = options && { timeoutMs: options.timeoutMs, signal: options.signal };
-    const command = () => this.#putCommand(key, value, options?.ttlMs ?? undefined);
+    const command = () => this.#putCommand(key, value, options);
     return this.#ask('put', key, limits as RequestOptions, 'once', command, this.#versionIn);
   }
 
@@ -205,6 +211,7 @@ export class Clerk {
     options?: RequestOptions,
   ): Promise<PutIfResult> {
     return tryAsync(this.#Promise, () => {
+      refuseMisplaced('putIf', options);
       const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
       const limits = limitsOf('putIf', options, this.#options.timeoutMs);
       const client = this.#router.of(key);
@@ -220,12 +227,14 @@ export class Clerk {
   /** Deletes a key. Resolves with whether it existed. */
   delete(key: string, options?: RequestOptions): Promise<boolean>;
   delete(key: string, options?: RequestOptions, collection?: unknown): Promise<boolean> {
-    // `map` and `forEach` pass an index or a key, and then their collection.
-    if (VERSION_TYPES.has(typeof options) && !(Symbol.iterator in Object(collection))) {
+    if (VERSION_TYPES.has(typeof options) && !isCollection(collection)) {
       const message = 'delete takes no version: for a conditional delete, use atomic';
       return this.#Promise.reject(usage(message));
     }
-    const command = () => encodeDelete(checkedName(key));
+    const command = () => {
+      refuseMisplaced('delete', options);
+      return encodeDelete(checkedName(key));
+    };
     return this.#ask('delete', key, options, 'once', command, decodeDeleted);
   }
 
@@ -269,6 +278,7 @@ export class Clerk {
   atomic(transaction: Transaction, options?: RequestOptions): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('atomic');
+      refuseMisplaced('atomic', options);
       const operation = atomicOperation(transaction);
       const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
       if (operation.puts.length > 0) this.#host.assertCapacity?.();
@@ -290,6 +300,7 @@ export class Clerk {
   ): AsyncIterableIterator<Entry<ReadValue<Bytes>>> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       this.#assertUpgraded('list');
+      refuseMisplaced('list', options);
       checkOptions('list', options, { prefix: 0, after: 0, limit: 0, ...ENTRY_OPTIONS });
       const { prefix = '', limit, bytes, timeoutMs = this.#options.timeoutMs } = options;
       const after = options.after === undefined ? undefined : checkedKey(options.after);
@@ -406,7 +417,10 @@ export class Clerk {
     });
   }
 
-  #putCommand(key: string, value: Value, ttlMs: number | undefined): Uint8Array {
+  #putCommand(key: string, value: Value, options: PutOptions | undefined): Uint8Array {
+    refuseMisplaced('put', options);
+    if (options) warnOfUnknownOptions('put', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+    const ttlMs = options?.ttlMs ?? undefined;
     if (ttlMs === undefined) return encodePut(this.#writable(key), bytesOf(value));
     this.#assertUpgraded('ttlMs');
     const write = { key: checkedKey(this.#writable(key)), value: bytesOf(value) };
