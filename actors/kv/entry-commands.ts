@@ -5,6 +5,7 @@
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import {
+  appended,
   blob,
   count,
   flag,
@@ -59,8 +60,11 @@ export const ENTRY_OPERATION = union('an operation', {
   get: [40, struct({ keys: KEYS })],
   list: [41, struct({ prefix: blob, nextKey: blob, keysMax: u32 })],
   changes: [42, struct({ prefix: blob, position: POSITION })],
-  /** Asks the leader for pushes; see `watch-publisher.ts`. `prefixes` are a `PrefixCover`'s. */
-  subscribe: [43, struct({ address: blob, prefixes: KEYS })],
+  /**
+   * Asks the leader for pushes; see `watch-publisher.ts`. `prefixes` are a `PrefixCover`'s.
+   * `watcherCount` is for metrics, and includes the client's watches that begin with this shard.
+   */
+  subscribe: [43, struct({ address: blob, prefixes: KEYS, watcherCount: appended(u32, 0) })],
 });
 export type EntryOperation = ValueOf<typeof ENTRY_OPERATION>;
 export type OperationOf<Type> = Extract<EntryOperation, { type: Type }>;

@@ -86,8 +86,8 @@ interface Audience {
 /** The subscribers of one shard that have the same prefixes, and thus get the same pushes. */
 interface Topic extends Pick<Push, 'shard' | 'filter' | 'history'> {
   readonly prefixes: readonly string[];
-  /** For each subscriber, the `sentBytes` at which its credit ends, in ascending order. */
-  readonly credits: Map<Address, number>;
+  /** A subscriber's credit ends when `sentBytes` reaches `endBytes`. The earliest is first. */
+  readonly credits: Map<Address, { readonly endBytes: number; readonly watcherCount: number }>;
   sentBytes: number;
   /** Cached until the subscribers change. */
   audience?: Audience | undefined;
@@ -105,6 +105,17 @@ export class WatchPublisher extends LockNotifier {
   #wake = (): void => {};
   #timer: 'off' | 'set' | 'fired' = 'off';
   #heartbeatCount = 0;
+
+  /** The watches that the subscribers have reported. */
+  get watcherCount(): number {
+    let count = 0;
+    for (const topics of this.#topics.values()) {
+      for (const { credits } of topics.values()) {
+        for (const { watcherCount } of credits.values()) count += watcherCount;
+      }
+    }
+    return count;
+  }
 
   /** For `KvMachineOptions.observer`. */
   observerOf(shard: number): ShardObserver {
@@ -151,7 +162,7 @@ export class WatchPublisher extends LockNotifier {
 
   /** Replaces the client's subscription to the shard. */
   #subscribe(shard: number, request: OperationOf<'subscribe'>, progress: Progress): void {
-    const { address, prefixes } = request;
+    const { address, prefixes, watcherCount } = request;
     if (!this.isEnabled) return;
     const topics = getOrAdd(this.#topics, shard, () => new Map());
     const filter = filterOf(prefixes);
@@ -163,7 +174,7 @@ export class WatchPublisher extends LockNotifier {
       const next = { ...progress, after: progress.revision, records: undefined };
       return { shard, filter, prefixes, credits: new Map(), sentBytes: 0, ...next };
     });
-    topic.credits.set(address, topic.sentBytes + CREDIT_BYTES());
+    topic.credits.set(address, { endBytes: topic.sentBytes + CREDIT_BYTES(), watcherCount });
     topic.audience = undefined;
     if (this.#timer !== 'set') this.#wake();
   }
@@ -226,7 +237,7 @@ function takePush(topic: Topic, { isLast }: Pick<Push, 'isLast'>): Push {
   topic.after = revision;
   topic.records = undefined;
   topic.sentBytes += records.length;
-  for (const [address, endBytes] of credits) {
+  for (const [address, { endBytes }] of credits) {
     if (endBytes > topic.sentBytes) break;
     credits.delete(address);
     topic.audience = undefined;

@@ -75,6 +75,14 @@ export function portOf(server: Server): number {
   return (server.address() as AddressInfo).port;
 }
 
+/** Returns a port that is free now, for a server that must know its port before it listens. */
+export async function freePort(host: string): Promise<number> {
+  const server = await listening(createServer(), host, 0);
+  const port = portOf(server);
+  await new Promise((resolve) => server.close(resolve));
+  return port;
+}
+
 function listening(server: Server, host: string, port: number): Promise<Server> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);

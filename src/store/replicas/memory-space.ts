@@ -30,6 +30,8 @@ export interface ReplicaMemory {
   readonly heapLimitBytes: number;
   /** The fsync latency of the replica's log, which is sent in the same report. */
   readonly syncMicros?: Micros;
+  /** In a key/value store: the watches that the replica serves as the leader. */
+  readonly watcherCount?: number | undefined;
 }
 
 /** The reports of a group's replicas, including dead ones. Undefined: no report has arrived. */

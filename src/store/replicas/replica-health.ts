@@ -314,6 +314,7 @@ export class ReplicaHealth implements ObservedStore {
           ? up.some((node) => this.#local.get(node)?.stats.get('hasLeader') === 1)
           : nodes.some((node) => this.#leaders.has(node) && !this.#replicas.isDead(node));
       if (here.length > 0) add('has_leader', hasLeader, { group });
+      collectKeys(add, this.#replicas.capacity, { group, nodes: up });
     }
     const { space, disk } = this.#replicas.capacity ?? {};
     add('memory_used_bytes', space?.usedBytes);
@@ -366,4 +367,16 @@ function collectProgress(
   add('replica_applied_index', appliedIndex, labels);
   add('replica_lag_entries', lag, labels);
   add('replica_log_bytes', stats.get('logBytes'), labels);
+}
+
+/** Only the replicas of a key/value store report watchers, and only those have these samples. */
+function collectKeys(
+  add: AddSample,
+  capacity: CapacityMonitor | undefined,
+  { group, nodes }: { readonly group: number; readonly nodes: readonly string[] },
+): void {
+  const counts = nodes.flatMap((node) => capacity?.memoryOf([node])?.watcherCount ?? []);
+  if (counts.length === 0) return;
+  add('keys', capacity?.memoryOf(nodes)?.keys, { group });
+  add('watchers', Math.max(...counts), { group });
 }

@@ -23,6 +23,8 @@ export const METRICS = {
   commands_total: ['counter', 'command', "Redis commands, or the library's reads and writes."],
   command_errors_total: ['counter', 'code', 'Error replies, or failed requests of the library.'],
   connected_clients: ['gauge', '', 'Open Redis connections.'],
+  keys: ['gauge', 'group', 'The keys of a key/value store, as a local replica has them.'],
+  watchers: ['gauge', 'group', 'Open watches that a local leader serves. Each counts once.'],
   memory_used_bytes: ['gauge', '', 'The data in all local replicas.'],
   memory_limit_bytes: ['gauge', '', 'The size at which writes that add data are refused.'],
   heap_used_bytes: ['gauge', '', "The fullest replica's live JavaScript heap."],

@@ -20,7 +20,14 @@ const GRAMMAR = {
     ['list', ['[prefix]']],
     ['watch', ['[prefix]']],
   ]),
-  verbs: { ttl: 'put', after: 'list', limit: 'list', cursor: 'watch' },
+  verbs: {
+    ttl: 'put',
+    ifMissing: 'put',
+    revision: 'put',
+    after: 'list',
+    limit: 'list',
+    cursor: 'watch',
+  },
 };
 
 type RunVerb = (clerk: Clerk, key: string, invocation: KvInvocation) => Promise<ExitCode>;
@@ -39,12 +46,21 @@ const VERBS: Readonly<Record<string, RunVerb>> = {
     return found === null ? 1 : 0;
   },
 
-  async put(clerk, key, { operands, values: { ttl }, output, signal }) {
+  async put(clerk, key, { operands, values: { ttl, ifMissing, revision }, output, signal }) {
     const value = operands[2] ?? (await readValue(signal));
-    const version = await clerk.put(key, value, { signal, ...(ttl && { ttlMs: ttl }) });
-    output.report({ key, version });
-    output.narrate('OK');
-    return 0;
+    const expiry = ttl === undefined ? {} : { ttlMs: ttl };
+    if (!ifMissing && revision === undefined) {
+      output.report({ key, version: await clerk.put(key, value, { signal, ...expiry }) });
+      output.narrate('OK');
+      return 0;
+    }
+    const checks = [{ key, revision: revision ?? null }];
+    const { ok } = await clerk.atomic({ checks, puts: [{ key, value, ...expiry }] }, { signal });
+    output.report({ key, ok });
+    const problem = ifMissing ? 'exists' : `does not have revision ${revision}`;
+    if (ok) output.narrate('OK');
+    else output.note(`nothing was written, because the key '${key}' ${problem}`);
+    return ok ? 0 : 1;
   },
 
   async delete(clerk, key, { output, signal }) {
@@ -56,12 +72,12 @@ const VERBS: Readonly<Record<string, RunVerb>> = {
 
   async list(clerk, prefix, { values: { after, limit }, output, signal }) {
     const range = { prefix, ...(after !== undefined && { after }), ...(limit && { limit }) };
-    const entries: object[] = [];
     for await (const entry of clerk.list({ ...range, bytes: true, signal })) {
-      if (output.settings.json) entries.push(documentOf(entry));
+      if (output.settings.json) output.reportItem('entries', documentOf(entry));
       else output.print(lineOf(entry.key, entry.value));
+      await output.drain(signal);
     }
-    output.report({ entries });
+    output.endList('entries');
     return 0;
   },
 
@@ -85,6 +101,9 @@ export async function runKv(invocation: KvInvocation): Promise<ExitCode> {
   const [verb = '', key = ''] = operands;
   output.isJsonLines = verb === 'watch';
   checkUsage(invocation, GRAMMAR);
+  if (values.ifMissing && values.revision !== undefined) {
+    throw usage('--if-missing and --revision cannot be combined; pass only one of them');
+  }
   // Node.js has already replaced the invalid bytes of an argument with this character.
   if (verb === 'put' && operands.some((it) => it.includes('\ufffd'))) {
     throw usage('arguments must be UTF-8 without U+FFFD: pass a binary value on standard input');

@@ -92,6 +92,38 @@ export function decimal<T extends number | undefined = undefined>(
 }
 
 const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)$/;
+const UNIT_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** A duration in whole milliseconds, or with a unit, as in `500ms`, `60s`, `5m`, `2h` or `1d`. */
+export function milliseconds<T extends number | undefined = undefined>(
+  flags: string,
+  options: NumberOptions<T>,
+): OptionSpec<number | T> {
+  const wanted = { noun: 'a whole number of milliseconds', example: DURATION_EXAMPLE };
+  return numeric(flags, options, wanted, (text) => {
+    const value = durationMsIn(text, 'ms');
+    return Number.isInteger(value) ? value : Number.NaN;
+  });
+}
+
+/** A duration in seconds, or with a unit as for `milliseconds`. */
+export function seconds<T extends number | undefined = undefined>(
+  flags: string,
+  options: NumberOptions<T>,
+): OptionSpec<number | T> {
+  const wanted = { noun: 'a number of seconds', example: DURATION_EXAMPLE };
+  return numeric(flags, options, wanted, (text) => durationMsIn(text, 's') / 1000);
+}
+
+const DURATION_EXAMPLE = ', or such a duration with a unit: ms, s, m, h or d';
+
+function durationMsIn(text: string, defaultUnit: keyof typeof UNIT_MS): number {
+  const [, digits = '', unit = defaultUnit] = /^(.*?)(ms|[smhd])?$/.exec(text) ?? [];
+  const durationMs = Number(DECIMAL.exec(digits)?.[0]) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  // In floating point, 1.1 hours are not a whole number of milliseconds.
+  return Number(durationMs.toFixed(6));
+}
+
 const UNITS: Readonly<Record<string, number>> = { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 /** A size in bytes; a suffix K, M or G (also KiB, MB, …) multiplies by 1024, 1024², 1024³. */

@@ -2,6 +2,7 @@
  * The output of a command. Results go to standard output, as text or, with `--json`, as exactly one
  * JSON document. Logs, progress and errors go to standard error.
  */
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { type Colours, coloursFor } from './colours.js';
@@ -43,6 +44,8 @@ export class Output {
   readonly #errorColours: Colours;
   #progress: Progress | undefined;
   #redirection: LogRedirection | undefined;
+  /** Whether `reportItem` has started the `--json` document, and its list is still open. */
+  #isListOpen = false;
   /** The streams that carry an output file, and must carry no messages. */
   readonly #reserved = new Set<NodeJS.WriteStream>();
 
@@ -102,8 +105,31 @@ export class Output {
 
   /** Prints the `--json` document. Does nothing without `--json`. See also `isJsonLines`. */
   report(document: unknown): void {
-    const indent = this.isJsonLines ? 0 : 2;
-    if (this.settings.json) this.write(`${JSON.stringify(document, null, indent)}\n`);
+    if (!this.settings.json) return;
+    const text = JSON.stringify(document, null, this.isJsonLines ? 0 : 2);
+    // An error that interrupts a list becomes a second field of the list's document.
+    this.write(this.#isListOpen ? `\n  ],${text.slice(1)}\n` : `${text}\n`);
+    this.#isListOpen = false;
+  }
+
+  /** Streams one item of the document `{ [name]: [...items] }`, for a list of any length. */
+  reportItem(name: string, item: unknown): void {
+    const before = this.#isListOpen ? ',' : `{\n  "${name}": [`;
+    this.#isListOpen = true;
+    this.write(before + `\n${JSON.stringify(item, null, 2)}`.replaceAll('\n', '\n    '));
+  }
+
+  /** Ends the document of `reportItem`, or prints it with an empty list. */
+  endList(name: string): void {
+    if (this.#isListOpen) this.write('\n  ]\n}\n');
+    else this.report({ [name]: [] });
+    this.#isListOpen = false;
+  }
+
+  /** Applies backpressure: waits while the reader of standard output is behind. */
+  async drain(signal: AbortSignal): Promise<void> {
+    const { stdout } = this.#streams;
+    if (stdout.writableNeedDrain) await once(stdout, 'drain', { signal });
   }
 
   /** Writes preformatted text, JSON or bytes to standard output unchanged. */

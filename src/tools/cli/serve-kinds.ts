@@ -1,10 +1,14 @@
 /** Starts each kind of `conclave serve`: Redis, `--store` or `--durable`. */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join as joinPath } from 'node:path';
 import { CLIENTS } from '../../../actors/client-address.js';
 import { PEER_PORT } from '../../runtime/gateway/place.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
+import { removeTree } from '../../runtime/storage/held-files.js';
 import { hostAndPort } from '../../runtime/support/addresses.js';
 import { usage } from '../../runtime/support/errors.js';
-import { assertFree } from '../../runtime/support/listening.js';
+import { assertFree, freePort } from '../../runtime/support/listening.js';
 import { instanceMetrics, METRICS_TIMEOUT_MS } from '../../services/durable/api/durable-metrics.js';
 import { shardReaderOf } from '../../services/durable/api/shard-reader.js';
 import { DURABLE_CONTENT } from '../../services/durable/durable-content.js';
@@ -39,10 +43,11 @@ export interface RunningServer {
   /** Aborted if the front end's thread fails and will not be restarted. */
   readonly failure?: AbortSignal;
   exhibit(): Shown;
+  /** Deletes the server's temporary files. Call it after the store has closed. */
+  cleanUp?(): void;
 }
 
 const REDIS_ONLY = [
-  'memory',
   'passwordFile',
   'tls',
   'tlsCert',
@@ -56,7 +61,14 @@ const REDIS_ONLY = [
 
 /** Throws `USAGE` for flags that would have no effect on the chosen kind of server. */
 export function serverKindOf(values: ServeInvocation['values']): ServerKind {
-  if (!values.store && !values.durable) return 'redis';
+  const isRedis = !values.store && !values.durable;
+  if (values.peerPort === 0 && (isRedis || !values.memory)) {
+    throw usage('--peer-port 0 needs --memory with --store or --durable; otherwise choose a port');
+  }
+  if (isRedis) return 'redis';
+  if (values.memory && values.join !== undefined) {
+    throw usage('--memory cannot be combined with --join: a cluster member must keep its data');
+  }
   if (values.store && values.durable) {
     throw usage('--store and --durable cannot be combined; run a server for each');
   }
@@ -76,7 +88,25 @@ export function serverKindOf(values: ServeInvocation['values']): ServerKind {
 }
 
 export function startKind(kind: ServerKind, options: RedisServerOptions): Promise<RunningServer> {
-  return kind === 'redis' ? startRedis(options) : startOnPeerPort(kind, options);
+  if (kind === 'redis') return startRedis(options);
+  return options.memory ? startTemporary(kind, options) : startOnPeerPort(kind, options);
+}
+
+/** A cluster member needs a data directory, so `--memory` gives it one that is deleted at exit. */
+async function startTemporary(
+  kind: keyof typeof CONTENTS,
+  options: RedisServerOptions,
+): Promise<RunningServer> {
+  const peerPort = options.peerPort === 0 ? { peerPort: await freePort('127.0.0.1') } : {};
+  const dataDir = mkdtempSync(joinPath(tmpdir(), 'conclave-memory-'));
+  const cleanUp = (): void => removeTree(dataDir);
+  try {
+    const storage = { memory: false, dataDir, fsync: true };
+    return { ...(await startOnPeerPort(kind, { ...options, ...peerPort, ...storage })), cleanUp };
+  } catch (error) {
+    cleanUp();
+    throw error;
+  }
 }
 
 async function startRedis(options: RedisServerOptions): Promise<RunningServer> {

@@ -5,6 +5,7 @@ import {
   bytes,
   choiceOfTwo,
   integer,
+  milliseconds,
   type OptionSpec,
   oneOf,
   port,
@@ -121,7 +122,7 @@ export const serveOptions = {
     text: 'comma-separated master names that SENTINEL MASTERS lists, for redis-py',
     shown: 'conclave,mymaster',
   }),
-  balance: integer('--balance <ms>', {
+  balance: milliseconds('--balance <ms>', {
     text: 'measure load and move busy shards at this interval',
     min: 100,
     max: 3_600_000,
@@ -142,7 +143,6 @@ export const serveOptions = {
   }),
   peerPort: port('--peer-port <port>', {
     text: 'the port for other servers, and for the clients of --store and --durable',
-    min: 1,
     shown: '6370',
   }),
   name: text('--name <name>', {
@@ -153,13 +153,13 @@ export const serveOptions = {
     text: 'the HOST[:PORT] at which other servers reach this one',
     shown: 'its entry in --join, or the host name',
   }),
-  election: integer('--election <ms>', {
+  election: milliseconds('--election <ms>', {
     text: 'election timeout; followers wait between this value and twice it',
     min: 50,
     max: 60_000,
     shown: '300; with --join, adaptive up to 600',
   }),
-  heartbeat: integer('--heartbeat <ms>', {
+  heartbeat: milliseconds('--heartbeat <ms>', {
     text: 'the interval between heartbeats from a leader',
     min: 5,
     max: 20_000,

@@ -62,7 +62,9 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
     throw error;
   } finally {
     await opening.then((page) => page?.close()).catch(() => {});
-    await Promise.resolve(server?.store.close()).finally(() => telemetry.close());
+    await Promise.resolve(server?.store.close())
+      .finally(() => server?.cleanUp?.())
+      .finally(() => telemetry.close());
   }
 }
 

@@ -1,3 +1,5 @@
+import { PassThrough } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
 import { ConclaveError } from '../../../src/runtime/support/errors.js';
 import { coloursFor, wantsColour } from '../../../src/tools/cli/colours.js';
@@ -9,9 +11,12 @@ import {
   choiceOfTwo,
   decimal,
   integer,
+  milliseconds,
   oneOf,
+  seconds,
   toggle,
 } from '../../../src/tools/cli/options.js';
+import { Output } from '../../../src/tools/cli/output.js';
 import { asksForJson, parseCommandLine } from '../../../src/tools/cli/program.js';
 import { progressLine } from '../../../src/tools/cli/progress.js';
 import {
@@ -104,6 +109,42 @@ test('command line: sizes are bytes, or have a suffix of 1024, 1024² or 1024³'
     t.match(refusalOf(`weigh a --size ${text.replace(' ', '_')}`), /from 1 to 1024G/, text);
   }
   t.end();
+});
+
+test('command line: a duration may have a unit, and every flag for one accepts it', (t) => {
+  const range = { text: '', min: 1, max: 1e9 };
+  const parse = (text: string) => milliseconds('--ttl <ms>', range).parse?.(text, undefined);
+  const texts = ['60', '60ms', '60s', '1.5m', '1.1h', '1d'];
+  t.same(texts.map(parse), [60, 60, 60_000, 90_000, 3_960_000, 86_400_000]);
+  for (const text of ['', 's', '1.5', '0s', '-1s', '12d', '1w', '1 s', '1e3']) {
+    t.throws(() => parse(text), /from 1 to 1000000000, or such a duration with a unit/, text);
+  }
+  const { parse: parseSeconds } = seconds('--duration <seconds>', range);
+  t.same([parseSeconds?.('1.5', undefined), parseSeconds?.('2m', undefined)], [1.5, 120]);
+  for (const { flags, parse } of COMMANDS.flatMap(({ options }) => Object.values(options))) {
+    if (/<ms>/.test(flags.join())) t.equal(parse?.('1s', undefined), 1000, flags.join());
+  }
+  t.end();
+});
+
+test('output: a list is streamed as one JSON document, also if it is empty or fails', async (t) => {
+  const stdout = new PassThrough({ encoding: 'utf8', highWaterMark: 1 });
+  const streams = { stdout, stderr: new PassThrough(), env: {} };
+  const settings = { json: true, quiet: false, verbose: false, plain: true };
+  const output = new Output(streams as never, settings);
+  let text = '';
+  output.reportItem('items', { a: 'x\ny' });
+  const drained = output.drain(new AbortController().signal).then(() => text);
+  await setImmediate();
+  stdout.on('data', (chunk) => (text += chunk));
+  t.match(await drained, /"a": "x/, 'the writer waits for the reader');
+  output.fail(new ConclaveError('TIMEOUT', 'late'));
+  await setImmediate();
+  t.same(JSON.parse(text), { items: [{ a: 'x\ny' }], error: { code: 'TIMEOUT', message: 'late' } });
+  text = '';
+  output.endList('items');
+  await setImmediate();
+  t.same(JSON.parse(text), { items: [] });
 });
 
 test('command line: a bad value names the option and what it accepts', (t) => {

@@ -37,6 +37,16 @@ test('kv: every verb works on serve --store, as text and as JSON', async (t) => 
   t.has(await kv('list a/'), { stdout: 'a/1\tgröße\na/2\t"two\\nlines"\n' });
   t.same(await json('list --after a/1 --limit 1'), { entries: [await clerk.getEntry('a/2')] });
 
+  const entries = await Promise.all(['a/1', 'a/2'].map((key) => clerk.getEntry(key)));
+  t.has(await kv('list a/ --json'), { stdout: `${JSON.stringify({ entries }, null, 2)}\n` });
+
+  t.has(await kv('put c one --if-missing --ttl 1h'), { code: 0, stdout: 'OK\n' });
+  t.match(await kv('put c two --if-missing'), { code: 1, stdout: '', stderr: /'c' exists/ });
+  const update = `--revision ${(await clerk.getEntry('c'))?.revision}`;
+  t.same(await json(`put c three ${update}`), { key: 'c', ok: true });
+  t.match(await kv(`put c four ${update}`), { code: 1, stderr: /does not have revision/ });
+  t.equal(await clerk.get('c'), 'three');
+
   const first = await watchUntil(/synced/, 'watch a/1 --json');
   const [put, synced] = first.stdout.split('\n', 2).map((it) => JSON.parse(it));
   t.has(put, { type: 'put', ...(await clerk.getEntry('a/1')) });
@@ -55,6 +65,8 @@ test('kv: wrong usage and a missing server are explained', async (t) => {
     ['delete a b', /kv delete <key>/],
     ['delete a --limit 1', /--limit applies only to 'list'/],
     ['put k \ufffd', /pass a binary value on standard input/],
+    ['delete k --if-missing', /--if-missing applies only to 'put'/],
+    ['put k v --if-missing --revision 1', /cannot be combined/],
     ['get k', /'conclave serve --store' starts a server/],
   ] as const) {
     await t.rejects(runHere(['kv', ...line.split(' '), '--servers', servers]), message);

@@ -150,7 +150,7 @@ test('sim: bad options are refused before anything runs', async (t) => {
     ['--bug a --zoo b', /--zoo is an alias of --bug/],
     ['--seeds 1..2 --trace x', /--trace needs one seed/],
     ['--nodes 0', /--nodes must be a whole number from 1 to 64, not '0'/],
-    ['--duration -1', /--duration must be a number from 0 to 86400, not '-1'/],
+    ['--duration -1', /--duration must be a number of seconds from 0 to 86400, .* not '-1'/],
   ];
   for (const [words, message] of cases) {
     await t.rejects(runHere(['sim', ...words.split(' ')]), { code: 'USAGE', message }, words);

@@ -48,6 +48,8 @@ type ChangesCallback = (result: TextPage | ConclaveError) => void;
 export interface Subscriber {
   readonly shard: number;
   readonly prefix: string;
+  /** The shard's index among those of the watch. Metrics count a watch at index 0. */
+  readonly index: number;
   /** `page` has every change of the prefix that is above `after`, and may have others. */
   pushed(after: number, page: TextPage): void;
 }
@@ -61,6 +63,9 @@ interface Subscription {
   /** Set while a request is scheduled or in flight. */
   cancel: (() => void) | undefined;
   silentTicks: number;
+  /** The number of subscribers with index 0, now and in the last request. */
+  watcherCount: number;
+  reportedCount: number;
   /** The bytes that were pushed since the last request. */
   pushedBytes: number;
   /** The revision of the last push. A heartbeat that repeats it is of no use to watchers. */
@@ -100,10 +105,13 @@ export class WatchHub {
       filter: undefined,
       cancel: undefined,
       silentTicks: 0,
+      watcherCount: 0,
+      reportedCount: 0,
       pushedBytes: 0,
       revision: 0,
     }));
     subscription.subscribers.add(subscriber);
+    if (subscriber.index === 0) subscription.watcherCount++;
     if (isCovered(prefix, subscription.prefixes)) return;
     subscription.filter = undefined;
     this.#renew(subscription);
@@ -112,7 +120,9 @@ export class WatchHub {
   /** The leader is not notified. Its subscription ends when the hub does not renew it. */
   remove(subscriber: Subscriber): void {
     const subscription = this.#subscriptions.get(subscriber.shard);
-    if (!subscription?.subscribers.delete(subscriber) || subscription.subscribers.size > 0) return;
+    if (!subscription?.subscribers.delete(subscriber)) return;
+    if (subscriber.index === 0) subscription.watcherCount--;
+    if (subscription.subscribers.size > 0) return;
     subscription.cancel?.();
     this.#subscriptions.delete(subscriber.shard);
     if (this.#subscriptions.size > 0) return;
@@ -165,7 +175,8 @@ export class WatchHub {
 
   #tick(): void {
     for (const subscription of this.#subscriptions.values()) {
-      if (++subscription.silentTicks >= SILENT_TICKS) this.#renew(subscription);
+      const isMiscounted = subscription.watcherCount !== subscription.reportedCount;
+      if (++subscription.silentTicks >= SILENT_TICKS || isMiscounted) this.#renew(subscription);
     }
   }
 
@@ -190,7 +201,9 @@ export class WatchHub {
     subscription.prefixes = prefixes;
     subscription.filter = filterOf(prefixes);
     subscription.pushedBytes = 0;
-    const query = { type: 'subscribe', address: this.#address, prefixes } as const;
+    const { watcherCount } = subscription;
+    subscription.reportedCount = watcherCount;
+    const query = { type: 'subscribe', address: this.#address, prefixes, watcherCount } as const;
     subscription.cancel = queryPage(this, subscription.shard, query, (page) => {
       subscription.cancel = undefined;
       subscription.silentTicks = 0;

@@ -44,8 +44,6 @@ const CHANGE_BYTES = 200;
 
 /** The watcher's state for one shard. */
 interface Feed extends Subscriber {
-  /** The shard's index in the cursor. */
-  readonly index: number;
   /** `behind`: the feed needs a query, and waits for space in the buffer. */
   stage: 'behind' | 'fetching' | 'following' | 'closed';
   /** The highest revision among the pushes that were not used since the last query began. */

@@ -75,9 +75,10 @@ export function contentReplica<S extends Publisher | undefined = undefined>(
     const { sessionTtlMicros } = rsm;
     return workingReplicaBinding(input, ({ thread }, probe) => {
       const publisher = newPublisher();
+      const watcherCount = (): number | undefined => publisher?.watcherCount;
       if (gid === undefined) {
         const work = publisher && { work: new PublishingWork(undefined, publisher) };
-        return { machine: createOne(0, 1, publisher), selfCheck, ...work };
+        return { machine: createOne(0, 1, publisher), selfCheck, watcherCount, ...work };
       }
       const create = (shard: Shard): StateMachine => createOne(shard, shards, publisher);
       const clusterVersion = thread?.clusterVersion;
@@ -91,6 +92,7 @@ export function contentReplica<S extends Publisher | undefined = undefined>(
       return {
         machine,
         selfCheck,
+        watcherCount,
         work: publisher === undefined ? work : new PublishingWork(work, publisher),
       };
     });

@@ -7,7 +7,6 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { type MessagePort, resourceLimits, threadId } from 'node:worker_threads';
-import type { Micros } from '../../../../actors/ports.js';
 import type { Replicated } from '../../../../actors/rsm/replicated.js';
 import type { MemoryUse } from '../../../../actors/rsm/state-machine.js';
 import { clearTimeout, performance, setTimeout } from '../../../runtime/support/timers.js';
@@ -65,9 +64,12 @@ class Heap {
 
 let threadHeap: Heap | undefined;
 
+/** The fields of a report that do not describe memory. */
+type OtherFields = Pick<ReplicaMemory, 'syncMicros' | 'watcherCount'>;
+
 export class MemoryGauge {
   readonly #replicated: Replicated;
-  readonly #syncMicros: () => Micros;
+  readonly #otherFields: () => OtherFields;
   readonly #heap: Heap;
   readonly #heapLimitBytes = heapLimitBytes();
   #watchers: MessagePort[] = [];
@@ -78,9 +80,9 @@ export class MemoryGauge {
   /** Reports the last small change before the replica falls asleep and takes no more turns. */
   #reportTimer: NodeJS.Timeout | undefined;
 
-  constructor(replicated: Replicated, syncMicros: () => Micros) {
+  constructor(replicated: Replicated, otherFields: () => OtherFields) {
     this.#replicated = replicated;
-    this.#syncMicros = syncMicros;
+    this.#otherFields = otherFields;
     threadHeap ??= new Heap();
     this.#heap = threadHeap;
     this.#heap.update(this, 0);
@@ -139,7 +141,7 @@ export class MemoryGauge {
       keyBytes: heapBytes,
       ...this.#heap.report(),
       heapLimitBytes: this.#heapLimitBytes,
-      syncMicros: this.#syncMicros(),
+      ...this.#otherFields(),
     };
     for (const port of this.#watchers) port.postMessage(memory);
   }

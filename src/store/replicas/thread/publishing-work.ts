@@ -5,6 +5,8 @@ import type { LeaderWork } from '../../../../actors/rsm/leader-work.js';
 export interface Publisher {
   /** If present, a sharded group replaces this with its own function. */
   servesShard?: (shard: number) => boolean;
+  /** The number of watches that the publisher serves, if its content has watches. */
+  readonly watcherCount?: number;
   /** See `LeaderWork`, as for `drive`. */
   begin(router: RouterPort, wake: () => void): void;
   drive?(timers: TimersPort): void;

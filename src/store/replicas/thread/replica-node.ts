@@ -32,6 +32,8 @@ export interface ReplicaParts {
   readonly work?: LeaderWork;
   /** Answers `SELF_CHECK` with plain data, once all committed entries have been applied. */
   readonly selfCheck?: (() => unknown) | undefined;
+  /** See `ReplicaMemory.watcherCount`. */
+  readonly watcherCount?: () => number | undefined;
 }
 
 /** The binding of a replica. Each incarnation gets a new state machine. */
@@ -60,7 +62,7 @@ export function workingReplicaBinding(
         appliedIndex: () => replicated.lastApplied,
         logBytes: () => log.sizeBytes,
       });
-      const { machine, selfCheck, ...work } = create(context, probe);
+      const { machine, selfCheck, watcherCount, ...work } = create(context, probe);
       context.thread?.onShow(() => machine.show?.());
       const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);
@@ -83,7 +85,10 @@ export function workingReplicaBinding(
         yieldsAtStartup: beginTogether && context.incarnation === 1,
       };
       const service = new Rsm(replicated, rsm, host, { pace });
-      const gauge = new MemoryGauge(replicated, () => context.thread?.syncMicros() ?? 0);
+      const gauge = new MemoryGauge(replicated, () => ({
+        syncMicros: context.thread?.syncMicros() ?? 0,
+        watcherCount: watcherCount?.(),
+      }));
       context.onStop(() => {
         clockWatch?.close();
         gauge.close();

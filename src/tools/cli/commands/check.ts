@@ -1,6 +1,6 @@
 /** `conclave check`: checks a history for linearizability. */
 import type { CommandHelp, Invocation } from '../command.js';
-import { integer, oneOf, text, type ValuesOf } from '../options.js';
+import { milliseconds, oneOf, text, type ValuesOf } from '../options.js';
 
 const options = {
   model: oneOf('--model <name>', {
@@ -13,7 +13,7 @@ const options = {
     shown: 'null',
     mayBeEmpty: true,
   }),
-  timeoutMs: integer('--timeout <ms>', {
+  timeoutMs: milliseconds('--timeout <ms>', {
     text: 'time limit for the check in milliseconds',
     min: 1,
     max: 86_400_000,

@@ -1,7 +1,7 @@
 /** `conclave instances`: inspects and repairs the durable statecharts of a running service. */
 import { clientOptions } from '../client-options.js';
 import type { CommandHelp, Invocation } from '../command.js';
-import { integer, oneOf, parsed, text, toggle, type ValuesOf } from '../options.js';
+import { integer, milliseconds, oneOf, parsed, text, toggle, type ValuesOf } from '../options.js';
 
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
 
@@ -42,7 +42,7 @@ const options = {
   cursor: text('--cursor <cursor>', { text: 'list: continue an earlier list' }),
   idempotencyKey: text('--idempotency-key <key>', { text: 'send: makes it safe to repeat' }),
   strict: toggle('--strict', 'send: fail if the event takes no transition'),
-  timeoutMs: integer('--timeout <ms>', {
+  timeoutMs: milliseconds('--timeout <ms>', {
     text: 'how long to wait for the store, and for a worker',
     min: 1,
     max: 3_600_000,

@@ -4,6 +4,7 @@ import {
   bytes,
   choiceOfTwo,
   integer,
+  milliseconds,
   oneOf,
   text,
   texts,
@@ -25,7 +26,7 @@ const options = {
     max: 64,
     shown: 'one per core',
   }),
-  taskTimeoutMs: integer('--task-timeout <ms>', {
+  taskTimeoutMs: milliseconds('--task-timeout <ms>', {
     text: 'milliseconds without progress before a task also goes to a second worker',
     min: 10,
     max: 86_400_000,

@@ -18,6 +18,8 @@ export const serve = {
       "their code. --port then serves only 'conclave admin', for this OS user on this machine. " +
       'The server prints: ready store=HOST:PORT admin=HOST:PORT, or durable= instead of store=. ' +
       'Its visualizer starts only with --http-port, --http-socket or --allow-faults.',
+    'With --store or --durable, --memory uses a temporary directory, which the server deletes ' +
+      'when it stops. --peer-port 0 then picks a free port.',
     'Options on the command line override those in the --config file.',
   ],
   examples: [
@@ -29,6 +31,7 @@ export const serve = {
     { line: 'serve --store', does: "a key/value store; try it with 'conclave kv'" },
     { line: 'serve --durable', does: 'store durable statecharts; clients connect to port 6370' },
     { line: 'serve --memory --port 0', does: 'for tests: any free port, no files' },
+    { line: 'serve --store --memory --port 0 --peer-port 0', does: 'the same for --store' },
     { line: 'serve --cluster --port 7000', does: 'Redis Cluster mode, on ports 7000 and 7001' },
     {
       line: 'serve --host 0.0.0.0 --password-file secret.txt --tls --certs certs',

@@ -2,10 +2,10 @@
 import { parseKeep } from '../../sim/choices.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import {
-  decimal,
   integer,
   type OptionSpec,
   parsed,
+  seconds,
   text,
   toggle,
   type ValueOptions,
@@ -68,7 +68,7 @@ const options = {
     max: 64,
     shown: '5; for raft, 1 to 7 depending on the seed',
   }),
-  durationSeconds: decimal('--duration <seconds>', {
+  durationSeconds: seconds('--duration <seconds>', {
     text: 'simulated seconds of faults before the recovery phase',
     min: 0,
     max: 86_400,
