@@ -30,6 +30,7 @@ export type {
   Change,
   Clerk,
   ConnectOptions,
+  ContactOptions,
   Entry,
   EntryOptions,
   KeepAliveOptions,

@@ -47,6 +47,7 @@ import {
 } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { Election } from './election.js';
+import { type MonitorOptions, ON_SILENCE } from './entries/contact-monitor.js';
 import { textOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing, type ReadValue } from './entries/listing.js';
 import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
@@ -67,6 +68,7 @@ import {
 /** `delete` refuses a second argument of these types, which the caller may mean as a version. */
 const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
+const WATCH_OPTIONS = { prefix: 0, cursor: 0, bytes: 0, contactTimeoutMs: 0, signal: 0 };
 const APPEND_REFUSED =
   `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
   'not be read from every server; continue under another key';
@@ -312,7 +314,7 @@ export class Clerk {
   /**
    * Yields the current entries as puts, then `synced`, and then every change, once and in order for
    * each shard. With a cursor, the missed changes replace the entries. Rejects with
-   * `CURSOR_EXPIRED` if those are lost, and with `INTERRUPTED` or `CLOSED`.
+   * `CURSOR_EXPIRED` if those are lost, and with `UNREACHABLE`, `INTERRUPTED` or `CLOSED`.
    *
    * @example
    * for await (const change of clerk.watch({ prefix: 'services/' })) {
@@ -323,9 +325,10 @@ export class Clerk {
     options: WatchOptions<Bytes> = {},
   ): AsyncIterableIterator<Change<ReadValue<Bytes>>> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
-      checkOptions('watch', options, { prefix: 0, cursor: 0, bytes: 0, signal: 0 });
-      const { prefix = '', cursor, bytes } = options;
-      return this.#watch({ prefix: checkedKey(prefix), cursor, bytes }, onReady);
+      checkOptions('watch', options, WATCH_OPTIONS);
+      const { prefix = '', cursor, bytes, contactTimeoutMs } = options;
+      const contact = { contactTimeoutMs, [ON_SILENCE]: (options as MonitorOptions)[ON_SILENCE] };
+      return this.#watch({ prefix: checkedKey(prefix), cursor, bytes, ...contact }, onReady);
     });
   }
 

@@ -11,6 +11,7 @@ import type { EventLoop } from '../../runtime/support/event-loop.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type AsyncBody, awaited, runAsync, tryAsync } from '../../runtime/support/promises.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
+import type { ContactOptions } from './entries/contact-monitor.js';
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
 import { msToRenewal, Renewer } from './entries/renewer.js';
@@ -106,11 +107,14 @@ export class Election {
    * @example
    * for await (const leader of clerk.election('scheduler').watch()) console.log(leader?.value);
    */
-  watch(options?: Abortable): AsyncIterableIterator<Leader | null> & AsyncDisposable {
+  watch(
+    options?: Abortable & ContactOptions,
+  ): AsyncIterableIterator<Leader | null> & AsyncDisposable {
     return new SourceIterator(this.#context.client, signalOf(options), (onReady) => {
-      refuseMisspelt('watch', options, { signal: true });
+      refuseMisspelt('watch', options, { contactTimeoutMs: true, signal: true });
+      const contactTimeoutMs = options?.contactTimeoutMs;
       const prefix = lockKey(byteStringOf(this.#lock.name));
-      return leadersOf(this.#context.watch({ prefix }, onReady));
+      return leadersOf(this.#context.watch({ prefix, contactTimeoutMs }, onReady));
     });
   }
 }

@@ -39,6 +39,7 @@ export type { Value } from './arguments.js';
 export type { Clerk, ClerkOptions, PutIfResult, PutOptions } from './clerk.js';
 export type { StoreClerkOptions } from './clerk-factory.js';
 export type { CampaignOptions, Election, Leader, Leadership } from './election.js';
+export type { ContactOptions } from './entries/contact-monitor.js';
 export type { Entry, KeyListOptions, ReadValue, ValueOptions } from './entries/listing.js';
 export type { Change, WatchOptions } from './entries/watcher.js';
 export type { KeepAliveOptions, KeptKey } from './kept-key.js';

@@ -5,11 +5,16 @@ import { buffer } from 'node:stream/consumers';
 import { hasCode, usage } from '../../runtime/support/errors.js';
 import type { Value } from '../../services/kv/arguments.js';
 import type { Clerk } from '../../services/kv/clerk.js';
+import { ON_SILENCE } from '../../services/kv/entries/contact-monitor.js';
 import { KV_CONTENT } from '../../services/kv/kv-content.js';
 import { KvStore } from '../../services/kv/start-store.js';
 import { checkUsage, connectClient } from './client-command.js';
 import type { ExitCode } from './command.js';
 import type { KvInvocation } from './commands/kv.js';
+import type { Output } from './output.js';
+
+/** `watch` warns after this time without contact. A failover is shorter. */
+const SILENCE_WARNING_MS = 3000;
 
 const GRAMMAR = {
   command: 'kv',
@@ -27,6 +32,7 @@ const GRAMMAR = {
     after: 'list',
     limit: 'list',
     cursor: 'watch',
+    contactTimeout: 'watch',
   },
 };
 
@@ -81,10 +87,10 @@ const VERBS: Readonly<Record<string, RunVerb>> = {
     return 0;
   },
 
-  async watch(clerk, prefix, { values: { cursor }, output, signal }) {
-    const start = cursor !== undefined && { cursor };
+  async watch(clerk, prefix, { values: { cursor, contactTimeout }, output, signal }) {
+    const contact = { contactTimeoutMs: contactTimeout, [ON_SILENCE]: outageReporter(output) };
     try {
-      for await (const change of clerk.watch({ prefix, ...start, bytes: true, signal })) {
+      for await (const change of clerk.watch({ prefix, cursor, ...contact, bytes: true, signal })) {
         if (output.settings.json) output.report(documentOf(change));
         else if (change.type === 'put') output.print(lineOf('put', change.key, change.value));
         else output.print(change.type === 'delete' ? lineOf('delete', change.key) : 'synced');
@@ -121,6 +127,18 @@ export async function runKv(invocation: KvInvocation): Promise<ExitCode> {
   } finally {
     await store.close();
   }
+}
+
+/** Returns a listener that reports the start and the end of each outage. */
+function outageReporter(output: Output): (silentMs: number) => void {
+  let wasLost = false;
+  return (silentMs) => {
+    const isLost = silentMs >= SILENCE_WARNING_MS;
+    if (isLost === wasLost) return;
+    wasLost = isLost;
+    if (isLost) output.warn('no contact with the store, so the keys may be out of date; retrying');
+    else output.note('the watch has contact with the store again');
+  };
 }
 
 /** Refuses empty input, so that a forgotten value or a failed pipeline does not erase a key. */

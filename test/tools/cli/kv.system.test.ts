@@ -1,6 +1,7 @@
 import { test } from 'tap';
 import { Fleet, freePorts } from '../../store/bootstrap/fleet.js';
 import { open } from '../../store/remote/servers.js';
+import { until } from '../../until.js';
 import { conclave, type RunOptions } from './child.js';
 import { runHere } from './in-process.js';
 
@@ -55,6 +56,30 @@ test('kv: every verb works on serve --store, as text and as JSON', async (t) => 
   const second = await watchUntil(/brief.*delete/s, `watch a/1 --cursor=${synced.cursor}`);
   t.equal(second.stdout.replace('synced\n', ''), 'delete\ta/1\nput\ta/1\tbrief\ndelete\ta/1\n');
   t.equal(second.code, 0);
+});
+
+test('kv watch: it warns of a lost store and goes on, or exits with a flag', async (t) => {
+  const fleet = await Fleet.of(t, ['a'], '--store', '--replicas', '1');
+  await fleet.startAll();
+  const watch = (...flags: string[]) => {
+    const seen = { stdout: '', stderr: '', stop() {} };
+    const ended = conclave(['kv', 'watch', '--servers', fleet.list, ...flags], {
+      onStdout: (stdout, kill) => Object.assign(seen, { stdout, stop: () => kill('SIGINT') }),
+      onStderr: (text) => (seen.stderr += text),
+    });
+    t.teardown(() => seen.stop());
+    return { seen, ended };
+  };
+  const [patient, limited] = [watch(), watch('--contact-timeout', '2s')];
+  await until(() => patient.seen.stdout !== '' && limited.seen.stdout !== '');
+  await fleet.get('a').end('SIGKILL');
+  t.match(await limited.ended, { code: 1, stderr: /no contact with the store for 2000 ms/ });
+  await until(() => /warning: no contact/.test(patient.seen.stderr));
+  await fleet.startAll();
+  await (await open(t, [fleet.list])).clerk().put('k', 'v');
+  await until(() => /again/.test(patient.seen.stderr) && /put/.test(patient.seen.stdout));
+  patient.seen.stop();
+  t.has(await patient.ended, { code: 0, stdout: 'synced\nput\tk\tv\n' });
 });
 
 test('kv: wrong usage and a missing server are explained', async (t) => {

@@ -63,6 +63,8 @@ interface Subscription {
   /** Set while a request is scheduled or in flight. */
   cancel: (() => void) | undefined;
   silentTicks: number;
+  /** The ticks since the last push or successful reply. A failed request does not reset it. */
+  ticksSinceContact: number;
   /** The number of subscribers with index 0, now and in the last request. */
   watcherCount: number;
   reportedCount: number;
@@ -105,6 +107,7 @@ export class WatchHub {
       filter: undefined,
       cancel: undefined,
       silentTicks: 0,
+      ticksSinceContact: 0,
       watcherCount: 0,
       reportedCount: 0,
       pushedBytes: 0,
@@ -128,6 +131,12 @@ export class WatchHub {
     if (this.#subscriptions.size > 0) return;
     this.loop.cancel(this.#timer);
     this.#timer = undefined;
+  }
+
+  /** The shard's leader has been silent for at least this long. */
+  silentMs(shard: number): number {
+    const ticks = this.#subscriptions.get(shard)?.ticksSinceContact ?? 0;
+    return HEARTBEAT_MS * Math.max(0, ticks - 1);
   }
 
   /**
@@ -165,6 +174,7 @@ export class WatchHub {
       return;
     }
     subscription.silentTicks = 0;
+    subscription.ticksSinceContact = 0;
     subscription.pushedBytes += isLast ? CREDIT_BYTES() : records.length;
     this.#renewIfNeeded(subscription);
     if (after === revision && revision === subscription.revision) return;
@@ -175,6 +185,7 @@ export class WatchHub {
 
   #tick(): void {
     for (const subscription of this.#subscriptions.values()) {
+      subscription.ticksSinceContact++;
       const isMiscounted = subscription.watcherCount !== subscription.reportedCount;
       if (++subscription.silentTicks >= SILENT_TICKS || isMiscounted) this.#renew(subscription);
     }
@@ -208,6 +219,7 @@ export class WatchHub {
       subscription.cancel = undefined;
       subscription.silentTicks = 0;
       if (page instanceof ConclaveError) return;
+      subscription.ticksSinceContact = 0;
       this.#renewIfNeeded(subscription);
       // Watchers that are behind this revision have missed pushes.
       deliver(subscription, page.revision, page);

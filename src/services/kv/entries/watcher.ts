@@ -6,6 +6,7 @@ import { isWatched, keyAfter } from '../../../../actors/kv/key-order.js';
 import { limit } from '../../../../machines/limits.js';
 import type { Abortable } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { type ContactOptions, type MonitorOptions, monitorContact } from './contact-monitor.js';
 import { Cursor } from './cursor.js';
 import { shardsOfPrefix, valueTextOf } from './keys.js';
 import type { ReadValue, ValueOptions } from './listing.js';
@@ -15,6 +16,7 @@ import type { Subscriber, TextPage, TextRecord, WatchHub } from './watch-hub.js'
 /** The options of `Clerk.watch`. */
 export interface WatchOptions<Bytes extends boolean = false>
   extends Abortable,
+    ContactOptions,
     ValueOptions<Bytes> {
   /** Watches only the keys that start with this text; default: all keys. */
   readonly prefix?: string | undefined;
@@ -34,7 +36,7 @@ export type Change<V = string> = Readonly<
 
 /** Starts a watch. Its prefix is a byte string. */
 export type OpenWatch = <Bytes extends boolean = false>(
-  options: WatchOptions<Bytes>,
+  options: WatchOptions<Bytes> & MonitorOptions,
   onReady: () => void,
 ) => Source<Change<ReadValue<Bytes>>>;
 
@@ -65,17 +67,16 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
   #outgoing: Change<ReadValue<Bytes>>[] = [];
   #bufferedBytes = 0;
   #error: ConclaveError | undefined;
+  readonly #stopMonitor: () => void;
 
-  constructor(
-    hub: WatchHub,
-    { prefix = '', cursor, bytes }: WatchOptions<Bytes>,
-    onReady: () => void,
-  ) {
+  constructor(hub: WatchHub, options: WatchOptions<Bytes> & MonitorOptions, onReady: () => void) {
+    const { prefix = '', cursor, bytes } = options;
     const shards = shardsOfPrefix(prefix, hub.router.shards);
     this.#hub = hub;
     this.#wantsBytes = Boolean(bytes);
     this.#onReady = onReady;
     this.#cursor = new Cursor(prefix, shards.length, cursor ?? undefined);
+    this.#stopMonitor = monitorContact(hub, shards, options, (error) => this.#fail(error));
     this.#feeds = shards.map((shard, index) => {
       const pushed = (after: number, page: TextPage): void => this.#pushed(feed, after, page);
       const feed: Feed = { shard, prefix, pushed, index, stage: 'behind', hint: 0, cancel() {} };
@@ -102,11 +103,19 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
   }
 
   close(): void {
+    this.#stopMonitor();
     for (const feed of this.#feeds) {
       feed.stage = 'closed';
       feed.cancel();
       this.#hub.remove(feed);
     }
+  }
+
+  /** The consumer gets the buffered changes first, and then the error. */
+  #fail(error: ConclaveError): void {
+    this.#error = error;
+    this.close();
+    this.#onReady();
   }
 
   get #isFull(): boolean {
@@ -137,10 +146,8 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
     feed.stage = 'fetching';
     feed.hint = 0;
     feed.cancel = this.#hub.fetch(shard, query, this.#unsynced.has(feed) ? 0 : hint, (page) => {
-      if (page instanceof ConclaveError) {
-        this.#error = page;
-        this.close();
-      } else this.#fetched(feed, page);
+      if (page instanceof ConclaveError) return this.#fail(page);
+      this.#fetched(feed, page);
       this.#onReady();
     });
   }

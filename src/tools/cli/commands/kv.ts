@@ -19,6 +19,12 @@ const options = {
   after: text('--after <key>', { text: 'list: start after this key' }),
   limit: integer('--limit <n>', { text: 'list: the most keys', min: 1, max: 1e9, shown: 'all' }),
   cursor: text('--cursor <cursor>', { text: "watch: continue after a line of 'watch --json'" }),
+  contactTimeout: milliseconds('--contact-timeout <ms>', {
+    text: 'watch: exit with 1 after this time without contact with the store',
+    min: 1000,
+    max: 1e12,
+    shown: 'warn and keep waiting',
+  }),
   timeoutMs: milliseconds('--timeout <ms>', {
     text: 'how long to wait for a reply; if given, also for a server to start',
     min: 1,

@@ -22,7 +22,7 @@ class ScriptedStore extends BaseClient {
   requestCount = 0;
   publisher = new WatchPublisher();
   #listener = (_text: string): void => {};
-  #tickHub = (): void => {};
+  readonly timers = new Set<unknown>();
 
   constructor() {
     super();
@@ -35,8 +35,11 @@ class ScriptedStore extends BaseClient {
       { listen },
       {
         ...THREAD_LOOP,
-        every: (_ms, run) => (this.#tickHub = run),
-        cancel: () => {},
+        every: (_ms, run) => {
+          this.timers.add(run);
+          return run;
+        },
+        cancel: (timer) => this.timers.delete(timer),
         gather: (run) => this.calls.push(run),
       },
     );
@@ -75,7 +78,7 @@ class ScriptedStore extends BaseClient {
   tick(): void {
     this.publisher.take({ type: 'timer', timer: 'watchers' });
     this.publisher.drive({ set() {}, cancel() {} });
-    this.#tickHub();
+    for (const run of this.timers) (run as () => void)();
   }
 
   deliverAll(): void {
@@ -213,4 +216,27 @@ test('a connected watcher fails if it has seen lost writes, even in an idle stor
   store.failOver(snapshot);
   for (let tick = 0; tick < 3; tick++) store.tick();
   t.throws(() => store.drain(watcher), { code: 'CURSOR_EXPIRED' });
+});
+
+test('a contact timeout ends a watch of a lost store, but not of an idle one', async (t) => {
+  const store = new ScriptedStore();
+  const watch = (contactTimeoutMs: number) =>
+    new Watcher(store.hub, { contactTimeoutMs }, () => {});
+  t.throws(() => watch(999), { code: 'USAGE' });
+  const [watcher, patient] = [watch(2000), store.watch('')];
+  for (let tick = 0; tick < 300; tick++) {
+    store.tick();
+    store.deliverAll();
+  }
+  for (let tick = 0; tick < 4; tick++) store.tick();
+  t.equal(watcher.take()?.type, 'synced');
+  t.equal(watcher.take(), undefined);
+  const late = watch(2000);
+  for (let tick = 0; tick < 2; tick++) store.tick();
+  t.throws(() => watcher.take(), { code: 'UNREACHABLE' });
+  t.equal(late.take(), undefined, 'a new watch gets its whole timeout');
+  store.put('k', 'v');
+  t.match(store.drain(patient), [{ type: 'synced' }, { type: 'put' }]);
+  for (const it of [late, patient]) it.close();
+  t.equal(store.timers.size, 0);
 });

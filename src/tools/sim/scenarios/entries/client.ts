@@ -2,7 +2,7 @@
 import { hasCode } from '../../../../runtime/support/errors.js';
 import type { Leader } from '../../../../services/kv/election.js';
 import { type Coroutine, runCoroutine } from '../coroutine.js';
-import { type CallRules, CheckedCall } from './checked-clerk.js';
+import { type CallRules, CheckedCall, TIMER_SLACK_MS } from './checked-clerk.js';
 import { CheckedIterator } from './checked-iterator.js';
 import { type Activity, LOCK, LOCK_KEY, MILLI, PREFIXES, SECOND } from './plan.js';
 import { ClientProcess } from './process.js';
@@ -15,11 +15,14 @@ const WATCH_COUNT = 2;
 /** The mean time until a process closes one of its clerks. */
 const CLERK_MICROS = 5 * SECOND;
 
+const CONTACT_TIMEOUT_MS = 1500;
+
 const WATCH_RULES: CallRules = {
   defaultTimeoutMs: Infinity,
   lacksTimeout: true,
   abortMicros: SECOND,
-  isSpecial: (result) => !result.ok && hasCode(result.error, 'CURSOR_EXPIRED'),
+  isSpecial: (result) =>
+    !result.ok && (hasCode(result.error, 'CURSOR_EXPIRED') || hasCode(result.error, 'UNREACHABLE')),
 };
 
 export class EntriesClient {
@@ -113,7 +116,7 @@ export class EntriesClient {
 }
 
 /** Returns the error that has ended the watch, if any. */
-function watchKeys(client: ClientProcess, checker: WatchChecker): Coroutine<unknown> {
+function* watchKeys(client: ClientProcess, checker: WatchChecker): Coroutine<unknown> {
   const { prefix, cursor, isSynced } = checker;
   if (cursor) {
     client.world.sim.sometimes(`entries: a watch resumed ${isSynced ? 'after' : 'before'} synced`);
@@ -122,16 +125,26 @@ function watchKeys(client: ClientProcess, checker: WatchChecker): Coroutine<unkn
   const bytes = client.random.pick([undefined, true]);
   const clerk = client.pickClerk();
   const call = new CheckedCall(clerk, 'watch', WATCH_RULES);
+  const { sim, timeline } = client.world;
+  const contactTimeoutMs = client.random.pick([undefined, undefined, CONTACT_TIMEOUT_MS]);
+  const openedAt = sim.now;
   const changes = clerk.clerk.watch({
+    contactTimeoutMs,
     prefix: prefix || undefined,
     cursor,
     bytes,
     ...call.options,
   });
-  return consume(client, new CheckedIterator(client, call, changes), (change) => {
+  const error = yield* consume(client, new CheckedIterator(client, call, changes), (change) => {
     const isPut = change.type === 'put';
     checker.received(isPut ? { ...change, value: storedValue(change.value, bytes) } : change);
   });
+  if (!hasCode(error, 'UNREACHABLE')) return error;
+  sim.sometimes('entries: a watch lost the store');
+  if (sim.now - openedAt < MILLI * ((contactTimeoutMs ?? Infinity) - TIMER_SLACK_MS)) {
+    timeline.fail('S126', `a watch of ${client.name} ended before its contact timeout`);
+  }
+  return error;
 }
 
 function watchLeaders(client: ClientProcess, checker: WatchChecker): Coroutine<unknown> {

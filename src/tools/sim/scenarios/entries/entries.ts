@@ -36,6 +36,7 @@ export const entriesScenario: Scenario = {
     'entries: a leadership was kept for twice its TTL',
     'entries: a transfer met a conflict',
     'entries: a transfer succeeded',
+    'entries: a watch lost the store',
     'entries: a watch resumed after synced',
     'entries: a watch resumed before synced',
   ],
