@@ -1,6 +1,7 @@
 /**
  * The encoding of the operations that use revisions: transactions, expiry, listing and watching.
- * They need cluster version 4. Keys and prefixes are byte strings here (`byte-strings.ts`).
+ * They need cluster version 4, or 5 where noted. Keys and prefixes are byte strings here
+ * (`byte-strings.ts`).
  */
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
@@ -8,6 +9,7 @@ import {
   appended,
   blob,
   count,
+  decode,
   flag,
   list,
   oneOf,
@@ -19,6 +21,7 @@ import {
   type ValueOf,
   view,
 } from '../codec/schema.js';
+import { OK } from './commands.js';
 
 /** The most checks, puts or deletes in a transaction, and the most keys in one read. */
 export const KEYS_MAX = 1000;
@@ -32,11 +35,21 @@ const WRITE = struct({ key: blob, value: view, ttlMicros: count });
 /** Revision 0 stands for a missing key. */
 const CHECK = struct({ key: blob, revision: count });
 const KEYS = list(blob, KEYS_MAX);
+const CHECKS = list(CHECK, KEYS_MAX);
+const ATOMIC = struct({ checks: CHECKS, puts: list(WRITE, KEYS_MAX), deletes: KEYS });
 const TRANSACTION = struct({
-  checks: list(CHECK, KEYS_MAX),
+  checks: CHECKS,
   puts: list(WRITE, KEYS_MAX),
   deletes: KEYS,
 });
+
+/** The result of `transaction`, after the status `OK`. */
+export const COMMIT = struct({
+  /** The revision of the last change, or 0 if the transaction has changed nothing. */
+  revision: count,
+  puts: list(struct({ version: count, revision: count })),
+});
+export type Commit = ValueOf<typeof COMMIT>;
 
 /** A watcher's progress in one shard. It has seen the watched keys as they were at `revision`. */
 const POSITION = struct({
@@ -55,7 +68,9 @@ export const ENTRY_OPERATION = union('an operation', {
   put: [33, WRITE],
   /** Extends the life of a key that still has this revision. */
   renew: [34, struct({ key: blob, revision: count, ttlMicros: count })],
-  atomic: [35, TRANSACTION],
+  atomic: [35, ATOMIC],
+  /** Extends `atomic`, and returns a `Commit`. It needs cluster version 5. */
+  transaction: [36, TRANSACTION],
   // The other operations are queries, which return a `Page`.
   get: [40, struct({ keys: KEYS })],
   list: [41, struct({ prefix: blob, nextKey: blob, keysMax: u32 })],
@@ -68,6 +83,12 @@ export const ENTRY_OPERATION = union('an operation', {
 });
 export type EntryOperation = ValueOf<typeof ENTRY_OPERATION>;
 export type OperationOf<Type> = Extract<EntryOperation, { type: Type }>;
+
+export type AtomicOperation = OperationOf<'atomic' | 'transaction'>;
+
+export function isAtomic(operation: EntryOperation): operation is AtomicOperation {
+  return operation.type === 'atomic' || operation.type === 'transaction';
+}
 
 export function isEntryOperation(bytes: Uint8Array): boolean {
   return (bytes[0] ?? 0) >= FIRST_CODE;
@@ -82,13 +103,18 @@ export function encodeOperation(operation: EntryOperation): Uint8Array {
 /** The keys that an operation names, which must all belong to its shard. */
 export function keysOf(operation: EntryOperation): readonly string[] {
   if (operation.type === 'get') return operation.keys;
-  if (operation.type !== 'atomic') return 'key' in operation ? [operation.key] : [];
+  if (!isAtomic(operation)) return 'key' in operation ? [operation.key] : [];
   const { checks, puts, deletes } = operation;
   return [...checks, ...puts].map(({ key }) => key).concat(deletes);
 }
 
 export function addsData(operation: EntryOperation): boolean {
-  return operation.type === 'put' || (operation.type === 'atomic' && operation.puts.length > 0);
+  return operation.type === 'put' || (isAtomic(operation) && operation.puts.length > 0);
+}
+
+/** Decodes the result of `transaction`. Returns undefined if a check has failed. */
+export function decodeCommit(result: Uint8Array): Commit | undefined {
+  return result[0] === OK ? decode(COMMIT, result.subarray(1)) : undefined;
 }
 
 /** Decodes the revision in the result of `put`. `decodeWrite` decodes the version before it. */

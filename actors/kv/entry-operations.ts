@@ -17,7 +17,10 @@ import {
   WRONG_VERSION,
 } from './commands.js';
 import {
+  type AtomicOperation,
   addsData,
+  COMMIT,
+  type Commit,
   type EntryOperation,
   HISTORY_BYTES_MAX,
   type KeyRecord,
@@ -78,6 +81,13 @@ export class EntryOperations {
       }
       case 'atomic':
         return Uint8Array.of(this.#atomic(command) ? OK : WRONG_VERSION);
+      case 'transaction': {
+        const commit = this.#atomic(command);
+        if (commit === undefined) return Uint8Array.of(WRONG_VERSION);
+        const writer = new ByteWriter(13 + 16 * commit.puts.length).u8(OK);
+        COMMIT.write(writer, commit);
+        return writer.finish();
+      }
       default:
         return Uint8Array.of(NOT_A_COMMAND);
     }
@@ -106,12 +116,19 @@ export class EntryOperations {
     }
   }
 
-  #atomic({ checks, puts, deletes }: OperationOf<'atomic'>): boolean {
+  /** Returns undefined if a check fails. */
+  #atomic(command: AtomicOperation): Commit | undefined {
     const keys = this.#keys;
-    if (checks.some((it) => keys.revisionOf(keys.items.get(it.key)) !== it.revision)) return false;
-    for (const { key, value, ttlMicros } of puts) keys.put(key, value, ttlMicros);
-    for (const key of deletes) keys.delete(key);
-    return true;
+    for (const { key, revision } of command.checks) {
+      if (keys.revisionOf(keys.items.get(key)) !== revision) return undefined;
+    }
+    const before = keys.revision;
+    const puts = command.puts.map((put) => {
+      const { version, revision } = keys.put(put.key, put.value, put.ttlMicros);
+      return { version, revision };
+    });
+    for (const key of command.deletes) keys.delete(key);
+    return { revision: keys.revision === before ? 0 : keys.revision, puts };
   }
 
   /** The page leaves out the missing keys. */

@@ -27,6 +27,7 @@ export type { Servers } from '../runtime/system/servers.js';
 export { writeTrace } from '../runtime/system/trace-writer.js';
 export type { StateValue, TraceBody, TraceEvent } from '../runtime/trace/record.js';
 export type {
+  AtomicOptions,
   Change,
   Clerk,
   ConnectOptions,
@@ -42,6 +43,7 @@ export type {
   PutOptions,
   ReplicatedMachine,
   ReplicatedOptions,
+  RevisionResult,
   StoreOptions,
   Transaction,
   UserStateMachine,

@@ -36,13 +36,21 @@ export class ClerkFactory {
     const locks = new LockHub(runtime, store);
     this.#store = store;
     const { assertCapacity, lastShortage } = store;
-    const isUpgraded = () => store.clusterVersion() > CLUSTER_VERSION_3;
-    const limitsValues = () => store.isCluster && isUpgraded();
+    const clusterVersion = () => store.clusterVersion();
+    const limitsValues = () => store.isCluster && clusterVersion() > CLUSTER_VERSION_3;
     const watch: OpenWatch = (options, onReady) => {
       this.#watches ??= new Hub(this.#sharedRouter(), store, runtime.loop);
       return new Watcher(this.#watches, options, onReady);
     };
-    this.#host = { runtime, assertCapacity, lastShortage, limitsValues, locks, isUpgraded, watch };
+    this.#host = {
+      runtime,
+      assertCapacity,
+      lastShortage,
+      limitsValues,
+      locks,
+      clusterVersion,
+      watch,
+    };
   }
 
   clerk(options: StoreClerkOptions): Clerk {

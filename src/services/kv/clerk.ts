@@ -4,6 +4,7 @@
  * A timeout does not mean that the write failed: its outcome may be unknown.
  */
 
+import { CLUSTER_VERSION_3, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import {
   decodeDeleted,
   decodeFetched,
@@ -21,7 +22,7 @@ import {
   VALUE_BYTES_MAX,
   VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
-import { encodeOperation, keysOf } from '../../../actors/kv/entry-commands.js';
+import { decodeCommit, encodeOperation, keysOf } from '../../../actors/kv/entry-commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
@@ -58,17 +59,24 @@ import { type LockHub, LockSession } from './lock-session.js';
 import { SharedRouter } from './shared-router.js';
 import { SourceIterator } from './source-iterator.js';
 import {
+  type AtomicOptions,
   atomicOperation,
   commonShard,
   type EntryOptions,
+  type RevisionResult,
   readEntries,
+  revisionResult,
   type Transaction,
 } from './transaction.js';
 
 /** `delete` refuses a second argument of these types, which the caller may mean as a version. */
 const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
+const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
+const EXTENDED_ATOMIC = 'atomic with returnRevision';
 const WATCH_OPTIONS = { prefix: 0, cursor: 0, bytes: 0, contactTimeoutMs: 0, signal: 0 };
+/** The releases that have added operations, each with the last cluster version that lacks them. */
+const VERSION_BEFORE = { '0.4.0': CLUSTER_VERSION_3, '0.5.0': CLUSTER_VERSION_4 };
 const APPEND_REFUSED =
   `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
   'not be read from every server; continue under another key';
@@ -110,8 +118,8 @@ export interface ClerkHost {
   /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
   readonly limitsValues?: () => boolean;
   readonly locks: LockHub;
-  /** Whether every server has the operations that use revisions; default true. */
-  readonly isUpgraded?: () => boolean;
+  /** The version that every server supports; default: that of this release. */
+  readonly clusterVersion?: () => number;
   readonly watch?: OpenWatch;
 }
 
@@ -269,7 +277,7 @@ export class Clerk {
 
   /**
    * Applies all puts and deletes if every check holds, and otherwise none. In a sharded store the
-   * keys must share a hash tag.
+   * keys must share a hash tag. With `returnRevision`, a success also has the new revisions.
    *
    * @example
    * const { ok } = await clerk.atomic({
@@ -277,15 +285,26 @@ export class Clerk {
    *   puts: [{ key: 'name/sam', value: 'user 1' }],
    * });
    */
-  atomic(transaction: Transaction, options?: RequestOptions): Promise<{ ok: boolean }> {
+  atomic(
+    transaction: Transaction,
+    options: AtomicOptions & { readonly returnRevision: true },
+  ): Promise<RevisionResult>;
+  atomic(transaction: Transaction, options?: AtomicOptions): Promise<{ ok: boolean }>;
+  atomic(transaction: Transaction, options?: AtomicOptions): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('atomic');
       refuseMisplaced('atomic', options);
-      const operation = atomicOperation(transaction);
+      warnOfUnknownOptions('atomic', options, ATOMIC_OPTIONS);
+      const { returnRevision, timeoutMs } = options ?? {};
+      const operation = atomicOperation(transaction, { returnRevision });
+      if (operation.type === 'transaction') this.#assertUpgraded(EXTENDED_ATOMIC, '0.5.0');
       const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
       if (operation.puts.length > 0) this.#host.assertCapacity?.();
-      const decode = (result: Uint8Array) => ({ ok: this.#accepted(result)[0] === OK });
-      const limits = limitsOf('atomic', options, this.#options.timeoutMs);
+      const decode = (result: Uint8Array) => {
+        const ok = this.#accepted(result)[0] === OK;
+        return returnRevision ? revisionResult(operation, decodeCommit(result)) : { ok };
+      };
+      const limits = [timeoutMs ?? this.#options.timeoutMs, signalOf(options)] as const;
       return client.result('once', encodeOperation(operation), decode, ...limits);
     });
   }
@@ -391,10 +410,10 @@ export class Clerk {
   }
 
   /** A replica of an earlier release would reject the command that the others execute. */
-  #assertUpgraded(feature: string): void {
-    if (this.#host.isUpgraded?.() !== false) return;
-    const message = `${feature} needs release 0.4.0 or later on every server: upgrade them first`;
-    throw new ConclaveError('REFUSED', message);
+  #assertUpgraded(feature: string, release: keyof typeof VERSION_BEFORE = '0.4.0'): void {
+    if ((this.#host.clusterVersion?.() ?? Infinity) > VERSION_BEFORE[release]) return;
+    const message = `${feature} needs release ${release} or later on every server`;
+    throw new ConclaveError('REFUSED', `${message}: upgrade them first`);
   }
 
   readonly #watch: OpenWatch = (options, onReady) => {

@@ -51,4 +51,4 @@ export {
   type StoreOptions,
   startStore,
 } from './start-store.js';
-export type { EntryOptions, Transaction } from './transaction.js';
+export type { AtomicOptions, EntryOptions, RevisionResult, Transaction } from './transaction.js';

@@ -1,5 +1,5 @@
 /** The clerk's operations on several keys of one shard: `atomic` and `getEntries`. */
-import { KEYS_MAX, type OperationOf } from '../../../actors/kv/entry-commands.js';
+import { type AtomicOperation, type Commit, KEYS_MAX } from '../../../actors/kv/entry-commands.js';
 import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
@@ -22,6 +22,23 @@ export interface Transaction {
   readonly deletes?: readonly string[];
 }
 
+/** The options of `Clerk.atomic`. */
+export interface AtomicOptions extends RequestOptions {
+  /** Resolves with a `RevisionResult` instead of `{ ok }`; default false. */
+  readonly returnRevision?: boolean | undefined;
+}
+
+/** The result of `Clerk.atomic` with `returnRevision`. */
+export type RevisionResult =
+  | {
+      readonly ok: true;
+      /** The revision of the transaction's last change, or null if it has changed nothing. */
+      readonly revision: number | null;
+      /** The keys of the puts and then of the deletes, as checks for the next transaction. */
+      readonly written: readonly { readonly key: string; readonly revision: number | null }[];
+    }
+  | { readonly ok: false; readonly revision?: undefined; readonly written?: undefined };
+
 /** The options of `Clerk.getEntry` and `Clerk.getEntries`. */
 export interface EntryOptions<Bytes extends boolean = false>
   extends RequestOptions,
@@ -30,8 +47,11 @@ export interface EntryOptions<Bytes extends boolean = false>
 const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0 };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
-/** Throws `USAGE` or `LIMIT`. */
-export function atomicOperation(transaction: Transaction): OperationOf<'atomic'> {
+/** Returns the older command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
+export function atomicOperation(
+  transaction: Transaction,
+  { returnRevision }: AtomicOptions,
+): AtomicOperation {
   checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
   // A promise has no lists, so it would succeed as an empty transaction.
   if (transaction instanceof Promise) throw usage('atomic was given a promise: await it first');
@@ -39,7 +59,6 @@ export function atomicOperation(transaction: Transaction): OperationOf<'atomic'>
   // Ignoring a misnamed list would skip its checks or its writes.
   for (const name of Object.keys(others)) throw usage(`a transaction has no list '${name}'`);
   const operation = {
-    type: 'atomic',
     checks: checkedList('checks', checks).map((it) => {
       return { key: checkedKey(it?.key), revision: checkedRevision(it.revision) };
     }),
@@ -55,7 +74,19 @@ export function atomicOperation(transaction: Transaction): OperationOf<'atomic'>
     written.add(key);
   }
   checkPutFields({ checks, puts });
-  return operation;
+  const isExtended = returnRevision;
+  return { type: isExtended ? 'transaction' : 'atomic', ...operation };
+}
+
+export function revisionResult(
+  { puts, deletes }: AtomicOperation,
+  commit: Commit | undefined,
+): RevisionResult {
+  if (commit === undefined) return { ok: false };
+  const written = [...puts.map(({ key }) => key), ...deletes].map((key, at) => {
+    return { key: keyTextOf(key), revision: commit.puts[at]?.revision ?? null };
+  });
+  return { ok: true, revision: commit.revision || null, written };
 }
 
 /** A put may be a changed `Entry`, but its `revision` is no condition unless `checks` has it. */

@@ -118,10 +118,33 @@ async function checkBinaryValues(t: Test, clerk: Clerk): Promise<void> {
   await t.rejects(clerk.list({ prefix: '\ud83d' }).next(), { code: 'USAGE' });
 }
 
+async function checkReturnedRevisions(t: Test, clerk: Clerk): Promise<void> {
+  const options = { returnRevision: true } as const;
+  const puts = ['{r}é', '{r}b'].map((key) => ({ key, value: 'v' }));
+  await clerk.put('{r}old', 'v');
+  const watch = clerk.watch({ prefix: '{r}' });
+  await take(watch, 2);
+  const result = await clerk.atomic({ puts, deletes: ['{r}old', '{r}none'] }, options);
+  const changes = await take(watch, 3);
+  const written = [
+    ...changes.map(({ type, key, revision }) => ({
+      key,
+      revision: type === 'put' ? revision : null,
+    })),
+    { key: '{r}none', revision: null },
+  ];
+  t.strictSame(result, { ok: true, revision: changes[2]?.revision, written });
+  const next = { checks: result.written ?? [], puts };
+  t.strictSame(await clerk.atomic(next), { ok: true });
+  t.strictSame(await clerk.atomic(next, options), { ok: false });
+  t.has(await clerk.atomic({ deletes: ['{r}none'] }, options), { ok: true, revision: null });
+}
+
 async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
   const warnings = t.capture(process, 'emitWarning');
   await checkKeys(t, clerk);
   await checkBinaryValues(t, clerk);
+  await checkReturnedRevisions(t, clerk);
   await checkWatches(t, clerk);
   t.strictSame(warnings.args(), [], 'no timer overflows');
 }

@@ -4,6 +4,9 @@ import { decode, encode } from '../../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
 import { decodeGot, encodeGet, OK } from '../../../../../actors/kv/commands.js';
 import {
+  COMMIT,
+  type Commit,
+  decodeCommit,
   ENTRY_OPERATION,
   type EntryOperation,
   encodeOperation,
@@ -49,6 +52,18 @@ function rewriting<Type extends EntryOperation['type']>(
       const operation = isEntryOperation(bytes) ? decode(ENTRY_OPERATION, bytes) : undefined;
       if (operation === undefined || operation.type !== type) return bytes;
       return encodeOperation({ ...operation, ...change(operation as OperationOf<Type>, this) });
+    }
+  };
+}
+
+/** Returns a state machine that replaces some fields in the result of each `transaction`. */
+function misreporting(change: (commit: Commit) => Partial<Commit>): typeof KvMachine {
+  return class extends KvMachine {
+    override apply(command: Uint8Array, context: ApplyContext): Uint8Array {
+      const result = super.apply(command, context);
+      const commit = typeOf(command) === 'transaction' && decodeCommit(result);
+      if (!commit) return result;
+      return concatenate([Uint8Array.of(OK), encode(COMMIT, { ...commit, ...change(commit) })]);
     }
   };
 }
@@ -134,6 +149,18 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     caughtBy: ['S14'],
     machine: rewriting('atomic', ({ checks }) => ({
       checks: checks.filter((it) => it.revision > 0),
+    })),
+  },
+  'atomic-returns-first-revision': {
+    what: 'A transaction returns the revision of its first change instead of its last one.',
+    caughtBy: ['S14'],
+    machine: misreporting(({ puts, revision }) => ({ revision: puts[0]?.revision ?? revision })),
+  },
+  'atomic-returns-one-revision': {
+    what: 'A transaction returns the revision of its last change for each of its puts.',
+    caughtBy: ['S14'],
+    machine: misreporting(({ puts, revision }) => ({
+      puts: puts.map((it) => ({ ...it, revision })),
     })),
   },
   'key-expires-early': {

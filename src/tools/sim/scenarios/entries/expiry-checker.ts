@@ -3,7 +3,11 @@
  * owner deletes such a key, so any other deletion counts as an expiry.
  */
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
-import type { EntryOperation, OperationOf } from '../../../../../actors/kv/entry-commands.js';
+import {
+  type EntryOperation,
+  isAtomic,
+  type OperationOf,
+} from '../../../../../actors/kv/entry-commands.js';
 import type { Simulation } from '../../simulation.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
 import { MILLI } from './plan.js';
@@ -67,7 +71,7 @@ export class ExpiryChecker {
   /** Takes a request that a clerk sends. Call the returned function if the store confirms it. */
   requested(operation: EntryOperation): (() => void) | undefined {
     if (operation.type === 'renew') return this.#renewing(operation);
-    if (operation.type !== 'put' && operation.type !== 'atomic') return undefined;
+    if (operation.type !== 'put' && !isAtomic(operation)) return undefined;
     for (const put of operation.type === 'put' ? [operation] : operation.puts) {
       this.#checkTtl(put, this.#lifetimes.get(stringOf(put.value)));
     }

@@ -3,6 +3,7 @@ import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { hasCode } from '../../../../runtime/support/errors.js';
 import type { PutIfResult } from '../../../../services/kv/clerk.js';
 import type { Entry } from '../../../../services/kv/entries/listing.js';
+import type { RevisionResult } from '../../../../services/kv/transaction.js';
 import type { Coroutine } from '../coroutine.js';
 import type { Settled } from '../sim-promise.js';
 import { type CallRules, type CheckedClerk, hadNoEffect } from './checked-clerk.js';
@@ -166,20 +167,41 @@ export class KeyCalls {
       deletes: Object.keys(writes).filter((key) => writes[key] === null),
     };
     const check = this.#writes.trackRead(this.#process.name, Object.keys(writes)[0] ?? '');
+    const returnRevision = this.#process.random.bernoulli(1, 2);
     const result = yield* this.#clerk.call(
       'atomic',
-      (clerk, options) => clerk.atomic(transaction, options).then(({ ok }) => ok),
+      (clerk, options) =>
+        clerk.atomic(transaction, returnRevision ? { ...options, returnRevision } : options),
       rules,
     );
     if (!result.ok) this.#failed(tracked, result.error);
-    else if (result.value) for (const write of tracked) this.#writes.acknowledged(write);
-    else {
+    else if (result.value.ok) {
+      for (const write of tracked) this.#writes.acknowledged(write);
+      if (returnRevision) this.#checkRevisions(result.value as RevisionResult, tracked, writes);
+    } else {
       for (const write of tracked) this.#writes.refused(write);
       check('a failed check from atomic', (entries) => {
         return checks.some((it) => !this.#writes.matches(entries.get(it.key), it));
       });
     }
-    return result;
+    return result.ok ? { ok: true, value: result.value.ok } : result;
+  }
+
+  #checkRevisions(
+    { revision, written = [] }: RevisionResult,
+    puts: readonly TrackedWrite[],
+    writes: KeyValues,
+  ): void {
+    for (const put of puts) {
+      const returned = written.find(({ key }) => key === put.key)?.revision ?? 0;
+      this.#writes.acknowledged(put, { revision: returned });
+    }
+    const { timeline } = this.#process.world;
+    const first = puts[0]?.effect?.after;
+    const last = first && timeline.of(first.key).transactions.get(first.revision)?.at(-1);
+    if (last === undefined || last.revision === revision) return;
+    const problem = `returned revision ${revision} instead of ${last.revision}`;
+    timeline.fail('S14', `a transaction on [${Object.keys(writes)}] ${problem}`);
   }
 
   /** A sharded store must refuse keys without a common hash tag, even if they share a shard. */

@@ -5,7 +5,14 @@
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import { decode } from '../../../../../actors/codec/schema.js';
 import { decodeHolder, encodeHolder, OK } from '../../../../../actors/kv/commands.js';
-import { encodeOperation, type KeyRecord, PAGE } from '../../../../../actors/kv/entry-commands.js';
+import {
+  ENTRY_OPERATION,
+  encodeOperation,
+  isAtomic,
+  isEntryOperation,
+  type KeyRecord,
+  PAGE,
+} from '../../../../../actors/kv/entry-commands.js';
 import { lockNameIn } from '../../../../../actors/kv/key-order.js';
 import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { WatchPublisher } from '../../../../../actors/kv/watch-publisher.js';
@@ -116,6 +123,10 @@ function observedMachine(
   };
   machine.apply = (command, context) => {
     const result = apply(command, context);
+    const transaction = changesOfTransaction(command, changes);
+    for (const { revision } of transaction) {
+      timeline.shards[shard]?.transactions.set(revision, transaction);
+    }
     report();
     return result;
   };
@@ -124,6 +135,15 @@ function observedMachine(
     report();
   };
   return machine;
+}
+
+/** Leaves out the expiries that precede a transaction. Other commands have no such changes. */
+function changesOfTransaction(command: Uint8Array, changes: readonly KeyWrite[]): KeyWrite[] {
+  const operation = isEntryOperation(command) ? decode(ENTRY_OPERATION, command) : undefined;
+  if (operation === undefined || !isAtomic(operation)) return [];
+  return changes.filter(
+    (it) => it.value !== undefined || operation.deletes.includes(toUtf8(it.key)),
+  );
 }
 
 function writeOf({ type, key, value, revision }: KeyRecord): KeyWrite {

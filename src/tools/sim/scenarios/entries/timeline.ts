@@ -31,6 +31,8 @@ export class ShardTimeline {
   hasLog = false;
   /** Empty until `hasLog`. */
   readonly changes: KeyWrite[] = [];
+  /** The changes of each transaction, under each of their revisions. Empty until `hasLog`. */
+  readonly transactions = new Map<number, readonly KeyWrite[]>();
 
   get latest(): ShardVersion {
     return this.versions.at(-1) ?? { revision: 0, entries: new Map() };

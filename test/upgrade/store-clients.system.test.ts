@@ -1,0 +1,45 @@
+/** Clerks and key/value servers of release 0.4.0 work with those of this release. */
+import { pathToFileURL } from 'node:url';
+import { type Test, test } from 'tap';
+import * as current from '../../src/entry/lazy.js';
+import { freePorts } from '../store/bootstrap/fleet.js';
+import { previousRelease, skip } from './previous-release.js';
+import { checkRevisions } from './revisions.js';
+
+type Release = typeof current;
+
+const load = (): Promise<Release> =>
+  import(pathToFileURL(previousRelease('src/entry/lazy.js', '0.4.0')).href);
+
+async function start(t: Test, releases: { server: Release; client: Release }) {
+  const [peerPort = 0] = await freePorts(1);
+  const servers = [`127.0.0.1:${peerPort}`];
+  const options = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1, shards: 2 };
+  const server = await releases.server.startStore(options);
+  t.teardown(() => server.close());
+  const client = await releases.client.connectStore({ servers });
+  t.teardown(() => client.close());
+  await client.clerk().put('key-0', 'v');
+  await checkRevisions(t, client.clerk(), 1);
+  return { local: server.clerk(), remote: client.clerk() };
+}
+
+const puts = ['{k}a', '{k}b'].map((key) => ({ key, value: 'v' }));
+
+test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }, async (t) => {
+  const { remote } = await start(t, { server: await load(), client: current });
+  for (const call of [() => remote.atomic({ puts }, { returnRevision: true })]) {
+    const refusal = { code: 'REFUSED', message: /needs release 0\.5\.0 or later on every server/ };
+    await t.rejects(call() as Promise<unknown>, refusal, String(call));
+  }
+  t.equal(await remote.get('{k}a'), null);
+});
+
+test('upgrade: a clerk of 0.4.0 shares a store with the new calls', { skip }, async (t) => {
+  const { local, remote } = await start(t, { server: current, client: await load() });
+  const old = remote.watch({ prefix: '{k}' });
+  await old.next();
+  const { written = [] } = await local.atomic({ puts }, { returnRevision: true });
+  t.strictSame(await remote.atomic({ checks: written, puts }), { ok: true });
+  for (const { key } of [...puts, ...puts]) t.has((await old.next()).value, { type: 'put', key });
+});
