@@ -21,7 +21,7 @@ import {
   type ValueOf,
   view,
 } from '../codec/schema.js';
-import { OK } from './commands.js';
+import { NO_KEY, OK } from './commands.js';
 
 /** The most checks, puts or deletes in a transaction, and the most keys in one read. */
 export const KEYS_MAX = 1000;
@@ -39,7 +39,8 @@ const CHECKS = list(CHECK, KEYS_MAX);
 const ATOMIC = struct({ checks: CHECKS, puts: list(WRITE, KEYS_MAX), deletes: KEYS });
 const TRANSACTION = struct({
   checks: CHECKS,
-  puts: list(WRITE, KEYS_MAX),
+  /** With `keepsTtl`, the key keeps its deadline, and `ttlMicros` is not used. */
+  puts: list(struct({ key: blob, value: view, ttlMicros: count, keepsTtl: flag }), KEYS_MAX),
   deletes: KEYS,
 });
 
@@ -80,6 +81,8 @@ export const ENTRY_OPERATION = union('an operation', {
    * `watcherCount` is for metrics, and includes the client's watches that begin with this shard.
    */
   subscribe: [43, struct({ address: blob, prefixes: KEYS, watcherCount: appended(u32, 0) })],
+  /** Returns no `Page`; see `decodeTtlMs`. It needs cluster version 5. */
+  ttl: [44, struct({ key: blob })],
 });
 export type EntryOperation = ValueOf<typeof ENTRY_OPERATION>;
 export type OperationOf<Type> = Extract<EntryOperation, { type: Type }>;
@@ -115,6 +118,12 @@ export function addsData(operation: EntryOperation): boolean {
 /** Decodes the result of `transaction`. Returns undefined if a check has failed. */
 export function decodeCommit(result: Uint8Array): Commit | undefined {
   return result[0] === OK ? decode(COMMIT, result.subarray(1)) : undefined;
+}
+
+/** Decodes the result of `ttl`: null for a missing key, and Infinity for a key without a TTL. */
+export function decodeTtlMs(result: Uint8Array): number | null {
+  if (result[0] === NO_KEY) return null;
+  return Math.ceil(new ByteReader(result.subarray(1)).number() / 1000);
 }
 
 /** Decodes the revision in the result of `put`. `decodeWrite` decodes the version before it. */

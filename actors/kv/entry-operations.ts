@@ -8,6 +8,7 @@ import {
   CHANGES_DROPPED,
   encodeShortageResult,
   type Holder,
+  NO_KEY,
   NOT_A_COMMAND,
   NOT_HELD,
   NOT_STARTED,
@@ -95,6 +96,7 @@ export class EntryOperations {
 
   /** Returns undefined if the query must wait for an expiry; see `StateMachine.read`. */
   read(query: EntryOperation, nowMicros: number): Uint8Array | undefined {
+    if (query.type === 'ttl') return this.#ttl(query.key, nowMicros);
     const { revisions, log, revision } = this.#keys;
     const needsLog = query.type === 'changes' || query.type === 'subscribe';
     if (revisions === undefined || (needsLog && log.id === 0)) return Uint8Array.of(NOT_STARTED);
@@ -124,11 +126,22 @@ export class EntryOperations {
     }
     const before = keys.revision;
     const puts = command.puts.map((put) => {
-      const { version, revision } = keys.put(put.key, put.value, put.ttlMicros);
+      const { version, revision } =
+        'keepsTtl' in put && put.keepsTtl
+          ? keys.putKeepingTtl(put.key, put.value)
+          : keys.put(put.key, put.value, put.ttlMicros);
       return { version, revision };
     });
     for (const key of command.deletes) keys.delete(key);
     return { revision: keys.revision === before ? 0 : keys.revision, puts };
+  }
+
+  #ttl(key: string, nowMicros: number): Uint8Array | undefined {
+    const item = this.#keys.items.get(key);
+    if (item === undefined) return Uint8Array.of(NO_KEY);
+    if (isExpired(item, nowMicros)) return undefined;
+    const leftMicros = (item.deadline?.untilMicros ?? Infinity) - nowMicros;
+    return new ByteWriter(9).u8(OK).number(leftMicros).finish();
   }
 
   /** The page leaves out the missing keys. */

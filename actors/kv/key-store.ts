@@ -93,6 +93,11 @@ export class KeyStore {
     return this.#written(key, item, value);
   }
 
+  /** Replaces only the value. A new key does not expire. */
+  putKeepingTtl(key: string, value: Uint8Array): Item {
+    return this.#written(key, this.items.put(key, value), value);
+  }
+
   /** Keeps the key's deadline. */
   append(key: string, value: Uint8Array): Item {
     const item = this.items.append(key, value);

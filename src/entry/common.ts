@@ -29,6 +29,7 @@ export type { StateValue, TraceBody, TraceEvent } from '../runtime/trace/record.
 export type {
   AtomicOptions,
   Change,
+  ClaimOptions,
   Clerk,
   ConnectOptions,
   ContactOptions,

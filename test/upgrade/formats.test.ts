@@ -23,7 +23,7 @@ const CODES = {
   'actors/rsm/wire.ts': 7,
   'actors/rsm/replicated.ts': 3,
   'actors/kv/commands.ts': 25,
-  'actors/kv/entry-commands.ts': 10,
+  'actors/kv/entry-commands.ts': 11,
   'actors/kv/kv-snapshot.ts': 4,
   'actors/shards/controller-commands.ts': 14,
   'actors/shards/group-commands.ts': 11,

@@ -28,7 +28,13 @@ const puts = ['{k}a', '{k}b'].map((key) => ({ key, value: 'v' }));
 
 test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }, async (t) => {
   const { remote } = await start(t, { server: await load(), client: current });
-  for (const call of [() => remote.atomic({ puts }, { returnRevision: true })]) {
+  for (const call of [
+    () => remote.atomic({ puts }, { returnRevision: true }),
+    () => remote.atomic({ puts: [{ key: '{k}a', value: 'v', keepTtl: true }] }),
+    () => remote.put('{k}a', 'v', { keepTtl: true }),
+    () => remote.getTtl('{k}a'),
+    () => remote.keepAlive('{k}a', 'v', { ifMissing: true }),
+  ]) {
     const refusal = { code: 'REFUSED', message: /needs release 0\.5\.0 or later on every server/ };
     await t.rejects(call() as Promise<unknown>, refusal, String(call));
   }

@@ -80,6 +80,16 @@ export function ttlMicrosOf(ttlMs: number): number {
   throw new ConclaveError('USAGE', `ttlMs must be a number of milliseconds above 0, not ${ttlMs}`);
 }
 
+/** Validates the options that decide the TTL after a put. A `ttlMicros` of 0 means no TTL. */
+export function expiryOf(
+  ttlMs: number | undefined,
+  keepTtl: boolean | undefined,
+): { ttlMicros: number; keepsTtl: boolean } {
+  if (ttlMs === undefined) return { ttlMicros: 0, keepsTtl: Boolean(keepTtl) };
+  if (!keepTtl) return { ttlMicros: ttlMicrosOf(ttlMs), keepsTtl: false };
+  throw new ConclaveError('USAGE', 'ttlMs and keepTtl cannot be combined: pass only one of them');
+}
+
 /**
  * With `Buffer`, short strings share a pooled buffer. `TextEncoder` allocates one for each, and is
  * used only when the simulator runs in a browser.

@@ -22,7 +22,12 @@ import {
   VALUE_BYTES_MAX,
   VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
-import { decodeCommit, encodeOperation, keysOf } from '../../../actors/kv/entry-commands.js';
+import {
+  decodeCommit,
+  decodeTtlMs,
+  encodeOperation,
+  keysOf,
+} from '../../../actors/kv/entry-commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
@@ -41,9 +46,9 @@ import {
   checkedName,
   checkedVersion,
   checkOptions,
+  expiryOf,
   isCollection,
   refuseMisplaced,
-  ttlMicrosOf,
   type Value,
 } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
@@ -52,7 +57,7 @@ import { type MonitorOptions, ON_SILENCE } from './entries/contact-monitor.js';
 import { textOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing, type ReadValue } from './entries/listing.js';
 import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
-import { type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
+import { type ClaimOptions, type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
 import type { KeyRouter } from './key-router.js';
 import { Lock, type LockContext } from './lock.js';
 import { type LockHub, LockSession } from './lock-session.js';
@@ -72,8 +77,9 @@ import {
 /** `delete` refuses a second argument of these types, which the caller may mean as a version. */
 const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
+const PUT_OPTIONS = { ttlMs: 0, keepTtl: 0, timeoutMs: 0, signal: 0 };
 const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
-const EXTENDED_ATOMIC = 'atomic with returnRevision';
+const EXTENDED_ATOMIC = 'atomic with returnRevision or keepTtl';
 const WATCH_OPTIONS = { prefix: 0, cursor: 0, bytes: 0, contactTimeoutMs: 0, signal: 0 };
 /** The releases that have added operations, each with the last cluster version that lacks them. */
 const VERSION_BEFORE = { '0.4.0': CLUSTER_VERSION_3, '0.5.0': CLUSTER_VERSION_4 };
@@ -97,6 +103,8 @@ export interface ClerkOptions {
 export interface PutOptions extends RequestOptions {
   /** The key is deleted after at least this many milliseconds; default: it does not expire. */
   readonly ttlMs?: number | undefined;
+  /** The key keeps the TTL that it has, if any; default false. Do not pass `ttlMs` too. */
+  readonly keepTtl?: boolean | undefined;
 }
 
 /** The result of `putIf`. On success, `version` is the key's new version. */
@@ -178,7 +186,7 @@ export class Clerk {
   }
 
   /**
-   * Sets a value, and replaces or removes the key's TTL. Resolves with the key's new version.
+   * Sets a value, and replaces, removes or keeps the key's TTL. Resolves with the new version.
    *
    * @example
    * await clerk.put('cache/x', 'v', { ttlMs: 60_000 });
@@ -191,7 +199,8 @@ export class Clerk {
     }
     const limits = options && { timeoutMs: options.timeoutMs, signal: options.signal };
     const command = () => this.#putCommand(key, value, options);
-    return this.#ask('put', key, limits as RequestOptions, 'once', command, this.#versionIn);
+    const decode = options?.keepTtl ? this.#committedVersionIn : this.#versionIn;
+    return this.#ask('put', key, limits as RequestOptions, 'once', command, decode);
   }
 
   /**
@@ -260,6 +269,21 @@ export class Clerk {
     options?: EntryOptions<Bytes>,
   ): Promise<Entry<ReadValue<Bytes>> | null> {
     return this.#entries('getEntry', [key], options).then((entries) => entries[0] ?? null);
+  }
+
+  /**
+   * Reads the milliseconds until a key expires. Resolves with Infinity if the key has no TTL, and
+   * with null if the key does not exist.
+   *
+   * @example
+   * const leftMs = await clerk.getTtl('cache/x');
+   */
+  getTtl(key: string, options?: RequestOptions): Promise<number | null> {
+    const query = () => {
+      this.#assertUpgraded('getTtl', '0.5.0');
+      return encodeOperation({ type: 'ttl', key: checkedKey(key) });
+    };
+    return this.#ask('getTtl', key, options, 'read', query, decodeTtlMs);
   }
 
   /**
@@ -352,16 +376,24 @@ export class Clerk {
   }
 
   /**
-   * Puts a key with a TTL, and renews it until the result, the clerk or the store is closed.
+   * Puts a key with a TTL, and renews it until the result, the clerk or the store is closed. With
+   * `ifMissing`, it resolves with undefined and writes nothing if the key exists.
    *
    * @example
    * const me = await clerk.keepAlive('services/web/1', '10.0.0.1:80', { ttlMs: 5000 });
    * me.signal.addEventListener('abort', () => console.log('no longer registered'));
    * await me.close();
    */
-  keepAlive(key: string, value: Value, options: KeepAliveOptions = {}): Promise<KeptKey> {
+  keepAlive(key: string, value: Value, options: ClaimOptions): Promise<KeptKey | undefined>;
+  keepAlive(key: string, value: Value, options?: KeepAliveOptions): Promise<KeptKey>;
+  keepAlive(
+    key: string,
+    value: Value,
+    options: Partial<ClaimOptions> = {},
+  ): Promise<KeptKey | undefined> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('keepAlive');
+      if (options?.ifMissing) this.#assertUpgraded('ifMissing', '0.5.0');
       const context = this.#lockContext(this.#writable(key));
       const accepted = (result: Uint8Array) => this.#accepted(result);
       return runAsync(this.#Promise, keepKey({ key, value, options }, context, accepted));
@@ -441,12 +473,16 @@ export class Clerk {
 
   #putCommand(key: string, value: Value, options: PutOptions | undefined): Uint8Array {
     refuseMisplaced('put', options);
-    if (options) warnOfUnknownOptions('put', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+    if (options) warnOfUnknownOptions('put', options, PUT_OPTIONS);
     const ttlMs = options?.ttlMs ?? undefined;
-    if (ttlMs === undefined) return encodePut(this.#writable(key), bytesOf(value));
-    this.#assertUpgraded('ttlMs');
-    const write = { key: checkedKey(this.#writable(key)), value: bytesOf(value) };
-    return encodeOperation({ type: 'put', ...write, ttlMicros: ttlMicrosOf(ttlMs) });
+    const keepTtl = options?.keepTtl;
+    if (ttlMs === undefined && !keepTtl) return encodePut(this.#writable(key), bytesOf(value));
+    if (keepTtl) this.#assertUpgraded('keepTtl', '0.5.0');
+    else this.#assertUpgraded('ttlMs');
+    const expiry = expiryOf(ttlMs, keepTtl);
+    const put = { key: checkedKey(this.#writable(key)), value: bytesOf(value), ...expiry };
+    if (!keepTtl) return encodeOperation({ type: 'put', ...put });
+    return encodeOperation({ type: 'transaction', checks: [], puts: [put], deletes: [] });
   }
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */
@@ -475,6 +511,10 @@ export class Clerk {
   }
 
   readonly #versionIn = (result: Uint8Array): number => versionIn(this.#accepted(result));
+
+  /** Decodes the result of a transaction that has one put and no checks. */
+  readonly #committedVersionIn = (result: Uint8Array): number =>
+    decodeCommit(this.#accepted(result))?.puts[0]?.version as number;
 
   #read<T>(
     method: string,

@@ -1,5 +1,9 @@
 /** `Clerk.keepAlive`: a key that exists for as long as its owner runs. */
-import { decodePutRevision, encodeOperation } from '../../../actors/kv/entry-commands.js';
+import {
+  decodeCommit,
+  decodePutRevision,
+  encodeOperation,
+} from '../../../actors/kv/entry-commands.js';
 import { abortable, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { type AsyncBody, awaited } from '../../runtime/support/promises.js';
@@ -15,6 +19,12 @@ import { RELEASE_MS_MAX } from './lock-session.js';
 export interface KeepAliveOptions extends RequestOptions {
   /** The key is deleted this many milliseconds after its last renewal; default 5,000. */
   readonly ttlMs?: number | undefined;
+}
+
+/** The options of a `Clerk.keepAlive` that must not replace the key of another owner. */
+export interface ClaimOptions extends KeepAliveOptions {
+  /** If the key exists, the call writes nothing and resolves with undefined. */
+  readonly ifMissing: boolean;
 }
 
 /** A key that its clerk renews in the background. */
@@ -40,19 +50,24 @@ const TTL_MS = 5_000;
 
 /** `accepted` throws if a result says that the write was refused. */
 export function* keepKey(
-  { key, value, options }: { key: string; value: Value; options: KeepAliveOptions },
+  { key, value, options }: { key: string; value: Value; options: Partial<ClaimOptions> },
   context: LockContext,
   accepted: (result: Uint8Array) => Uint8Array,
-): AsyncBody<KeptKey> {
-  checkOptions('keepAlive', options, { ttlMs: 0, timeoutMs: 0, signal: 0 });
+): AsyncBody<KeptKey | undefined> {
+  checkOptions('keepAlive', options, { ttlMs: 0, ifMissing: 0, timeoutMs: 0, signal: 0 });
   const { runtime, client } = context;
-  const { ttlMs = TTL_MS, timeoutMs = context.timeoutMs } = options;
+  const { ttlMs = TTL_MS, ifMissing, timeoutMs = context.timeoutMs } = options;
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
-  const command = encodeOperation({ type: 'put', ...write, value: bytesOf(value) });
+  const put = { ...write, value: bytesOf(value), keepsTtl: false };
+  const claim = { checks: [{ key: put.key, revision: 0 }], puts: [put], deletes: [] };
+  const command = encodeOperation(
+    ifMissing ? { type: 'transaction', ...claim } : { type: 'put', ...put },
+  );
   const askedMs = runtime.elapsedMs();
   const result = yield* awaited(client.result('once', command, accepted, timeoutMs, signal));
-  const revision = decodePutRevision(result);
+  const revision = ifMissing ? decodeCommit(result)?.revision : decodePutRevision(result);
+  if (revision === undefined) return undefined;
   const lease = new KeyLease({ ...write, revision, askedMs }, context.storeClient, runtime);
   // The TTL counts from the request, so a put that was answered late is renewed before it is used.
   const leftMs = Math.min(ttlMs, askedMs + (timeoutMs ?? Infinity) - runtime.elapsedMs());

@@ -4,7 +4,7 @@ import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
-import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
+import { bytesOf, checkedKey, checkOptions, expiryOf, type Value } from './arguments.js';
 import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
 import { type Entry, entryIn, type ReadValue, type ValueOptions } from './entries/listing.js';
 import { type QueryPorts, queryPage } from './entries/query.js';
@@ -13,11 +13,12 @@ import { type QueryPorts, queryPage } from './entries/query.js';
 export interface Transaction {
   /** Each key must have this revision. Null requires a missing key. An `Entry` is a valid check. */
   readonly checks?: readonly { readonly key: string; readonly revision: number | null }[];
-  /** `ttlMs` works as in `Clerk.put`. */
+  /** `ttlMs` and `keepTtl` work as in `Clerk.put`. */
   readonly puts?: readonly {
     readonly key: string;
     readonly value: Value;
     readonly ttlMs?: number;
+    readonly keepTtl?: boolean;
   }[];
   readonly deletes?: readonly string[];
 }
@@ -44,7 +45,7 @@ export interface EntryOptions<Bytes extends boolean = false>
   extends RequestOptions,
     ValueOptions<Bytes> {}
 
-const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0 };
+const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: 0 };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
 /** Returns the older command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
@@ -63,8 +64,8 @@ export function atomicOperation(
       return { key: checkedKey(it?.key), revision: checkedRevision(it.revision) };
     }),
     puts: checkedList('puts', puts).map((it) => {
-      const ttlMicros = it?.ttlMs === undefined ? 0 : ttlMicrosOf(it.ttlMs);
-      return { key: checkedKey(it?.key), value: bytesOf(it.value), ttlMicros };
+      const expiry = expiryOf(it?.ttlMs, it?.keepTtl);
+      return { key: checkedKey(it?.key), value: bytesOf(it.value), ...expiry };
     }),
     deletes: checkedList('deletes', deletes).map(checkedKey),
   } as const;
@@ -74,7 +75,7 @@ export function atomicOperation(
     written.add(key);
   }
   checkPutFields({ checks, puts });
-  const isExtended = returnRevision;
+  const isExtended = returnRevision || operation.puts.some((put) => put.keepsTtl);
   return { type: isExtended ? 'transaction' : 'atomic', ...operation };
 }
 

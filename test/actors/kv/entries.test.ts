@@ -17,6 +17,7 @@ import {
   OTHER_HISTORY,
 } from '../../../actors/kv/commands.js';
 import {
+  decodeTtlMs,
   type EntryOperation,
   encodeOperation,
   KEY_RECORD,
@@ -357,6 +358,24 @@ test('keys expire in bounded steps, and no operation sees an expired one', async
     t.equal(shard.read(query), undefined);
   t.not(shard.apply({ type: 'renew', key: 'k2999', revision: 2001, ttlMicros: 50 })[0], OK);
   t.not(shard.apply(encodeGet('k2998'))[0], OK);
+});
+
+test('a put with keepTtl keeps the deadline, also during a snapshot', async (t) => {
+  const shard = new ShardDriver();
+  const puts = [{ ...expiring('k', 0), value: bytesOf('longer'.repeat(999)), keepsTtl: true }];
+  const keep = () => shard.apply({ type: 'transaction', checks: [], puts, deletes: [] });
+  const ttl = () => shard.read({ type: 'ttl', key: 'k' });
+  shard.apply(expiring('k', 5000));
+  shard.move({ wholeBytesMax: 1 });
+  shard.pass(2000);
+  const snapshot = shard.machine.snapshot();
+  keep();
+  joinChunks(snapshot);
+  t.equal(decodeTtlMs(ttl() as Uint8Array), 3);
+  shard.timeMicros += 3000;
+  t.equal(ttl(), undefined, 'the query waits for the expiry');
+  keep();
+  t.equal(decodeTtlMs(ttl() as Uint8Array), Infinity, 'an expired key has no TTL to keep');
 });
 
 test('a shortage refuses puts, but no renewal or conditional delete', async (t) => {

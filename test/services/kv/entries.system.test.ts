@@ -140,11 +140,34 @@ async function checkReturnedRevisions(t: Test, clerk: Clerk): Promise<void> {
   t.has(await clerk.atomic({ deletes: ['{r}none'] }, options), { ok: true, revision: null });
 }
 
+async function checkTtls(t: Test, clerk: Clerk): Promise<void> {
+  t.equal(await clerk.getTtl('té'), null);
+  t.equal(await clerk.put('té', 'new', { keepTtl: true }), 1);
+  t.equal(await clerk.getTtl('té'), Infinity);
+  await clerk.put('té', 'expiring', { ttlMs: DAY_MS });
+  t.equal(await clerk.put('té', 'kept', { keepTtl: true }), 3);
+  const entry = (await clerk.getEntry('té')) as Entry;
+  t.strictSame(entry, { key: 'té', value: 'kept', revision: entry.revision });
+  await clerk.atomic({ checks: [entry], puts: [{ ...entry, keepTtl: true }] });
+  const leftMs = (await clerk.getTtl('té')) as number;
+  t.ok(leftMs > DAY_MS / 2 && leftMs <= DAY_MS, `${leftMs} ms are left`);
+  await t.rejects(clerk.put('té', 'v', { keepTtl: true, ttlMs: 1 }), { code: 'USAGE' });
+
+  const claim = (value: string) =>
+    clerk.keepAlive('claim', value, { ifMissing: true, ttlMs: DAY_MS });
+  const first = await claim('first');
+  t.equal(await claim('second'), undefined);
+  t.has(await clerk.getEntry('claim'), { value: 'first', revision: first?.revision });
+  await first?.close();
+  t.ok(await claim('third'));
+}
+
 async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
   const warnings = t.capture(process, 'emitWarning');
   await checkKeys(t, clerk);
   await checkBinaryValues(t, clerk);
   await checkReturnedRevisions(t, clerk);
+  await checkTtls(t, clerk);
   await checkWatches(t, clerk);
   t.strictSame(warnings.args(), [], 'no timer overflows');
 }

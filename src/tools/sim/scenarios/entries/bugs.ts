@@ -168,6 +168,18 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     caughtBy: ['S95'],
     machine: rewriting('put', ({ ttlMicros }) => ({ ttlMicros: Math.ceil(0.9 * ttlMicros) })),
   },
+  'keep-ttl-ignored': {
+    what: 'A put with keepTtl removes the TTL.',
+    caughtBy: ['S16', 'L23'],
+    machine: rewriting('transaction', ({ puts }) => ({
+      puts: puts.map((put) => ({ ...put, keepsTtl: false })),
+    })),
+  },
+  'claim-replaces-owner': {
+    what: 'keepAlive with ifMissing replaces a key that exists.',
+    caughtBy: ['S125'],
+    machine: rewriting('transaction', ({ puts }) => (puts[0]?.ttlMicros ? { checks: [] } : {})),
+  },
   'idle-keys-stay': {
     what: 'A key expires only when a request reaches its shard.',
     caughtBy: ['L23'],

@@ -34,11 +34,13 @@ export const entriesScenario: Scenario = {
     'entries: a key expired',
     'entries: a key was kept for twice its TTL',
     'entries: a leadership was kept for twice its TTL',
+    'entries: a put kept a TTL',
     'entries: a transfer met a conflict',
     'entries: a transfer succeeded',
     'entries: a watch lost the store',
     'entries: a watch resumed after synced',
     'entries: a watch resumed before synced',
+    'entries: keepAlive found that its key exists',
   ],
   start,
 };

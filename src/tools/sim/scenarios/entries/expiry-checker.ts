@@ -12,7 +12,7 @@ import type { Simulation } from '../../simulation.js';
 import type { WallClocks } from '../kv/wall-clocks.js';
 import { MILLI } from './plan.js';
 import { fromUtf8 } from './text.js';
-import type { Timeline } from './timeline.js';
+import type { KeyWrite, Timeline } from './timeline.js';
 
 /** The documented allowance for drift, and the drift under the fault class `clock`. */
 const STATED_PACE = 1.001;
@@ -42,6 +42,8 @@ export class ExpiryChecker {
   readonly #replicas: ReplicaClocks;
   /** By value. Each command writes a new value. */
   readonly #lifetimes = new Map<string | undefined, Lifetime>();
+  /** The values that are put with `keepTtl`. */
+  readonly #heirs = new Set<string | undefined>();
 
   constructor(sim: Simulation, timeline: Timeline, replicas: ReplicaClocks) {
     this.#sim = sim;
@@ -49,6 +51,7 @@ export class ExpiryChecker {
     this.#replicas = replicas;
     timeline.listeners.push((before, after) => {
       const lifetime = this.#lifetimes.get(before?.value);
+      if (after !== undefined && this.#heirs.has(after.value)) this.#inherit(before, after);
       if (before === undefined || lifetime === undefined) return;
       lifetime.endedAt = sim.now;
       if (after === undefined && !lifetime.isReleased) this.expired(before.key, lifetime);
@@ -66,6 +69,28 @@ export class ExpiryChecker {
     };
     this.#lifetimes.set(value, lifetime);
     return lifetime;
+  }
+
+  /** Call this before a put with `keepTtl`. */
+  trackKeepingTtl(value: string): void {
+    this.#heirs.add(value);
+  }
+
+  /** Whether `getTtl` may return this result while a key has this entry. */
+  fitsTtl(entry: KeyWrite | undefined, leftMs: number | null): boolean {
+    if (entry === undefined || leftMs === null) return entry === undefined && leftMs === null;
+    const ttlMicros = this.#lifetimes.get(entry.value)?.ttlMicros;
+    if (ttlMicros === undefined) return true;
+    return ttlMicros === 0 ? leftMs === Infinity : leftMs > 0 && MILLI * leftMs <= ttlMicros;
+  }
+
+  /** Without a change log, an expiry and a put may be one step, so the new TTL is unknown. */
+  #inherit(before: KeyWrite | undefined, after: KeyWrite): void {
+    if (!this.#timeline.of(after.key).hasLog) return;
+    const lifetime = this.#lifetimes.get(before?.value);
+    if (before === undefined) this.track(after.value as string);
+    else if (lifetime !== undefined) this.#lifetimes.set(after.value, { ...lifetime });
+    if (lifetime?.ttlMicros) this.#sim.sometimes('entries: a put kept a TTL');
   }
 
   /** Takes a request that a clerk sends. Call the returned function if the store confirms it. */

@@ -18,6 +18,14 @@ export interface ReadEntry extends Omit<Entry, 'value'> {
   readonly value: string | null;
 }
 
+export type Expiry = { readonly ttlMs: number } | { readonly keepTtl: true } | undefined;
+
+interface TestTransaction {
+  readonly checks: readonly ReadEntry[];
+  readonly writes: KeyValues;
+  readonly expiry?: Expiry;
+}
+
 /** `maybe` reports that a call has ended early, which other methods do by rejecting. */
 function isMaybe(result: Settled<unknown>): boolean {
   return result.ok && (result.value as PutIfResult & { error?: string }).error === 'maybe';
@@ -80,11 +88,19 @@ export class KeyCalls {
     return entries;
   }
 
-  *put(key: string, value: string, ttlMs?: number): Coroutine<true | undefined> {
+  *getTtl(key: string): Coroutine {
+    const { name, world } = this.#process;
+    const check = world.writes.trackRead(name, key);
+    const got = yield* this.#clerk.call('getTtl', (clerk, options) => clerk.getTtl(key, options));
+    if (!got.ok) return;
+    check(`the TTL ${got.value}`, (entries) => world.expiries.fitsTtl(entries.get(key), got.value));
+  }
+
+  *put(key: string, value: string, expiry?: Expiry): Coroutine<true | undefined> {
     const write = this.#track(key, value, { isAppend: false });
     const argument = this.#process.argumentOf(value);
     const put = yield* this.#clerk.call('put', (clerk, options) =>
-      clerk.put(key, argument, ttlMs === undefined ? options : { ...options, ttlMs }),
+      clerk.put(key, argument, expiry ? { ...options, ...expiry } : options),
     );
     if (!put.ok) return this.#failed([write], put.error);
     // An expiry and a put may be one step of the timeline, which then lacks the new version.
@@ -153,7 +169,7 @@ export class KeyCalls {
 
   /** A write of null deletes the key. The result is whether the checks passed. */
   *atomic(
-    { checks, writes, ttlMs }: { checks: readonly ReadEntry[]; writes: KeyValues; ttlMs?: number },
+    { checks, writes, expiry }: TestTransaction,
     rules?: CallRules,
   ): Coroutine<Settled<boolean>> {
     const tracked = Object.entries(writes).flatMap(([key, value]) => {
@@ -162,7 +178,7 @@ export class KeyCalls {
     const transaction = {
       checks: checks.map(({ key, revision }) => ({ key, revision: revision || null })),
       puts: tracked.map(({ key, value }) => {
-        return { key, value: this.#process.argumentOf(value), ...(ttlMs && { ttlMs }) };
+        return { key, value: this.#process.argumentOf(value), ...expiry };
       }),
       deletes: Object.keys(writes).filter((key) => writes[key] === null),
     };

@@ -10,6 +10,7 @@ import { type CallRules, type CheckedClerk, hadNoEffect, TIMER_SLACK_MS } from '
 import type { Lifetime } from './expiry-checker.js';
 import { KEYS, LOCK, LOCK_KEY, MILLI, TTLS_MS } from './plan.js';
 import type { ClientProcess } from './process.js';
+import type { TrackedWrite } from './write-checker.js';
 
 /** These are short, because all clients compete for one lock. */
 const LOCK_TTLS_MS = [50, 300];
@@ -31,16 +32,20 @@ export function* keepAlive(client: ClientProcess): Coroutine {
   const isSpecial = (result: Settled<unknown>): boolean =>
     (clerk.isClosed && (write.effect !== undefined || !write.isChecked)) ||
     (!result.ok && messageOf(result.error).includes('was put, but not renewed in time'));
+  const ifMissing = random.bernoulli(1, 3);
+  const checkClaim = trackClaim(client, write);
   const result = yield* clerk.call(
     'keepAlive',
-    (it, options) => it.keepAlive(key, client.argumentOf(value), { ...options, ttlMs }),
+    (it, options) => it.keepAlive(key, client.argumentOf(value), { ...options, ttlMs, ifMissing }),
     { isSpecial },
   );
   if (!result.ok) {
     if (hadNoEffect(result.error)) writes.refused(write);
     return;
   }
-  const kept: KeptKey = result.value;
+  const kept = result.value;
+  if (ifMissing) checkClaim(kept);
+  if (kept === undefined) return writes.refused(write);
   writes.acknowledged(write, { revision: kept.revision });
   if (kept.key !== key) timeline.fail('S125', `${name} keeps '${kept.key}' instead of '${key}'`);
   clerk.keptKeys.set(value, key);
@@ -60,6 +65,25 @@ export function* keepAlive(client: ClientProcess): Coroutine {
   const why = messageOf(kept.signal.reason).split(': ').at(-1);
   if (kept.signal.aborted) sim.sometimes(`entries: a kept key ended: ${why}`);
   else timeline.fail('S125', `the signal of '${key}' is not aborted after its owner has closed it`);
+}
+
+/** Call this before a `keepAlive` with `ifMissing`. The returned function checks its result. */
+function trackClaim(
+  { name, world }: ClientProcess,
+  write: TrackedWrite,
+): (kept: KeptKey | undefined) => void {
+  const { key } = write;
+  const check = world.writes.trackRead(name, key);
+  // Without a change log, an expiry and a put may be one step of the timeline.
+  const { hasLog } = world.timeline.of(key);
+  return (kept) => {
+    if (kept === undefined) {
+      world.sim.sometimes('entries: keepAlive found that its key exists');
+      check('undefined from keepAlive', (entries) => entries.has(key));
+    } else if (hasLog && write.effect?.before !== undefined) {
+      world.timeline.fail('S125', `${name} has replaced '${key}', which had to be missing`);
+    }
+  };
 }
 
 export function* lead(client: ClientProcess): Coroutine {

@@ -3,7 +3,7 @@ import type { Entry } from '../../../../services/kv/entries/listing.js';
 import type { Coroutine } from '../coroutine.js';
 import { CheckedCall, hadNoEffect } from './checked-clerk.js';
 import { CheckedIterator } from './checked-iterator.js';
-import { KeyCalls, type ReadEntry } from './key-calls.js';
+import { type Expiry, KeyCalls, type ReadEntry } from './key-calls.js';
 import { keepAlive, lead, lock } from './lease-workload.js';
 import { listChecker } from './list-checker.js';
 import { type Activity, ALL_KEYS, KEYS, MILLI, PREFIXES, TTLS_MS } from './plan.js';
@@ -106,26 +106,29 @@ function* transfer(client: ClientProcess): Coroutine {
   sim.sometimes(`entries: a transfer ${result.value ? 'succeeded' : 'met a conflict'}`);
 }
 
-/** Sets or removes a TTL. Keys with a hash tag are written together, so they expire together. */
+/** Sets, removes or keeps a TTL. Keys with a hash tag are written, and thus expire, together. */
 function* expire(client: ClientProcess): Coroutine {
   const calls = new KeyCalls(client);
   const keys = client.someOf(KEYS.expire);
   const [key = ''] = keys;
   const ttlMs = client.random.pick([undefined, ...TTLS_MS]);
-  const newValue = (): string => {
-    const value = client.uniqueValue();
-    client.world.expiries.track(value, ttlMs);
-    return value;
-  };
-  if (!key.startsWith('{')) yield* calls.put(key, newValue(), ttlMs);
-  else {
-    const writes = keys.filter((it) => it.startsWith('{')).map((it) => [it, newValue()]);
-    yield* calls.atomic({
-      checks: [],
-      writes: Object.fromEntries(writes),
-      ...(ttlMs && { ttlMs }),
-    });
+  function* write(expiry: Expiry): Coroutine {
+    const newValue = (): string => {
+      const value = client.uniqueValue();
+      if (expiry && 'keepTtl' in expiry) client.world.expiries.trackKeepingTtl(value);
+      else client.world.expiries.track(value, ttlMs);
+      return value;
+    };
+    if (!key.startsWith('{')) yield* calls.put(key, newValue(), expiry);
+    else {
+      const writes = keys.filter((it) => it.startsWith('{')).map((it) => [it, newValue()]);
+      yield* calls.atomic({ checks: [], writes: Object.fromEntries(writes), expiry });
+    }
   }
+  yield* write(ttlMs === undefined ? undefined : { ttlMs });
+  if (client.random.bernoulli(1, 2)) return;
+  yield* write({ keepTtl: true });
+  yield* calls.getTtl(key);
 }
 
 function* list(client: ClientProcess): Coroutine {
