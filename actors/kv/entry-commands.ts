@@ -63,19 +63,24 @@ const POSITION = struct({
 });
 export type WatchPosition = ValueOf<typeof POSITION>;
 
+const START = struct({ history: count, historyBytes: u32 });
+const CHANGES = struct({ prefix: blob, position: POSITION });
+
 export const ENTRY_OPERATION = union('an operation', {
   /** Starts counting revisions. Unless `history` is 0, it also starts the change log. */
-  start: [32, struct({ history: count, historyBytes: u32 })],
+  start: [32, START],
   put: [33, WRITE],
   /** Extends the life of a key that still has this revision. */
   renew: [34, struct({ key: blob, revision: count, ttlMicros: count })],
   atomic: [35, ATOMIC],
   /** Extends `atomic`, and returns a `Commit`. It needs cluster version 5. */
   transaction: [36, TRANSACTION],
+  /** Like `start`, and also starts the `TransactionIndex`. It needs cluster version 5. */
+  startIndex: [37, START],
   // The other operations are queries, which return a `Page`.
   get: [40, struct({ keys: KEYS })],
   list: [41, struct({ prefix: blob, nextKey: blob, keysMax: u32 })],
-  changes: [42, struct({ prefix: blob, position: POSITION })],
+  changes: [42, CHANGES],
   /**
    * Asks the leader for pushes; see `watch-publisher.ts`. `prefixes` are a `PrefixCover`'s.
    * `watcherCount` is for metrics, and includes the client's watches that begin with this shard.
@@ -83,10 +88,13 @@ export const ENTRY_OPERATION = union('an operation', {
   subscribe: [43, struct({ address: blob, prefixes: KEYS, watcherCount: appended(u32, 0) })],
   /** Returns no `Page`; see `decodeTtlMs`. It needs cluster version 5. */
   ttl: [44, struct({ key: blob })],
+  /** Like `changes`, with whole transactions and `transactionMark`s. It needs cluster version 5. */
+  transactions: [45, CHANGES],
 });
 export type EntryOperation = ValueOf<typeof ENTRY_OPERATION>;
 export type OperationOf<Type> = Extract<EntryOperation, { type: Type }>;
 
+export type ChangesQuery = OperationOf<'changes' | 'transactions'>;
 export type AtomicOperation = OperationOf<'atomic' | 'transaction'>;
 
 export function isAtomic(operation: EntryOperation): operation is AtomicOperation {
@@ -146,6 +154,17 @@ export interface KeyRecord {
 }
 
 export const NO_VALUE: Uint8Array = new Uint8Array();
+
+/** It starts like the key of a lock but is none, so watchers of release 0.4.0 skip it in pushes. */
+export const TRANSACTION_KEY = '\xff';
+
+/**
+ * In a page or a push, this record precedes each change that is not the first of its transaction.
+ * `start` is the revision of that first change, which the watcher may not see.
+ */
+export function transactionMark(start: number): KeyRecord {
+  return { type: 'entry', key: TRANSACTION_KEY, revision: start, value: NO_VALUE };
+}
 
 /** Every write encodes a record, so this avoids the overhead of `struct`. */
 export const KEY_RECORD: Schema<KeyRecord> = {

@@ -20,6 +20,7 @@ import {
 import {
   type AtomicOperation,
   addsData,
+  type ChangesQuery,
   COMMIT,
   type Commit,
   type EntryOperation,
@@ -29,11 +30,13 @@ import {
   type OperationOf,
   PAGE,
   recordBytes,
+  transactionMark,
 } from './entry-commands.js';
 import { contentOf, type Item } from './item-table.js';
 import { isWatched, lockNameIn } from './key-order.js';
 import { isExpired, type KeyStore } from './key-store.js';
 import type { Locks } from './locks.js';
+import { TransactionIndex } from './transaction-index.js';
 import type { ShardObserver } from './watch-publisher.js';
 
 /** A query examines at most this many bytes of records, or one record, which keeps turns short. */
@@ -67,9 +70,13 @@ export class EntryOperations {
     keys.startRevisions(context);
     for (const key of keysOf(command)) keys.deleteIfExpired(key);
     switch (command.type) {
-      case 'start': {
+      case 'start':
+      case 'startIndex': {
         const bytesMax = Math.min(command.historyBytes, HISTORY_BYTES_MAX());
         if (keys.log.id === 0) keys.log = new ChangeLog({ id: command.history, bytesMax });
+        if (command.type === 'startIndex' && keys.log.id !== 0) {
+          keys.transactions ??= new TransactionIndex({ since: keys.revision, ranges: [] });
+        }
         return Uint8Array.of(OK);
       }
       case 'put': {
@@ -97,7 +104,8 @@ export class EntryOperations {
   /** Returns undefined if the query must wait for an expiry; see `StateMachine.read`. */
   read(query: EntryOperation, nowMicros: number): Uint8Array | undefined {
     if (query.type === 'ttl') return this.#ttl(query.key, nowMicros);
-    const { revisions, log, revision } = this.#keys;
+    const { revisions, log, revision, transactions } = this.#keys;
+    if (query.type === 'transactions' && !transactions) return Uint8Array.of(NOT_STARTED);
     const needsLog = query.type === 'changes' || query.type === 'subscribe';
     if (revisions === undefined || (needsLog && log.id === 0)) return Uint8Array.of(NOT_STARTED);
     // A watcher that has seen lost writes checks its position only if it gets a higher revision.
@@ -109,6 +117,7 @@ export class EntryOperations {
       case 'list':
         return this.#list(query, page);
       case 'changes':
+      case 'transactions':
         return this.#changes(query, page);
       case 'subscribe':
         this.#observer?.subscribe(query, { history: log.id, revision });
@@ -124,16 +133,18 @@ export class EntryOperations {
     for (const { key, revision } of command.checks) {
       if (keys.revisionOf(keys.items.get(key)) !== revision) return undefined;
     }
-    const before = keys.revision;
-    const puts = command.puts.map((put) => {
-      const { version, revision } =
-        'keepsTtl' in put && put.keepsTtl
-          ? keys.putKeepingTtl(put.key, put.value)
-          : keys.put(put.key, put.value, put.ttlMicros);
-      return { version, revision };
+    const puts: Commit['puts'][number][] = [];
+    const last = keys.transact(() => {
+      for (const put of command.puts) {
+        const { version, revision } =
+          'keepsTtl' in put && put.keepsTtl
+            ? keys.putKeepingTtl(put.key, put.value)
+            : keys.put(put.key, put.value, put.ttlMicros);
+        puts.push({ version, revision });
+      }
+      for (const key of command.deletes) keys.delete(key);
     });
-    for (const key of command.deletes) keys.delete(key);
-    return { revision: keys.revision === before ? 0 : keys.revision, puts };
+    return { revision: last, puts };
   }
 
   #ttl(key: string, nowMicros: number): Uint8Array | undefined {
@@ -171,10 +182,8 @@ export class EntryOperations {
    * First brings the keys that the watcher has seen up to date, and then continues its listing.
    * The listing thus needs no snapshot, and the watcher sees no write twice.
    */
-  #changes(
-    { prefix, position }: OperationOf<'changes'>,
-    page: PageBuilder,
-  ): Uint8Array | undefined {
+  #changes({ type, prefix, position }: ChangesQuery, page: PageBuilder): Uint8Array | undefined {
+    if (type === 'transactions') page.transactions = this.#keys.transactions;
     const { log, items, revision, revisions } = this.#keys;
     const { history, isListing, nextKey } = position;
     const after = history === 0 ? revision : position.revision;
@@ -184,13 +193,16 @@ export class EntryOperations {
     if (log.dropped.mayHaveChanged(prefix, after)) return Uint8Array.of(CHANGES_DROPPED);
     for (let change of log.matching(after, prefix, page.examineChange)) {
       const isWanted = isWatched(change.key, prefix) && (!isListing || change.key < nextKey);
+      if (isWanted && change.revision <= (page.transactions?.since ?? 0)) {
+        return Uint8Array.of(CHANGES_DROPPED);
+      }
       if (isWanted && change.type === 'largePut') {
         const item = items.get(change.key);
         if (item?.revision !== change.revision) return Uint8Array.of(CHANGES_DROPPED);
         change = { ...change, type: 'put', value: contentOf(item) };
       }
       if (!page.examineChange(change.revision, recordBytes(change))) break;
-      if (isWanted) page.add(change);
+      if (isWanted) page.addChange(change);
     }
     if (!isListing || !page.isComplete) return page.finish();
     const lockName = lockNameIn(prefix);
@@ -213,6 +225,8 @@ class PageBuilder {
   readonly records: KeyRecord[] = [];
   revision: number;
   isComplete = true;
+  /** If set, the page marks transactions, and does not end within one. */
+  transactions: TransactionIndex | undefined;
   sizeBytes = PAGE_HEAD_BYTES;
   #examinedBytes = 0;
   #examinedCount = 0;
@@ -233,10 +247,20 @@ class PageBuilder {
 
   /** Like `examine`, but also ends the page before a change that belongs to the next one. */
   readonly examineChange = (revision: number, sizeBytes: number): boolean => {
-    this.isComplete = this.examine(sizeBytes);
+    this.isComplete = this.examine(sizeBytes) || this.#startOf(revision) < revision;
     if (!this.isComplete) this.revision = revision - 1;
     return this.isComplete;
   };
+
+  addChange(change: KeyRecord): void {
+    const start = this.#startOf(change.revision);
+    if (start < change.revision) this.add(transactionMark(start));
+    this.add(change);
+  }
+
+  #startOf(revision: number): number {
+    return this.transactions?.startOf(revision) ?? revision;
+  }
 
   add(record: KeyRecord, item?: Item): void {
     this.records.push(record);

@@ -12,10 +12,14 @@ import { DeadlineQueue, endOf } from './deadline-queue.js';
 import { type KeyRecord, NO_VALUE } from './entry-commands.js';
 import { contentOf, type Item, ItemTable, type KeyedItem } from './item-table.js';
 import { RevisionCounter } from './revision-counter.js';
+import type { TransactionIndex } from './transaction-index.js';
 
 const DEADLINE_HEAP_BYTES = 100;
 /** Dropping a block of the change log takes about as long as deleting this many keys. */
 const KEYS_PER_BLOCK = 64;
+
+/** `start` is the revision of the first change of the transaction; see `transactionMark`. */
+type ChangeListener = (change: KeyRecord, start: number) => void;
 
 export class KeyStore {
   /** Other classes only read the table. */
@@ -25,14 +29,18 @@ export class KeyStore {
   versionFloor = 0;
   /** Undefined until `startRevisions`. */
   revisions: RevisionCounter | undefined;
+  /** Undefined until the command `startIndex`. */
+  transactions: TransactionIndex | undefined;
+  /** The first revision of the transaction that is being applied, if there is an index. */
+  #transactionStart: number | undefined;
   /** The revision of the items that are older than the counter. A snapshot stores it in each. */
   #firstRevision = 0;
-  readonly #onChange: (change: KeyRecord) => void;
+  readonly #onChange: ChangeListener;
   #deadlines = new DeadlineQueue();
   /** The log time of the current command. */
   #timeMicros = 0;
 
-  constructor(onChange: (change: KeyRecord) => void) {
+  constructor(onChange: ChangeListener) {
     this.#onChange = onChange;
   }
 
@@ -122,6 +130,17 @@ export class KeyStore {
     return true;
   }
 
+  /** Runs `write` as one transaction. Returns the revision of its last change, or 0 for none. */
+  transact(write: () => void): number {
+    const first = this.revision + 1;
+    this.#transactionStart = this.transactions && first;
+    write();
+    this.#transactionStart = undefined;
+    const last = this.revision;
+    if (last > first) this.transactions?.add(first, last, Math.max(...this.log.dropped.revisions));
+    return last < first ? 0 : last;
+  }
+
   /** Gives the next revision to a change. `value` is undefined for a delete. */
   record(key: string, value: Uint8Array | undefined): void {
     if (this.revisions !== undefined) this.revisions.latest++;
@@ -129,7 +148,7 @@ export class KeyStore {
     const type = value === undefined ? 'delete' : 'put';
     const change = { type, key, revision: this.revision, value: value ?? NO_VALUE } as const;
     this.log.add(change, this.#timeMicros);
-    this.#onChange(change);
+    this.#onChange(change, this.#transactionStart ?? change.revision);
   }
 
   /** See `StateMachine.raiseVersions`. The history ends, so all earlier cursors are refused. */
@@ -138,6 +157,7 @@ export class KeyStore {
     const latest = Math.max(this.versionFloor, this.revision) + 1;
     this.revisions &&= new RevisionCounter({ latest });
     this.log = new ChangeLog();
+    this.transactions = undefined;
     for (const [key] of this.items.freeze()) {
       const item = this.items.edit(key);
       item.version = Math.max(item.version, floor) + 1;

@@ -79,7 +79,7 @@ export class KvMachine implements StateMachine {
 
   constructor(options: KvMachineOptions = {}) {
     const { wholeBytesMax = WHOLE_BYTES_MAX(), chunkBytes = CHUNK_BYTES(), observer } = options;
-    const keys = new KeyStore((change) => observer?.changed(change));
+    const keys = new KeyStore((change, start) => observer?.changed(change, start));
     this.#keys = keys;
     this.#locks = new Locks((name, holder) => {
       if (keys.log.id !== 0) keys.record(lockKey(name), holder && holderValue(holder));

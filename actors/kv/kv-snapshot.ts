@@ -12,6 +12,7 @@ import { ChangeLog, LOG_BLOCK, LOG_HEAD } from './change-log.js';
 import type { KeyStore } from './key-store.js';
 import type { Locks } from './locks.js';
 import { REVISION_STATE, RevisionCounter } from './revision-counter.js';
+import { INDEX_STATE, TransactionIndex } from './transaction-index.js';
 
 const SNAPSHOT_VERSION = 1;
 /** Version 1, followed by the locks' queues. */
@@ -20,6 +21,8 @@ const SNAPSHOT_VERSION_WAITERS = 2;
 const VERSION_FLOOR = 3;
 /** The counter, the head of the change log and a snapshot follow. Its items have more fields. */
 const REVISIONS = 4;
+/** The index of transactions follows, and then `REVISIONS`. It needs cluster version 5. */
+const TRANSACTIONS = 5;
 
 export interface SnapshotSizes {
   /** The largest state that is snapshotted in one piece, rather than in chunks; default 512 KiB. */
@@ -43,6 +46,7 @@ export function writeSnapshot(
 ): Uint8Array | Iterable<Uint8Array> {
   const writer = new ByteWriter(4096);
   if (keys.versionFloor > 0) writer.u8(VERSION_FLOOR).number(keys.versionFloor);
+  if (keys.transactions) INDEX_STATE.write(writer.u8(TRANSACTIONS), keys.transactions);
   if (keys.revisions !== undefined) REVISION_STATE.write(writer.u8(REVISIONS), keys.revisions);
   const blocks = keys.revisions === undefined ? [] : keys.log.freeze(writer);
   locks.write(writer.u8(locks.hasWaiters ? SNAPSHOT_VERSION_WAITERS : SNAPSHOT_VERSION));
@@ -83,6 +87,9 @@ export function restoreSnapshot(keys: KeyStore, locks: Locks): RestoreSink {
     let tag = reader.u8();
     keys.versionFloor = tag === VERSION_FLOOR ? reader.count() : 0;
     if (tag === VERSION_FLOOR) tag = reader.u8();
+    keys.transactions =
+      tag === TRANSACTIONS ? new TransactionIndex(INDEX_STATE.read(reader)) : undefined;
+    if (tag === TRANSACTIONS) tag = reader.u8();
     keys.revisions =
       tag === REVISIONS ? new RevisionCounter(REVISION_STATE.read(reader)) : undefined;
     const logHead = tag === REVISIONS ? LOG_HEAD.read(reader) : undefined;

@@ -20,6 +20,7 @@ import {
   NO_VALUE,
   type OperationOf,
   recordBytes,
+  transactionMark,
 } from './entry-commands.js';
 import { isCovered } from './key-order.js';
 import { LockNotifier } from './lock-notifier.js';
@@ -72,8 +73,8 @@ type Progress = Pick<Push, 'history' | 'revision'>;
 
 /** Receives the events of one shard's state machine. It must not change the state. */
 export interface ShardObserver {
-  /** The value is valid only during the call. */
-  changed(change: KeyRecord): void;
+  /** The value is valid only during the call. For `start`, see `transactionMark`. */
+  changed(change: KeyRecord, start: number): void;
   subscribe(subscription: OperationOf<'subscribe'>, progress: Progress): void;
 }
 
@@ -120,9 +121,10 @@ export class WatchPublisher extends LockNotifier {
   /** For `KvMachineOptions.observer`. */
   observerOf(shard: number): ShardObserver {
     return {
-      changed: (change) => {
+      changed: (change, start) => {
         const topics = this.#topics.get(shard);
-        if (topics !== undefined) for (const topic of topics.values()) collect(topic, change);
+        if (topics === undefined) return;
+        for (const topic of topics.values()) collect(topic, change, start);
       },
       subscribe: (subscription, progress) => this.#subscribe(shard, subscription, progress),
     };
@@ -216,12 +218,13 @@ function audienceOf(addresses: readonly Address[]): Audience {
   return { id: addresses.toSorted().join(), messages };
 }
 
-function collect(topic: Topic, change: KeyRecord): void {
+function collect(topic: Topic, change: KeyRecord, start: number): void {
   const isNext = change.revision === topic.revision + 1;
   topic.revision = change.revision;
   if (isNext && !isCovered(change.key, topic.prefixes)) return;
   topic.records ??= new ByteWriter(briefBytes(256));
   if (isNext && topic.records.sizeBytes + recordBytes(change) <= CREDIT_BYTES()) {
+    if (start < change.revision) KEY_RECORD.write(topic.records, transactionMark(start));
     KEY_RECORD.write(topic.records, change);
     return;
   }

@@ -34,6 +34,7 @@ test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }
     () => remote.put('{k}a', 'v', { keepTtl: true }),
     () => remote.getTtl('{k}a'),
     () => remote.keepAlive('{k}a', 'v', { ifMissing: true }),
+    () => remote.watch({ transactions: true }).next(),
   ]) {
     const refusal = { code: 'REFUSED', message: /needs release 0\.5\.0 or later on every server/ };
     await t.rejects(call() as Promise<unknown>, refusal, String(call));
@@ -43,9 +44,14 @@ test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }
 
 test('upgrade: a clerk of 0.4.0 shares a store with the new calls', { skip }, async (t) => {
   const { local, remote } = await start(t, { server: current, client: await load() });
-  const old = remote.watch({ prefix: '{k}' });
-  await old.next();
+  const marked = local.watch({ prefix: '{k}', transactions: true });
+  await marked.next();
+  const old = remote.watch();
+  while ((await old.next()).value.type !== 'synced');
   const { written = [] } = await local.atomic({ puts }, { returnRevision: true });
   t.strictSame(await remote.atomic({ checks: written, puts }), { ok: true });
   for (const { key } of [...puts, ...puts]) t.has((await old.next()).value, { type: 'put', key });
+  for (const endsTransaction of [false, true, false, true]) {
+    t.has((await marked.next()).value, { endsTransaction });
+  }
 });

@@ -80,7 +80,14 @@ const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
 const PUT_OPTIONS = { ttlMs: 0, keepTtl: 0, timeoutMs: 0, signal: 0 };
 const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
 const EXTENDED_ATOMIC = 'atomic with returnRevision or keepTtl';
-const WATCH_OPTIONS = { prefix: 0, cursor: 0, bytes: 0, contactTimeoutMs: 0, signal: 0 };
+const WATCH_OPTIONS = {
+  prefix: 0,
+  cursor: 0,
+  bytes: 0,
+  transactions: 0,
+  contactTimeoutMs: 0,
+  signal: 0,
+};
 /** The releases that have added operations, each with the last cluster version that lacks them. */
 const VERSION_BEFORE = { '0.4.0': CLUSTER_VERSION_3, '0.5.0': CLUSTER_VERSION_4 };
 const APPEND_REFUSED =
@@ -369,9 +376,11 @@ export class Clerk {
   ): AsyncIterableIterator<Change<ReadValue<Bytes>>> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       checkOptions('watch', options, WATCH_OPTIONS);
-      const { prefix = '', cursor, bytes, contactTimeoutMs } = options;
+      const { prefix = '', cursor, bytes, transactions, contactTimeoutMs } = options;
+      if (transactions) this.#assertUpgraded('watch with transactions', '0.5.0');
       const contact = { contactTimeoutMs, [ON_SILENCE]: (options as MonitorOptions)[ON_SILENCE] };
-      return this.#watch({ prefix: checkedKey(prefix), cursor, bytes, ...contact }, onReady);
+      const range = { prefix: checkedKey(prefix), cursor };
+      return this.#watch({ ...range, bytes, transactions, ...contact }, onReady);
     });
   }
 

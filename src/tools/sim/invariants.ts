@@ -98,6 +98,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   S124: ['conserved total', 'Transfers between accounts never change their total.'],
   S125: ['kept keys', "A kept key outlasts its owner's signal, and no former owner affects it."],
   S126: ['call options', 'A call obeys its timeout, its signal and its TTL, and ends on close.'],
+  S127: [
+    'whole transactions',
+    'A watcher sees the end of a transaction at its last watched change.',
+  ],
   L22: ['watchers catch up', "Every watcher's copy comes to equal the store."],
   L23: ['keys expire', 'Every key with a TTL is deleted, even in an idle store.'],
 

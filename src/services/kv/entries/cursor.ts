@@ -39,6 +39,11 @@ export class Cursor {
     this.#parts[index] = undefined;
   }
 
+  /** Whether some shard has keys left to list. */
+  get isListing(): boolean {
+    return this.#positions.some(({ isListing }) => isListing);
+  }
+
   get text(): string {
     let text = this.#head;
     for (let index = 0; index < this.#parts.length; index++) {

@@ -87,7 +87,7 @@ function startFor({ type }: EntryOperation, { router, loop }: QueryPorts): Entry
   const history = 1 + loop.random() * 0x100 + (loop.random() & 0xff);
   // The shards share twice the limit of one shard, but each gets at least a 64th of that limit.
   const historyBytes = Math.ceil(HISTORY_BYTES_MAX() * Math.max(2 / router.shards, 1 / 64));
-  return { type: 'start', history, historyBytes };
+  return { type: type === 'transactions' ? 'startIndex' : 'start', history, historyBytes };
 }
 
 function errorOf(status: number | undefined): ConclaveError {

@@ -6,10 +6,11 @@ import { briefBytes } from '../../../../actors/codec/bytes.js';
 import { decode } from '../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import {
+  type ChangesQuery,
   KEY_RECORDS,
   type KeyRecord,
-  type OperationOf,
   type Page,
+  TRANSACTION_KEY,
 } from '../../../../actors/kv/entry-commands.js';
 import { isCovered } from '../../../../actors/kv/key-order.js';
 import { PrefixCover } from '../../../../actors/kv/prefix-cover.js';
@@ -34,6 +35,8 @@ const SILENT_TICKS = 3;
 /** A record with its text, which is decoded once for all watchers. */
 export interface TextRecord extends KeyRecord {
   readonly keyText: string;
+  /** The revision of the first change of its transaction; see `transactionMark`. */
+  readonly start: number;
   /** Set by the first watcher that needs the value as text. */
   valueText: string | undefined;
 }
@@ -143,12 +146,7 @@ export class WatchHub {
    * Reads changes, and returns a function that cancels. Watchers that have missed the same push,
    * whose revision is `hint`, share a query. Other queries must see the latest state, and cannot.
    */
-  fetch(
-    shard: number,
-    query: OperationOf<'changes'>,
-    hint: number,
-    done: ChangesCallback,
-  ): () => void {
+  fetch(shard: number, query: ChangesQuery, hint: number, done: ChangesCallback): () => void {
     const key = hint === 0 ? query : JSON.stringify([shard, hint, query]);
     const shared = getOrAdd(this.#queries, key, () => ({ waiters: new Set<ChangesCallback>() }));
     shared.waiters.add(done);
@@ -234,8 +232,14 @@ function deliver({ subscribers }: Subscription, after: number, page: Page): void
 }
 
 function withText(page: Page): TextPage {
-  const records = page.records.map(({ type, key, revision, value }) => {
-    return { type, key, revision, value, keyText: keyTextOf(key), valueText: undefined };
-  });
+  const records: TextRecord[] = [];
+  let marked: number | undefined;
+  for (const { type, key, revision, value } of page.records) {
+    const start = marked ?? revision;
+    marked = key === TRANSACTION_KEY ? revision : undefined;
+    if (marked !== undefined) continue;
+    const keyText = keyTextOf(key);
+    records.push({ type, key, revision, value, start, keyText, valueText: undefined });
+  }
   return { ...page, records };
 }

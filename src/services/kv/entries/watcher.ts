@@ -22,6 +22,8 @@ export interface WatchOptions<Bytes extends boolean = false>
   readonly prefix?: string | undefined;
   /** Continues after the change that had this cursor. The prefix must be the same. */
   readonly cursor?: string | undefined;
+  /** Gives each event the field `endsTransaction`; default false. */
+  readonly transactions?: boolean | undefined;
 }
 
 /**
@@ -32,7 +34,13 @@ export type Change<V = string> = Readonly<
   | { type: 'put'; key: string; value: V; revision: number; cursor: string }
   | { type: 'delete'; key: string; value?: undefined; revision: number; cursor: string }
   | { type: 'synced'; key?: undefined; value?: undefined; revision?: undefined; cursor: string }
->;
+> & {
+  /**
+   * Only with the option `transactions`. True for `synced`, and for the last change of a write or
+   * a transaction that this watch sees. False for every event of the initial listing.
+   */
+  readonly endsTransaction?: boolean;
+};
 
 /** Starts a watch. Its prefix is a byte string. */
 export type OpenWatch = <Bytes extends boolean = false>(
@@ -56,6 +64,7 @@ interface Feed extends Subscriber {
 export class Watcher<Bytes extends boolean = false> implements Source<Change<ReadValue<Bytes>>> {
   readonly #hub: WatchHub;
   readonly #wantsBytes: boolean;
+  readonly #wantsTransactions: boolean;
   readonly #onReady: () => void;
   readonly #feeds: readonly Feed[];
   /** The feeds that have never caught up. */
@@ -74,6 +83,7 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
     const shards = shardsOfPrefix(prefix, hub.router.shards);
     this.#hub = hub;
     this.#wantsBytes = Boolean(bytes);
+    this.#wantsTransactions = Boolean(options.transactions);
     this.#onReady = onReady;
     this.#cursor = new Cursor(prefix, shards.length, cursor ?? undefined);
     this.#stopMonitor = monitorContact(hub, shards, options, (error) => this.#fail(error));
@@ -142,7 +152,8 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
   #catchUp(feed: Feed): void {
     if (feed.stage !== 'behind' || this.#isFull) return;
     const { shard, prefix, index, hint } = feed;
-    const query = { type: 'changes', prefix, position: this.#cursor.get(index) } as const;
+    const type = this.#wantsTransactions ? 'transactions' : 'changes';
+    const query = { type, prefix, position: this.#cursor.get(index) } as const;
     feed.stage = 'fetching';
     feed.hint = 0;
     feed.cancel = this.#hub.fetch(shard, query, this.#unsynced.has(feed) ? 0 : hint, (page) => {
@@ -155,7 +166,7 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
   #fetched(feed: Feed, page: TextPage): void {
     this.#accept(feed, page, page.records);
     if (page.isComplete && this.#unsynced.delete(feed) && this.#unsynced.size === 0) {
-      this.#buffer({ type: 'synced', cursor: this.#cursor.text });
+      this.#buffer({ type: 'synced', cursor: this.#cursor.text }, { endsTransaction: true });
     }
     feed.stage = page.isComplete && page.revision >= feed.hint ? 'following' : 'behind';
     this.#catchUp(feed);
@@ -165,14 +176,17 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
   #accept({ index }: Feed, page: TextPage, records: readonly TextRecord[]): void {
     const { history } = page;
     let { isListing, nextKey } = this.#cursor.get(index);
-    for (const record of records) {
+    // A copy lacks keys until every shard is listed. A page or a push never ends in a transaction.
+    const marksEnds = this.#wantsTransactions && !this.#cursor.isListing;
+    for (const [at, record] of records.entries()) {
+      const end = { endsTransaction: marksEnds && records[at + 1]?.start !== record.start };
       const { type, keyText: key, revision } = record;
       if (type === 'entry') nextKey = keyAfter(record.key);
       const seen = type === 'entry' ? page.revision : revision;
       this.#cursor.set(index, { history, revision: seen, isListing, nextKey });
       const cursor = this.#cursor.text;
-      if (type === 'delete') this.#buffer({ type, key, revision, cursor });
-      else this.#buffer({ type: 'put', key, value: this.#valueIn(record), revision, cursor });
+      if (type === 'delete') this.#buffer({ type, key, revision, cursor }, end);
+      else this.#buffer({ type: 'put', key, value: this.#valueIn(record), revision, cursor }, end);
     }
     if (!isListing && records.at(-1)?.revision === page.revision) return;
     isListing &&= !page.isComplete;
@@ -187,8 +201,8 @@ export class Watcher<Bytes extends boolean = false> implements Source<Change<Rea
     return record.valueText as ReadValue<Bytes>;
   }
 
-  #buffer(change: Change<ReadValue<Bytes>>): void {
-    this.#incoming.push(change);
+  #buffer(change: Change<ReadValue<Bytes>>, end: { endsTransaction: boolean }): void {
+    this.#incoming.push(this.#wantsTransactions ? Object.assign(change, end) : change);
     this.#bufferedBytes += sizeOf(change);
   }
 }

@@ -240,3 +240,56 @@ test('a contact timeout ends a watch of a lost store, but not of an idle one', a
   for (const it of [late, patient]) it.close();
   t.equal(store.timers.size, 0);
 });
+
+function transact(store: ScriptedStore, ...keys: string[]): void {
+  const puts = keys.map((key) => ({ key, value: Uint8Array.of(1), ttlMicros: 0 }));
+  store.shard.apply({ type: 'atomic', checks: [], puts, deletes: ['missing'] });
+}
+
+/** The keys of the events, with a full stop after each end of a transaction. */
+const sentencesOf = (changes: Change[]): string =>
+  changes.map((it) => `${it.key ?? it.type}${it.endsTransaction ? '.' : ''}`).join(' ');
+
+test('the last change that a watcher sees of a transaction marks its end', async (t) => {
+  for (const limits of [{}, { 'kv.pageRecords': 1 }, { 'kv.pushCreditBytes': 40 }]) {
+    withLimitValues(limits, () => {
+      const store = new ScriptedStore();
+      const watch = (cursor?: string) =>
+        new Watcher(store.hub, { prefix: 'a', cursor, transactions: true }, () => {});
+      transact(store, 'a1', 'a2');
+      const [watcher, plain] = [watch(), store.watch('')];
+      const listed = store.drain(watcher);
+      t.equal(sentencesOf(listed), 'a1 a2 synced.');
+      transact(store, 'b1', 'a1', 'b2', 'a2', 'b3');
+      transact(store, 'a1', 'a2', 'a3');
+      transact(store, 'b1', 'a1');
+      store.put('a4', 'v');
+      const pushed = store.drain(watcher);
+      t.equal(sentencesOf(pushed), 'a1 a2. a1 a2 a3. a1. a4.');
+      t.notOk(store.drain(plain).some((it) => 'endsTransaction' in it));
+      store.failOver();
+      t.equal(sentencesOf(store.drain(watch(listed[2]?.cursor))), `${sentencesOf(pushed)} synced.`);
+      t.equal(sentencesOf(store.drain(watch(pushed[2]?.cursor))), 'a2 a3. a1. a4. synced.');
+    });
+  }
+});
+
+test('a watcher never guesses the ends of transactions that precede the index', async (t) => {
+  const store = new ScriptedStore();
+  const [[a], [b]] = [store.drain(store.watch('a')), store.drain(store.watch('b'))];
+  transact(store, 'a1', 'a2');
+  const resume = (prefix: string, cursor?: string) =>
+    store.drain(new Watcher(store.hub, { prefix, cursor, transactions: true }, () => {}));
+  t.throws(() => resume('a', a?.cursor), { code: 'CURSOR_EXPIRED' });
+  t.equal(sentencesOf(resume('b', b?.cursor)), 'synced.');
+  t.equal(sentencesOf(store.drain(store.watch('a', a?.cursor))), 'a1 a2 synced');
+});
+
+test('the index of transactions stays as short as the change log', async (t) => {
+  withLimitValues({ 'kv.historyBytes': 500, 'kv.historyBlockBytes': 100 }, () => {
+    const store = new ScriptedStore();
+    store.drain(new Watcher(store.hub, { transactions: true }, () => {}));
+    for (let at = 0; at < 1000; at++) transact(store, 'a', 'b');
+    t.ok(store.shard.snapshot().length < 2000);
+  });
+});

@@ -11,10 +11,11 @@ import {
   type EntryOperation,
   encodeOperation,
   isEntryOperation,
+  type KeyRecord,
   type OperationOf,
   PAGE,
 } from '../../../../../actors/kv/entry-commands.js';
-import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
+import { KvMachine, type KvMachineOptions } from '../../../../../actors/kv/kv-machine.js';
 import type { ApplyContext, ReadContext } from '../../../../../actors/rsm/state-machine.js';
 import { type Subscriber, WatchHub } from '../../../../services/kv/entries/watch-hub.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
@@ -116,6 +117,29 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     hub: class extends WatchHub {
       constructor(...[router, notifications, loop]: ConstructorParameters<typeof WatchHub>) {
         super(router, notifications, Object.assign(loop, { every: () => ({}) }));
+      }
+    },
+  },
+  'push-ends-each-change': {
+    what: 'A push presents each change of a transaction as a whole transaction.',
+    caughtBy: ['S127'],
+    machine: class extends KvMachine {
+      constructor({ observer, ...options }: KvMachineOptions = {}) {
+        const changed = (change: KeyRecord): void => observer?.changed(change, change.revision);
+        super({ ...options, ...(observer && { observer: { ...observer, changed } }) });
+      }
+    },
+  },
+  'page-ends-each-change': {
+    what: 'A watcher that catches up gets pages that do not mark transactions.',
+    caughtBy: ['S127'],
+    hub: class extends WatchHub {
+      override fetch(...[shard, query, ...rest]: Parameters<WatchHub['fetch']>): () => void {
+        return super.fetch(
+          shard,
+          query.position.history ? { ...query, type: 'changes' } : query,
+          ...rest,
+        );
       }
     },
   },

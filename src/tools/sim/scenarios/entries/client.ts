@@ -102,7 +102,8 @@ export class EntriesClient {
       if (!sim.allowsOperation('watch', this.name, `watches '${prefix}'`)) break;
       // The watch of an election has no cursor.
       const checker =
-        (prefix !== LOCK_KEY && saved) || new WatchChecker(this.name, prefix, timeline);
+        (prefix !== LOCK_KEY && saved) ||
+        new WatchChecker(this.name, { prefix, transactions: random.bernoulli(1, 2) }, timeline);
       this.#watches.set(slot, checker);
       const error = yield* (prefix === LOCK_KEY ? watchLeaders : watchKeys)(client, checker);
       saved = random.bernoulli(3, 4) ? checker : undefined;
@@ -117,7 +118,7 @@ export class EntriesClient {
 
 /** Returns the error that has ended the watch, if any. */
 function* watchKeys(client: ClientProcess, checker: WatchChecker): Coroutine<unknown> {
-  const { prefix, cursor, isSynced } = checker;
+  const { prefix, cursor, transactions, isSynced } = checker;
   if (cursor) {
     client.world.sim.sometimes(`entries: a watch resumed ${isSynced ? 'after' : 'before'} synced`);
   }
@@ -132,6 +133,7 @@ function* watchKeys(client: ClientProcess, checker: WatchChecker): Coroutine<unk
     contactTimeoutMs,
     prefix: prefix || undefined,
     cursor,
+    transactions,
     bytes,
     ...call.options,
   });

@@ -101,9 +101,9 @@ function observedMachine(
 ): KvMachine {
   const observer = publisher.observerOf(shard);
   const changes: KeyWrite[] = [];
-  const changed = (change: KeyRecord): void => {
+  const changed = (change: KeyRecord, start: number): void => {
     changes.push(writeOf(change));
-    observer.changed(change);
+    observer.changed(change, start);
   };
   const Machine = bug?.machine ?? KvMachine;
   const machine = new Machine({ ...SNAPSHOT_SIZES, observer: { ...observer, changed } });

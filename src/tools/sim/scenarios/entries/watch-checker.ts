@@ -1,4 +1,4 @@
-/** Checks the events of one watch, across all of its restarts from a cursor (S120, S121, L22). */
+/** Checks the events of one watch, across its restarts from a cursor (S120, S121, S127, L22). */
 import { BLOCK_BYTES } from '../../../../../actors/kv/change-log.js';
 import { HISTORY_BYTES_MAX } from '../../../../../actors/kv/entry-commands.js';
 import { PREFIX_BYTES_MAX, PREFIXES_MAX } from '../../../../../actors/kv/prefix-cover.js';
@@ -31,6 +31,8 @@ interface ShardProgress {
 
 export class WatchChecker {
   readonly prefix: string;
+  /** The option of `watch`. */
+  readonly transactions: boolean;
   cursor: string | undefined;
   /** Whether the latest call of `watch` has yielded `synced`. */
   isSynced = false;
@@ -40,7 +42,12 @@ export class WatchChecker {
   /** The last event of each key. */
   readonly #copy = new Map<string, KeyWrite>();
 
-  constructor(client: string, prefix: string, timeline: Timeline) {
+  constructor(
+    client: string,
+    { prefix, transactions }: Pick<WatchChecker, 'prefix' | 'transactions'>,
+    timeline: Timeline,
+  ) {
+    this.transactions = transactions;
     this.prefix = prefix;
     this.#name = `the watch of '${prefix}' by ${client}`;
     this.#timeline = timeline;
@@ -59,7 +66,24 @@ export class WatchChecker {
   received(change: Change): void {
     this.cursor = change.cursor;
     if (change.type === 'synced') this.#synced();
-    else this.#changed(change);
+    else {
+      this.#changed(change);
+      if (this.transactions) this.#checkEnd(change);
+    }
+  }
+
+  /** Before the first `synced`, an event may belong to the listing, which has no ends. */
+  #checkEnd(change: KeyWrite & Pick<Change, 'endsTransaction'>): void {
+    const shard = this.#timeline.of(change.key);
+    const { keys, synced } = this.#progress.get(shard) as ShardProgress;
+    const transaction = shard.transactions.get(change.revision) ?? [];
+    const isLast = !transaction.some(
+      (it) => it.revision > change.revision && keys.includes(it.key),
+    );
+    if (change.endsTransaction === isLast || (!change.endsTransaction && synced === Infinity))
+      return;
+    const got = `${describeWrite(change)} with endsTransaction: ${change.endsTransaction}`;
+    this.#timeline.fail('S127', `${this.#name} received ${got}`);
   }
 
   /** `Election.watch` yields no revisions and no `synced`, so this infers them. */
