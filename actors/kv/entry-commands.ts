@@ -39,6 +39,8 @@ const CHECKS = list(CHECK, KEYS_MAX);
 const ATOMIC = struct({ checks: CHECKS, puts: list(WRITE, KEYS_MAX), deletes: KEYS });
 const TRANSACTION = struct({
   checks: CHECKS,
+  /** Each lock must be held with this fencing token. */
+  locks: list(struct({ name: blob, token: count }), KEYS_MAX),
   /** With `keepsTtl`, the key keeps its deadline, and `ttlMicros` is not used. */
   puts: list(struct({ key: blob, value: view, ttlMicros: count, keepsTtl: flag }), KEYS_MAX),
   deletes: KEYS,
@@ -117,6 +119,11 @@ export function keysOf(operation: EntryOperation): readonly string[] {
   if (!isAtomic(operation)) return 'key' in operation ? [operation.key] : [];
   const { checks, puts, deletes } = operation;
   return [...checks, ...puts].map(({ key }) => key).concat(deletes);
+}
+
+/** The locks that an operation checks, which must also belong to its shard. */
+export function locksOf(operation: EntryOperation): OperationOf<'transaction'>['locks'] {
+  return operation.type === 'transaction' ? operation.locks : [];
 }
 
 export function addsData(operation: EntryOperation): boolean {

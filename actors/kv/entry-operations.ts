@@ -27,6 +27,7 @@ import {
   HISTORY_BYTES_MAX,
   type KeyRecord,
   keysOf,
+  locksOf,
   type OperationOf,
   PAGE,
   recordBytes,
@@ -88,9 +89,9 @@ export class EntryOperations {
         return Uint8Array.of(isHeld ? OK : NOT_HELD);
       }
       case 'atomic':
-        return Uint8Array.of(this.#atomic(command) ? OK : WRONG_VERSION);
+        return Uint8Array.of(this.#atomic(command, context) ? OK : WRONG_VERSION);
       case 'transaction': {
-        const commit = this.#atomic(command);
+        const commit = this.#atomic(command, context);
         if (commit === undefined) return Uint8Array.of(WRONG_VERSION);
         const writer = new ByteWriter(13 + 16 * commit.puts.length).u8(OK);
         COMMIT.write(writer, commit);
@@ -128,8 +129,11 @@ export class EntryOperations {
   }
 
   /** Returns undefined if a check fails. */
-  #atomic(command: AtomicOperation): Commit | undefined {
+  #atomic(command: AtomicOperation, { timeMicros }: ApplyContext): Commit | undefined {
     const keys = this.#keys;
+    for (const { name, token } of locksOf(command)) {
+      if (this.#locks.holder(name, timeMicros)?.token !== token) return undefined;
+    }
     for (const { key, revision } of command.checks) {
       if (keys.revisionOf(keys.items.get(key)) !== revision) return undefined;
     }

@@ -28,7 +28,9 @@ const puts = ['{k}a', '{k}b'].map((key) => ({ key, value: 'v' }));
 
 test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }, async (t) => {
   const { remote } = await start(t, { server: await load(), client: current });
+  const held = await remote.lock('{k}lock').acquire();
   for (const call of [
+    () => remote.atomic({ checks: [held], puts }),
     () => remote.atomic({ puts }, { returnRevision: true }),
     () => remote.atomic({ puts: [{ key: '{k}a', value: 'v', keepTtl: true }] }),
     () => remote.put('{k}a', 'v', { keepTtl: true }),

@@ -22,12 +22,7 @@ import {
   VALUE_BYTES_MAX,
   VALUE_TOO_LARGE,
 } from '../../../actors/kv/commands.js';
-import {
-  decodeCommit,
-  decodeTtlMs,
-  encodeOperation,
-  keysOf,
-} from '../../../actors/kv/entry-commands.js';
+import { decodeCommit, decodeTtlMs, encodeOperation } from '../../../actors/kv/entry-commands.js';
 import type { RequestKind } from '../../../actors/rsm/requests.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
@@ -66,11 +61,11 @@ import { SourceIterator } from './source-iterator.js';
 import {
   type AtomicOptions,
   atomicOperation,
-  commonShard,
   type EntryOptions,
   type RevisionResult,
   readEntries,
   revisionResult,
+  shardOfAtomic,
   type Transaction,
 } from './transaction.js';
 
@@ -79,7 +74,7 @@ const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
 const PUT_OPTIONS = { ttlMs: 0, keepTtl: 0, timeoutMs: 0, signal: 0 };
 const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
-const EXTENDED_ATOMIC = 'atomic with returnRevision or keepTtl';
+const EXTENDED_ATOMIC = 'atomic with a lock, returnRevision or keepTtl';
 const WATCH_OPTIONS = {
   prefix: 0,
   cursor: 0,
@@ -307,8 +302,9 @@ export class Clerk {
   }
 
   /**
-   * Applies all puts and deletes if every check holds, and otherwise none. In a sharded store the
-   * keys must share a hash tag. With `returnRevision`, a success also has the new revisions.
+   * Applies all puts and deletes if every check holds, and otherwise none. A check is an entry, a
+   * held lock or a leadership. In a sharded store the keys and the names of locks must share a hash
+   * tag. With `returnRevision`, a success also has the new revisions.
    *
    * @example
    * const { ok } = await clerk.atomic({
@@ -329,7 +325,7 @@ export class Clerk {
       const { returnRevision, timeoutMs } = options ?? {};
       const operation = atomicOperation(transaction, { returnRevision });
       if (operation.type === 'transaction') this.#assertUpgraded(EXTENDED_ATOMIC, '0.5.0');
-      const client = this.#router.shard(commonShard(keysOf(operation), this.#router.shards));
+      const client = this.#router.shard(shardOfAtomic(operation, this.#router.shards));
       if (operation.puts.length > 0) this.#host.assertCapacity?.();
       const decode = (result: Uint8Array) => {
         const ok = this.#accepted(result)[0] === OK;
@@ -491,7 +487,8 @@ export class Clerk {
     const expiry = expiryOf(ttlMs, keepTtl);
     const put = { key: checkedKey(this.#writable(key)), value: bytesOf(value), ...expiry };
     if (!keepTtl) return encodeOperation({ type: 'put', ...put });
-    return encodeOperation({ type: 'transaction', checks: [], puts: [put], deletes: [] });
+    const transaction = { checks: [], locks: [], puts: [put], deletes: [] };
+    return encodeOperation({ type: 'transaction', ...transaction });
   }
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */

@@ -177,6 +177,11 @@ export class Leadership implements Leader {
     if (isHeld && !this.isLeading) yield* awaited(this.#held.release().catch(() => false));
   }
 
+  /** The name of the election's lock. With it, this object is a valid check of `Clerk.atomic`. */
+  get lock(): string {
+    return this.#held.lock;
+  }
+
   /**
    * Whether this candidate is still the leader. It checks the clock, because the timers of a
    * stalled thread fire late.

@@ -51,4 +51,11 @@ export {
   type StoreOptions,
   startStore,
 } from './start-store.js';
-export type { AtomicOptions, EntryOptions, RevisionResult, Transaction } from './transaction.js';
+export type {
+  AtomicOptions,
+  EntryOptions,
+  KeyCheck,
+  LockCheck,
+  RevisionResult,
+  Transaction,
+} from './transaction.js';

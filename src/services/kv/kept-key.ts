@@ -60,7 +60,7 @@ export function* keepKey(
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
   const put = { ...write, value: bytesOf(value), keepsTtl: false };
-  const claim = { checks: [{ key: put.key, revision: 0 }], puts: [put], deletes: [] };
+  const claim = { checks: [{ key: put.key, revision: 0 }], locks: [], puts: [put], deletes: [] };
   const command = encodeOperation(
     ifMissing ? { type: 'transaction', ...claim } : { type: 'put', ...put },
   );

@@ -42,6 +42,8 @@ export interface AcquireOptions {
 
 /** A granted lock. It can expire without notice, so check `untilMs` or use the fencing token. */
 export interface HeldLock {
+  /** The lock's name. With it, this object is a valid check of `Clerk.atomic`. */
+  readonly lock: string;
   /** The fencing token, which is larger than that of every earlier holder. */
   readonly token: number;
   /**
@@ -156,6 +158,7 @@ export class Lock {
     const release = encodeRelease(this.name, token);
     let isReleased = false;
     const held = {
+      lock: this.name,
       token,
       get untilMs() {
         return endMs - runtime.suspendedMs();

@@ -8,6 +8,7 @@ import {
   ENTRY_OPERATION,
   isEntryOperation,
   keysOf,
+  locksOf,
 } from '../../../actors/kv/entry-commands.js';
 import { PREFIX_BYTES_MAX, PREFIXES_MAX } from '../../../actors/kv/prefix-cover.js';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
@@ -34,6 +35,7 @@ export const checkKvOperation: OperationCheck = (bytes, origin) => {
 function checkEntryOperation(bytes: Uint8Array, origin: RequestOrigin): boolean {
   const operation = decode(ENTRY_OPERATION, bytes);
   for (const key of keysOf(operation)) checkKey(bytesOf(key), origin);
+  for (const { name } of locksOf(operation)) checkKey(bytesOf(name), origin);
   if (operation.type !== 'subscribe') return addsData(operation);
   const { address, prefixes } = operation;
   ensure(address === origin.address, "another client's address");

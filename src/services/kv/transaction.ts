@@ -1,5 +1,11 @@
 /** The clerk's operations on several keys of one shard: `atomic` and `getEntries`. */
-import { type AtomicOperation, type Commit, KEYS_MAX } from '../../../actors/kv/entry-commands.js';
+import {
+  type AtomicOperation,
+  type Commit,
+  KEYS_MAX,
+  keysOf,
+  locksOf,
+} from '../../../actors/kv/entry-commands.js';
 import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
@@ -9,10 +15,21 @@ import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
 import { type Entry, entryIn, type ReadValue, type ValueOptions } from './entries/listing.js';
 import { type QueryPorts, queryPage } from './entries/query.js';
 
+/** The key must have this revision. Null requires a missing key. An `Entry` is a valid check. */
+export interface KeyCheck {
+  readonly key: string;
+  readonly revision: number | null;
+}
+
+/** The lock must be held with this token. A `HeldLock` and a `Leadership` are valid checks. */
+export interface LockCheck {
+  readonly lock: string;
+  readonly token: number;
+}
+
 /** The argument of `Clerk.atomic`. Each list has at most 1,000 elements. */
 export interface Transaction {
-  /** Each key must have this revision. Null requires a missing key. An `Entry` is a valid check. */
-  readonly checks?: readonly { readonly key: string; readonly revision: number | null }[];
+  readonly checks?: readonly (KeyCheck | LockCheck)[];
   /** `ttlMs` and `keepTtl` work as in `Clerk.put`. */
   readonly puts?: readonly {
     readonly key: string;
@@ -36,7 +53,7 @@ export type RevisionResult =
       /** The revision of the transaction's last change, or null if it has changed nothing. */
       readonly revision: number | null;
       /** The keys of the puts and then of the deletes, as checks for the next transaction. */
-      readonly written: readonly { readonly key: string; readonly revision: number | null }[];
+      readonly written: readonly KeyCheck[];
     }
   | { readonly ok: false; readonly revision?: undefined; readonly written?: undefined };
 
@@ -59,8 +76,12 @@ export function atomicOperation(
   const { checks = [], puts = [], deletes = [], ...others } = transaction;
   // Ignoring a misnamed list would skip its checks or its writes.
   for (const name of Object.keys(others)) throw usage(`a transaction has no list '${name}'`);
+  const keyChecks = checkedList('checks', checks).filter(isKeyCheck);
   const operation = {
-    checks: checkedList('checks', checks).map((it) => {
+    locks: checks.filter(isLockCheck).map(({ lock, token }) => {
+      return { name: checkedKey(lock), token: checkedToken(token) };
+    }),
+    checks: keyChecks.map((it) => {
       return { key: checkedKey(it?.key), revision: checkedRevision(it.revision) };
     }),
     puts: checkedList('puts', puts).map((it) => {
@@ -74,8 +95,9 @@ export function atomicOperation(
     if (written.has(key)) throw usage(`a transaction may write '${key}' only once`);
     written.add(key);
   }
-  checkPutFields({ checks, puts });
-  const isExtended = returnRevision || operation.puts.some((put) => put.keepsTtl);
+  checkPutFields(puts, keyChecks);
+  const isExtended =
+    returnRevision || operation.locks.length > 0 || operation.puts.some((put) => put.keepsTtl);
   return { type: isExtended ? 'transaction' : 'atomic', ...operation };
 }
 
@@ -90,8 +112,17 @@ export function revisionResult(
   return { ok: true, revision: commit.revision || null, written };
 }
 
+function isLockCheck(check: KeyCheck | LockCheck): check is LockCheck {
+  return 'lock' in Object(check) && 'token' in check;
+}
+
+/** An object with the fields of both kinds is both checks, so that no condition is lost. */
+function isKeyCheck(check: KeyCheck | LockCheck): check is KeyCheck {
+  return !isLockCheck(check) || 'key' in check;
+}
+
 /** A put may be a changed `Entry`, but its `revision` is no condition unless `checks` has it. */
-function checkPutFields({ checks = [], puts = [] }: Transaction): void {
+function checkPutFields(puts: Required<Transaction>['puts'], checks: readonly KeyCheck[]): void {
   const checked = new Set<unknown>(checks.map((it) => it.revision));
   for (const put of puts) {
     const isChecked = 'revision' in put && checked.has(put.revision);
@@ -99,8 +130,26 @@ function checkPutFields({ checks = [], puts = [] }: Transaction): void {
   }
 }
 
+/** The shard of a transaction. A lock's name selects its shard in the same way as a key. */
+export function shardOfAtomic(operation: AtomicOperation, shards: number): number {
+  const keys = keysOf(operation);
+  const shard = commonShard(keys, shards);
+  const names = locksOf(operation).map(({ name }) => name);
+  const [key] = keys;
+  if (shards === 1 || key === undefined) return commonShard(names, shards);
+  const name = names.find((it) => (hashTagOf(it) ?? it) !== (hashTagOf(key) ?? key));
+  if (name === undefined) return shard;
+  const tag = hashTagOf(key);
+  const advice =
+    tag === undefined
+      ? `name it '{app}${name}', and the key '{app}${key}'`
+      : `name it '{${tag}}${name}'`;
+  const problem = `in a sharded store, the lock or election '${name}' needs the keys' hash tag`;
+  throw usage(keyTextOf(`${problem}: ${advice}`));
+}
+
 /** Also refuses keys that share a shard by chance, because the next pair of keys might not. */
-export function commonShard(keys: readonly string[], shards: number): number {
+function commonShard(keys: readonly string[], shards: number): number {
   const [first] = keys;
   if (shards === 1 || first === undefined) return 0;
   const tag = hashTagOf(first) ?? first;
@@ -150,4 +199,9 @@ function checkedList<T>(name: string, list: readonly T[]): readonly T[] {
 function checkedRevision(revision: number | null): number {
   if (revision === null || (Number.isSafeInteger(revision) && revision > 0)) return revision ?? 0;
   throw usage(`a check needs an entry's revision, or null for a missing key, not ${revision}`);
+}
+
+function checkedToken(token: number): number {
+  if (Number.isSafeInteger(token) && token > 0) return token;
+  throw usage(`a check of a lock needs the token of its holder, not ${token}`);
 }

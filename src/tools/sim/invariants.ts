@@ -102,6 +102,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'whole transactions',
     'A watcher sees the end of a transaction at its last watched change.',
   ],
+  S128: [
+    'fenced writes',
+    'A transaction that checks a lock commits only while its token holds it.',
+  ],
   L22: ['watchers catch up', "Every watcher's copy comes to equal the store."],
   L23: ['keys expire', 'Every key with a TTL is deleted, even in an idle store.'],
 

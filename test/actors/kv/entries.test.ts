@@ -363,7 +363,7 @@ test('keys expire in bounded steps, and no operation sees an expired one', async
 test('a put with keepTtl keeps the deadline, also during a snapshot', async (t) => {
   const shard = new ShardDriver();
   const puts = [{ ...expiring('k', 0), value: bytesOf('longer'.repeat(999)), keepsTtl: true }];
-  const keep = () => shard.apply({ type: 'transaction', checks: [], puts, deletes: [] });
+  const keep = () => shard.apply({ type: 'transaction', checks: [], locks: [], puts, deletes: [] });
   const ttl = () => shard.read({ type: 'ttl', key: 'k' });
   shard.apply(expiring('k', 5000));
   shard.move({ wholeBytesMax: 1 });
@@ -376,6 +376,18 @@ test('a put with keepTtl keeps the deadline, also during a snapshot', async (t) 
   t.equal(ttl(), undefined, 'the query waits for the expiry');
   keep();
   t.equal(decodeTtlMs(ttl() as Uint8Array), Infinity, 'an expired key has no TTL to keep');
+});
+
+test('a check of a lock fails from the moment at which the lock expires', async (t) => {
+  const shard = new ShardDriver();
+  shard.apply(encodeAcquire('l', 'me', 50));
+  const locks = [{ name: 'l', token: 1 }];
+  const check = () =>
+    shard.apply({ type: 'transaction', checks: [], locks, puts: [], deletes: [] });
+  shard.timeMicros += 49;
+  t.equal(check()[0], OK);
+  shard.timeMicros++;
+  t.not(check()[0], OK);
 });
 
 test('a shortage refuses puts, but no renewal or conditional delete', async (t) => {

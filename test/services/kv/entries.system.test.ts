@@ -7,6 +7,8 @@ import {
   type Change,
   type Clerk,
   type Entry,
+  type KeyCheck,
+  type LockCheck,
   restore,
   startKvServer,
   startStore,
@@ -162,12 +164,33 @@ async function checkTtls(t: Test, clerk: Clerk): Promise<void> {
   t.ok(await claim('third'));
 }
 
+async function checkFencing(t: Test, clerk: Clerk): Promise<void> {
+  const write = async (value: string, ...checks: (KeyCheck | LockCheck)[]) =>
+    (await clerk.atomic({ checks, puts: [{ key: '{é}fenced', value }] })).ok;
+  const election = clerk.election('{é}boss');
+  const former = await election.campaign({ value: 'ann', ttlMs: DAY_MS });
+  const held = await clerk.lock('{é}job').acquire({ ttlMs: DAY_MS });
+  t.equal(await write('first', former, held), true);
+  await former.resign();
+  t.equal(await write('resigned', former), false);
+  const leader = await election.campaign({ value: 'bob', ttlMs: DAY_MS });
+  t.equal(await write('second', leader), true);
+  t.equal(await write('replaced', held, former), false);
+  t.equal(await write('exists', { ...held, key: '{é}fenced', revision: null }), false);
+  t.strictSame(await clerk.atomic({ checks: [held] }), { ok: true });
+  await held.release();
+  t.equal(await write('released', leader, held), false);
+  t.equal(await clerk.get('{é}fenced'), 'second');
+  await t.rejects(write('invalid', { ...held, token: 0 }), { code: 'USAGE' });
+}
+
 async function checkClerk(t: Test, clerk: Clerk): Promise<void> {
   const warnings = t.capture(process, 'emitWarning');
   await checkKeys(t, clerk);
   await checkBinaryValues(t, clerk);
   await checkReturnedRevisions(t, clerk);
   await checkTtls(t, clerk);
+  await checkFencing(t, clerk);
   await checkWatches(t, clerk);
   t.strictSame(warnings.args(), [], 'no timer overflows');
 }
@@ -306,6 +329,12 @@ test('embedded and remote watchers follow a shard move and a failover', async (t
   const clerk = remote.clerk();
   await t.rejects(clerk.getEntries(['a', 'e']), { code: 'USAGE', message: /hash tag/ });
   await t.rejects(clerk.atomic({ deletes: ['{a}1', '{b}1'] }), { code: 'USAGE' });
+  const checks = [await clerk.lock('boss').acquire()];
+  await t.rejects(clerk.atomic({ checks, deletes: ['{é}1'] }), /name it '\{é\}boss'/);
+  await t.rejects(
+    clerk.atomic({ checks, deletes: ['k'] }),
+    /'\{app\}boss', and the key '\{app\}k'/,
+  );
   const watches = [remote, ...stores].map((it) => it.clerk().watch({ prefix: 'm/' }));
   for (const watch of watches) await take(watch, 1);
   await clerk.put('lasting', 'v', { ttlMs: DAY_MS });

@@ -2,7 +2,13 @@
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import { decode, encode } from '../../../../../actors/codec/schema.js';
 import { getOrAdd } from '../../../../../actors/get-or-add.js';
-import { decodeGot, encodeGet, OK } from '../../../../../actors/kv/commands.js';
+import {
+  decodeGot,
+  decodeHolder,
+  encodeGet,
+  encodeHolder,
+  OK,
+} from '../../../../../actors/kv/commands.js';
 import {
   COMMIT,
   type Commit,
@@ -19,6 +25,7 @@ import { KvMachine, type KvMachineOptions } from '../../../../../actors/kv/kv-ma
 import type { ApplyContext, ReadContext } from '../../../../../actors/rsm/state-machine.js';
 import { type Subscriber, WatchHub } from '../../../../services/kv/entries/watch-hub.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
+import { LOCK, TIME_ZERO } from './plan.js';
 
 export type SendRequest = BaseClient['requestWithin'];
 
@@ -88,7 +95,7 @@ class RevisionReusingMachine extends KvMachine {
 
 function currentRevision(machine: KvMachine, key: string): number {
   const query = encodeOperation({ type: 'get', keys: [key] });
-  const result = machine.read(query, { index: 0, timeMicros: 0, nowMicros: 0 }) as Uint8Array;
+  const result = machine.read(query, TIME_ZERO) as Uint8Array;
   return decode(PAGE, result.subarray(1)).records[0]?.revision ?? 0;
 }
 
@@ -174,6 +181,19 @@ export const ENTRIES_BUGS: Readonly<Record<string, EntriesBug>> = {
     machine: rewriting('atomic', ({ checks }) => ({
       checks: checks.filter((it) => it.revision > 0),
     })),
+  },
+  'atomic-ignores-lock': {
+    what: 'A transaction skips its checks of locks and leaderships.',
+    caughtBy: ['S128'],
+    machine: rewriting('transaction', () => ({ locks: [] })),
+  },
+  'atomic-accepts-any-holder': {
+    what: 'A transaction checks that its lock is held, but not by which token.',
+    caughtBy: ['S128'],
+    machine: rewriting('transaction', ({ locks }, machine) => {
+      const holder = decodeHolder(machine.read(encodeHolder(LOCK), TIME_ZERO) as Uint8Array);
+      return { locks: locks.map((lock) => ({ ...lock, token: holder?.token ?? lock.token })) };
+    }),
   },
   'atomic-returns-first-revision': {
     what: 'A transaction returns the revision of its first change instead of its last one.',

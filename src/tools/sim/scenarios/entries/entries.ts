@@ -26,6 +26,7 @@ export const entriesScenario: Scenario = {
   rareStates: [
     'entries: a client shut down',
     'entries: a cursor expired',
+    'entries: a former holder tried to write',
     'entries: a former owner tried to renew a key',
     'entries: a kept key ended: it was closed',
     'entries: a kept key ended: its clerk was closed',

@@ -4,12 +4,14 @@ import { GUARANTEED_SHARE } from '../../../../services/kv/entries/renewer.js';
 import type { KeptKey } from '../../../../services/kv/kept-key.js';
 import type { HeldLock } from '../../../../services/kv/lock.js';
 import { ANSWER_MS_MIN } from '../../../../services/kv/lock-attempt.js';
+import type { LockCheck } from '../../../../services/kv/transaction.js';
 import { type Coroutine, waitFor } from '../coroutine.js';
 import type { Settled } from '../sim-promise.js';
 import { type CallRules, type CheckedClerk, hadNoEffect, TIMER_SLACK_MS } from './checked-clerk.js';
 import type { Lifetime } from './expiry-checker.js';
 import { KEYS, LOCK, LOCK_KEY, MILLI, TTLS_MS } from './plan.js';
 import type { ClientProcess } from './process.js';
+import type { ShardVersion } from './timeline.js';
 import type { TrackedWrite } from './write-checker.js';
 
 /** These are short, because all clients compete for one lock. */
@@ -102,6 +104,7 @@ export function* lead(client: ClientProcess): Coroutine {
   if (!result.ok) return;
   const leadership = result.value;
   yield* hold(clerk, leadership.signal, claim.granted(leadership.token, value), 'leadership');
+  yield* claim.write(clerk, leadership);
   const check = trackHolder(client);
   const leader = yield* clerk.call('leader', (_, options) => election.leader(options));
   // Null is not checked: a lock expires by log time, which can pass before its shard records that.
@@ -109,6 +112,7 @@ export function* lead(client: ClientProcess): Coroutine {
   const resigned = yield* clerk.call('resign', (_, options) => leadership.resign(options));
   if (resigned.ok) claim.released();
   if (leadership.isLeading) world.timeline.fail('S125', `${value} still leads after it resigned`);
+  if (client.random.bernoulli(1, 2)) yield* claim.write(clerk, leadership);
 }
 
 export function* lock(client: ClientProcess): Coroutine {
@@ -139,6 +143,7 @@ export function* lock(client: ClientProcess): Coroutine {
       world.timeline.fail('S126', `${owner} holds a lock for longer than its TTL of ${ttlMs} ms`);
     }
     yield* client.sleep((MILLI * ttlMs) / 2);
+    if (random.bernoulli(1, 2)) yield* claim.write(clerk, held);
     if (left === 0) break;
     const hadLock = claim.isHeld;
     const renewed = yield* clerk.call('renew', (_, options) => held.renew(undefined, options));
@@ -235,6 +240,30 @@ class LockClaim {
     const lifetime = this.#client.world.expiries.track(tracked, this.#ttlMs);
     lifetime.askedAt = this.#askedAt;
     return lifetime;
+  }
+
+  /** Writes a key on the condition that the grant still holds the lock. */
+  *write(clerk: CheckedClerk, grant: LockCheck): Coroutine {
+    const { name, world } = this.#client;
+    const [key] = KEYS.lock;
+    const value = this.#client.uniqueValue();
+    const write = world.writes.track({ client: name, key, value, isAppend: false });
+    const check = world.writes.trackRead(name, key);
+    const transaction = { checks: [grant], puts: [{ key, value: this.#client.argumentOf(value) }] };
+    const result = yield* clerk.call('atomic', (it, options) => it.atomic(transaction, options));
+    if (!result.ok) return;
+    if (result.value.ok) world.writes.acknowledged(write);
+    else world.writes.refused(write);
+    if (!this.#isChecked) return;
+    const holds = (entries: ShardVersion['entries']) =>
+      entries.get(LOCK_KEY)?.value === this.#holder;
+    if (!result.value.ok) {
+      world.sim.sometimes('entries: a former holder tried to write');
+      return check('a failed check of its lock', (entries) => !holds(entries));
+    }
+    const [version] = world.timeline.of(key).since(write.effect?.after.revision);
+    if (version !== undefined && holds(version.entries)) return;
+    world.timeline.fail('S128', `'${this.#holder}' has written '${key}' without holding the lock`);
   }
 
   /** `owner` is unique, so the lock must never have had it. */

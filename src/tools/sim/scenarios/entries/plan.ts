@@ -5,6 +5,8 @@ import { randomStorePlan, type StorePlan } from '../shards/sharded-store.js';
 
 export const MILLI = 1000;
 export const SECOND = 1_000_000;
+/** At time 0, a read also returns the keys that are overdue. */
+export const TIME_ZERO = { index: 0, timeMicros: 0, nowMicros: 0 };
 
 /**
  * The keys that each activity writes. Some are prefixes of others, to test the ends of pages. Some
@@ -16,6 +18,8 @@ export const KEYS = {
   transfer: ['{bänk}1', '{bänk}2', '{bänk}3'],
   expire: ['ttl/1', 'ttl/2', 'ttl/é', '{ttl}1', '{ttl}2', '{ttl}3', '{ttl}4'],
   keepAlive: ['live/1', 'live/é'],
+  /** Its hash tag is the name of the lock. */
+  lock: ['{clé}1'],
 } as const;
 export const ALL_KEYS: readonly string[] = Object.values(KEYS).flat();
 export const LOCK = 'clé';

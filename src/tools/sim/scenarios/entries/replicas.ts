@@ -30,14 +30,12 @@ import { kvSubject } from '../restore/subjects.js';
 import { type Cluster, replicaPorts as shardedPorts } from '../shards/replica.js';
 import { ShardedStore } from '../shards/sharded-store.js';
 import type { EntriesBug } from './bugs.js';
-import { ALL_KEYS, type EntriesPlan, LOCK, LOCK_KEY } from './plan.js';
+import { ALL_KEYS, type EntriesPlan, LOCK, LOCK_KEY, TIME_ZERO } from './plan.js';
 import { fromUtf8, toUtf8 } from './text.js';
 import type { KeyWrite, Timeline } from './timeline.js';
 
 /** Small chunks let the state change during a snapshot or a move. */
 const SNAPSHOT_SIZES = { wholeBytesMax: 200, chunkBytes: 200 };
-/** At time 0, a read also returns the keys that are overdue. */
-const TIME_ZERO = { index: 0, timeMicros: 0, nowMicros: 0 };
 const GET_ALL = encodeOperation({ type: 'get', keys: ALL_KEYS.map(toUtf8) }).slice();
 
 export interface StoreWorld {
