@@ -4,6 +4,7 @@
  */
 import { listOf, quantity } from './headlines.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
+import { summarise } from './statistics.js';
 
 /** Conclave loses if it is behind by more than this factor. A smaller difference is noise. */
 const LOSS_FACTOR = 1.1;
@@ -65,7 +66,11 @@ function lossesInCase(rows: readonly ReportedRow[], peer: string, benchmark: str
     });
   const ratio = rows.find(({ cell }) => cell?.ratio && cell.column.toLowerCase() === peer);
   const lossOf = ({ ours, theirs }: (typeof pairs)[number], prefix = ''): Loss => {
-    const [own, other] = [ours, theirs].map((row) => quantity('', row, row.unit).text);
+    const [own, other] = [ours, theirs].map((row) => {
+      // The worst trial is one value, so the spread of the runs does not round it.
+      const summary = statisticOf(row) === 'worst' ? summarise([row.median]) : row;
+      return quantity('', summary, row.unit).text;
+    });
     const figures = own === other ? '' : ` (${own} against ${other})`;
     return { benchmark, subject: prefix + subjectOf(ours, benchmark), figures };
   };
@@ -77,7 +82,12 @@ function lossesInCase(rows: readonly ReportedRow[], peer: string, benchmark: str
     .filter(({ ours, theirs }) => ours.median > LOSS_FACTOR * theirs.median)
     .map((pair) => {
       const statistic = statisticOf(pair.ours);
-      return lossOf(pair, /^(p\d|worst)/.test(statistic) ? `the ${statistic} of ` : '');
+      return lossOf(
+        pair,
+        /^(p\d|worst)/.test(statistic)
+          ? `the ${statistic.replace('worst', 'worst trial')} of `
+          : '',
+      );
     });
 }
 

@@ -1,7 +1,13 @@
 /** Leader election: requesting, granting and counting votes (Raft §5.2, §5.4.1). */
 import { isQuorum, isVoter, votersOf } from './configuration.js';
 import type { PlainMessage, RaftEffect } from './effects.js';
-import { campaignBy, isOutrankedBy, keepOrdinaryTimeout, lossAtPreVote } from './failover.js';
+import {
+  campaignBy,
+  isOutrankedBy,
+  keepOrdinaryTimeout,
+  lossAtPreVote,
+  yieldTurn,
+} from './failover.js';
 import { isUpToDate, lastTerm, type PlacedConfiguration } from './log-metadata.js';
 import { meetsVoteFloor } from './lost-entries.js';
 import type { EventOf, Micros, RaftEvent } from './messages.js';
@@ -150,7 +156,8 @@ export function answerPreVote(context: RaftContext, event: EventOf<'preVote'>): 
     meetsVoteFloor(context, event);
   const answered = isGranted ? term : context.currentTerm;
   const result = { type: 'preVoteResult', term: answered, isGranted } as const;
-  return [context, [reply(context, event, result, replyTiming(context, now))]];
+  const next = isGranted ? yieldTurn(context, now) : context;
+  return [next, [reply(context, event, result, replyTiming(context, now))]];
 }
 
 /** Whether the pre-vote is for a new term, and this node has no live leader either. */

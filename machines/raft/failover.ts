@@ -120,6 +120,17 @@ export function repeatPreVote(context: RaftContext, { now }: EventOf<'preVoteRes
   return campaignBy(context, now + Math.min(backoff, options.heartbeatMicros), now);
 }
 
+/**
+ * A follower that grants a pre-vote while it waits for its own turn gives the sender one interval.
+ * On a busy machine both turns can come at once, and two successful pre-votes split the vote.
+ */
+export function yieldTurn(context: RaftContext, now: Micros): RaftContext {
+  const electionDeadline = now + staggerMicros(context);
+  const isWaiting = context.leaderLoss !== null && context.leaderId !== null;
+  if (!isWaiting || context.electionDeadline >= electionDeadline) return context;
+  return changeContext(context, { electionDeadline });
+}
+
 /** Sends a pre-vote to the leader alone. A live leader refuses it, and wakes if it is asleep. */
 export function probeLeader({ leaderId, currentTerm, log }: RaftContext): RaftEffect {
   const end = { lastIndex: log.lastIndex, lastTerm: lastTerm(log) };

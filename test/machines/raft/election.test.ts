@@ -362,6 +362,14 @@ test('failure hints: an unanswered early pre-vote does not postpone the ordinary
   t.equal(asksAt(HINT), asksAt());
 });
 
+test('split votes: a follower that grants a pre-vote postpones its own turn', async (t) => {
+  const a = followerOf('b');
+  a.handle(HINT);
+  a.pause(10);
+  t.hasStrict(a.from('c').preVote({ term: 3, lastIndex: 9, lastTerm: 2 }), { isGranted: true });
+  t.equal(millisUntilCampaign(a), 5);
+});
+
 test('split votes: only a candidate that outranks all its rivals retries early', async (t) => {
   const retryAfter = (...rivals: [name: string, lastTerm: number, lastIndex: number][]) => {
     const options = { staggeredElections: true };

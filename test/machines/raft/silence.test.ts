@@ -65,7 +65,7 @@ test('silence: a follower probes a late leader, and grants votes only without an
   t.hasStrict(a.from('b').preVote({ term: 3 }), { isGranted: false });
   a.advance(1);
   t.hasStrict(a.from('b').preVote({ term: 3 }), { isGranted: true });
-  t.equal(millisUntilCampaign(a), 1);
+  t.equal(millisUntilCampaign(a), 20, 'after the turn of the node that asked');
   t.strictSame([a.role, a.term], ['preCandidate', 2], 'pre-vote still protects the leader');
 });
 
