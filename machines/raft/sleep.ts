@@ -112,6 +112,8 @@ function wakeFollower(context: RaftContext, event: RaftEvent, now: Micros): Resu
   const contactAt = Math.max(context.contactAt ?? 0, now - silentMicros);
   const waiting = postponeElection(changeContext(context, { contactAt }), contactAt);
   const [armed, effects] = armElection(waiting, now);
-  const isFromLeader = 'from' in event && event.from === context.leaderId;
+  // A message from an earlier term does not show that the leader is awake.
+  const isFromLeader =
+    'from' in event && event.from === context.leaderId && event.term >= context.currentTerm;
   return [armed, isFromLeader ? effects : [...effects, probeLeader(context)]];
 }

@@ -124,6 +124,12 @@ test('sleep: a follower ignores a Sleep that does not match its state', async (t
   }
 });
 
+test("sleep: a follower that an old message wakes also wakes the message's sender", async (t) => {
+  const a = sleepingFollower();
+  const sent = a.handle({ type: 'preVoteResult', from: 'b', term: 1, isGranted: false });
+  t.strictSame(routesOf(sent), ['preVote to b']);
+});
+
 // Waking a leader.
 
 test('waking: a proposal wakes a sleeping leader, which keeps its leadership', async (t) => {
