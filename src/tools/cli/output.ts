@@ -107,8 +107,8 @@ export class Output {
   report(document: unknown): void {
     if (!this.settings.json) return;
     const text = JSON.stringify(document, null, this.isJsonLines ? 0 : 2);
-    // An error that interrupts a list becomes a second field of the list's document.
-    this.write(this.#isListOpen ? `\n  ],${text.slice(1)}\n` : `${text}\n`);
+    // An interrupted list stays unterminated, so that no JSON parser takes it for the whole list.
+    if (!this.#isListOpen) this.write(`${text}\n`);
     this.#isListOpen = false;
   }
 

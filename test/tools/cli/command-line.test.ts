@@ -127,7 +127,7 @@ test('command line: a duration may have a unit, and every flag for one accepts i
   t.end();
 });
 
-test('output: a list is streamed as one JSON document, also if it is empty or fails', async (t) => {
+test('output: a list is streamed as one JSON document, which a failure leaves open', async (t) => {
   const stdout = new PassThrough({ encoding: 'utf8', highWaterMark: 1 });
   const streams = { stdout, stderr: new PassThrough(), env: {} };
   const settings = { json: true, quiet: false, verbose: false, plain: true };
@@ -140,7 +140,7 @@ test('output: a list is streamed as one JSON document, also if it is empty or fa
   t.match(await drained, /"a": "x/, 'the writer waits for the reader');
   output.fail(new ConclaveError('TIMEOUT', 'late'));
   await setImmediate();
-  t.same(JSON.parse(text), { items: [{ a: 'x\ny' }], error: { code: 'TIMEOUT', message: 'late' } });
+  t.throws(() => JSON.parse(text), 'a partial list must not look complete');
   text = '';
   output.endList('items');
   await setImmediate();
