@@ -146,6 +146,8 @@ function leadersOf(watcher: Source<Change>): Source<Leader | null> {
 export class Leadership implements Leader {
   readonly value: string;
   readonly token: number;
+  /** The name of the election's lock. With it, this object is a valid check of `Clerk.atomic`. */
+  readonly lock: string;
   readonly #held: HeldLock;
   readonly #renewer: Renewer;
   readonly #signal: AbortSignal;
@@ -159,6 +161,7 @@ export class Leadership implements Leader {
   ) {
     this.value = value;
     this.token = held.token;
+    this.lock = held.lock;
     this.#held = held;
     const { loop } = runtime;
     const renew = (done: (isHeld: boolean) => void): void => {
@@ -175,11 +178,6 @@ export class Leadership implements Leader {
     done(isHeld);
     // The renewal succeeded after this leader stepped down. Free the lock for the next one.
     if (isHeld && !this.isLeading) yield* awaited(this.#held.release().catch(() => false));
-  }
-
-  /** The name of the election's lock. With it, this object is a valid check of `Clerk.atomic`. */
-  get lock(): string {
-    return this.#held.lock;
   }
 
   /**

@@ -173,6 +173,7 @@ async function checkFencing(t: Test, clerk: Clerk): Promise<void> {
   t.equal(await write('first', former, held), true);
   await former.resign();
   t.equal(await write('resigned', former), false);
+  t.equal(await write('copied', { ...former, key: '{é}missing', revision: null }), false);
   const leader = await election.campaign({ value: 'bob', ttlMs: DAY_MS });
   t.equal(await write('second', leader), true);
   t.equal(await write('replaced', held, former), false);
