@@ -263,8 +263,10 @@ test('page: a click on the tail of a curve replays that election', inChromium, a
     const dot = document.querySelector('.election-plot g:last-of-type circle:last-of-type');
     const { x, y, width } = dot.getBoundingClientRect();
     const at = { bubbles: true, clientX: x + width / 2, clientY: y + width / 2 };
-    dot.dispatchEvent(new PointerEvent('pointermove', at));
-    dot.dispatchEvent(new MouseEvent('click', at));
+    const target = document.elementFromPoint(at.clientX, at.clientY);
+    if (target !== dot.ownerSVGElement) throw new Error('a redraw would cancel this click');
+    target.dispatchEvent(new PointerEvent('pointermove', at));
+    target.dispatchEvent(new MouseEvent('click', at));
     return /took (.* ms)/.exec(document.querySelector('.election-plot .hint').textContent)[1];
   })()`);
   await page.locator('#status', { hasText: `The election takes ${slowest}.` }).waitFor();

@@ -143,7 +143,7 @@ function axesOf({ x, y, right, bottom, ticks }: Scale): SVGElement[] {
     s('text', { class: 'percent', x: MARGIN.left - 8, y: y(share) + 4 }, `${100 * share}%`),
   ]);
   const title = { x: (MARGIN.left + right) / 2, y: bottom + 36 };
-  return [...columns, ...rows, s('text', title, 'simulated time without a leader (log scale)')];
+  return [...columns, ...rows, s('text', title, 'share of elections finished, by simulated time')];
 }
 
 function symbol(kind: string, d: string, at: { x: number; y: number }): SVGElement {
