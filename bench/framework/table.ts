@@ -86,7 +86,7 @@ function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): C
     // A ratio of rates names its system. A ratio of times needs the header to do that.
     const isAmbiguous = heads.filter((head) => head.cell?.ratio === 'times').length > 1;
     return isAmbiguous
-      ? { group: RATIO_TITLE, title: `against ${cell.column}` }
+      ? { group: RATIO_TITLE, title: `versus ${cell.column}` }
       : { group: '', title: RATIO_TITLE };
   }
   const { group = '', column = '' } = cell ?? {};

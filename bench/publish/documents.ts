@@ -118,7 +118,10 @@ function provenance(results: Results): string {
 
 /** Names the losses in all published tables. */
 function losses(results: Results): string {
-  return wrap(weaknessOf(STEPS.flatMap(({ name }) => reportOf(results, name) ?? [])) ?? NO_RESULTS);
+  const text = weaknessOf(STEPS.flatMap(({ name }) => reportOf(results, name) ?? []));
+  // Each system that wins somewhere has one sentence, which becomes an item of a list.
+  const sentences = text?.split(/(?<=\.) (?=It loses)/) ?? [NO_RESULTS];
+  return sentences.map((it) => hanging('- ', it, 100)).join('\n');
 }
 
 /** Returns the headline figures, and the sentences on where Conclave loses. */

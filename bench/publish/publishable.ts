@@ -24,7 +24,8 @@ export function publishable(report: BenchmarkReport, omitted?: RegExp): Benchmar
 export function formatPublished(row: ReportedRow): string {
   if (COUNTS.includes(row.unit))
     return row.values.reduce((sum, it) => sum + it).toLocaleString('en-US');
-  if (row.cell?.column === 'worst') return formatMedian(summarise([row.max]), 2);
+  if (row.cell?.column === 'worst')
+    return formatMedian(summarise([row.max]), row.max < 100 ? 2 : 3);
   const spread = spreadPercent(row) > 0 ? ` ±${spreadPercent(row)}%` : '';
   return `${formatMedian(row)}${row.unit === '×' ? '×' : ''}${spread}`;
 }
