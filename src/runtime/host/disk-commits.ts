@@ -161,8 +161,8 @@ export class DiskCommits {
     const now = this.#options.now();
     const micros = now - started;
     // Switch to background syncs even if a process pause caused the delay. They cost little.
-    if (micros > SLOW_MICROS) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
     this.#wasSlow = micros > SLOW_MICROS;
+    if (this.#wasSlow) this.#slowUntil = Math.max(this.#slowUntil, now + SLOW_FOR * micros);
     const ticks = (this.#options.ticks.count(-1) - ticksBefore) >>> 0;
     const running = this.#meter.note(micros, ticks, now);
     const waited = running < CPU_WAIT_MICROS ? 0 : this.#readCpuWait(now);

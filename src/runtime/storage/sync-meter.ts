@@ -24,7 +24,7 @@ export class SyncMeter {
    * Records a sync that ended at `now` and took `micros` by the clock, during which the timer fired
    * `ticks` times. Returns its duration, excluding time when the process was paused.
    */
-  note(micros: number, ticks: number, now: number): number {
+  note(micros: number, ticks: number, now = 0): number {
     const running = Math.min(micros, (ticks + 1) * MICROS_PER_TICK);
     for (let at = 0; at < SYNCS; at++) {
       if ((this.#endedAt[at] as number) < now - OUTDATED_MICROS) this.#latest[at] = 0;
