@@ -265,7 +265,7 @@ class PageBuilder {
   readonly records: KeyRecord[] = [];
   revision: number;
   isComplete = true;
-  /** If set, the page marks transactions, and does not end within one. */
+  /** If set, the page marks transactions, and does not split the watched changes of one. */
   transactions: TransactionIndex | undefined;
   sizeBytes = PAGE_HEAD_BYTES;
   #examinedBytes = 0;
@@ -296,9 +296,13 @@ class PageBuilder {
     this.#examinedCount = 0;
   }
 
-  /** Like `examine`, but also ends the page before a change that belongs to the next one. */
+  /**
+   * Like `examine`, but also ends the page before a change that belongs to the next one. The page
+   * exceeds its limits only to finish a transaction of which it already has a change.
+   */
   readonly examineChange = (revision: number, sizeBytes = 0): boolean => {
-    this.isComplete = this.examine(sizeBytes) || this.#startOf(revision) < revision;
+    this.isComplete =
+      this.examine(sizeBytes) || this.#startOf(revision) <= (this.records.at(-1)?.revision ?? 0);
     if (!this.isComplete) this.revision = revision - 1;
     return this.isComplete;
   };

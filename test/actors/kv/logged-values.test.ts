@@ -102,6 +102,26 @@ test('large replaced values are bounded, and do not displace other changes', asy
   });
 });
 
+test('a page exceeds its size by at most one transaction, whichever keys it skips', async (t) => {
+  withLimitValues({ 'kv.pageBytes': 100 }, () => {
+    for (const keys of ['a1 a2', 'b a1 a2', 'a1 b a2', 'a1 a2 b']) {
+      const shard = new ShardDriver();
+      const start = { history: 7, historyBytes: MIB, prefixes: ['a'], needsIndex: true };
+      shard.apply({ type: 'startWatch', ...start });
+      const value = new Uint8Array(200);
+      const puts = keys.split(' ').map((key) => ({ key, value, ttlMicros: 0 }));
+      for (let at = 0; at < 3; at++) shard.apply({ type: 'atomic', checks: [], puts, deletes: [] });
+      let revision = 1;
+      const putCounts = [0, 1, 2].map(() => {
+        const page = shard.page({ ...changes('a', revision), type: 'transactions' });
+        revision = page.revision;
+        return page.records.filter(({ type }) => type === 'put').length;
+      });
+      t.same(putCounts, [2, 2, 2], keys);
+    }
+  });
+});
+
 test('a deleted value is in no backup, and leaves even an idle shard after an hour', async (t) => {
   for (const length of [1, 5000]) {
     for (const isIdle of [true, false]) {
