@@ -53,7 +53,9 @@ interface ShardReader {
   records: readonly KeyRecord[];
   at: number;
   /** The following page. The server builds it while the caller reads the current one. */
-  next: Page | ConclaveError | 'unrequested' | 'requested' | 'none';
+  next: Page | 'unrequested' | 'requested' | 'none';
+  /** When the caller last reached the end of a page. The next page's timeout starts then. */
+  turnedMs: number;
   pageCount: number;
   /** Cancels the latest query. */
   cancel: () => void;
@@ -96,9 +98,15 @@ export class Listing<Bytes extends boolean = false> implements Source<Entry<Read
     this.#format = range;
     this.#onReady = onReady;
     this.#keysLeft = keysMax;
-    this.#readers = shardsOfPrefix(prefix, ports.router.shards).map((shard) => {
-      return { shard, records: [], at: 0, next: 'unrequested', pageCount: 0, cancel: () => {} };
-    });
+    this.#readers = shardsOfPrefix(prefix, ports.router.shards).map((shard) => ({
+      shard,
+      records: [],
+      at: 0,
+      next: 'unrequested',
+      turnedMs: 0,
+      pageCount: 0,
+      cancel: () => {},
+    }));
     this.#waiting = new Set(this.#readers);
     for (const reader of this.#readers) this.#fetch(reader, after);
   }
@@ -131,8 +139,8 @@ export class Listing<Bytes extends boolean = false> implements Source<Entry<Read
   #turnPage(reader: ShardReader): void {
     const { next } = reader;
     this.#waiting.add(reader);
+    reader.turnedMs = this.#ports.loop.elapsedMs();
     if (next === 'unrequested') this.#fetch(reader, reader.records.at(-1)?.key);
-    else if (next instanceof ConclaveError) this.#error = next;
     else if (typeof next === 'object') {
       this.#waiting.delete(reader);
       reader.records = next.records;
@@ -144,7 +152,7 @@ export class Listing<Bytes extends boolean = false> implements Source<Entry<Read
     }
   }
 
-  #fetch(reader: ShardReader, after: string | undefined): void {
+  #fetch(reader: ShardReader, after: string | undefined, ports = this.#ports): void {
     if (this.#keysLeft === 0) return;
     const pagedKeys = PAGED_KEYS() * Math.min(1, FIRST_PAGE_SHARE * 2 ** reader.pageCount++);
     // Keys are spread unevenly, so a shard is asked for a multiple of its share.
@@ -153,11 +161,22 @@ export class Listing<Bytes extends boolean = false> implements Source<Entry<Read
     const nextKey = after === undefined ? '' : keyAfter(after);
     const query = { type: 'list', prefix: this.#prefix, nextKey, keysMax } as const;
     reader.next = 'requested';
-    reader.cancel = queryPage(this.#ports, reader.shard, query, (page) => {
-      reader.next = page;
+    const isPrefetch = !this.#waiting.has(reader);
+    reader.cancel = queryPage(ports, reader.shard, query, (page) => {
+      reader.next = page instanceof ConclaveError ? 'unrequested' : page;
       if (!this.#waiting.has(reader)) return;
-      this.#turnPage(reader);
+      if (!(page instanceof ConclaveError)) this.#turnPage(reader);
+      else if (isPrefetch) this.#retryPrefetch(reader, page);
+      else this.#error = page;
       this.#onReady();
     });
+  }
+
+  /** A prefetch starts early, so it can time out while the caller still has time left. */
+  #retryPrefetch(reader: ShardReader, error: ConclaveError): void {
+    const { loop, timeoutMs = 0 } = this.#ports;
+    const leftMs = reader.turnedMs + timeoutMs - loop.elapsedMs();
+    if (leftMs < 1) this.#error = error;
+    else this.#fetch(reader, reader.records.at(-1)?.key, { ...this.#ports, timeoutMs: leftMs });
   }
 }
