@@ -8,6 +8,7 @@ import { isCovered } from '../../../../actors/kv/key-order.js';
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { NO_HISTORY, type Position, positionAt } from './cursor.js';
+import { FeedQueue } from './feed-queue.js';
 import { PrefixIndex } from './prefix-index.js';
 import { type PageCallback, type QueryPorts, queryPage, usesVersion5 } from './query.js';
 import { type TextPage, type TextRecord, withText } from './text-page.js';
@@ -58,9 +59,7 @@ export class ShardFeeds {
   #shared = positionAt(NO_HISTORY);
   readonly #following = new PrefixIndex<Feed>();
   readonly #queries = new Map<unknown, SharedQuery>();
-  /** The queued feeds, as two stacks. `#next` is reversed. */
-  readonly #queued: Feed[] = [];
-  #next: Feed[] = [];
+  readonly #queued = new FeedQueue<Feed>();
   /** A closed client fails each query at once, which must not nest a call for every queued feed. */
   #isSending = false;
   /** Set while a query for the changed keys is in flight; see `#probe`. */
@@ -204,8 +203,7 @@ export class ShardFeeds {
     if (this.#isSending) return;
     this.#isSending = true;
     while (this.#queries.size < QUERIES_MAX()) {
-      if (this.#next.length === 0) this.#next = this.#queued.splice(0).reverse();
-      const feed = this.#next.pop();
+      const feed = this.#queued.take();
       if (feed === undefined) break;
       if (feed.stage === 'queued') this.#query(feed);
     }

@@ -181,6 +181,22 @@ test('a change, a lost push and a failover cost nothing for unrelated watchers',
   }
 });
 
+test('a watcher that has missed a push does not wait for all new watchers', async (t) => {
+  withLimitValues({ 'kv.watchQueries': 2 }, () => {
+    const store = new ScriptedStore();
+    const watcher = store.watch('users/');
+    store.drain(watcher);
+    const starting = Array.from({ length: 100 }, (_, user) => store.watch(`users/${user}/`));
+    store.put('users/k', 'missed');
+    store.pushes.pop();
+    store.tick();
+    store.pushes.pop()?.();
+    for (let count = 0; count < 20; count++) store.calls.shift()?.();
+    t.equal(watcher.take()?.value, 'missed');
+    t.ok(starting.every((it) => store.drain(it).at(-1)?.type === 'synced'));
+  });
+});
+
 test('watchers use only the operations of 0.4.0 until the cluster is upgraded', async (t) => {
   const store = new ScriptedStore();
   store.clusterVersion = CLUSTER_VERSION_4;
