@@ -7,7 +7,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { count, decode, encode } from '../../../actors/codec/schema.js';
 import { queueMicrotask, setImmediate } from '../support/timers.js';
-import { UNSENT_BYTES_MAX } from './frames.js';
+import { compacted, UNSENT_BYTES_MAX } from './frames.js';
 import type { Connection, ConnectionHandler } from './transport.js';
 import { readTunnel, TunnelWriter } from './tunnel-batch.js';
 
@@ -22,6 +22,14 @@ export function tunnelFrom(port: MessagePort): ClientAcceptor {
   const sockets = new Map<number, { connection: Connection; unhandledBytes: number }>();
   const events = new TunnelWriter(port, setImmediate);
   let lastId = 0;
+  // In the backlog of a slow client, each view would keep its whole batch in memory. The receivers
+  // of a broadcast get the same view, and share its copy.
+  const copies = new WeakMap<Uint8Array, Uint8Array>();
+  const forBacklog = (bytes: Uint8Array): Uint8Array => {
+    const copy = copies.get(bytes) ?? compacted(bytes);
+    copies.set(bytes, copy);
+    return copy;
+  };
   readTunnel(port, (id, kind, bytes) => {
     const socket = sockets.get(id);
     if (socket === undefined) return;
@@ -31,8 +39,7 @@ export function tunnelFrom(port: MessagePort): ClientAcceptor {
       connection.setPaused?.(socket.unhandledBytes > WINDOW_BYTES);
     } else if (kind === 'end') connection.end(bytes);
     else if (kind === 'close' || connection.waitingBytes > UNSENT_BYTES_MAX) connection.destroy();
-    // In the backlog of a slow client, each view would keep its whole batch in memory.
-    else connection.write([connection.waitingBytes > 0 ? new Uint8Array(bytes) : bytes]);
+    else connection.write([connection.waitingBytes > 0 ? forBacklog(bytes) : bytes]);
   });
   return (connection) => {
     const id = ++lastId;

@@ -39,6 +39,11 @@ export class BadFrame extends Error {}
 /** The simulator also reads frames in a browser, which has no `Buffer`. */
 const joinChunks: (chunks: Uint8Array[]) => Uint8Array = globalThis.Buffer?.concat ?? concatenate;
 
+/** Copies a view that would keep a much larger buffer in memory, such as a batch of the tunnel. */
+export function compacted(bytes: Uint8Array): Uint8Array {
+  return 2 * bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes;
+}
+
 function lengthAt(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
@@ -56,7 +61,7 @@ export class FrameReader<Bytes extends Uint8Array = Buffer> {
   limitBytes = HELLO_BYTES_MAX;
   readonly #take: (body: Bytes) => void;
   /** The received parts of an incomplete frame. */
-  #parts: Bytes[] = [];
+  #parts: Uint8Array[] = [];
   #partBytes = 0;
   /** The number of bytes needed before parsing can continue. */
   #neededBytes = LENGTH_BYTES;
@@ -100,7 +105,7 @@ export class FrameReader<Bytes extends Uint8Array = Buffer> {
 
   #keep(piece: Bytes): void {
     if (piece.byteLength === 0) return;
-    this.#parts.push(piece);
+    this.#parts.push(compacted(piece));
     this.#partBytes += piece.byteLength;
   }
 

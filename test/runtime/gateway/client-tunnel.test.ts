@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { MessageChannel } from 'node:worker_threads';
 import { type Test, test } from 'tap';
 import { acceptTunnel, tunnelFrom } from '../../../src/runtime/gateway/client-tunnel.js';
+import { CLIENT, FrameReader, frameOf } from '../../../src/runtime/gateway/frames.js';
 import type { Connection } from '../../../src/runtime/gateway/transport.js';
 
 /** Connects `count` sockets, of which the main thread accepts the first `acceptedMax`. */
@@ -23,14 +24,14 @@ async function connect(t: Test, count: number, acceptedMax = count) {
   });
   const sockets = Array.from({ length: count }, () => {
     const socket = { events: [] as string[], isPaused: false };
-    const handler = accept({
+    const connection: Connection = {
       waitingBytes: 0,
       write: (parts) => socket.events.push(`write ${parts.flatMap((part) => [...part])}`),
       end: (last) => socket.events.push(`end ${[...last]}`),
       destroy: () => socket.events.push('destroy'),
       setPaused: (isPaused) => Object.assign(socket, { isPaused }),
-    });
-    return Object.assign(socket, { handler });
+    };
+    return Object.assign(socket, { connection, handler: accept(connection) });
   });
   while (clients.length < acceptedMax) await once(main, 'message');
   return { gateway, main, clients, sockets };
@@ -73,4 +74,29 @@ test('each connection closes once, by itself or with the gateway', async (t) => 
   gateway.close();
   await once(main, 'close');
   t.same(events(), [['closed'], ['closed']]);
+});
+
+test('slow clients share one copy of a broadcast, and keep no bytes of other clients', async (t) => {
+  const { gateway, clients, sockets } = await connect(t, 10);
+  for (const sizeBytes of [100, 10_000, 500_000]) {
+    const buffers = new Set<ArrayBufferLike>();
+    const write = ([bytes]: [Uint8Array]) => buffers.add(bytes.buffer);
+    for (const it of sockets.slice(1)) Object.assign(it.connection, { waitingBytes: 1, write });
+    clients[0]?.connection.write([new Uint8Array(30_000)]);
+    const shared = [new Uint8Array(sizeBytes)];
+    for (const { connection } of clients.slice(1)) connection.write(shared);
+    while (buffers.size === 0) await once(gateway, 'message');
+    t.ok([...buffers].reduce((sum, it) => sum + it.byteLength, 0) <= 2 * sizeBytes, `${sizeBytes}`);
+  }
+});
+
+test("a slow client's incomplete frame does not keep the batches of its pieces", async (t) => {
+  const bodies: string[] = [];
+  const reader = new FrameReader((body) => bodies.push(body.toString('latin1', 1)));
+  // A reader that kept views of the batch would see only the last byte.
+  const batch = Buffer.alloc(64 * 1024);
+  for (const byte of frameOf(CLIENT, Buffer.from('request'))) {
+    reader.read(batch.fill(byte).subarray(0, 1));
+  }
+  t.same(bodies, ['request']);
 });
