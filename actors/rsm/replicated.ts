@@ -145,14 +145,18 @@ export class Replicated implements LogTime {
 
   /** Snapshots the current state. The result is in chunks if the state machine's snapshot is. */
   snapshot(): Uint8Array | Iterable<Uint8Array> {
-    return this.#withHead(this.machine.snapshot());
+    return this.#withHead(this.#sessions, this.machine.snapshot());
   }
 
   snapshotForBackup(): Uint8Array | Iterable<Uint8Array> {
-    return this.#withHead(this.machine.snapshotForBackup?.() ?? this.machine.snapshot());
+    const state = this.machine.snapshotForBackup?.() ?? this.machine.snapshot();
+    return this.#withHead(this.#sessions.withoutReplies(), state);
   }
 
-  #withHead(state: Uint8Array | Iterable<Uint8Array>): Uint8Array | Iterable<Uint8Array> {
+  #withHead(
+    sessions: Sessions,
+    state: Uint8Array | Iterable<Uint8Array>,
+  ): Uint8Array | Iterable<Uint8Array> {
     const head = new ByteWriter();
     if (this.#lagMicros !== undefined) {
       head.u8(SNAPSHOT_VERSION_LAG).number(this.#timeMicros).number(this.#offsetMicros);
@@ -160,7 +164,7 @@ export class Replicated implements LogTime {
     } else if (this.#offsetMicros !== 0) {
       head.u8(SNAPSHOT_VERSION_OFFSET).number(this.#timeMicros).number(this.#offsetMicros);
     } else head.u8(SNAPSHOT_VERSION).number(this.#timeMicros);
-    this.#sessions.write(head);
+    sessions.write(head);
     if (state instanceof Uint8Array) return head.raw(state).finish();
     const rest = state[Symbol.iterator]();
     return closing(chunks(head.finish(), rest), () => rest.return?.());

@@ -151,6 +151,21 @@ export class Sessions {
     }
   }
 
+  /**
+   * A copy for a backup, because a cached reply can have a value that was deleted since. As after an
+   * eviction, the retry of an executed command fails, and never executes twice.
+   */
+  withoutReplies(): Sessions {
+    const copy = new Sessions(this.#ttlMicros);
+    copy.#next = this.#next;
+    copy.#sweepMicros = this.#sweepMicros;
+    for (const [id, session] of this.#byId) {
+      const last = repliesOf(session).at(-1);
+      copy.#add(id, session.usedMicros, last === undefined ? session.first : last[0] + 1);
+    }
+    return copy;
+  }
+
   read(reader: ByteReader): void {
     this.#byId.clear();
     this.#latest = 0;

@@ -1,6 +1,8 @@
 /** The leader's side of a backup, when its reader is slow, repeats queries or disappears. */
 import { test } from 'tap';
+import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import { ByteReader } from '../../../actors/codec/bytes.js';
+import { encodeAppend, encodeDelete, encodePut } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import {
   type BackupQuery,
@@ -17,6 +19,7 @@ import {
 } from '../../../actors/rsm/backup-source.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
+import { encodeCommand, encodeCommands } from '../../../actors/rsm/wire.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
 
 function leader() {
@@ -73,4 +76,22 @@ test('backup: a moving shard is taken from its source until the destination has 
     t.equal(newestCopies([newer, older]).get(0), newer);
     t.equal(newestCopies([older, newer]).get(0), newer);
   }
+});
+
+test('a backup has no deleted value in a cached reply, and still prevents a repeat', async (t) => {
+  const sessions = new Sessions(1);
+  const state = new Replicated(new KvMachine(), sessions);
+  const commands = [
+    [1, encodePut('k', bytesOf('secret'))],
+    [2, encodeAppend('k', bytesOf('!'), true)],
+  ] as const;
+  const entry = encodeCommands({ session: sessions.open(0), first: 1, commands });
+  const reply = state.apply(1, entry, true);
+  state.apply(2, encodeCommand([encodeDelete('k')]), false);
+  const backup = state.snapshotForBackup() as Uint8Array;
+  t.notMatch(stringOf(backup), 'secret');
+  t.same(state.apply(3, entry, true), reply, 'the running store keeps its replies');
+  state.restore(3, backup);
+  state.apply(4, entry, false);
+  t.equal(state.machine.memoryUse?.().keys, 0);
 });
