@@ -69,8 +69,8 @@ const START = struct({ history: count, historyBytes: u32 });
 const START_WATCH = struct({
   history: count,
   historyBytes: u32,
-  /** From now on, the log keeps the values of the keys with this prefix, if there is one. */
-  prefixes: list(blob, 1),
+  /** From now on, the log keeps the values of the keys with these prefixes. */
+  prefixes: KEYS,
   /** Whether to start the `TransactionIndex`. */
   needsIndex: flag,
 });

@@ -120,6 +120,10 @@ export class EntryOperations {
       case 'changedKeys':
         return this.#changedKeys(query, page);
       case 'subscribe':
+        // A watcher that was already running when the log was converted may send no other query.
+        if (log.values?.isConverted && !query.prefixes.every((it) => log.values?.covers(it))) {
+          return Uint8Array.of(NOT_STARTED);
+        }
         this.#observer?.subscribe(query, { history: log.id, revision });
         return page.finish();
       default:
@@ -139,7 +143,7 @@ export class EntryOperations {
       if (command.history !== 0) log.values?.watched.add('');
       return;
     }
-    log.values ??= new LoggedValues(log, items, isNew ? [] : ['']);
+    log.values ??= new LoggedValues(log, items, { watchedPrefixes: [], isConverted: !isNew });
     for (const prefix of command.prefixes) log.values.watched.add(prefix);
     if (command.needsIndex)
       keys.transactions ??= new TransactionIndex({ since: revision, ranges: [] });

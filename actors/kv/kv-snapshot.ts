@@ -56,7 +56,8 @@ export function writeSnapshot(
   if (keys.versionFloor > 0) writer.u8(VERSION_FLOOR).number(keys.versionFloor);
   const values = log.values?.freeze() ?? [];
   if (log.values !== undefined) {
-    const head = { watchedPrefixes: log.values.watched.prefixes, replacedCount: values.length };
+    const { watched, isConverted } = log.values;
+    const head = { watchedPrefixes: watched.prefixes, isConverted, replacedCount: values.length };
     VALUES_HEAD.write(writer.u8(LOGGED_VALUES), head);
   }
   if (transactions) INDEX_STATE.write(writer.u8(TRANSACTIONS), transactions);
@@ -115,7 +116,7 @@ export function restoreSnapshot(keys: KeyStore, locks: Locks): RestoreSink {
       tag === REVISIONS ? new RevisionCounter(REVISION_STATE.read(reader)) : undefined;
     const logHead = tag === REVISIONS ? LOG_HEAD.read(reader) : undefined;
     keys.log = new ChangeLog(logHead);
-    keys.log.values = values && new LoggedValues(keys.log, keys.items, values.watchedPrefixes);
+    keys.log.values = values && new LoggedValues(keys.log, keys.items, values);
     valuesLeft = values?.replacedCount ?? 0;
     blocksLeft = logHead?.blockCount ?? 0;
     if (tag === REVISIONS) tag = reader.u8();

@@ -10,7 +10,7 @@
  */
 import { limit } from '../../machines/limits.js';
 import { ByteWriter } from '../codec/bytes.js';
-import { blob, count, decode, list, struct, u32 } from '../codec/schema.js';
+import { blob, count, decode, flag, list, struct, u32, type ValueOf } from '../codec/schema.js';
 import { HISTORY_BYTES_MAX, type KeyRecord, withoutValue } from './entry-commands.js';
 import { contentOf, type Item, type ItemTable } from './item-table.js';
 import { isCovered, lockNameIn } from './key-order.js';
@@ -34,7 +34,12 @@ const VALUE_REFERENCE = struct({
 });
 export const REFERENCE_BYTES = 12;
 
-export const VALUES_HEAD = struct({ watchedPrefixes: list(blob), replacedCount: u32 });
+export const VALUES_HEAD = struct({
+  watchedPrefixes: list(blob),
+  isConverted: flag,
+  replacedCount: u32,
+});
+type Coverage = Omit<ValueOf<typeof VALUES_HEAD>, 'replacedCount'>;
 
 /** The part of `ChangeLog` that its values need. */
 interface Records extends SizeLimits {
@@ -44,13 +49,19 @@ interface Records extends SizeLimits {
 export class LoggedValues {
   /** Covers the prefix of every watch so far. It never shrinks, because a cursor can be saved. */
   readonly watched: PrefixCover;
+  /**
+   * Whether the log began in cluster version 4, whose cursors can have any prefix. For keys outside
+   * `watched`, the log then keeps the same values as that version: all but the large replaced ones.
+   */
+  readonly isConverted: boolean;
   readonly #log: Records;
   readonly #items: ItemTable;
   readonly #ordinary: ReplacedValues;
   /** Large values have their own limit, so that they do not displace the others. */
   readonly #large: ReplacedValues;
 
-  constructor(log: Records, items: ItemTable, watchedPrefixes: readonly string[]) {
+  constructor(log: Records, items: ItemTable, { watchedPrefixes, isConverted }: Coverage) {
+    this.isConverted = isConverted;
     this.watched = new PrefixCover(
       watchedPrefixes,
       watchedPrefixes.map(() => 0),
@@ -83,7 +94,7 @@ export class LoggedValues {
   recordOf(change: KeyRecord, previous: number | undefined): KeyRecord {
     const { key, revision, value } = change;
     const { length } = value;
-    if (!this.covers(key)) return withoutValue(change);
+    if (!this.isConverted && !this.covers(key)) return withoutValue(change);
     // The holder of a lock is not in the table.
     if (lockNameIn(key) !== undefined) return this.#isLarge(length) ? withoutValue(change) : change;
     if (!this.#mayBeShared(length)) return change;
@@ -98,7 +109,9 @@ export class LoggedValues {
   /** Call this before a put or a delete. Takes the key's value if the log refers to it. */
   beforeReplace(key: string, timeMicros: number): void {
     const item = this.#items.get(key);
-    if (item === undefined || !this.#mayBeShared(item.length) || !this.covers(key)) return;
+    if (item === undefined || !this.#mayBeShared(item.length)) return;
+    const isKept = this.covers(key) || (this.isConverted && !this.#isLarge(item.length));
+    if (!isKept) return;
     const { revision } = item;
     const id = this.#idAt(revision);
     if (id !== undefined) this.keep({ id, revision, timeMicros, bytes: this.#items.take(key) });

@@ -70,7 +70,9 @@ test('upgrade: a cursor of 0.4.0 resumes with all its values', { skip }, async (
   await using store = await current.startStore(options);
   const clerk = store.clerk();
   await clerk.append('k', 'x');
-  // Only a log that the leader has converted keeps a replaced value of this size.
+  // Only a log that the leader has converted keeps a replaced value of this size, and only for a
+  // prefix that a watch has registered since.
+  await clerk.watch({ prefix: 'k' }).next();
   await clerk.put('k', 'x'.repeat(5_000_000));
   await clerk.delete('k');
   const lengths: (number | undefined)[] = [];

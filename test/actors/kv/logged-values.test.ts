@@ -151,6 +151,17 @@ test('a log of 0.4.0 keeps its format until the cluster is upgraded', async (t) 
   t.same(shard.machine.upgradeCommands(CLUSTER_VERSION), []);
 });
 
+test('a converted log keeps large replaced values only for watched prefixes', async (t) => {
+  const shard = new ShardDriver();
+  shard.apply({ type: 'start', history: 7, historyBytes: 4000 });
+  upgrade(shard);
+  watch(shard, 'config/').move();
+  for (let at = 0; at < 10; at++) shard.put('large', 'x'.repeat(2000));
+  t.ok(memoryOf(shard) < 2100);
+  for (const letter of 'ab') shard.put('small', letter.repeat(900));
+  t.equal(resume(watch(shard, 'small'), 'small', 1)?.length, 2, 'a cursor of 0.4.0 resumes');
+});
+
 const STEP = fc.record({
   kind: fc.constantFrom('put', 'put', 'append', 'append', 'delete', 'pass', 'move', 'freeze'),
   key: fc.constantFrom('a', 'b'),
@@ -168,6 +179,7 @@ function compareWithRelease(steps: readonly Step[], upgradeAt: number): void {
   let finishSnapshot = (): void => {};
   for (const [at, { kind, key, length }] of steps.entries()) {
     if (at === upgradeAt) [steady, moving].forEach(upgrade);
+    if (at === 4 * upgradeAt) for (const shard of [steady, moving]) watch(shard, 'a');
     const text = `${at},`.repeat(length).slice(0, length);
     for (const shard of shards) {
       if (kind === 'put') shard.put(key, text);
@@ -190,6 +202,7 @@ function compareWithRelease(steps: readonly Step[], upgradeAt: number): void {
   }
   finishSnapshot();
   assert.deepEqual(moving.snapshot(), steady.snapshot());
+  for (const shard of shards) shard.apply({ type: 'start', history: 7, historyBytes: 600 });
   for (let seen = 0; seen <= lines.length; seen++) {
     const resumed = resume(moving, '', seen + 1);
     // The reference to a large value takes 12 bytes that 0.4.0 did not need, hence the margin.

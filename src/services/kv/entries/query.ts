@@ -98,8 +98,12 @@ function startFor(query: EntryOperation, ports: QueryPorts): EntryOperation {
   const historyBytes = Math.ceil(HISTORY_BYTES_MAX() * Math.max(2 / router.shards, 1 / 64));
   const needsIndex = type === 'transactions';
   if (!needsIndex && !usesVersion5(ports)) return { type: 'start', history, historyBytes };
-  const prefixes = 'prefix' in query ? [query.prefix] : [];
-  return { type: 'startWatch', history, historyBytes, prefixes, needsIndex };
+  return { type: 'startWatch', history, historyBytes, prefixes: prefixesOf(query), needsIndex };
+}
+
+function prefixesOf(query: EntryOperation): readonly string[] {
+  if ('prefixes' in query) return query.prefixes;
+  return 'prefix' in query ? [query.prefix] : [];
 }
 
 function errorOf(status: number | undefined): ConclaveError {

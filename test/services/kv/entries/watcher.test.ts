@@ -210,6 +210,22 @@ test('watchers use only the operations of 0.4.0 until the cluster is upgraded', 
   t.same([...new Set(types)].sort(), ['changes', 'start', 'subscribe']);
 });
 
+test('a watcher that runs through an upgrade survives a replaced large value', async (t) => {
+  withLimitValues({ 'kv.historyBytes': 4000, 'kv.pushCreditBytes': 1000 }, () => {
+    const store = new ScriptedStore();
+    store.clusterVersion = CLUSTER_VERSION_4;
+    const watcher = watchUsers(store, 1)[0] as Watcher;
+    store.clusterVersion = CLUSTER_VERSION;
+    for (const it of store.shard.machine.upgradeCommands(CLUSTER_VERSION)) store.shard.apply(it);
+    for (let tick = 0; tick < 120; tick++) {
+      store.tick();
+      store.deliverAll();
+    }
+    for (const letter of 'ab') store.put('users/0/k', letter.repeat(2000));
+    t.equal(store.drain(watcher).length, 2);
+  });
+});
+
 test('a watch of large values syncs while its shard is busy', async (t) => {
   for (const busyKey of ['other', 'config/a', 'config/z']) {
     const store = new ScriptedStore();
