@@ -77,7 +77,7 @@ export function writeSnapshot(
   const members = fromConfiguration(configuration);
   const kind = effect.writesTail ? MARKER : LATE_MARKER;
   const marker = [kind, index, term, members, sizeBytes, isReset, currentTerm, votedFor];
-  const file = isFile ? [bytes.file] : [];
+  const file = isFile ? fileFields(bytes) : [];
   const last = effect.writesTail ? effect.log.lastIndex : index;
   const hasTail = last > index;
   storage.write(headerOf([...marker, ...file]), hasTail ? token++ : effect.token);
@@ -90,7 +90,22 @@ export function writeSnapshot(
 export function firstSnapshotRecord(snapshot: SnapshotMetadata, bytes: SnapshotFile): Uint8Array {
   const { index, term, configuration } = snapshot;
   const members = fromConfiguration(configuration);
-  return headerOf([MARKER, index, term, members, bytes.sizeBytes, true, term, null, bytes.file]);
+  return headerOf([
+    MARKER,
+    index,
+    term,
+    members,
+    bytes.sizeBytes,
+    true,
+    term,
+    null,
+    ...fileFields(bytes),
+  ]);
+}
+
+/** The last fields of a marker. Releases up to 0.4.0 ignore the checksum. */
+function fileFields({ file, headerCrc }: SnapshotFile): readonly (string | number)[] {
+  return headerCrc === undefined ? [file] : [file, headerCrc];
 }
 
 interface EntriesRange {
@@ -160,11 +175,14 @@ export interface Recovered {
   readonly log: LogMetadata;
 }
 
+/** The part of a log cache that recovery fills. */
+export type RecoveredEntries = Pick<LogCache, 'append' | 'cutAfter' | 'compactTo' | 'reset'>;
+
 /** Replays the records of earlier incarnations, and fills the log cache and the snapshot store. */
 export function recover(
   records: Iterable<Uint8Array>,
   initial: Configuration,
-  log: LogCache,
+  log: RecoveredEntries,
   snapshots: SnapshotStore,
 ): Recovered {
   const recovery = new Recovery(initial, log, snapshots);
@@ -180,7 +198,7 @@ interface FoundSnapshot {
 }
 
 class Recovery {
-  readonly #cache: LogCache;
+  readonly #cache: RecoveredEntries;
   readonly #snapshots: SnapshotStore;
   #currentTerm = 0;
   #votedFor: string | null = null;
@@ -190,6 +208,8 @@ class Recovery {
    * marker that covers the gap must follow. Markers of older snapshots do not clear this flag.
    */
   #lacksStart = false;
+  /** True if the latest marker left its tail in earlier records, and those records are gone. */
+  #lacksTail = false;
   /**
    * The latest snapshot found so far. Recovery opens only the final one, because the files of older
    * snapshots may have been deleted.
@@ -199,7 +219,7 @@ class Recovery {
   #isInTail = false;
   #pieces: Uint8Array[] = [];
 
-  constructor(initial: Configuration, cache: LogCache, snapshots: SnapshotStore) {
+  constructor(initial: Configuration, cache: RecoveredEntries, snapshots: SnapshotStore) {
     this.#log = logAfter({ index: 0, term: 0, configuration: initial });
     this.#cache = cache;
     this.#snapshots = snapshots;
@@ -216,7 +236,7 @@ class Recovery {
   }
 
   finish(): Recovered {
-    if (this.#lacksStart)
+    if (this.#lacksStart || this.#lacksTail)
       throw new MalformedMessage(
         'entries are missing between the last snapshot and the start of the log',
       );
@@ -260,14 +280,15 @@ class Recovery {
   }
 
   #takeMarker(kind: typeof MARKER | typeof LATE_MARKER, fields: readonly unknown[]): void {
-    const [index, term, members, sizeBytes, isReset, currentTerm, vote, file] = fields;
+    const [index, term, members, sizeBytes, isReset, currentTerm, vote, file, headerCrc] = fields;
     const configuration = toConfiguration(members);
     const metadata = { index: count(index), term: count(term), configuration };
     const size = count(sizeBytes);
-    this.#snapshot = { metadata, bytes: this.#bytesOf(size, file), sizeBytes: size };
+    this.#snapshot = { metadata, bytes: this.#bytesOf(size, file, headerCrc), sizeBytes: size };
     this.#isInTail = kind === MARKER;
     this.#takeHardState(currentTerm, vote);
     const { firstIndex, lastIndex } = this.#log;
+    this.#lacksTail = kind === LATE_MARKER && !flag(isReset) && lastIndex < metadata.index;
     const isWhole = !this.#lacksStart || kind === LATE_MARKER;
     if (flag(isReset) || lastIndex < metadata.index || !isWhole) this.#restart(metadata);
     else if (this.#lacksStart && firstIndex > metadata.index + 1) return;
@@ -280,11 +301,16 @@ class Recovery {
   }
 
   /** The snapshot's file, or the bytes of the chunk records that preceded the marker. */
-  #bytesOf(sizeBytes: number, file: unknown): SnapshotBytes {
+  #bytesOf(sizeBytes: number, file: unknown, headerCrc: unknown): SnapshotBytes {
     // An empty snapshot has no chunks, so any chunks are left from one that a crash interrupted.
     const bytes = concatenate(sizeBytes === 0 ? [] : this.#pieces);
     this.#pieces = [];
-    return file === undefined ? bytes : { file: text(file), sizeBytes };
+    if (file === undefined) return bytes;
+    return {
+      file: text(file),
+      sizeBytes,
+      ...(headerCrc !== undefined && { headerCrc: count(headerCrc) }),
+    };
   }
 
   #takePiece(offset: number, bytes: Uint8Array): void {

@@ -13,7 +13,14 @@ export type Micros = number;
 export type Waiter = unknown;
 
 /** A snapshot's bytes, or the durable file that holds them. The machine does not inspect them. */
-export type SnapshotBytes = Uint8Array | { readonly file: string; readonly sizeBytes: number };
+export type SnapshotBytes =
+  | Uint8Array
+  | {
+      readonly file: string;
+      readonly sizeBytes: number;
+      /** Tells the file from another one with its name. Releases up to 0.4.0 did not record it. */
+      readonly headerCrc?: number;
+    };
 
 interface FromPeer {
   readonly from: NodeId;

@@ -4,6 +4,7 @@ import type { ConclaveError } from '../runtime/support/errors.js';
 import type { ActorSystem } from '../runtime/system/actor-system.js';
 import type { CapacityMonitor } from './replicas/capacity.js';
 import type { ReplicaHealth } from './replicas/replica-health.js';
+import type { CapacityCheck } from './replicas/shortage.js';
 import type { Store } from './store.js';
 
 /** Receives the hints that leaders send to the waiters of locks and to durable hosts. */
@@ -20,7 +21,7 @@ export interface StoreAccess
   extends Notifications,
     Pick<Store, 'shards' | 'client' | 'onClose' | 'close'> {
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
-  readonly assertCapacity: () => void;
+  readonly assertCapacity: CapacityCheck;
   /** In a client: the latest shortage, which explains a write that a server has rejected. */
   readonly lastShortage?: () => ConclaveError | undefined;
   /** In a client: the failure that has closed it, if any. */

@@ -2,7 +2,6 @@
 import type { StateMachine } from '../../actors/rsm/state-machine.js';
 import { type CreateContent, GroupMachine } from '../../actors/shards/group-machine.js';
 import { dataGroups } from '../../machines/topology/layout.js';
-import { hasLayout } from '../runtime/storage/layout-file.js';
 import { readClusterFile } from './bootstrap/cluster-file.js';
 import { LastingSessions } from './replicas/stopped-replica.js';
 import { readGroupLayout } from './topology/group-layout.js';
@@ -15,10 +14,6 @@ interface StoredLayout extends Pick<Topology, 'description'> {
   readonly hadCode: boolean;
   /** Creates the state machine that replays the log of a group. */
   machineOf(gid: number, create: CreateContent): StateMachine;
-}
-
-export function hasStore(dataDir: string): boolean {
-  return hasLayout(dataDir, 'shards') || hasLayout(dataDir, 'group');
 }
 
 /** The first release did not record the content of a fixed layout, so `guessContent` names it. */

@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { nextIncarnation, type ServerIdentity } from '../router/server-identity.js';
 import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
+import { metadataMissing } from '../storage/metadata-errors.js';
 import { ConclaveError } from '../support/errors.js';
 
 const FILE = 'server.json';
@@ -16,6 +17,12 @@ interface Layout extends Versioned, ServerIdentity {
   /** The server's name, which is part of its replicas' names. */
   readonly server: string;
   readonly known: Readonly<Record<string, ServerIdentity>>;
+}
+
+/** Throws `DATA_MISSING`. Without its file, a cluster member would start with a new disk id. */
+export function assertHasIdentityFile(dataDir: string): void {
+  const path = join(dataDir, FILE);
+  if (readLayoutFile<Layout>(path, VERSION, checked) === undefined) throw metadataMissing(path);
 }
 
 export class IdentityFile {

@@ -23,6 +23,8 @@ export interface ActorSetup {
   readonly storageDir: string | undefined;
   /** See `ActorSpec.isReplica`. */
   readonly isReplica?: boolean;
+  /** See `ActorSpec.isVerified`. */
+  readonly isVerified?: boolean;
 }
 
 /** The startup parameters of a thread, passed as the argument of its Piscina task. */

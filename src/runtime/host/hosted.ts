@@ -5,17 +5,21 @@
 
 import { basename } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
+import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskLog } from '../storage/disk-log.js';
-import { logIdentityRecorder, logMissing, whyLogMissing } from '../storage/disk-log-identity.js';
+import { logMissing, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
+import { LogIdentityRecorder } from '../storage/log-identity.js';
+import { DiskIdentityFile } from '../storage/log-identity-file.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
 import { NodeFiles } from '../storage/node-files.js';
+import { checkReplica, mayHaveHoles } from '../storage/replica-check.js';
 import type { ThreadJournal } from '../storage/thread-journal.js';
 import type { UserModule } from '../support/user-module.js';
 import {
@@ -46,6 +50,7 @@ export class Hosted {
   readonly #journal: ThreadJournal | undefined;
   #endpoint: Endpoint | undefined;
   #files: NodeFiles | undefined;
+  #identityFile: DiskIdentityFile | undefined;
   #gateway: GatewayMailbox | undefined;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #channels = new Set<MessagePort>();
@@ -144,6 +149,7 @@ export class Hosted {
       ...this.#cleanups.splice(0),
       () => this.actor?.release(),
       () => this.#files?.close(),
+      () => this.#identityFile?.close(),
       () => new Promise<void>((resolve) => this.#leaveJournal(resolve)),
       () => this.#parts.observer.remove(this.setup.name),
     ];
@@ -254,23 +260,29 @@ export class Hosted {
   };
 
   #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
-    const { name, storageDir, incarnation, isReplica } = this.setup;
+    const { name, storageDir, incarnation, isReplica, isVerified } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
     const problem = isReplica ? whyLogMissing(storageDir) : undefined;
     if (problem !== undefined) throw logMissing(problem);
     const { boot, now, onLog } = this.#parts;
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
-    const where = incarnation === 1 ? repairIfInDoubt(storageDir, fsync) : undefined;
+    const mayRepair = incarnation === 1 && (!isReplica || mayHaveHoles(storageDir, fsync));
+    const where = mayRepair ? repairIfInDoubt(storageDir, fsync) : undefined;
     const warn = (message: string): void => {
       onLog({ type: 'log', actor: name, at: now(), level: 'warn', message, fields: undefined });
     };
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
     this.#files = new NodeFiles(storageDir);
     const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
+    const options = { directory: storageDir, fsync, files: this.#files, journal } as const;
+    if (!isReplica) return openDiskLog(options);
+    const error = isVerified && incarnation === 1 ? undefined : checkReplica(storageDir).error;
+    if (error !== undefined) throw error;
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
-    const onSegment = isReplica ? logIdentityRecorder(storageDir, isUpgraded) : undefined;
-    return openDiskLog({ directory: storageDir, fsync, files: this.#files, journal, onSegment });
+    this.#identityFile = new DiskIdentityFile(storageDir);
+    const identity = new LogIdentityRecorder(this.#identityFile, crc32, isUpgraded);
+    return openDiskLog({ ...options, identity });
   }
 }
 

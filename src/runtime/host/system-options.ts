@@ -112,6 +112,12 @@ export interface ActorSpec {
    * @internal
    */
   readonly isReplica?: boolean;
+  /**
+   * The caller has just verified the replica's files, so the first incarnation skips that check.
+   *
+   * @internal
+   */
+  readonly isVerified?: boolean;
 }
 
 /** The options of a thread. They apply to all actors in it, which form one failure domain. */
@@ -145,10 +151,10 @@ export interface SharedThreadOptions {
 
 /** Builds the description of an actor that is sent to its thread. */
 export function setupOf(
-  { name, module, exportName = 'actor', input, isReplica = false }: ActorSpec,
+  { name, module, exportName = 'actor', input, isReplica = false, isVerified = false }: ActorSpec,
   placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir'>,
 ): ActorSetup {
-  return { name, module: String(module), exportName, input, isReplica, ...placement };
+  return { name, module: String(module), exportName, input, isReplica, isVerified, ...placement };
 }
 
 /** Checks early that `input` can be cloned. A failure during thread startup would go unreported. */

@@ -5,22 +5,26 @@
  */
 
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { CLUSTER_VERSION, isSupportedVersion } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
-import { ConclaveError, messageOf, storageError } from '../support/errors.js';
+import { ConclaveError, storageError } from '../support/errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
-import { hasMissingLog } from './disk-log-identity.js';
+import { adoptUnrecordedLogs } from './disk-log-identity.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
+import { hasStore, listedReplicas } from './layout-file.js';
 import { makeDirectories } from './make-directories.js';
+import { metadataMissing } from './metadata-errors.js';
 import { holdDirectory, isLockName } from './process-lock.js';
+import { hasIncompleteLog } from './replica-check.js';
+import { isNewerThan, supportedVersionOf, VERSION_FILE } from './version-file.js';
 
 /** The file that makes a directory the member of a cluster; see `cluster-file.ts`. */
 export const CLUSTER_FILE = 'cluster.json';
-export const VERSION_FILE = 'conclave-data.json';
+export { supportedVersionOf, VERSION_FILE };
 export const ACTORS = 'actors';
 /** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
 const NAME_LENGTH_MAX = 160;
@@ -56,11 +60,7 @@ export class DataDirectory {
       try {
         const version = checkVersion(absolute);
         makeDirectory(join(absolute, ACTORS));
-        for (const journal of journalsIn(join(absolute, ACTORS))) {
-          const isObsolete = replayDiskJournal(journal);
-          // A missing log may be put back, and the journal may have its last batches.
-          if (isObsolete && !hasMissingLog(join(absolute, ACTORS))) removeJournal(journal);
-        }
+        replayJournals(join(absolute, ACTORS));
         return new DataDirectory(absolute, version, release);
       } catch (error) {
         release();
@@ -109,6 +109,13 @@ export class DataDirectory {
   }
 }
 
+function replayJournals(actors: string): void {
+  const obsolete = journalsIn(actors).filter((journal) => replayDiskJournal(journal));
+  // A missing or corrupt segment may be put back, and a journal may have its last batches.
+  if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
+  for (const journal of obsolete) removeJournal(journal);
+}
+
 /** The path of an actor's directory, which exists once the actor has been started. */
 export function actorPath(dataDir: string, name: Address): string {
   const plain = join(dataDir, ACTORS, name);
@@ -147,6 +154,7 @@ function checkVersion(directory: string): number {
     const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
     return isKept ? version : writeVersion(path);
   }
+  if (names.includes(ACTORS) && hasStore(directory)) throw metadataMissing(path);
   if (names.some((name) => !isLockName(name) && !name.endsWith(TEMPORARY_SUFFIX))) {
     throw new ConclaveError(
       'DATA_VERSION',
@@ -159,17 +167,6 @@ function checkVersion(directory: string): number {
   return writeVersion(path);
 }
 
-/** Reads a directory's version without changing it. Throws `DATA_VERSION` or `DATA_CORRUPT`. */
-export function supportedVersionOf(directory: string): number {
-  const version = readVersion(join(directory, VERSION_FILE));
-  if (isSupportedVersion(version)) return version;
-  throw new ConclaveError(
-    'DATA_VERSION',
-    `${directory} was written by version ${version} of the data format, this release has ` +
-      `${CLUSTER_VERSION}; use the release that wrote it, or another directory`,
-  );
-}
-
 /** Whether an entry can exist in a directory that has never held any data. */
 export function isUnusedEntry(directory: string, name: string): boolean {
   if (name === ACTORS) return readdirSync(join(directory, name)).length === 0;
@@ -177,25 +174,21 @@ export function isUnusedEntry(directory: string, name: string): boolean {
   return isOurs || OF_SYSTEM.includes(name);
 }
 
+/** Migrates the directory of the version file `path`, and then writes that file. */
 export function writeVersion(path: string, version = CLUSTER_VERSION): number {
+  const directory = dirname(path);
+  if (hasStore(directory) && !isNewerThan(directory, CLUSTER_VERSION_4)) {
+    // A cluster's layout also lists the replicas of other servers.
+    const names = existsSync(join(directory, CLUSTER_FILE)) ? [] : listedReplicas(directory);
+    makeDirectory(join(directory, ACTORS));
+    adoptUnrecordedLogs(
+      join(directory, ACTORS),
+      names.map((it) => actorPath(directory, it)),
+    );
+  }
   const content = JSON.stringify({ format: 'conclave-data', version });
   writeFileAtomic(path, [Buffer.from(`${content}\n`)], PRIVATE_FILE);
   return version;
-}
-
-function readVersion(path: string): unknown {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (cause) {
-    throw storageError(`${path} cannot be read`, cause);
-  }
-  try {
-    return (JSON.parse(text) as { version?: unknown } | null)?.version ?? 'unknown';
-  } catch (error) {
-    const message = `${path} is damaged at byte 0: ${messageOf(error)}`;
-    throw new ConclaveError('DATA_CORRUPT', message, { cause: error });
-  }
 }
 
 /** Durably creates a directory and its missing parents. */

@@ -4,26 +4,31 @@
  *
  * - An empty file allows the replica to create a log. It is durable before the layout that first
  *   lists the replica.
- * - Before the replica's first turn, the file is replaced by the id of the log and the number of
- *   its newest segment. From then on, the replica starts only with that log.
- * - Without a file, as in the data of earlier releases, the replica starts with any log, but never
- *   creates one.
+ * - Before the replica's first turn, the file is replaced by a record of the log
+ *   (`log-identity.ts`). From then on, the replica starts only with that log.
+ * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to cluster
+ *   version 4, a missing file means the same. From version 5 on, the file must exist.
  */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import { ConclaveError, codeOf, storageError } from '../support/errors.js';
-import { syncDirectory, writeFileAtomic } from './atomic-file.js';
-import { PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
+import { syncDirectory } from './atomic-file.js';
+import { PRIVATE_FILE } from './file-modes.js';
 import { removeFile } from './held-files.js';
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from './log-format.js';
+import { decodeSegmentHeader, SECTOR_BYTES, SEGMENT_HEADER_BYTES } from './log-format.js';
+import { ANY_LOG, decodeLogIdentity, encodeLogIdentity, type LogIdentity } from './log-identity.js';
+import {
+  DiskIdentityFile,
+  identityPath,
+  LOG_IDS,
+  makeFolderFor,
+  readIdentityFile,
+} from './log-identity-file.js';
 import { segmentName } from './log-recovery.js';
-import { makeDirectories } from './make-directories.js';
 import { NodeFiles, SEGMENT_NAME } from './node-files.js';
-
-export const LOG_IDS = 'log-ids';
-/** The text has a fixed length, so that it can be overwritten in place. */
-const IDENTITY = /^([0-9a-f]{16}) (\d{10})\n$/;
+import { isNewerThan } from './version-file.js';
 
 /** Allows the replicas with these directories to create a log, unless they have run before. */
 export function allowNewLogs(directories: readonly string[]): void {
@@ -39,7 +44,21 @@ export function allowNewLogs(directories: readonly string[]): void {
   }
 }
 
-/** Call this when a replica is retired, or its log has been repaired or replaced on purpose. */
+/** Call this when a replica's log is repaired or replaced on purpose. Throws `STORAGE`. */
+export function acceptAnyLog(directory: string): void {
+  new DiskIdentityFile(directory).replace(encodeLogIdentity(ANY_LOG, crc32));
+}
+
+/** Gives each log of an earlier release a record, before the directory gets cluster version 5. */
+export function adoptUnrecordedLogs(actors: string, listed: readonly string[]): void {
+  // A listed directory that is missing may be put back. An unlisted node may be added again.
+  const present = actorNamesIn(actors).map((name) => join(actors, name));
+  for (const directory of new Set([...listed, ...present])) {
+    if (lacksRecord(directory)) acceptAnyLog(directory);
+  }
+}
+
+/** Call this when a replica is retired. */
 export function forgetLogIdentity(directory: string): void {
   const path = identityPath(directory);
   if (!existsSync(path)) return;
@@ -51,22 +70,47 @@ export function hasLogIdentity(directory: string): boolean {
   return existsSync(identityPath(directory));
 }
 
+/** Returns undefined unless the replica has a valid record. Throws `STORAGE`. */
+export function readLogIdentity(directory: string): LogIdentity | undefined {
+  return decodeLogIdentity(readIdentityFile(directory) ?? new Uint8Array(), crc32);
+}
+
+/** The directories of the replicas that have recorded a log. */
+export function recordedLogsIn(actors: string): readonly string[] {
+  const directories = actorNamesIn(join(dirname(actors), LOG_IDS)).map((it) => join(actors, it));
+  return directories.filter((it) => (readLogIdentity(it)?.segment ?? 0) > 0);
+}
+
+/**
+ * Throws `DATA_MISSING` or `DATA_CORRUPT` if the replica has lost its record. An interrupted copy
+ * of a data directory can lack both the record and the end of the log.
+ */
+export function assertLogRecorded(directory: string): void {
+  if (readLogIdentity(directory) !== undefined) return;
+  const bytes = readIdentityFile(directory);
+  const isRequired = isNewerThan(dirname(dirname(directory)), CLUSTER_VERSION_4);
+  if (!bytes?.length && !(isRequired && lacksRecord(directory))) return;
+  const problem = `${identityPath(directory)} is ${bytes === undefined ? 'missing' : 'corrupt'}`;
+  throw new ConclaveError(
+    bytes === undefined ? 'DATA_MISSING' : 'DATA_CORRUPT',
+    `${problem}, so the replica cannot verify that its log is complete`,
+  );
+}
+
 /** Returns the reason why the replica in this directory must not start, if there is one. */
 export function whyLogMissing(directory: string): string | undefined {
   try {
-    const text = readIdentity(directory);
-    if (text === '') return undefined;
+    if (readIdentityFile(directory)?.length === 0) return undefined;
     const newest = newestSegmentIn(directory);
     if (newest === undefined) return `the log files (*.log) in ${directory} are missing`;
-    const [, id, number] = IDENTITY.exec(text ?? '') ?? [];
-    if (id === undefined) return undefined;
-    const recorded = segmentName(Number(number));
-    if (Number.parseInt(newest, 10) < Number(number)) {
-      return `${join(directory, recorded)}, the newest part of the log, is missing`;
+    const { logId, segment } = readLogIdentity(directory) ?? ANY_LOG;
+    if (segment === ANY_LOG.segment) return undefined;
+    if (Number.parseInt(newest, 10) < segment) {
+      return `${join(directory, segmentName(segment))}, the newest part of the log, is missing`;
     }
-    const header = decodeSegmentHeader(headerBytes(directory, newest), crc32);
+    const header = decodeSegmentHeader(readSector(directory, newest, 0), crc32);
     // Log recovery reports an invalid header.
-    if (typeof header === 'string' || idOf(header) === id) return undefined;
+    if (typeof header === 'string' || Buffer.compare(header.logId, logId) === 0) return undefined;
     return `${directory} holds the log of another replica`;
   } catch (cause) {
     throw storageError(`${directory} cannot be read`, cause);
@@ -74,62 +118,22 @@ export function whyLogMissing(directory: string): string | undefined {
 }
 
 /** The error for a replica that `whyLogMissing` does not allow to start. */
-export function logMissing(problem: string, remedy?: string): ConclaveError {
+export function logMissing(problem: string): ConclaveError {
   const message = `${problem}, and a replica that has run before must not vote without its log`;
-  return new ConclaveError('DATA_MISSING', remedy ? `${message}: ${remedy}` : message);
+  return new ConclaveError('DATA_MISSING', message);
 }
 
-/** Whether any replica of a data directory has lost a log that it has recorded. */
-export function hasMissingLog(actors: string): boolean {
-  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
-  // The name of a temporary file has a dot.
-  return names.some((it) => !it.includes('.') && whyLogMissing(join(actors, it)) !== undefined);
+/** Whether the file is missing, or is empty although the replica has written to its log. */
+function lacksRecord(directory: string): boolean {
+  const bytes = readIdentityFile(directory);
+  if (bytes?.length !== 0) return bytes === undefined;
+  const newest = newestSegmentIn(directory);
+  return newest !== undefined && readSector(directory, newest, SEGMENT_HEADER_BYTES).some(Boolean);
 }
 
-/**
- * Returns a function that records the newest segment of a log, which must be durable. An error is
- * fatal only for a new log, whose empty file would allow the replica to start empty again. For any
- * other log, the previous record still holds.
- *
- * `isAllowed` returns false while an earlier release may still open the directory. That release
- * could replace the log without updating the record.
- */
-export function logIdentityRecorder(
-  directory: string,
-  isAllowed: () => boolean,
-): (newest: SegmentHeader) => void {
-  const path = identityPath(directory);
-  let stored = readIdentity(directory);
-  return (newest) => {
-    const number = String(newest.number).padStart(10, '0');
-    const text = isAllowed() ? `${idOf(newest)} ${number}\n` : undefined;
-    if (text === stored) return;
-    try {
-      if (text === undefined) forgetLogIdentity(directory);
-      else if (IDENTITY.test(stored ?? '')) writeFileSync(path, text, { flag: 'r+' });
-      else {
-        // A log without fsync has not synced the entry of its directory.
-        syncDirectory(dirname(directory));
-        makeFolderFor(path);
-        writeFileAtomic(path, [Buffer.from(text)], PRIVATE_FILE);
-      }
-      stored = text;
-    } catch (cause) {
-      if (stored === '') throw storageError(`${path} cannot be written`, cause);
-    }
-  };
-}
-
-function identityPath(directory: string): string {
-  return join(dirname(dirname(directory)), LOG_IDS, basename(directory));
-}
-
-function makeFolderFor(path: string): void {
-  makeDirectories(dirname(path), (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
-}
-
-function readIdentity(directory: string): string | undefined {
-  return unlessAbsent(() => readFileSync(identityPath(directory), 'latin1'));
+/** The names of journals and temporary files have a dot. */
+function actorNamesIn(folder: string): readonly string[] {
+  return (unlessAbsent(() => readdirSync(folder)) ?? []).filter((name) => !name.includes('.'));
 }
 
 function newestSegmentIn(directory: string): string | undefined {
@@ -138,17 +142,13 @@ function newestSegmentIn(directory: string): string | undefined {
   return segments.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10))[0];
 }
 
-function headerBytes(directory: string, segment: string): Uint8Array {
+function readSector(directory: string, segment: string, offset: number): Uint8Array {
   const file = new NodeFiles(directory).open(segment);
   try {
-    return file.read(0, SEGMENT_HEADER_BYTES);
+    return file.read(offset, SECTOR_BYTES);
   } finally {
     file.close();
   }
-}
-
-function idOf({ logId }: SegmentHeader): string {
-  return Buffer.from(logId).toString('hex');
 }
 
 function unlessAbsent<T>(read: () => T): T | undefined {

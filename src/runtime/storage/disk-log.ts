@@ -16,7 +16,7 @@ import { syncMarkOf } from './sync-mark.js';
 import { UnsyncedFiles } from './unsynced-files.js';
 import { WriteBehind } from './write-behind.js';
 
-export interface DiskLogOptions extends Pick<SegmentedLogOptions, 'onSegment'> {
+export interface DiskLogOptions extends Pick<SegmentedLogOptions, 'identity'> {
   /** The actor's own directory, which must exist (`DataDirectory.actorDirectory`). */
   readonly directory: string;
   /** Default `always`. */

@@ -1,10 +1,14 @@
 /** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import { howToOpen } from '../support/content-kinds.js';
-import { ConclaveError, messageOf, storageError } from '../support/errors.js';
+import { ConclaveError, storageError } from '../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
+import { metadataCorrupt } from './metadata-errors.js';
+import { isNewerThan } from './version-file.js';
 
 /** The name of the layout file for each kind of system. */
 export const LAYOUT_FILES = { group: 'raft.json', shards: 'shards.json' } as const;
@@ -17,6 +21,10 @@ const KINDS: Readonly<Record<LayoutKind, string>> = {
 
 export function hasLayout(dataDir: string, kind: LayoutKind): boolean {
   return existsSync(join(dataDir, LAYOUT_FILES[kind]));
+}
+
+export function hasStore(dataDir: string): boolean {
+  return hasLayout(dataDir, 'shards') || hasLayout(dataDir, 'group');
 }
 
 /** Throws `USAGE` if the directory holds another kind of system. */
@@ -56,22 +64,53 @@ export function readLayoutFile<T extends Versioned>(
     throw storageError(`${path} cannot be read`, cause);
   }
   try {
-    const found = (JSON.parse(content) ?? {}) as Partial<T>;
+    const { fileCrc, ...found } = JSON.parse(content) ?? {};
+    if (fileCrc !== undefined && fileCrc !== checksumOf(found)) {
+      throw new Error('it fails its checksum');
+    }
     const { version: stored = version } = found;
     if (Number.isInteger(stored) && stored >= 1 && stored <= version) return check(found);
     const message = `${path} was written by version ${found.version}, this release has ${version}`;
     throw new ConclaveError('DATA_VERSION', message);
   } catch (cause) {
     if (cause instanceof ConclaveError) throw cause;
-    const message = `${path} is damaged at byte 0: ${messageOf(cause)}`;
-    throw new ConclaveError('DATA_CORRUPT', message, { cause });
+    throw metadataCorrupt(path, cause);
   }
+}
+
+/** The fields of both kinds of layout that name replicas. */
+interface ReplicaNames extends Versioned {
+  readonly nodes?: readonly string[];
+  readonly controllers?: readonly string[];
+  readonly groups?: readonly { readonly nodes: readonly string[] }[];
+}
+
+/** The replicas in a directory's layout. Throws the errors of `readLayoutFile`. */
+export function listedReplicas(dataDir: string): readonly string[] {
+  return Object.values(LAYOUT_FILES).flatMap((name) => {
+    const found = readLayoutFile<ReplicaNames>(join(dataDir, name), Infinity, (layout) => {
+      const { version = 1, nodes = [], controllers = [], groups = [] } = layout;
+      return {
+        version,
+        nodes: [...nodes, ...controllers, ...groups.flatMap((it) => [...it.nodes])],
+      };
+    });
+    return found?.nodes ?? [];
+  });
+}
+
+/** It covers the values and not the text, so other indentation or line endings do not matter. */
+function checksumOf(layout: object): number {
+  return crc32(JSON.stringify(layout));
 }
 
 /** This process must hold the directory's lock. Throws `STORAGE`. */
 export function writeLayoutFile(path: string, layout: Versioned): void {
   try {
-    writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(layout)}\n`)], PRIVATE_FILE);
+    // An earlier release could change the other fields and keep the checksum.
+    const hasChecksum = isNewerThan(dirname(path), CLUSTER_VERSION_4);
+    const stored = hasChecksum ? { ...layout, fileCrc: checksumOf(layout) } : layout;
+    writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(stored)}\n`)], PRIVATE_FILE);
   } catch (cause) {
     throw storageError(`${path} cannot be written`, cause);
   }

@@ -57,9 +57,9 @@ export function segmentName(number: number): string {
 }
 
 /** Reads the headers of all segments, oldest first. Throws `DATA_CORRUPT`, `DATA_VERSION`. */
-export function openSegments({ files, crc }: Disk): OpenSegment[] {
+export function openSegments({ files, crc }: Disk, names = files.list()): OpenSegment[] {
   const segments: OpenSegment[] = [];
-  for (const name of files.list()) {
+  for (const name of names) {
     withFile(files, name, (file) => {
       const header = readHeader(file, crc);
       checkSegmentOrder(file, name, header, segments.at(-1)?.header);
@@ -111,6 +111,8 @@ export interface RecoveryOptions {
    * zeroing them.
    */
   readonly clearedBytesMax: number;
+  /** See `LogIdentity.syncedEnd`. A log that ends earlier is corrupt, and not torn. */
+  readonly syncedEnd?: number | undefined;
 }
 
 /**
@@ -139,8 +141,11 @@ export function* recoverRecords(
       sequence = reader.nextSequence;
       if (!isLast) {
         if (sequence < end) reader.assertNothingFollows();
+        // Without a synced end, the next segment is reported, so that a repair removes it.
+        reader.assertReaches(Math.min(end, options.syncedEnd ?? 0));
         continue;
       }
+      reader.assertReaches(options.syncedEnd ?? 0);
       const repaired = repairTail(disk.files, reader, options);
       const { offset, lastOffset } = reader;
       return { offset, lastOffset, nextSequence: sequence, ...repaired };
@@ -356,6 +361,13 @@ export class SegmentReader {
     return this.#window.subarray(from, from + length);
   }
 
+  /** Throws `DATA_CORRUPT` unless all records below `end` have been read. */
+  assertReaches(end: number): void {
+    if (this.nextSequence >= end) return;
+    const lost = `records ${this.nextSequence} to ${end - 1}`;
+    throw corrupt(this.file, this.offset, `${lost} were synced, but are missing or invalid`);
+  }
+
   assertNothingFollows(): void {
     const end = this.#lastByteEnd();
     if (end > this.offset) {
@@ -403,6 +415,10 @@ function lengthWithoutZeros(bytes: Uint8Array): number {
   return length;
 }
 
+/** The end of the message for a corrupt file. A store replaces it with what it does next. */
+export const CORRUPTION_ADVICE =
+  '. Nothing was changed; unless other replicas can rebuild the data, restore a backup.';
+
 /** Corruption that a torn write cannot explain, with the position at which the valid data ends. */
 export class CorruptLogError extends ConclaveError {
   /** The segment's path. */
@@ -411,11 +427,7 @@ export class CorruptLogError extends ConclaveError {
   readonly offset: number;
 
   constructor(path: string, offset: number, what: string) {
-    super(
-      'DATA_CORRUPT',
-      `${path} is damaged at byte ${offset}: ${what}. Nothing was changed; ` +
-        'remove this replica and add it again as a new one, or restore a backup of the store.',
-    );
+    super('DATA_CORRUPT', `${path} is damaged at byte ${offset}: ${what}${CORRUPTION_ADVICE}`);
     this.path = path;
     this.offset = offset;
   }

@@ -19,12 +19,31 @@ const ENTRY = /^(.+)\.(\d+)$/;
 /** Does nothing if the actor has no files. The actor must not be running. */
 export function retireActorDirectory(dataDir: string, name: Address, nowMs: number): void {
   const path = actorPath(dataDir, name);
-  if (existsSync(path)) {
-    makeDirectories(join(dataDir, RETIRED));
-    renameDirectory(path, join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`));
-    syncDirectory(dirname(path));
-  }
+  if (existsSync(path)) moveTo(path, retiredPath(dataDir, name, nowMs));
   forgetLogIdentity(path);
+}
+
+/**
+ * Retires a replica with corrupt or missing files. `deleteRetired` leaves its remaining files to
+ * the operator. Returns a sentence for the log that says where they are.
+ */
+export function retireCorruptReplica(dataDir: string, name: Address, nowMs: number): string {
+  const path = actorPath(dataDir, name);
+  const kept = `${retiredPath(dataDir, name, nowMs)}.corrupt`;
+  const hasFiles = existsSync(path);
+  if (hasFiles) moveTo(path, kept);
+  forgetLogIdentity(path);
+  return hasFiles ? `The old files stay in ${kept} until you delete them.` : 'No files were left.';
+}
+
+function retiredPath(dataDir: string, name: Address, nowMs: number): string {
+  return join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`);
+}
+
+function moveTo(path: string, target: string): void {
+  makeDirectories(dirname(target));
+  renameDirectory(path, target);
+  syncDirectory(dirname(path));
 }
 
 /** Deletes the files that were moved aside up to that time, except those of the `kept` actors. */

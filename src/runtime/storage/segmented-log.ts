@@ -26,6 +26,7 @@ import {
   sealBatch,
   segmentSeed,
 } from './log-format.js';
+import type { LogIdentityRecorder } from './log-identity.js';
 import {
   type LogEnd,
   type OpenSegment,
@@ -88,8 +89,8 @@ export interface SegmentedLogOptions {
   readonly segmentSizes?: SegmentSizes;
   /** Replaces the syncs of `settleSoon`. */
   readonly journal?: LogJournal | undefined;
-  /** Receives the newest segment after recovery, and each later one once it is durable. */
-  readonly onSegment?: ((header: SegmentHeader) => void) | undefined;
+  /** Records how far the log is durable. Recovery refuses a log that ends before its record. */
+  readonly identity?: LogIdentityRecorder | undefined;
 }
 
 interface BackgroundSyncResult {
@@ -107,7 +108,7 @@ export class SegmentedLog implements ActorLog {
   readonly #durable: boolean;
   readonly #sizes: SegmentSizes;
   readonly #journal: LogJournal | undefined;
-  readonly #onSegment: SegmentedLogOptions['onSegment'];
+  readonly #identity: LogIdentityRecorder | undefined;
   /** The flushed batch, while the journal can still copy it from the buffer. */
   #written: WrittenBatch | undefined;
   /** The journal took the last batch offered. Segments are then rarely synced. */
@@ -130,6 +131,8 @@ export class SegmentedLog implements ActorLog {
   /** Reads durable records back from disk, including those of earlier incarnations. */
   readonly archive: StoredRecords;
   #flushed = 0;
+  /** The sequence number after the last flushed record. */
+  #flushedEnd = 0;
   #settled = 0;
   /** A batch has been flushed but not yet settled. */
   #inFlight = false;
@@ -153,7 +156,7 @@ export class SegmentedLog implements ActorLog {
     this.#durable = (options.fsync ?? 'always') === 'always';
     this.#sizes = options.segmentSizes ?? SEGMENT_SIZES;
     this.#journal = options.journal;
-    this.#onSegment = options.onSegment;
+    this.#identity = options.identity;
     const disk = { files: this.#files, crc: this.#crc };
     this.#segments = this.#attempt('open', () => openSegments(disk));
     const isNew = this.#segments.length === 0;
@@ -162,6 +165,7 @@ export class SegmentedLog implements ActorLog {
       durable: this.#durable,
       isNew,
       clearedBytesMax: this.#sizes.firstBytes,
+      syncedEnd: this.#identity?.syncedEnd,
     });
     this.archive = new StoredRecords(disk, this.#segments);
   }
@@ -213,6 +217,7 @@ export class SegmentedLog implements ActorLog {
     this.#inFlight = true;
     const { oldest } = this.#pending;
     this.#flushed = oldest.upTo;
+    this.#flushedEnd = oldest.firstSequence + oldest.recordCount;
     this.archive.flushed(oldest);
     this.#stats.batchCount++;
     this.#pending.drop();
@@ -265,6 +270,7 @@ export class SegmentedLog implements ActorLog {
     this.#attempt('sync', () => {
       this.#settle();
       this.#assertPresent();
+      this.#recordEnd(this.#flushedEnd);
     });
     this.#inFlight = false;
     this.#written = undefined;
@@ -356,6 +362,7 @@ export class SegmentedLog implements ActorLog {
       if (this.#failure === undefined && this.#file !== undefined) {
         this.sync();
         this.#file.shorten?.(this.#offset);
+        this.#identity?.sync();
       }
     } finally {
       this.#failure ??= new ConclaveError('CLOSED', `the log in ${this.#files.path} is closed`);
@@ -394,7 +401,7 @@ export class SegmentedLog implements ActorLog {
     this.#isClosed = end.isClosed;
     const last = this.#segments.at(-1) as OpenSegment;
     this.#file = this.#attempt('open', () => this.#files.open(last.name));
-    this.#attempt('open', () => this.#onSegment?.(last.header));
+    this.#attempt('open', () => this.#recordEnd(end.nextSequence));
     if (!end.isClosed && end.offset >= PREPARE_FROM_BYTES) this.#prepareFor(0);
     return { done: true, value: undefined };
   }
@@ -495,8 +502,13 @@ export class SegmentedLog implements ActorLog {
     this.#offset = SEGMENT_HEADER_BYTES + this.#flushedBytes;
     this.#lastOffset = SEGMENT_HEADER_BYTES;
     this.#segments.push(segment);
-    this.#onSegment?.(segment.header);
     this.#prepareFor(meanBatchBytes);
+  }
+
+  /** Without fsync, only the start of the newest segment is durable. */
+  #recordEnd(end: number): void {
+    const { header } = this.#segments.at(-1) as OpenSegment;
+    this.#identity?.record(header, this.#durable ? end : 0);
   }
 
   #syncNow(file: SegmentFile): void {

@@ -9,8 +9,8 @@
  *     block   length 4 · crc 4 · `length` bytes; all but the last have the block size
  *
  * A block's checksum is seeded with the header's checksum and the block's number, so a block from
- * another file or position fails the check. The snapshot's total size is stored in the log record
- * that refers to the file.
+ * another file or position fails the check. The log record that refers to the file stores the
+ * snapshot's total size and the header's checksum.
  */
 
 import type {
@@ -23,13 +23,14 @@ import { limit } from '../../../machines/limits.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import type { LogFiles, SegmentFile } from './log-files.js';
+import { CORRUPTION_ADVICE } from './log-recovery.js';
 
 export const SNAPSHOT_NAME = /^\d{8,}\.snapshot$/;
 const VERSION = 1;
 const HEADER_BYTES = 32;
 const BLOCK_HEADER_BYTES = 8;
 /** A block is read as a whole, so this is also how much one turn restores. */
-const BLOCK_BYTES = 128 * 1024;
+export const BLOCK_BYTES = 128 * 1024;
 const SYNC_BYTES = limit('snapshot.syncBytes', 512 * 1024, [64, 1024]);
 /** "CONCSNP" and a non-ASCII byte, which a transfer in text mode would alter. */
 const MAGIC = Uint8Array.of(0x43, 0x4f, 0x4e, 0x43, 0x53, 0x4e, 0x50, 0x8a);
@@ -122,7 +123,11 @@ export class StoredSnapshots implements SnapshotFiles {
       finish: () => {
         endWrites();
         disk.close?.();
-        return { file: this.#publish(file, published), sizeBytes: blocks.sizeBytes };
+        return {
+          file: this.#publish(file, published),
+          sizeBytes: blocks.sizeBytes,
+          headerCrc: seedOf(header),
+        };
       },
       discard: () => {
         disk.close?.();
@@ -149,12 +154,13 @@ export class StoredSnapshots implements SnapshotFiles {
     };
   }
 
-  open({ file: name, sizeBytes }: SnapshotFile): SnapshotSource & { close(): void } {
+  open(expected: SnapshotFile): SnapshotSource & { close(): void } {
+    const name = expected.file;
     const path = `${this.#files.path}/${name}`;
     if (!this.#names.includes(name)) throw damaged(path, 0, 'the file is missing');
     const file = this.#guard('open', () => this.#files.open(name));
     try {
-      return this.#sourceOf(file, sizeBytes);
+      return this.#sourceOf(file, expected);
     } catch (error) {
       // Windows cannot rename a directory while a file in it is open.
       file.close();
@@ -162,10 +168,13 @@ export class StoredSnapshots implements SnapshotFiles {
     }
   }
 
-  #sourceOf(file: SegmentFile, sizeBytes: number) {
+  #sourceOf(file: SegmentFile, { sizeBytes, headerCrc }: SnapshotFile) {
     const { path } = file;
     const header = this.#guard('read', () => file.read(0, HEADER_BYTES));
     const blockBytes = checkHeader(path, header, this.#crc);
+    if (headerCrc !== undefined && headerCrc !== seedOf(header)) {
+      throw damaged(path, 0, 'it is not the snapshot that the log refers to');
+    }
     const blocks = Math.ceil(sizeBytes / blockBytes);
     const wanted = HEADER_BYTES + blocks * BLOCK_HEADER_BYTES + sizeBytes;
     const found = file.sizeBytes();
@@ -345,7 +354,6 @@ function blockCrc(crc: Crc32, seed: number, number: number, bytes: Uint8Array): 
 function damaged(path: string, offset: number, what: string): ConclaveError {
   return new ConclaveError(
     'DATA_CORRUPT',
-    `${path} is damaged at byte ${offset}: ${what}. Nothing was changed: ` +
-      'remove this replica and add it again as a new one, or restore a backup of the store.',
+    `${path} is damaged at byte ${offset}: ${what}${CORRUPTION_ADVICE}`,
   );
 }

@@ -99,6 +99,7 @@ export class StoredRecords implements RecordArchive {
           this.#note({ segment, offset: reader.lastOffset, sequence });
           yield* batch.slice(Math.max(0, from - sequence), to + 1 - sequence);
         }
+        reader.assertReaches(Math.min(end, to + 1));
       } finally {
         file.close();
       }

@@ -37,6 +37,7 @@ export const SPEC_OPTIONS: NamesOf<ActorSpec> = {
   exportName: 0,
   input: 0,
   isReplica: 0,
+  isVerified: 0,
 };
 
 export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {

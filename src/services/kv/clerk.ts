@@ -34,7 +34,7 @@ import {
   type RequestOptions,
   withCloseReason,
 } from '../../store/clients/base-client.js';
-import { shortageError } from '../../store/replicas/shortage.js';
+import { type CapacityCheck, shortageError } from '../../store/replicas/shortage.js';
 import {
   bytesOf,
   checkedKey,
@@ -49,7 +49,7 @@ import {
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { Election } from './election.js';
 import { type MonitorOptions, ON_SILENCE } from './entries/contact-monitor.js';
-import { textOf } from './entries/keys.js';
+import { shardOfKey, textOf } from './entries/keys.js';
 import { type Entry, type KeyListOptions, Listing, type ReadValue } from './entries/listing.js';
 import type { Change, OpenWatch, WatchOptions } from './entries/watcher.js';
 import { type ClaimOptions, type KeepAliveOptions, type KeptKey, keepKey } from './kept-key.js';
@@ -122,7 +122,7 @@ export type PutIfResult =
 export interface ClerkHost {
   readonly runtime: ClerkRuntime;
   /** Throws while the store refuses writes that add data. */
-  readonly assertCapacity?: () => void;
+  readonly assertCapacity?: CapacityCheck;
   /** See `StoreAccess.lastShortage`. */
   readonly lastShortage?: (() => Error | undefined) | undefined;
   /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
@@ -325,8 +325,9 @@ export class Clerk {
       const { returnRevision, timeoutMs } = options ?? {};
       const operation = atomicOperation(transaction, { returnRevision });
       if (operation.type === 'transaction') this.#assertUpgraded(EXTENDED_ATOMIC, '0.5.0');
-      const client = this.#router.shard(shardOfAtomic(operation, this.#router.shards));
-      if (operation.puts.length > 0) this.#host.assertCapacity?.();
+      const shard = shardOfAtomic(operation, this.#router.shards);
+      const client = this.#router.shard(shard);
+      if (operation.puts.length > 0) this.#host.assertCapacity?.(() => shard);
       const decode = (result: Uint8Array) => {
         const ok = this.#accepted(result)[0] === OK;
         return returnRevision ? revisionResult(operation, decodeCommit(result)) : { ok };
@@ -493,7 +494,7 @@ export class Clerk {
 
   /** Returns the key of a write that adds data. Throws while the disk or memory is nearly full. */
   #writable(key: string): string {
-    this.#host.assertCapacity?.();
+    this.#host.assertCapacity?.((shards) => shardOfKey(checkedName(key), shards));
     return checkedName(key);
   }
 

@@ -23,13 +23,9 @@ import type { ThreadStats } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { Network } from '../../runtime/router/network.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
-import {
-  allowNewLogs,
-  hasLogIdentity,
-  logMissing,
-  whyLogMissing,
-} from '../../runtime/storage/disk-log-identity.js';
-import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
+import { allowNewLogs, hasLogIdentity } from '../../runtime/storage/disk-log-identity.js';
+import { checkReplica, withAdvice } from '../../runtime/storage/replica-check.js';
+import { retireCorruptReplica } from '../../runtime/storage/retired-files.js';
 import {
   type Abortable,
   abortable,
@@ -340,15 +336,15 @@ export class RaftCluster {
     const { dataDir } = this.#given;
     if (dataDir === undefined) return;
     const directory = actorPath(dataDir, name);
-    const problem = hasLogIdentity(directory) ? whyLogMissing(directory) : undefined;
-    if (problem === undefined) return;
+    const error = hasLogIdentity(directory) ? checkReplica(directory).error : undefined;
+    if (error === undefined) return;
     const node = await this.leader();
     const { configuration, lastIndex: index, currentTerm: term } = await this.status(node);
     const isVoter = votersOf(configuration).includes(name);
     if (isVoter || (await this.settled({ node, index, term })) !== 'committed') {
-      throw logMissing(problem, `remove '${name}' from the voters with changeMembership first`);
+      throw withAdvice(error, `Remove '${name}' from the voters with changeMembership first`);
     }
-    retireActorDirectory(dataDir, name, unixMs());
+    retireCorruptReplica(dataDir, name, unixMs());
     allowNewLogs([directory]);
   }
 

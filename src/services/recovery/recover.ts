@@ -13,11 +13,12 @@ import {
   VERSION_FILE,
   writeVersion,
 } from '../../runtime/storage/data-directory.js';
-import { LOG_IDS } from '../../runtime/storage/disk-log-identity.js';
 import { giveToOwner, PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { renameFile } from '../../runtime/storage/held-files.js';
-import { LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
+import { hasStore, LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
+import { LOG_IDS } from '../../runtime/storage/log-identity-file.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
+import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { holdDirectory } from '../../runtime/storage/process-lock.js';
 import { type Abortable, interrupted, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, storageError, usage } from '../../runtime/support/errors.js';
@@ -34,7 +35,6 @@ import {
 } from '../../store/backup/pending-restore.js';
 import { type BackupDestination, saveBackup, saveToFile } from '../../store/backup/save-backup.js';
 import { SESSIONS_FILE } from '../../store/replicas/session-ttl.js';
-import { hasStore } from '../../store/stored-layout.js';
 import { assertOthersStopped } from './old-members.js';
 import { type RecoveryReport, readStoppedStore } from './stopped-store.js';
 
@@ -99,7 +99,9 @@ export async function recover(options: RecoverOptions): Promise<RecoveryResult> 
   let release = (): void => {};
   try {
     // Unlike `existsSync`, this throws if the directory cannot be read.
-    if (!statSync(join(dataDir, VERSION_FILE), { throwIfNoEntry: false })) throw noStore(dataDir);
+    if (!statSync(join(dataDir, VERSION_FILE), { throwIfNoEntry: false })) {
+      throw hasStore(dataDir) ? metadataMissing(join(dataDir, VERSION_FILE)) : noStore(dataDir);
+    }
     release = await holdDirectory(resolve(dataDir));
     supportedVersionOf(dataDir);
     return await recoverLocked(options, signal);

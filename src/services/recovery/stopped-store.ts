@@ -213,6 +213,8 @@ function replayBest(
         const warning = `${path} is corrupt, so the last writes before the crash may be lost.`;
         if (!warnings.includes(warning)) warnings.push(warning);
       }
+    }
+    for (const { node, disk } of newestFirst) {
       if (disk.state.log.lastIndex === 0) continue;
       const [replicated] = attempt(node, () => disk.replay(newMachine()));
       if (replicated !== undefined) return { replica: node, replicated };

@@ -19,7 +19,7 @@ import { periodically } from '../../runtime/support/periodic.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import { RsmEndpoint } from '../../store/clients/rsm-endpoint.js';
-import type { DiskSpace, MemorySpace } from '../../store/replicas/shortage.js';
+import type { DiskSpace, FullDisks, MemorySpace } from '../../store/replicas/shortage.js';
 import type { GroupOutage } from '../../store/topology/partition-watch.js';
 import { isTokenProof, TOKEN_USER } from './admin/admin-token.js';
 import { clientBytesMax, clientsToEvict } from './clients/client-memory.js';
@@ -99,6 +99,7 @@ class PortThread implements PortServices {
   whyCutOff: string | undefined;
   conflict: string | undefined;
   space: DiskSpace | undefined;
+  fullDisks: FullDisks = [];
   memory: MemorySpace | undefined;
   readonly growth = new HiddenGrowth();
   readonly stats: CommandStats;
@@ -391,6 +392,9 @@ class PortThread implements PortServices {
       case 'administered':
         this.#changes.get(message.id)?.(message.outcome);
         this.#changes.delete(message.id);
+        break;
+      case 'fullDisks':
+        this.fullDisks = message.disks;
         break;
       case 'space':
         this.space = message.space;

@@ -12,7 +12,7 @@ import type { GroupId } from '../../../machines/shards/configuration.js';
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../runtime/storage/disk-log.js';
-import { forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
+import { acceptAnyLog } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree } from '../../runtime/storage/held-files.js';
 import { makeDirectories } from '../../runtime/storage/make-directories.js';
@@ -125,7 +125,7 @@ function* writeReplicas(
     } finally {
       log.close();
     }
-    forgetLogIdentity(directory);
+    acceptAnyLog(directory);
     yield;
   }
 }

@@ -14,11 +14,12 @@ import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { syncDirectory, TEMPORARY_SUFFIX } from '../../runtime/storage/atomic-file.js';
 import { removeFile } from '../../runtime/storage/held-files.js';
 import {
+  hasStore,
   readLayoutFile,
   type Versioned,
   writeLayoutFile,
 } from '../../runtime/storage/layout-file.js';
-import { usage } from '../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { BackupHeader, VerifiedBackup } from './backup-file.js';
 
@@ -90,8 +91,19 @@ export function isInterrupted(dataDir: string): boolean {
   return existsSync(join(dataDir, BACKUP_FILE)) && !existsSync(join(dataDir, RESTORE_FILE));
 }
 
-/** Throws `USAGE` if a `restore` or `recover` has not finished. */
+/** Throws `DATA_MISSING` if a restore has lost its backup, because the store would start empty. */
+function assertNoLostBackup(dataDir: string): void {
+  if (!existsSync(join(dataDir, RESTORE_FILE)) || hasStore(dataDir)) return;
+  // A server that copies a peer's backup writes the description before it renames the copy.
+  if (readdirSync(dataDir).some((it) => it === BACKUP_FILE || it.endsWith(TEMPORARY_SUFFIX)))
+    return;
+  const remedy = 'put the file back, or restore a backup into an empty directory';
+  throw new ConclaveError('DATA_MISSING', `${join(dataDir, BACKUP_FILE)} is missing: ${remedy}`);
+}
+
+/** Throws `USAGE` if a `restore` or `recover` has not finished, and `DATA_MISSING`. */
 export function readPendingRestore(dataDir: string | undefined): PendingRestore | undefined {
+  if (dataDir !== undefined) assertNoLostBackup(dataDir);
   if (dataDir === undefined || !existsSync(join(dataDir, BACKUP_FILE))) return undefined;
   const path = join(dataDir, RESTORE_FILE);
   const found = readLayoutFile<PendingRestore>(path, VERSION, (it) => it as PendingRestore);

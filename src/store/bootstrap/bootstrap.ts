@@ -10,7 +10,7 @@ import { resolve } from 'node:path';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { StoreLayout } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
-import { IdentityFile } from '../../runtime/gateway/identity-file.js';
+import { assertHasIdentityFile, IdentityFile } from '../../runtime/gateway/identity-file.js';
 import { isLoopback, PEER_PORT, parsePlace, placeText } from '../../runtime/gateway/place.js';
 import { type Answerer, askPlace } from '../../runtime/gateway/questions.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
@@ -100,6 +100,7 @@ export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> 
     const known = readClusterFile(given.dataDir);
     if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);
     if (known?.isMember !== true) return await new Bootstrap(given, places, known).run();
+    assertHasIdentityFile(given.dataDir);
     const { advertise: text, peerPort = PEER_PORT } = given;
     const advertise = text === undefined ? undefined : placeText(parsePlace(text, peerPort));
     const flags = { join: [...places.keys()], peerPort, advertise };

@@ -1,8 +1,11 @@
 /** Validates the cluster options and finds the server's cluster, before the store starts. */
 
+import { resolve } from 'node:path';
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
+import { CLUSTER_FILE } from '../../runtime/storage/data-directory.js';
 import { assertContent } from '../../runtime/storage/layout-file.js';
+import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import { type Content, rsmOptions } from '../replicas/options.js';
@@ -45,6 +48,9 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
       if (content) assertContent(dataDir, readStoreLayout(dataDir)?.content, content.name);
       const remedy = `give the same --join; ${RECOVERY_HINT}`;
       throw usage(`${dataDir} belongs to cluster member '${known.name}': ${remedy}`);
+    }
+    if (dataDir !== undefined && readStoreLayout(dataDir)?.servers !== undefined) {
+      throw metadataMissing(resolve(dataDir, CLUSTER_FILE));
     }
     if ([certs, peerPort, name, advertise].every((it) => it === undefined)) return undefined;
     throw usage('--certs, --peer-port, --name and --advertise need --join, the list of servers');

@@ -83,6 +83,7 @@ export class ClientRelay {
     const checkCapacity = (): void => ports.loop.gather(() => this.#reportChange());
     events.on('memory', checkCapacity);
     events.on('disk', checkCapacity);
+    events.on('fullDisks', checkCapacity);
     replicas.lifecycle.onStateChange(() => {
       if (replicas.lifecycle.isStopping) this.#disconnectAll();
     });

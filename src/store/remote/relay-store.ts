@@ -30,7 +30,9 @@ export interface RelayStore {
     readonly health: Pick<Replicas['health'], 'collectors' | 'callFailed'>;
     readonly lifecycle: Pick<Replicas['lifecycle'], 'isStopping' | 'conflict' | 'onStateChange'>;
     readonly capacity: Pick<NonNullable<Replicas['capacity']>, 'shortage'> | undefined;
-    readonly events: { on(event: 'cutOff' | 'memory' | 'disk', listener: () => void): void };
+    readonly events: {
+      on(event: 'cutOff' | 'memory' | 'disk' | 'fullDisks', listener: () => void): void;
+    };
     readonly system: {
       readonly clusterVersion: number;
       readonly servers: { readonly peerNames: Iterable<string> };

@@ -10,7 +10,7 @@ import type { Micros } from '../../../actors/ports.js';
 import type { Shortage } from '../../../actors/rsm/shortage.js';
 import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../../runtime/support/timers.js';
-import { adviceOn } from './disk-space.js';
+import { adviceOn, peerAdviceOn } from './disk-space.js';
 import { diskShareOf } from './log-budget.js';
 import {
   memoryAdviceOn,
@@ -20,7 +20,10 @@ import {
   WATCH_MEMORY,
 } from './memory-space.js';
 import {
+  type CapacityCheck,
   type DiskSpace,
+  type FullDisk,
+  type FullDisks,
   isMemoryShort,
   isShort,
   type MemorySpace,
@@ -44,6 +47,8 @@ export interface CapacityMonitorOptions {
   readonly onDisk?: (space: DiskSpace) => void;
   /** Called after each reading, before `onMemory` and `onDisk`, with the current shortage. */
   readonly onShortage?: (shortage: Shortage | undefined) => void;
+  /** Like `onShortage`, but a shortage of memory does not hide one of disk space. */
+  readonly onDiskShortage?: (shortage: Shortage | undefined) => void;
   /** Returns the reason why no write can succeed any more, which `assert` then throws. */
   readonly failure?: () => Error | undefined;
   /** Called for each write that `assert` refuses. */
@@ -52,6 +57,11 @@ export interface CapacityMonitorOptions {
   readonly memoryWarning?: (space: MemorySpace) => string;
   /** How the user frees space; default `DELETE_KEYS`. */
   readonly remedy?: string;
+}
+
+interface WriteRefusal {
+  code: 'MEMORY_FULL' | 'DISK_FULL';
+  message: string;
 }
 
 interface Watched {
@@ -77,6 +87,9 @@ export class CapacityMonitor {
   #diskMessage: string | undefined;
   /** The earliest time of the next compaction. Infinite while one is running. */
   #compactAtMs = 0;
+  #fullDisks: FullDisks = [];
+  /** Set while every shard has a replica on a full disk of another server. */
+  #commonFullDisk: FullDisk | undefined;
   #isClosed = false;
   #space: MemorySpace | undefined;
   /** The last reading of the free disk space. */
@@ -89,19 +102,30 @@ export class CapacityMonitor {
   }
 
   /** Throws `MEMORY_FULL` or `DISK_FULL` while writes that add data are refused. */
-  readonly assert = (): void => {
+  readonly assert: CapacityCheck = (shardOf) => {
     const failure = this.#options.failure?.();
     if (failure !== undefined) throw failure;
-    const { shortage } = this;
+    const disks = this.#fullDisks;
+    const disk = disks.length > 0 && shardOf ? disks[shardOf(disks.length)] : undefined;
+    const shortage = this.#refusal(disk ?? this.#commonFullDisk);
     if (shortage === undefined) return;
     this.#options.onRefused?.(shortage.code);
     throw new ConclaveError(shortage.code, shortage.message);
   };
 
-  /** Why writes that add data are refused, if they are. */
-  get shortage(): { code: 'MEMORY_FULL' | 'DISK_FULL'; message: string } | undefined {
+  /** Why the writes that add data are refused in all shards, if they are. */
+  get shortage(): WriteRefusal | undefined {
+    return this.#refusal(this.#commonFullDisk);
+  }
+
+  setFullDisks(disks: FullDisks): void {
+    this.#fullDisks = disks;
+    this.#commonFullDisk = disks.includes(undefined) ? undefined : disks[0];
+  }
+
+  #refusal(disk: FullDisk | undefined): WriteRefusal | undefined {
     const memoryMessage = this.#options.memoryWarning ? undefined : this.#memoryMessage;
-    const message = memoryMessage ?? this.#diskMessage;
+    const message = memoryMessage ?? this.#diskMessage ?? (disk && peerAdviceOn(disk, this.remedy));
     if (message === undefined) return undefined;
     return { code: memoryMessage === undefined ? 'DISK_FULL' : 'MEMORY_FULL', message };
   }
@@ -193,6 +217,7 @@ export class CapacityMonitor {
 
   #reportShortage(): void {
     const memory = this.#options.memoryWarning ? undefined : this.#space;
+    this.#options.onDiskShortage?.(shortageOf(undefined, this.disk));
     this.#options.onShortage?.(shortageOf(memory, this.disk));
   }
 

@@ -8,7 +8,7 @@ import { ACTORS } from '../../runtime/storage/data-directory.js';
 import { freeBytesReader } from '../../runtime/storage/free-space.js';
 import { ioThreads } from '../../runtime/storage/io-threads.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
-import { DELETE_KEYS, type DiskSpace, isShort } from './shortage.js';
+import { DELETE_KEYS, type DiskSpace, type FullDisk, isShort } from './shortage.js';
 
 const RESERVE_BYTES_MIN = 64 * 1024 * 1024;
 /**
@@ -23,6 +23,12 @@ export function adviceOn(space: DiskSpace, remedy = DELETE_KEYS): string {
   return isShort(space)
     ? `${free}: writes that add data are refused; free disk space, or ${remedy}`
     : `${free}: writes are accepted again`;
+}
+
+/** The error message for a write that another server has no space for. */
+export function peerAdviceOn({ server }: FullDisk, remedy = DELETE_KEYS): string {
+  const problem = `the data disk of server '${server}' is nearly full`;
+  return `${problem}: writes that add data are refused; free disk space there, or ${remedy}`;
 }
 
 /**

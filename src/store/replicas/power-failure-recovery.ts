@@ -18,7 +18,7 @@ import {
   recover,
   writeEntries,
 } from '../../../actors/raft/records.js';
-import { SnapshotStore, type StoredSnapshot } from '../../../actors/raft/snapshot-store.js';
+import { SnapshotStore } from '../../../actors/raft/snapshot-store.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
 import {
   isUpToDate,
@@ -29,18 +29,22 @@ import {
 import { syncDirectory } from '../../runtime/storage/atomic-file.js';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { openDiskSnapshots } from '../../runtime/storage/disk-log.js';
-import { allowNewLogs, forgetLogIdentity } from '../../runtime/storage/disk-log-identity.js';
+import {
+  acceptAnyLog,
+  allowNewLogs,
+  forgetLogIdentity,
+  readLogIdentity,
+} from '../../runtime/storage/disk-log-identity.js';
 import { repairDiskLog } from '../../runtime/storage/disk-repair.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameFile } from '../../runtime/storage/held-files.js';
 import { CorruptLogError } from '../../runtime/storage/log-recovery.js';
 import { CUT_LOG } from '../../runtime/storage/log-repair.js';
+import { verifySnapshot } from '../../runtime/storage/replica-check.js';
 import type { SegmentedLog } from '../../runtime/storage/segmented-log.js';
 import { isInDoubt, SYNC_MARK, syncMarkOf } from '../../runtime/storage/sync-mark.js';
 import { hasCode } from '../../runtime/support/errors.js';
 import { copyReplicaFiles } from './rebuild-replicas.js';
-
-const PIECE_BYTES = 1024 * 1024;
 
 export interface GroupInDoubt {
   /** A data directory that this process has opened. */
@@ -91,11 +95,13 @@ function open(
   warn: GroupInDoubt['warn'],
 ): Replica {
   let contents: Contents | undefined;
+  // The log may be shortened or replaced. A replica without a record may have no log until then.
+  const isRecorded = readLogIdentity(directory) !== undefined;
+  if (isRecorded) acceptAnyLog(directory);
   const { log, cutAt } = repairDiskLog(directory, (records) => {
     contents = read(directory, records);
   });
-  // The log may have been shortened, and may be replaced next.
-  forgetLogIdentity(directory);
+  if (!isRecorded) acceptAnyLog(directory);
   if (cutAt !== undefined) warn(node, `${CUT_LOG} ${cutAt}`);
   return { node, directory, log, contents };
 }
@@ -106,7 +112,7 @@ function read(directory: string, records: Iterable<Uint8Array>): Contents | unde
   const snapshots = new SnapshotStore({ files: openDiskSnapshots(directory) });
   try {
     const state = recover(records, NO_MEMBERS, cache, snapshots);
-    readThrough(snapshots.latest);
+    verifySnapshot(snapshots.latest);
     return { state, cache };
   } catch (error) {
     // The caller truncates a corrupt log and reads it again.
@@ -116,13 +122,6 @@ function read(directory: string, records: Iterable<Uint8Array>): Contents | unde
   } finally {
     (snapshots.latest?.source as { close?(): void } | undefined)?.close?.();
   }
-}
-
-/** Reads the whole snapshot file, which verifies the checksum of every block. */
-function readThrough(snapshot: StoredSnapshot | undefined): void {
-  if (snapshot?.file == null) return;
-  const { source } = snapshot;
-  for (let at = 0; at < source.sizeBytes; at += PIECE_BYTES) source.read(at, PIECE_BYTES);
 }
 
 function agree(replicas: readonly Replica[], warn: GroupInDoubt['warn']): void {
@@ -193,6 +192,7 @@ function replaceBy(source: string, directory: string): void {
 /** Moves an unusable directory aside for manual recovery. The replica starts empty. */
 function setAside(node: string, directory: string, warn: GroupInDoubt['warn']): void {
   const aside = `${directory}.lost`;
+  forgetLogIdentity(directory);
   allowNewLogs([directory]);
   removeTree(aside);
   renameFile(directory, aside);

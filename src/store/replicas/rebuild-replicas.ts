@@ -1,6 +1,7 @@
 /**
- * Rebuilds the replicas that have lost their logs, in a group whose replicas are all in this data
- * directory. It runs before any replica starts, and gives each a copy of the most up-to-date log.
+ * Rebuilds the replicas with corrupt or missing files, in a group whose replicas are all in this
+ * data directory. It runs before any replica starts, and gives each a copy of the most up-to-date
+ * intact log.
  *
  * That log has every committed entry if each majority includes an intact replica. Otherwise an
  * acknowledged write may have existed only in the lost logs, and the start fails.
@@ -8,22 +9,19 @@
 
 import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  effectiveConfiguration,
-  type LogMetadata,
-  lastTerm,
-} from '../../../machines/raft/log-metadata.js';
+import { effectiveConfiguration, lastTerm } from '../../../machines/raft/log-metadata.js';
+import type { FsyncPolicy } from '../../runtime/storage/actor-log.js';
 import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
 import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
 import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js';
-import { logMissing, whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
+import { acceptAnyLog } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';
-import { retireActorDirectory } from '../../runtime/storage/retired-files.js';
+import { checkReplica, mayHaveHoles, withAdvice } from '../../runtime/storage/replica-check.js';
+import { retireCorruptReplica } from '../../runtime/storage/retired-files.js';
 import { SYNC_MARK } from '../../runtime/storage/sync-mark.js';
-import { environmentCodeOf, messageOf } from '../../runtime/support/errors.js';
+import { type ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
-import { StoppedReplica } from './stopped-replica.js';
 
 export interface LocalGroup {
   readonly nodes: readonly string[];
@@ -31,98 +29,96 @@ export interface LocalGroup {
   readonly founders: readonly string[];
 }
 
-/** A replica that has lost its log, and the replica to copy. */
+/** A replica with corrupt or missing files, and the replica to copy. */
 interface Rebuild {
   readonly node: string;
-  readonly problem: string;
+  readonly error: ConclaveError;
   readonly source: string;
 }
 
-/** A replica whose log can be read to its end. */
-interface IntactReplica {
-  readonly node: string;
-  readonly log: LogMetadata;
+export interface RebuildOptions {
+  /** A data directory that this process has opened. */
+  readonly dataDir: string;
+  readonly fsync: FsyncPolicy;
+  readonly warn: (node: string, message: string) => void;
 }
 
 const REMEDY =
-  'too few replicas are intact to rebuild it. Put the files back (never an older copy), or ' +
-  "restore a backup; 'conclave recover' continues with the remaining data, which may lack " +
-  'acknowledged writes';
+  'Too few replicas are intact to rebuild it, so nothing was changed. Put the files back (never ' +
+  "an older copy), or restore a backup; 'conclave recover' continues with the remaining data, " +
+  'which may lack acknowledged writes';
 
 /**
- * This process must have opened the directory. Throws `DATA_MISSING`, without a change, if the
- * intact replicas of a group may lack a committed entry. If a copy fails, its replica stays down.
+ * Throws `DATA_CORRUPT` or `DATA_MISSING`, without a change, if the intact replicas of a group may
+ * lack a committed entry. Returns the replicas whose copy has failed, which must stay down.
  */
 export function rebuildReplicas(
-  dataDir: string,
   groups: readonly LocalGroup[],
-  warn: (node: string, message: string) => void,
-): void {
-  const rebuilds = groups.flatMap((group) => rebuildsOf(dataDir, group));
-  if (rebuilds.length === 0) return;
-  // The journals were kept only for the missing logs, and must not be applied to the copies.
+  options: RebuildOptions,
+): readonly string[] {
+  const { dataDir, warn } = options;
+  const rebuilds = groups.flatMap((group) => rebuildsOf(group, options));
+  if (rebuilds.length === 0) return [];
+  // The journals were kept only for the lost logs, and must not be applied to the copies.
   for (const journal of journalsIn(join(dataDir, ACTORS))) removeJournal(journal);
-  for (const { node, problem, source } of rebuilds) {
+  const failed: string[] = [];
+  for (const { node, error, source } of rebuilds) {
+    let outcome: string;
     try {
-      replaceWithCopy(dataDir, node, source);
-      warn(node, `${problem}; the replica was rebuilt from ${source}`);
-    } catch (error) {
-      warn(node, `${problem}; the next start tries again to rebuild it: ${messageOf(error)}`);
+      outcome = `The replica was rebuilt from ${source}. ${replaceWithCopy(dataDir, node, source)}`;
+    } catch (failure) {
+      failed.push(node);
+      outcome = `The next start tries again to rebuild it: ${messageWithRemedy(failure)}`;
     }
+    warn(node, `${error.code}: ${withAdvice(error, outcome).message}`);
   }
+  return failed;
 }
 
-function rebuildsOf(dataDir: string, { nodes, founders }: LocalGroup): readonly Rebuild[] {
-  const lost = new Map<string, string>();
-  for (const node of nodes) {
-    const problem = whyLogMissing(actorPath(dataDir, node));
-    if (problem !== undefined) lost.set(node, problem);
-  }
-  const [firstProblem] = lost.values();
-  if (firstProblem === undefined) return [];
-  const intact = nodes.filter((it) => !lost.has(it)).flatMap((it) => readIntact(dataDir, it));
+function rebuildsOf(
+  { nodes, founders }: LocalGroup,
+  { dataDir, fsync }: RebuildOptions,
+): readonly Rebuild[] {
+  const check = (node: string) => ({ node, ...checkReplica(actorPath(dataDir, node)) });
+  const inDoubt = nodes.filter((node) => mayHaveHoles(actorPath(dataDir, node), fsync));
+  const checked = nodes.filter((node) => !inDoubt.includes(node)).map(check);
+  const lost = checked.filter((it) => it.error !== undefined);
+  if (lost[0] === undefined) return [];
+  // A log with holes is repaired later. It needs no rebuild, but does not count as intact.
+  const intact = [...checked, ...inDoubt.map(check)].filter((it) => it.log !== undefined);
   const [best] = intact.sort((a, b) => {
     return lastTerm(b.log) - lastTerm(a.log) || b.log.lastIndex - a.log.lastIndex;
   });
-  if (best === undefined) throw logMissing(firstProblem, REMEDY);
+  const refusal = withAdvice(lost[0].error, REMEDY);
+  if (best === undefined) throw refusal;
   const { voters, outgoing } = effectiveConfiguration(best.log);
   const lacksMajority = (members: readonly string[]): boolean =>
     2 * members.filter((it) => !intact.some(({ node }) => node === it)).length > members.length;
   // A log without a configuration entry still has the initial voters.
-  if (lacksMajority(voters.length > 0 ? voters : founders) || lacksMajority(outgoing)) {
-    throw logMissing(firstProblem, REMEDY);
-  }
-  return [...lost].map(([node, problem]) => ({ node, problem, source: best.node }));
+  if (lacksMajority(voters.length > 0 ? voters : founders) || lacksMajority(outgoing))
+    throw refusal;
+  return lost.map(({ node, error }) => ({ node, error, source: best.node }));
 }
 
-function readIntact(dataDir: string, node: string): readonly IntactReplica[] {
-  const directory = actorPath(dataDir, node);
-  // A replica that has not run yet has an empty log.
-  mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY });
-  try {
-    const replica = new StoppedReplica(directory);
-    replica.close();
-    return replica.corruptAt === undefined ? [{ node, log: replica.state.log }] : [];
-  } catch (error) {
-    if (environmentCodeOf(error) !== undefined) throw error;
-    return [];
-  }
-}
-
-/** After a crash at any step, the replica either has the whole copy or is still lost. */
-function replaceWithCopy(dataDir: string, node: string, source: string): void {
+/**
+ * After a crash at any step, the replica either has the whole copy or is still lost. Returns the
+ * sentence of `retireCorruptReplica`.
+ */
+function replaceWithCopy(dataDir: string, node: string, source: string): string {
   const directory = actorPath(dataDir, node);
   const copy = `${directory}.copy`;
   removeTree(copy);
   try {
     mkdirSync(copy, PRIVATE_DIRECTORY);
     copyReplicaFiles(actorPath(dataDir, source), copy);
-    retireActorDirectory(dataDir, node, unixMs());
+    const notice = retireCorruptReplica(dataDir, node, unixMs());
     renameDirectory(copy, directory);
+    syncDirectory(dirname(directory));
+    acceptAnyLog(directory);
+    return notice;
   } finally {
     removeTree(copy);
   }
-  syncDirectory(dirname(directory));
 }
 
 /** Durably copies a replica's log and snapshots into an existing directory. */

@@ -19,6 +19,7 @@ import {
   type Status,
 } from '../../../actors/raft/clients.js';
 import type { RsmOptions } from '../../../actors/rsm/rsm.js';
+import type { Shortage } from '../../../actors/rsm/shortage.js';
 import { NO_MEMBERS, simpleConfiguration } from '../../../machines/raft/configuration.js';
 import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { RaftOptions } from '../../../machines/raft/state.js';
@@ -30,13 +31,7 @@ import type {
   SystemEvent,
   ThreadOptions,
 } from '../../runtime/host/system-options.js';
-import {
-  ACTORS,
-  actorPath,
-  CLUSTER_FILE,
-  VERSION_FILE,
-} from '../../runtime/storage/data-directory.js';
-import { whyLogMissing } from '../../runtime/storage/disk-log-identity.js';
+import { ACTORS, CLUSTER_FILE, VERSION_FILE } from '../../runtime/storage/data-directory.js';
 import { LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
 import { DirectoryWatch } from '../../runtime/storage/missing-files.js';
 import { type Abortable, abortableOn } from '../../runtime/support/aborted.js';
@@ -65,6 +60,7 @@ import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
 import { Lifecycle } from './lifecycle.js';
 import { LivenessMonitor } from './liveness-monitor.js';
+import { repairLocalGroups } from './local-groups.js';
 import { defaultMaxRaftState } from './log-budget.js';
 import { defaultMaxBytes, logBytesWithin, machineBytes } from './memory-space.js';
 import {
@@ -79,11 +75,10 @@ import {
   type TimingOptions,
   withoutLease,
 } from './options.js';
-import { agreeAfterPowerFailure } from './power-failure-recovery.js';
-import { type LocalGroup, rebuildReplicas } from './rebuild-replicas.js';
+import type { LocalGroup } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
 import { pinSessionTtl, stateSettingsOf } from './session-ttl.js';
-import type { DiskSpace, MemorySpace } from './shortage.js';
+import type { DiskSpace, FullDisks, MemorySpace } from './shortage.js';
 import { ShortageReporter } from './shortage-reporter.js';
 
 /**
@@ -159,6 +154,10 @@ export interface StoreEvents {
   /** A replica has reported. The event has the totals, and the highest fsync latency. */
   memory: [space: MemorySpace, syncMicros: Micros];
   disk: [space: DiskSpace];
+  /** This server's own shortage of disk space, after each reading. */
+  diskShortage: [shortage: Shortage | undefined];
+  /** Another server has reported a nearly full disk, or has space again. */
+  fullDisks: [disks: FullDisks];
   /** Disk space is low, and the logs are about to be compacted. */
   compaction: [];
   /** The data has disappeared and the replicas were killed, or the server has left its cluster. */
@@ -217,6 +216,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly #crashes = new Map<string, Error>();
   /** When a replica last crashed because its disk was full. */
   #diskFullMs = Number.NEGATIVE_INFINITY;
+  /** The replicas whose files `open` has verified, until they are spawned. */
+  #verified = new Set<string>();
   #clientCount = 0;
   #lose: (error: unknown) => void = () => {};
 
@@ -255,7 +256,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       made = new Replicas(system, await openLayout(), given);
       if (dataDir !== undefined) {
         pinSessionTtl(dataDir, made.rsm.sessionTtlMicros);
-        made.#repairLocalGroups(dataDir, fsync);
+        const options = { dataDir, fsync: fsync ? 'always' : 'never', warn: made.warn } as const;
+        made.#verified = repairLocalGroups(made.layout, options);
       }
       return made;
     } catch (error) {
@@ -299,25 +301,6 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   }
 
   /**
-   * Repairs the logs of the groups that have all their replicas here. A group that spans servers
-   * always runs with fsync, and the `Reconciler` replaces a replica that has lost its log.
-   */
-  #repairLocalGroups(dataDir: string, fsync: boolean): void {
-    const { layout, warn } = this;
-    const isLocal = (nodes: readonly string[]): boolean => nodes.every(layout.isHere);
-    // The rebuild comes first, because the repair makes a corrupt log look intact.
-    rebuildReplicas(
-      dataDir,
-      layout.raftGroups.filter(({ nodes }) => isLocal(nodes)),
-      warn,
-    );
-    for (const voters of layout.voters.filter(isLocal)) {
-      const nodes = voters.filter((node) => whyLogMissing(actorPath(dataDir, node)) === undefined);
-      agreeAfterPowerFailure({ dataDir, nodes, fsync, warn });
-    }
-  }
-
-  /**
    * Starts a replica and resolves when it has booted. `founders` are the group's initial voters.
    * Any other replica starts with no members, until a leader adds it.
    */
@@ -339,6 +322,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       name,
       module,
       isReplica: true,
+      isVerified: this.#verified.delete(name),
       input: { options, configuration, ...service, ...shared, beginTogether: true, ...input },
       // Without a disk, a restarted replica could vote twice in one term, so it must stay dead.
       supervision: { restart: this.#given.dataDir === undefined ? 'never' : 'onFailure' },
@@ -357,6 +341,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
       readDisk: diskSpace ?? (dataDir ? diskSpaceReader(dataDir, this.isDiskFull) : undefined),
       failure: () => this.missing,
       onShortage: (shortage) => this.#shortageReporter.update(shortage),
+      onDiskShortage: (shortage) => this.events.emit('diskShortage', shortage),
       onRefused: this.health.callFailed,
       onMemory: (space, syncMicros) => this.events.emit('memory', space, syncMicros),
       onDisk: (space) => this.events.emit('disk', space),

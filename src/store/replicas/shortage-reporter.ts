@@ -1,6 +1,7 @@
 /**
- * Reports this server's shortage of memory or disk space to the groups in which it has a voter; see
- * `actors/rsm/shortage.ts`. The simulator runs this class unchanged.
+ * Reports this server's shortage of memory or disk space to the groups in which it has a voter
+ * (`actors/rsm/shortage.ts`), or to the other servers (`full-peers.ts`).
+ * The simulator runs this class unchanged.
  */
 import type { Outgoing } from '../../../actors/ports.js';
 import {
@@ -12,7 +13,7 @@ import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 
 export interface ShortageReporterHost {
   readonly loop: EventLoop;
-  /** The addresses of all voters of the groups that have a voter on this server. */
+  /** The addresses of those groups' voters, or of those servers. */
   receivers(): readonly string[];
   send(message: Pick<Outgoing, 'to' | 'kind' | 'payload'>): void;
 }

@@ -27,6 +27,19 @@ export interface MemorySpace {
   readonly heapMaxBytes: number;
 }
 
+/** Another server whose disk is nearly full. */
+export interface FullDisk {
+  readonly server: string;
+  /** See `Shortage.isSevere`. */
+  readonly isSevere: boolean;
+}
+
+/** For each shard, the fullest other server that stores it, if any. Empty if no server is full. */
+export type FullDisks = readonly (FullDisk | undefined)[];
+
+/** Throws while a write that adds data is refused. `shardOf` computes the write's shard. */
+export type CapacityCheck = (shardOf?: (shards: number) => number) => void;
+
 /** Whether the disk is nearly full. Returns false if the free space is unknown. */
 export function isShort(space: DiskSpace | undefined): boolean {
   return space !== undefined && space.freeBytes < space.reserveBytes;

@@ -1,6 +1,4 @@
-/** Rebuilds the state of a stopped replica from its snapshot and its log. No file is changed. */
-import { readdirSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { LogCache } from '../../../actors/log-cache.js';
 import { commandOf } from '../../../actors/raft/entries.js';
@@ -11,6 +9,7 @@ import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
 import { journalsIn } from '../../runtime/storage/disk-journal.js';
+import { readLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import { replayJournal } from '../../runtime/storage/journal.js';
 import type { SegmentFile } from '../../runtime/storage/log-files.js';
 import {
@@ -18,9 +17,14 @@ import {
   openSegments,
   recoverRecords,
 } from '../../runtime/storage/log-recovery.js';
-import { NodeFiles, SEGMENT_NAME } from '../../runtime/storage/node-files.js';
-import { SNAPSHOT_NAME, StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+import { SEGMENT_NAME } from '../../runtime/storage/node-files.js';
+import {
+  NO_REPAIR,
+  ReadOnlyFiles,
+  readOnlySnapshots,
+} from '../../runtime/storage/read-only-files.js';
 import { codeOf } from '../../runtime/support/errors.js';
+import { type Disk, type OpenSegment } from '../../runtime/storage/log-recovery.js';
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -34,37 +38,6 @@ export class LastingSessions extends Sessions {
   }
 
   override expire(): void {}
-}
-
-/** Ignores the repairs and deletions that reading a log normally makes. */
-class ReadOnlyFiles extends NodeFiles {
-  readonly #names: RegExp;
-
-  constructor(path: string, names: RegExp) {
-    super(path, names);
-    this.#names = names;
-  }
-
-  override list(): readonly string[] {
-    const names = readdirSync(this.path).filter((name) => this.#names.test(name));
-    return names.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
-  }
-
-  override open(name: string): SegmentFile {
-    const file = super.open(name);
-    return {
-      path: file.path,
-      sizeBytes: () => file.sizeBytes(),
-      read: (offset, length) => file.read(offset, length),
-      write: () => {},
-      sync: () => {},
-      close: () => file.close(),
-    };
-  }
-
-  override remove(): void {}
-  override removeSoon(): void {}
-  override syncDirectory(): void {}
 }
 
 /** Keeps the writes to a log's segments in memory, where later reads see them. */
@@ -106,13 +79,7 @@ export class StoppedReplica {
 
   /** Reads the log. Throws if the log or the snapshot cannot be used. */
   constructor(directory: string) {
-    const hasFiles = readdirSync(directory).includes('snapshots');
-    const files = new ReadOnlyFiles(
-      hasFiles ? join(directory, 'snapshots') : directory,
-      SNAPSHOT_NAME,
-    );
-    const stored = new StoredSnapshots({ files, crc: crc32, randomId: () => new Uint8Array() });
-    this.#snapshots = new SnapshotStore({ files: stored });
+    this.#snapshots = new SnapshotStore({ files: readOnlySnapshots(directory) });
     this.state = recover(this.#records(directory), NO_MEMBERS, this.#cache, this.#snapshots);
   }
 
@@ -158,12 +125,25 @@ export class StoppedReplica {
     return files;
   }
 
+  /** The segments before the first one that is missing or has a corrupt header. */
+  #leadingSegments(disk: Disk): readonly OpenSegment[] {
+    const names = disk.files.list();
+    try {
+      return openSegments(disk, names);
+    } catch (error) {
+      if (!(error instanceof CorruptLogError) || basename(error.path) === names[0]) throw error;
+      this.corruptAt = `byte 0 of ${error.path}`;
+      return openSegments(disk, names.slice(0, names.indexOf(basename(error.path))));
+    }
+  }
+
   *#records(directory: string): Generator<Uint8Array> {
     const disk = { files: this.#withJournals(directory), crc: crc32 };
-    const segments = openSegments(disk);
+    const segments = this.#leadingSegments(disk);
     if (segments.length === 0) return;
+    const syncedEnd = readLogIdentity(directory)?.syncedEnd;
     try {
-      yield* recoverRecords(disk, segments, { durable: false, isNew: false, clearedBytesMax: 0 });
+      yield* recoverRecords(disk, segments, { ...NO_REPAIR, syncedEnd });
     } catch (error) {
       if (!(error instanceof CorruptLogError)) throw error;
       this.corruptAt = `byte ${error.offset} of ${error.path}`;

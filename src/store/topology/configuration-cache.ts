@@ -1,11 +1,14 @@
 /** Keeps the newest shard configuration on each server; see `configuration-fallback.ts`. */
 import { encodeResults } from '../../../actors/rsm/wire.js';
-import { encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
+import { decodeFound, encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
+import type { GroupId } from '../../../machines/shards/configuration.js';
 import type { BaseClient } from '../clients/base-client.js';
 
 export class ConfigurationCache {
   /** The controller's latest reply, encoded as a message. Undefined until the first one. */
   reply: Uint8Array | undefined;
+  /** The group of each shard in that reply. */
+  owners: readonly GroupId[] = [];
   readonly #controller: BaseClient;
   #state: 'idle' | 'fetching' | 'fetchingOutdated' = 'idle';
 
@@ -21,6 +24,8 @@ export class ConfigurationCache {
     this.#controller.requestWithin('read', encodeQuery(NEWEST), undefined, (outcome) => {
       if (!outcome.ok) return;
       this.reply = encodeResults([outcome.result]).slice();
+      const found = decodeFound(outcome.result);
+      if (found.ok) this.owners = found.configuration.owners;
       const isOutdated = this.#state === 'fetchingOutdated';
       this.#state = 'idle';
       if (isOutdated) this.refresh();

@@ -1,10 +1,10 @@
 /**
- * Ends the start of a server whose replica has lost its log and cannot be rebuilt. A rebuild needs
- * a majority of the group's other replicas. Without one, the start would wait forever.
+ * Ends the start of a server whose replica has corrupt or missing files and cannot be rebuilt. A
+ * rebuild needs a majority of the group's other replicas. Without one, the start would wait forever.
  */
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { committedVoters, groupOf, groupTitle } from '../../../machines/topology/layout.js';
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { withAdvice } from '../../runtime/storage/replica-check.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { Reconciler } from './reconciler.js';
@@ -17,7 +17,7 @@ const REMEDY =
 
 /**
  * `missing` has the boot error of each such replica, by group. Resolves when `started` is aborted.
- * Rejects with `DATA_MISSING`.
+ * Rejects with `DATA_CORRUPT` or `DATA_MISSING`.
  */
 export async function assertRebuildable(
   { replicas, placement }: { readonly replicas: Replicas; readonly placement: Reconciler },
@@ -34,8 +34,7 @@ export async function assertRebuildable(
       if (2 * answers.size > voters.length) continue;
       const silent = voters.filter((node) => !answers.has(node)).join(', ');
       const problem = `The replica cannot be rebuilt: ${groupTitle(gid)} has no majority`;
-      const message = `${messageOf(cause)}. ${problem} without ${silent}. ${REMEDY}`;
-      throw new ConclaveError('DATA_MISSING', message, { cause });
+      throw withAdvice(cause, `${problem} without ${silent}. ${REMEDY}`);
     }
   }
 }

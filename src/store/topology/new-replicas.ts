@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { actorPath } from '../../runtime/storage/data-directory.js';
 import { allowNewLogs } from '../../runtime/storage/disk-log-identity.js';
 import { LAYOUT_FILES, type LayoutKind } from '../../runtime/storage/layout-file.js';
-import { ConclaveError } from '../../runtime/support/errors.js';
+import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { SESSIONS_FILE } from '../replicas/session-ttl.js';
 
 /** The local replicas of the stored layout, if there is one, and of the layout that replaces it. */
@@ -24,11 +24,7 @@ export function admitNewReplicas(
 ): void {
   // The first start writes this file after the layout, and before any replica runs.
   if (before === undefined && existsSync(join(dataDir, SESSIONS_FILE))) {
-    throw new ConclaveError(
-      'DATA_MISSING',
-      `${join(dataDir, LAYOUT_FILES[kind])} is missing, although a store has run in this ` +
-        'directory: put the file back, or restore a backup; in a cluster, use admin replace',
-    );
+    throw metadataMissing(join(dataDir, LAYOUT_FILES[kind]));
   }
   const added = after.filter((node) => before?.includes(node) !== true);
   allowNewLogs(added.map((node) => actorPath(dataDir, node)));

@@ -89,7 +89,7 @@ export class Peers {
   onOutage: (outage: GroupOutage) => void = () => {};
   readonly #store: PeerStore;
   readonly #controller: ShardEndpoint;
-  readonly #configurations: ConfigurationCache;
+  readonly configurations: ConfigurationCache;
   readonly #partition: PartitionWatch;
   readonly #watch: PeerWatch;
   /** The address that the gateway has for each peer. Undefined: it must not connect. */
@@ -134,7 +134,7 @@ export class Peers {
     this.#lifecycle = lifecycle;
     this.#layout = store.placement.current;
     this.#controller = store.client('peers');
-    this.#configurations = new ConfigurationCache(this.#controller);
+    this.configurations = new ConfigurationCache(this.#controller);
     this.#expectDisks();
     this.#partition = new PartitionWatch({
       servers: () => ({ count: this.#servers.length, awayCount: this.#unreachable.length }),
@@ -153,8 +153,8 @@ export class Peers {
     health.watchCertificates('peer', member.certificates);
     lifecycle.onStateChange(this.#requestChecks);
     // The controller announces nothing to a server that has only restarted.
-    lifecycle.onStateChange(() => lifecycle.state === 'serving' && this.#configurations.refresh());
-    events.on('announced', () => this.#configurations.refresh());
+    lifecycle.onStateChange(() => lifecycle.state === 'serving' && this.configurations.refresh());
+    events.on('announced', () => this.configurations.refresh());
     events.on('reachable', this.#requestChecks);
     store.replicas.operator.onNotice(({ type }) => type === 'elected' && this.#requestChecks());
     events.on('actor', ({ type }) => type === 'spawned' && this.#requestChecks());
@@ -400,7 +400,7 @@ export class Peers {
 
   readonly configurationFallback: ConfigurationFallback = () => {
     const isUnserved = this.availability.unserved.includes(CONTROLLER_GROUP);
-    return isUnserved ? this.#configurations.reply : undefined;
+    return isUnserved ? this.configurations.reply : undefined;
   };
 
   #placeOf({ name, place }: Pick<StoreServer, 'name' | 'place'>): string {

@@ -190,7 +190,7 @@ export class Reconciler {
     if (this.#isRunning) this.#hurry();
   }
 
-  /** Reports a local replica that has stopped, or cannot start, because its files are missing. */
+  /** Reports a local replica that is down because its files are corrupt or missing. */
   logMissing(node: string): void {
     if ((this.#local.get(node) ?? 'stopped') === 'stopped') return;
     this.#local.set(node, 'logMissing');

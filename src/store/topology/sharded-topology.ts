@@ -26,7 +26,11 @@ import type {
   SystemEvent,
 } from '../../runtime/host/system-options.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
-import { deleteRetired, retireActorDirectory } from '../../runtime/storage/retired-files.js';
+import {
+  deleteRetired,
+  retireActorDirectory,
+  retireCorruptReplica,
+} from '../../runtime/storage/retired-files.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import {
@@ -49,6 +53,7 @@ import {
 } from './cluster-member.js';
 import { layoutEvents } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
+import { exchangeDiskReports } from './disk-reports.js';
 import { untilReady } from './group-health.js';
 import { assertRebuildable } from './missing-logs.js';
 import { QUIET_MS as MOVE_QUIET_MS } from './moved-replicas.js';
@@ -132,8 +137,10 @@ export class ShardedTopology implements Topology {
   readonly #stopping = new Set<Promise<void>>();
   /** Why a replica last failed to boot. */
   #lastFailure: unknown;
-  /** By group, the errors of the replicas that could not boot because their logs are missing. */
+  /** By group, the errors of the replicas that could not boot from their files. */
   readonly #missingLogs = new Map<GroupId, unknown>();
+  /** The replicas with corrupt or missing files, until they are retired. */
+  readonly #corrupt = new Set<string>();
   /** Aborted when the start is over. */
   readonly #starting = new AbortController();
   #cleanupTimer: NodeJS.Timeout | undefined;
@@ -196,7 +203,10 @@ export class ShardedTopology implements Topology {
     });
     this.upgrade = member && new ClusterUpgrade(this, member);
     this.peers = member && new Peers(this, member, content.isIndivisible === true);
+    const { peers } = this;
+    const fullPeers = peers && exchangeDiskReports(replicas, () => peers.configurations.owners);
     replicas.operator.onMessage = (message) => {
+      if (message.kind === 'rsmShortage') fullPeers?.receive(message);
       if (message.kind !== 'announce') return;
       replicas.operator.reply(message, this.placement.announced());
       replicas.events.emit('announced');
@@ -276,7 +286,8 @@ export class ShardedTopology implements Topology {
     // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
     if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
-    if (this.member !== undefined && hasCode(event.death.error, 'DATA_MISSING')) {
+    this.#corrupt.add(actor);
+    if (this.member !== undefined) {
       this.replicas.warn(
         actor,
         `a new replica will replace ${actor} once its group has a majority`,
@@ -289,7 +300,7 @@ export class ShardedTopology implements Topology {
     const remedy = this.#content.isIndivisible
       ? `admin().removeReplica(${gid}, '${actor}'), then admin().addReplica(${gid})`
       : `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
-    this.replicas.warn(actor, `replace it: ${remedy}`);
+    this.replicas.warn(actor, `the next start rebuilds ${actor}; to replace it now: ${remedy}`);
   }
 
   nodesOf(gid: GroupId = this.groups[0]?.gid ?? 1): readonly string[] {
@@ -402,7 +413,7 @@ export class ShardedTopology implements Topology {
         // A replica is stopped during its boot if it was replaced while this server was down.
         if (!this.#running.has(node)) return;
         this.#lastFailure = error;
-        if (hasCode(error, 'DATA_MISSING')) this.#missingLogs.set(gid, error);
+        if (isDataLost(error)) this.#missingLogs.set(gid, error);
         failed();
         throw error;
       });
@@ -444,8 +455,11 @@ export class ShardedTopology implements Topology {
 
   #moveAside(node: string): void {
     const { dataDir } = this.#given;
+    if (dataDir === undefined) return;
     try {
-      if (dataDir !== undefined) retireActorDirectory(dataDir, node, unixMs());
+      if (this.#corrupt.delete(node)) {
+        this.#warn(`${node} was replaced. ${retireCorruptReplica(dataDir, node, unixMs())}`);
+      } else retireActorDirectory(dataDir, node, unixMs());
     } catch (error) {
       this.#warn(
         `cannot move the files of ${node} aside until the next start: ${messageOf(error)}`,

@@ -18,6 +18,7 @@ import type { FsyncPolicy } from '../../runtime/storage/actor-log.js';
 import { type Crc32, crc32 } from '../../runtime/storage/crc32.js';
 import type { LogFiles, SegmentFile } from '../../runtime/storage/log-files.js';
 import { LOG_ID_BYTES } from '../../runtime/storage/log-format.js';
+import { LogIdentityRecorder } from '../../runtime/storage/log-identity.js';
 import { repairLog } from '../../runtime/storage/log-repair.js';
 import {
   type LogJournal,
@@ -26,7 +27,7 @@ import {
 } from '../../runtime/storage/segmented-log.js';
 import { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
 import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/unsynced-files.js';
-import { Directory, DiskError, Image } from './simulated-files.js';
+import { Directory, DiskError, Image, SimulatedIdentityFile } from './simulated-files.js';
 
 /**
  * The disk's latency and random faults. Probabilities are in millionths. May change at any time.
@@ -94,6 +95,8 @@ export interface SharedIo {
 export class SimulatedDisk {
   readonly name: string;
   readonly faults: DiskFaults;
+  /** Recovery refuses a log that ends before this record, so no crash may leave it ahead. */
+  readonly identityFile = new SimulatedIdentityFile();
   readonly #options: SimulatedDiskOptions;
   readonly #random: Prng;
   #directory = new Directory();
@@ -141,7 +144,10 @@ export class SimulatedDisk {
     const logId = this.#randomBytes(LOG_ID_BYTES);
     try {
       const journal = shared?.journal;
-      const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes, journal });
+      // The checkers must see the effects of an injected storage bug, which the record would hide.
+      const identity =
+        inner === right ? new LogIdentityRecorder(this.identityFile, crc) : undefined;
+      const log = new SegmentedLog({ files, crc, logId, fsync, segmentSizes, journal, identity });
       return new SimulatedLog(log, () => this.#sampleSyncMicros());
     } catch (error) {
       incarnation.isOver = true;
@@ -199,6 +205,7 @@ export class SimulatedDisk {
     if (kind !== 'power') return;
     this.#directory.losePower(this.#random);
     this.#snapshots.losePower(this.#random);
+    this.identityFile.losePower();
   }
 
   /** Returns a new disk with the synced contents of this one, like a backup. */

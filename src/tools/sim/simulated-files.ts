@@ -2,8 +2,9 @@
  * Files for the simulated disk, in two layers. Reads and writes use the cache, a sync copies the
  * cache to the platter, and only the platter survives a power failure.
  */
-import type { Prng } from '../../runtime/random/prng.js';
+import { type Prng, stream } from '../../runtime/random/prng.js';
 import { SECTOR_BYTES } from '../../runtime/storage/log-format.js';
+import type { LogIdentityFile } from '../../runtime/storage/log-identity.js';
 
 /** A simulated I/O error. The log converts it to a `ConclaveError`. */
 export class DiskError extends Error {
@@ -70,6 +71,36 @@ function apply(
 ): void {
   if (change.image === undefined) names.delete(change.name);
   else names.set(change.name, change.image);
+}
+
+/** The record of a log (`log-identity.ts`). A power failure keeps any prefix of its last write. */
+export class SimulatedIdentityFile implements LogIdentityFile {
+  #cache = new Uint8Array(0);
+  #platter = new Uint8Array(0);
+
+  read(): Uint8Array {
+    return this.#cache.slice();
+  }
+
+  replace(bytes: Uint8Array): void {
+    this.#cache = bytes.slice();
+    this.sync();
+  }
+
+  overwrite(bytes: Uint8Array): void {
+    this.#cache.set(bytes);
+  }
+
+  sync(): void {
+    this.#platter = this.#cache.slice();
+  }
+
+  losePower(): void {
+    // The record holds the log's random id, so it can seed a stream that shifts no other one.
+    const length = stream(0, this.#cache.join()).below(2 * this.#cache.length + 1);
+    this.#platter.set(this.#cache.subarray(0, length));
+    this.#cache = this.#platter.slice();
+  }
 }
 
 const PENDING_BYTES_FIRST = 512;

@@ -21,6 +21,7 @@ import { scriptEngine } from '../../../src/services/redis/script-engine.js';
 import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
 import { decodeReply } from '../../../src/services/redis/store/reply.js';
 import { encodeCommand } from '../../../src/services/redis/store/request.js';
+import { PlainMachine } from '../../../src/services/replicated/plain-machine.js';
 
 const DISK: Shortage = { resource: 'disk', isSevere: false };
 const MEMORY: Shortage = { resource: 'memory', isSevere: false };
@@ -46,6 +47,12 @@ test('shortage: a retry gets the result of its first copy, whichever copy is mar
   t.equal(append(2, DISK), 'disk');
   t.equal(append(2), 'disk', 'a refusal is final, so the caller knows that it had no effect');
   t.same(append(3), { ok: true, version: 2 });
+});
+
+test("shortage: a marked entry does not reach a user's state machine", async (t) => {
+  const machine = new PlainMachine({ apply: () => t.fail('applied'), snapshot() {}, restore() {} });
+  const result = machine.apply(VALUE, { index: 1, timeMicros: 1, shortage: DISK });
+  t.match(Buffer.from(result).toString('latin1'), /shortage.*disk/s);
 });
 
 test('shortage: a client cannot submit a marked entry', async (t) => {

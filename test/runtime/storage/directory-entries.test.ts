@@ -7,9 +7,7 @@ import { DataDirectory, isUnusedEntry } from '../../../src/runtime/storage/data-
 import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
 import {
   allowNewLogs,
-  hasLogIdentity,
-  hasMissingLog,
-  logIdentityRecorder,
+  readLogIdentity,
   whyLogMissing,
 } from '../../../src/runtime/storage/disk-log-identity.js';
 import {
@@ -20,7 +18,9 @@ import {
 } from '../../../src/runtime/storage/layout-file.js';
 import { DirectoryWatch } from '../../../src/runtime/storage/missing-files.js';
 import { holdDirectory } from '../../../src/runtime/storage/process-lock.js';
+import { hasIncompleteLog } from '../../../src/runtime/storage/replica-check.js';
 import { deleteRetired, retireActorDirectory } from '../../../src/runtime/storage/retired-files.js';
+import { diskRecorder } from './disk-recorder.js';
 import { FaultyFs } from './faulty-fs.js';
 
 test('log ids: a replica starts only with its own log and its newest segment', async (t) => {
@@ -28,9 +28,9 @@ test('log ids: a replica starts only with its own log and its newest segment', a
   const actors = join(root, 'actors');
   const [a, b] = [join(actors, 'a'), join(actors, 'b')];
   const run = (directory: string, isAllowed: () => boolean): void => {
-    const onSegment = logIdentityRecorder(directory, isAllowed);
+    const identity = diskRecorder(directory, isAllowed);
     const segmentSizes = { firstBytes: 1024, maxBytes: 1024 };
-    const log = openDiskLog({ directory, onSegment, segmentSizes });
+    const log = openDiskLog({ directory, identity, segmentSizes });
     log.append(new Uint8Array(600), 1);
     log.close();
   };
@@ -38,14 +38,17 @@ test('log ids: a replica starts only with its own log and its newest segment', a
   allowNewLogs([a, b]);
   run(a, () => true);
   run(b, () => false);
-  t.strictSame([a, b].map(hasLogIdentity), [true, false]);
+  t.strictSame(
+    [a, b].map((it) => readLogIdentity(it)?.syncedEnd),
+    [2, 0],
+  );
   t.strictSame([a, b].map(whyLogMissing), [undefined, undefined]);
   writeFileSync(join(root, 'log-ids', '.a.tmp'), 'x');
-  t.equal(hasMissingLog(actors), false);
+  t.equal(hasIncompleteLog(actors), false);
   const newest = '00000002.log';
   rmSync(join(a, newest));
   t.match(whyLogMissing(a), /02\.log, the newest part/);
-  t.equal(hasMissingLog(actors), true);
+  t.equal(hasIncompleteLog(actors), true);
   renameSync(join(b, newest), join(a, newest));
   t.match(whyLogMissing(a), /another replica/);
   writeFileSync(join(a, newest), 'x');

@@ -11,16 +11,13 @@ import {
   replayDiskJournal,
 } from '../../../src/runtime/storage/disk-journal.js';
 import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import {
-  allowNewLogs,
-  logIdentityRecorder,
-  whyLogMissing,
-} from '../../../src/runtime/storage/disk-log-identity.js';
+import { allowNewLogs, whyLogMissing } from '../../../src/runtime/storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../../../src/runtime/storage/disk-repair.js';
 import type { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
 import { isInDoubt, syncMarkOf } from '../../../src/runtime/storage/sync-mark.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
 import { withLimitValues } from '../../limit-values.js';
+import { diskRecorder } from './disk-recorder.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
 
 /** A segment holds two records. */
@@ -133,7 +130,8 @@ test('failed calls: a snapshot is published whole or not at all', (t) =>
         assert.throws(() => writer.finish(), /before the snapshot was fully written/);
         await disk.complete((done) => writer.whenWritten(done));
         await disk.complete((done) => writer.syncSoon?.(done));
-        assert.deepEqual(writer.finish(), file);
+        const { headerCrc: _, ...finished } = writer.finish();
+        assert.deepEqual(finished, file);
       },
       check: (failed, error) => {
         assert.equal(codeOf(error), failed && 'STORAGE');
@@ -196,7 +194,7 @@ test('failed calls: a new replica runs only after its log id is recorded', (t) =
       run: () => {
         allowNewLogs([directory]);
         assert.equal(whyLogMissing(directory), undefined);
-        logIdentityRecorder(directory, () => true)(header);
+        diskRecorder(directory).record(header, 1);
       },
       check: (failed, error) => {
         assert.equal(error === undefined, failed === undefined);

@@ -43,7 +43,7 @@ test('journal: the logs get back the writes that they had not synced', async (t)
 
   const bare = copy('bare');
   for (const name of journalsOf(bare)) rmSync(join(bare, 'actors', name), { recursive: true });
-  t.equal(await countKeys(bare), 0, 'the logs alone do not have them');
+  await t.rejects(countKeys(bare), /were synced, but are missing/, 'the logs alone lack them');
 
   const corrupt = copy('corrupt');
   const segment = join(corrupt, 'actors', 'journal.0', '00000001.log');

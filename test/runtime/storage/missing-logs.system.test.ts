@@ -1,13 +1,24 @@
 /** A replica that has lost its log never votes: it is rebuilt, or the start fails. */
 
-import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { RaftCluster, startServer, startStore } from '../../../src/entry/lazy.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
+import { firstOrAll } from '../../repeats.js';
 import { ask, Fleet } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
 import { until } from '../../until.js';
+import { fingerprint } from './file-faults.js';
 
 file.setTimeout(0);
 
@@ -31,6 +42,7 @@ const LOSSES: Readonly<Record<string, (folder: string, stale: string) => void>> 
   'its directory and the log ids are deleted, as in data of release 0.3.0': (folder) => {
     rmSync(folder, { recursive: true });
     rmSync(join(folder, '../../log-ids'), { recursive: true, force: true });
+    writeFileSync(join(folder, '../../conclave-data.json'), '{"version":3}');
   },
 };
 
@@ -147,24 +159,45 @@ test('missing logs: a node does not restart without its log, unless it is added 
   t.match(await raft.changeMembership({ voters: ['n1', 'n2', 'n3'], learners: [] }), { ok: true });
 });
 
-test('missing logs: a server waits for the copy of a write, and rebuilds its replicas', async (t) => {
-  const fleet = await Fleet.of(t, ['a', 'b', 'c']);
-  await fleet.startAll();
-  await fleet.get('c').end('SIGTERM');
-  t.equal(await ask(fleet.get('a').port, 'SET', 'paid', 'yes'), 'OK');
-  await fleet.killAll();
-  const actors = join(fleet.dataOf('b'), 'actors');
-  const lost = readdirSync(actors).find((name) => name.startsWith('g1')) as string;
-  rmSync(join(actors, lost), { recursive: true });
+const CLUSTER_LOSSES = firstOrAll([
+  {
+    name: 'a log that was cut short',
+    message: /were synced, but are missing.*group 1 has no majority.*start them first/,
+    lose: (folder: string): void => {
+      const path = segmentsIn(folder).at(-1) as string;
+      truncateSync(path, readFileSync(path).indexOf('paid'));
+    },
+  },
+  {
+    name: 'no log',
+    message: /are missing.*group 1 has no majority.*start them first/,
+    lose: (folder: string): void => rmSync(folder, { recursive: true }),
+  },
+]);
 
-  const [b, c] = [fleet.start('b'), fleet.start('c')];
-  const outcome = await Promise.race([b.ended, c.ready().then(() => 'c serves')]);
-  t.equal(outcome, 1);
-  t.match(b.stderr, /are missing.*group 1 has no majority.*start them first/);
+for (const { name, message, lose } of CLUSTER_LOSSES) {
+  test(`missing logs: a server with ${name} waits for a majority, which rebuilds it`, async (t) => {
+    const fleet = await Fleet.of(t, ['a', 'b', 'c']);
+    await fleet.startAll();
+    await fleet.get('c').end('SIGTERM');
+    t.equal(await ask(fleet.get('a').port, 'SET', 'paid', 'yes'), 'OK');
+    await fleet.killAll();
+    const actors = join(fleet.dataOf('b'), 'actors');
+    const lost = readdirSync(actors).find((name) => name.startsWith('g1')) as string;
+    lose(join(actors, lost));
+    const lostFiles = () => fingerprint(actors).filter((it) => it.startsWith(lost));
+    const before = lostFiles();
 
-  await Promise.all([fleet.start('a').ready(), c.ready()]);
-  await fleet.start('b').ready();
-  await until(async () => !existsSync(join(actors, lost)));
-  await fleet.get('a').end('SIGKILL');
-  t.equal(await ask(c.port, 'GET', 'paid'), 'yes', 'b and c form a majority again');
-});
+    const [b, c] = [fleet.start('b'), fleet.start('c')];
+    const outcome = await Promise.race([b.ended, c.ready().then(() => 'c serves')]);
+    t.equal(outcome, 1);
+    t.match(b.stderr, message);
+    t.same(lostFiles(), before);
+
+    await Promise.all([fleet.start('a').ready(), c.ready()]);
+    await fleet.start('b').ready();
+    await until(async () => !existsSync(join(actors, lost)));
+    await fleet.get('a').end('SIGKILL');
+    t.equal(await ask(c.port, 'GET', 'paid'), 'yes', 'b and c form a majority again');
+  });
+}

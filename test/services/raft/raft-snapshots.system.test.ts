@@ -60,33 +60,23 @@ test('raft on threads: a large snapshot is written, transferred and read in chun
   const onEvent = (event: RaftClusterEvent) => {
     if (event.type === 'exited') exits.push(event);
   };
-  const [name = ''] = files('n2');
-  const path = join(dataDir, 'actors', 'n2', 'snapshots', name);
-  const sound = readFileSync(path);
-  const rotten = Buffer.from(sound);
-  rotten[10] = 1;
-  writeFileSync(path, rotten);
+  /** Flips a bit of a node's snapshot. A negative offset counts from the end. */
+  const flip = (node: string, offset: number) => {
+    const path = join(dataDir, 'actors', node, 'snapshots', files(node)[0] as string);
+    const bytes = readFileSync(path);
+    bytes[(bytes.length + offset) % bytes.length] = (bytes.at(offset) as number) ^ 1;
+    writeFileSync(path, bytes);
+    return { path, bytes };
+  };
+  const { path, bytes } = flip('n1', 10);
+  for (const node of ['n2', 'n3']) flip(node, -5);
   const nodes = ['n1', 'n2', 'n3', 'late'];
   const refused = system(t, { nodes, dataDir, service });
   await t.rejects(refused, { code: 'DATA_CORRUPT', message: `${path} is damaged at byte 0` });
-  t.ok(readFileSync(path).equals(rotten), 'nothing was changed');
-  // Corruption that is found only while the service restores, between two turns, is also fatal.
-  rotten.set(sound);
-  rotten[rotten.length - 5] = (sound.at(-5) as number) ^ 1;
-  writeFileSync(path, rotten);
-  let unfit: Promise<RaftCluster | undefined> | undefined;
-  const damaged = await new Promise((resolve) => {
-    const onEvent = (event: RaftClusterEvent) => {
-      if (event.type === 'exited' && event.death.cause === 'failed') resolve(event);
-    };
-    unfit = system(t, { nodes, dataDir, service, onEvent }).catch(() => undefined);
-  });
-  t.match(damaged, {
-    actor: 'n2',
-    death: { actor: 'n2', error: { code: 'DATA_CORRUPT', message: `${path} is damaged at byte` } },
-  });
-  await (await unfit)?.close();
-  writeFileSync(path, sound);
+  t.ok(readFileSync(path).equals(bytes), 'nothing was changed');
+  // Once n1 and n3 are intact again, n2 is rebuilt.
+  flip('n1', 10);
+  flip('n3', -5);
   const again = await system(t, { nodes, dataDir, service, onEvent });
   const { index: end } = await again.submit('10000');
   for (const node of nodes) await applied(again, node, end);

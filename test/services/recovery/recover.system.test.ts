@@ -67,7 +67,8 @@ test('recover: it reads the directories of earlier releases, and keeps their fil
     t.equal(version, CLUSTER_VERSION, 'earlier releases refuse the directory');
   }
   t.same(
-    filesOf(keptIn),
+    // The upgrade of the directory has added the log ids.
+    filesOf(keptIn).filter((it) => !it.startsWith('log-ids')),
     before.filter((it) => !it.startsWith('lock')),
   );
   t.same(await askRedis(dataDir, 'MGET', 'a', 'scripted', 'k999'), ['42', 'hi!', 'v999']);

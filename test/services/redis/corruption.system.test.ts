@@ -1,6 +1,6 @@
 /** How the server handles replicas with a corrupt disk. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
 import type { SystemEvent } from '../../../src/runtime/host/system-options.js';
 import { startServer } from '../../../src/services/redis/index.js';
@@ -8,7 +8,7 @@ import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
 
-test('corruption: the store starts if a majority of the group is intact, and gives advice', async (t) => {
+test('corruption: the server rebuilds replicas while a majority of their group is intact', async (t) => {
   const dataDir = t.testdir();
   const logOf = (node: string): string => {
     const directory = join(dataDir, 'actors', node);
@@ -46,30 +46,18 @@ test('corruption: the store starts if a majority of the group is intact, and giv
   damage('c1');
   const second = await start();
   t.equal(await ask(second.port, 'GET', 'k'), 'v');
-  const deaths = events.filter((it) => it.type === 'exited' && it.death.cause === 'failed');
-  t.match(
-    new Set(deaths.map((it) => it.type === 'exited' && it.actor)),
-    new Set(['c1', 'g1n2']),
-    'no replica has restarted',
-  );
-  t.match(
-    deaths.find((it) => it.type === 'exited' && it.actor === 'g1n2'),
-    { death: { error: { code: 'DATA_CORRUPT', message: path } }, restartInMs: undefined },
-  );
-  const advice = 'replace it: conclave admin remove-replica 1 g1n2, then add-replica 1';
-  t.ok(events.some((it) => it.type === 'log' && it.message === advice));
-  t.ok(readFileSync(path).equals(rotten), 'nothing was changed');
-  t.equal(await ask(second.port, 'CONCLAVE.ADMIN', 'remove-replica', '1', 'g1n2'), 'OK');
-  t.equal(await ask(second.port, 'CONCLAVE.ADMIN', 'add-replica', '1'), 'OK');
-  t.same(second.groups[0]?.nodes, ['g1n1', 'g1n3', 'g1n4']);
+  const log = events.flatMap((it) => (it.type === 'log' ? [it.message] : [])).join('\n');
+  t.match(log, /c1.*is damaged.*rebuilt from c[23]/);
+  const [, kept = ''] = /g1n2.*rebuilt from g1n[13].* stay in (.*) until/.exec(log) ?? [];
+  t.ok(readFileSync(join(kept, basename(path))).equals(rotten), 'the corrupt file is kept');
   t.equal(await ask(second.port, 'SET', 'k', 'w'), 'OK');
   await second.close();
 
   damage('g1n1');
   const third = await start();
-  t.equal(await ask(third.port, 'GET', 'k'), 'w', 'the new replica has all');
+  t.equal(await ask(third.port, 'GET', 'k'), 'w', 'the rebuilt replica counts as intact');
   await third.close();
-  const [last] = damage('g1n3');
+  damage('g1n1');
+  damage('g1n3');
   await t.rejects(start(), { code: 'DATA_CORRUPT', message: /is damaged at byte/ });
-  t.ok(last);
 });

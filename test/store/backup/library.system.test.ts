@@ -159,7 +159,7 @@ test('restore: versions also grow after a restore on a machine with a fast clock
         const path = join(dataDir, 'restore.json');
         const versionFloor = 1000 * Date.parse('2200-01-01');
         const pending = { ...JSON.parse(readFileSync(path, 'utf8')), versionFloor };
-        writeFileSync(path, JSON.stringify(pending));
+        writeFileSync(path, JSON.stringify({ ...pending, fileCrc: undefined }));
       }
       const [started, next] = await start({ dataDir, replicas: 1 });
       await using store = started;
@@ -272,6 +272,7 @@ test('recover: durable groups from different moments exchange messages again', a
   copyDirectory(early, join(dataDir, 'actors', 'g2n1'));
   const { report } = await recover({ dataDir, confirm: () => true });
   t.match(report?.warnings, [
+    /log of g2n1 is corrupt/,
     /were sent, but their effects are lost/,
     /steps that sent them are lost/,
     /groups are not kept/,

@@ -1,4 +1,6 @@
 /** A group refuses writes that add data when any voter is full, wherever the writes enter. */
+
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { assign, createMachine } from 'xstate';
@@ -40,11 +42,22 @@ async function cluster<Server extends { close(): Promise<void> }>(
     }),
   );
   t.teardown(() => Promise.all(servers.map((it) => it.close())));
-  return { a: servers[0] as Server, c: servers[2] as Server, addresses, disk };
+  return { a: servers[0] as Server, c: servers[2] as Server, addresses, disk, folder };
+}
+
+const REFUSED = 'a refused value';
+
+/** The files of the full server that contain `REFUSED`. */
+function filesWithRefused(folder: string): string[] {
+  const actors = join(folder, 'c', 'actors');
+  const names = readdirSync(actors, { recursive: true, encoding: 'utf8' });
+  return names.filter(
+    (it) => it.endsWith('.log') && readFileSync(join(actors, it)).includes(REFUSED),
+  );
 }
 
 test('limits: a full voter stops the writes of clerks on other servers', async (t) => {
-  const { a, c, addresses, disk } = await cluster(t, startStore);
+  const { a, c, addresses, disk, folder } = await cluster(t, startStore);
   await using remote = await connectStore({ servers: addresses.slice(0, 1) });
   await a.admin().transfer(1, a.nodes.find((it) => /^g.*@b$/.test(it)) as string);
   await a.clerk().put('old', 'v');
@@ -61,6 +74,7 @@ test('limits: a full voter stops the writes of clerks on other servers', async (
       clerk.lock('large').tryAcquire({ owner: 'o'.repeat(100_000) }),
     ];
     t.same(await Promise.all(writes.map(codeOf)), Array(6).fill('DISK_FULL'));
+    await t.rejects(clerk.put('new', REFUSED), { code: 'DISK_FULL', message: /server 'c'/ });
     t.same([await clerk.get('new'), await clerk.get('old')], [null, 'v']);
     await (await clerk.lock('cleanup').acquire()).release();
   }
@@ -68,6 +82,28 @@ test('limits: a full voter stops the writes of clerks on other servers', async (
   disk.freeBytes = 1e12;
   await until(async () => (await codeOf(a.clerk().put('probe', 'v'))) === 'accepted');
   t.equal(await c.clerk().get('probe'), 'v');
+  await c.close();
+  t.same(filesWithRefused(folder), []);
+});
+
+test('limits: refused Redis writes stay off the full disk, and other groups accept writes', async (t) => {
+  const start = (options: object) => startServer({ ...options, port: 0, groups: 3, replicas: 1 });
+  const { a, c, disk, folder } = await cluster(t, start);
+  const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+  const setAll = (value: string) =>
+    Promise.all(keys.map(async (key) => String(await ask(a.port, 'SET', key, value))));
+  await setAll('v');
+  disk.freeBytes = 99;
+  await until(async () => /DISKFULL The disk of server 'c'/.test((await setAll('v')).join()));
+  const replies = await setAll(REFUSED);
+  t.ok(replies.includes('OK'));
+  const key = keys[replies.findIndex((it) => it !== 'OK')] as string;
+  t.match(String(await ask(a.port, 'SET', key, REFUSED.repeat(200_000))), /server 'c'/);
+  t.equal(await ask(a.port, 'EVAL', "return redis.call('DEL', KEYS[1])", '1', key), 1);
+  disk.freeBytes = 1e12;
+  await until(async () => (await ask(a.port, 'SET', key, 'v')) === 'OK');
+  await c.close();
+  t.same(filesWithRefused(folder), []);
 });
 
 test('limits: the other servers log which voter is full', async (t) => {

@@ -134,7 +134,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     return call(this.#backend, this.#key, options, () => {
       if (options !== undefined) warnOfUnknownOptions('send', options, SEND_OPTIONS);
       checkEvent(event);
-      this.#backend.assertCapacity();
+      this.#backend.assertCapacity((shards) => shardOf(this.#key, shards));
       const idempotencyKey = options?.idempotencyKey;
       if (idempotencyKey !== undefined) checkName('an idempotency key', idempotencyKey);
       const create = checkedCreation(options?.create);

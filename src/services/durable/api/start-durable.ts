@@ -1,7 +1,7 @@
 /** `startDurable()` and `connectDurable()`: open a store, and start a host in this thread. */
 import type { AnyStateMachine, InputFrom, SnapshotFrom, StateValue } from 'xstate';
 import { DEPARTED, isCaller } from '../../../../actors/client-address.js';
-import { idOf } from '../../../../actors/durable/protocol.js';
+import { idOf, shardOf } from '../../../../actors/durable/protocol.js';
 import { elapsedMs, processClock } from '../../../runtime/host/clock.js';
 import { type Abortable, abortableStart, signalOf } from '../../../runtime/support/aborted.js';
 import { type ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
@@ -319,7 +319,7 @@ export class Durable<M extends Machines = Machines> {
     const given = options as CreateOptions<AnyStateMachine> | undefined;
     warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0, idempotencyKey: 0 });
     const snapshot = await call(this.#backend, key, given, () => {
-      this.#backend.assertCapacity();
+      this.#backend.assertCapacity((shards) => shardOf(key, shards));
       return checkedCreateRequest(given);
     });
     return new DurableRef(this.#backend, key, snapshot !== undefined);

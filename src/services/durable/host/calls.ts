@@ -8,6 +8,7 @@ import {
   TIMEOUT_MS_MAX,
   withCloseReason,
 } from '../../../store/clients/base-client.js';
+import type { CapacityCheck } from '../../../store/replicas/shortage.js';
 import { dialectOf } from '../dialect.js';
 import type { Request } from '../instance/calls.js';
 import { about, closedError } from '../instance-errors.js';
@@ -20,7 +21,7 @@ export interface Backend {
   /** The default timeout of calls. */
   readonly timeoutMs: number | undefined;
   /** Throws `MEMORY_FULL` or `DISK_FULL`. */
-  assertCapacity(): void;
+  assertCapacity: CapacityCheck;
   /** Counts a call or a query that has timed out, for the metrics. */
   readonly onTimeout?: () => void;
   /** See `StoreAccess.closeReason`. */

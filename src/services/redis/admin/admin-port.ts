@@ -12,6 +12,7 @@ import {
   listenFailure,
   portOf,
 } from '../../../runtime/support/listening.js';
+import { isShort } from '../../../store/replicas/shortage.js';
 import type { Store } from '../../../store/store.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { Refusal, RequestParser } from '../protocol/request-parser.js';
@@ -108,7 +109,7 @@ async function statusOf(store: Store<ShardedTopology>): Promise<string> {
   return JSON.stringify({
     ...topology.summary(),
     configuration: configuration?.number ?? null,
-    disk: { isShort: replicas.capacity?.shortage?.code === 'DISK_FULL' },
+    disk: { isShort: isShort(replicas.capacity?.disk) },
     groups: await Promise.all(groups),
     servers: await topology.peers?.measure(),
   });

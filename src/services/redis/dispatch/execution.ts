@@ -41,7 +41,11 @@ import { unknownWithHint } from './missing-types.js';
 import { refusalInCluster, refusalWithoutCluster } from './not-in-cluster.js';
 import { Placement } from './placement.js';
 import { RequestBuilder } from './request-builder.js';
-import { exhaustedResource, mayRunScriptUnderShortage } from './resource-checks.js';
+import {
+  exhaustedResource,
+  fullPeerRefusal,
+  mayRunScriptUnderShortage,
+} from './resource-checks.js';
 import { isKill, SlowScripts } from './slow-scripts.js';
 import { isLong, uploadAndExecute } from './upload.js';
 
@@ -214,6 +218,8 @@ export class Execution<D extends ClientServices = PortServices> {
     }
     const notInCluster = cluster === undefined ? undefined : refusalInCluster(spec, argv);
     if (notInCluster !== undefined || !isGrowing(argv, spec)) return notInCluster;
+    const ofPeer = fullPeerRefusal(this.#services, spec, argv);
+    if (ofPeer !== undefined) return ofPeer;
     const shortage = this.#shortage(client);
     if (shortage === undefined) this.#services.growth.add(spec, argv, this.#services.memory);
     else if (

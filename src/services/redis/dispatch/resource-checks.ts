@@ -1,9 +1,11 @@
 /** Decides which commands to reject when the store is low on memory or disk space. */
 
 import type { ScarceResource } from '../../../../actors/rsm/shortage.js';
+import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
 import { isMemoryShort, isSeverelyShort, isShort } from '../../../store/replicas/shortage.js';
 import type { ClientServices } from '../port/port-services.js';
-import type { CommandSpec } from '../store/commands.js';
+import { type CommandSpec, keysOf } from '../store/commands.js';
+import type { ErrorReply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 import { isLong } from './upload.js';
 
@@ -31,6 +33,28 @@ export function mayRunScriptUnderShortage(
   spec: CommandSpec,
   argv: Argv,
 ): boolean {
-  if (spec.group !== 'scripting' || spec.kind !== 'write' || isLong(argv)) return false;
-  return !isSeverelyShort(memory, space);
+  return isShortScript(spec, argv) && !isSeverelyShort(memory, space);
+}
+
+/**
+ * Returns the error for a command that adds data to a shard on another server's full disk. Scripts
+ * follow the rule of `mayRunScriptUnderShortage`.
+ */
+export function fullPeerRefusal(
+  { fullDisks }: Pick<ClientServices, 'fullDisks'>,
+  spec: CommandSpec,
+  argv: Argv,
+): ErrorReply | undefined {
+  if (fullDisks === undefined || fullDisks.length === 0) return undefined;
+  const disks = keysOf(argv, spec).map((key) => fullDisks[shardOf(slotOf(key), fullDisks.length)]);
+  // The shard of a command without keys is not known here.
+  if (disks.length === 0 && !fullDisks.includes(undefined)) disks.push(fullDisks[0]);
+  const disk = disks.find((it) => it !== undefined && (it.isSevere || !isShortScript(spec, argv)));
+  if (disk === undefined) return undefined;
+  const problem = `The disk of server '${disk.server}' is nearly full`;
+  return { error: `DISKFULL ${problem}: free space on it, or delete keys` };
+}
+
+function isShortScript(spec: CommandSpec, argv: Argv): boolean {
+  return spec.group === 'scripting' && spec.kind === 'write' && !isLong(argv);
 }

@@ -2,7 +2,7 @@
 
 import type { Status } from '../../../../actors/raft/clients.js';
 import type { ShardConfiguration } from '../../../../machines/shards/configuration.js';
-import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
+import type { DiskSpace, FullDisks, MemorySpace } from '../../../store/replicas/shortage.js';
 import { type GroupReport, surveyGroup } from '../admin/group-status.js';
 import type { ClientState, ConnectedClient, Topic } from '../clients/client-state.js';
 import type { Settings } from '../clients/settings.js';
@@ -54,6 +54,7 @@ export interface ClientServices {
   readonly settings: Settings;
   /** The free space in the data directory. Undefined until it has been measured. */
   readonly space: DiskSpace | undefined;
+  readonly fullDisks?: FullDisks;
   /** The memory usage of the replicas. Undefined until it has been measured. */
   readonly memory: MemorySpace | undefined;
   readonly growth: HiddenGrowth;

@@ -6,7 +6,7 @@
 import type { Micros } from '../../../../actors/ports.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { TlsPaths } from '../../../runtime/tls/tls-files.js';
-import type { DiskSpace, MemorySpace } from '../../../store/replicas/shortage.js';
+import type { DiskSpace, FullDisks, MemorySpace } from '../../../store/replicas/shortage.js';
 import type { GroupOutage } from '../../../store/topology/partition-watch.js';
 import type { AdminToken } from '../admin/admin-token.js';
 import type { Announced } from '../cluster/announced.js';
@@ -102,6 +102,7 @@ export type ToPortThread =
   | { readonly type: 'administered'; readonly id: number; readonly outcome: Administered }
   /** The free space in the data directory. Sent about once per second. */
   | { readonly type: 'space'; readonly space: DiskSpace }
+  | { readonly type: 'fullDisks'; readonly disks: FullDisks }
   /** The memory usage of the replicas. Sent whenever it changes. */
   | { readonly type: 'memory'; readonly memory: MemorySpace; readonly syncMicros: Micros }
   /** Why this server cannot serve clients. Repeated while it lasts; undefined on recovery. */

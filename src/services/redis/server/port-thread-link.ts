@@ -60,6 +60,7 @@ export class PortThreadLink {
       this.#report({ type: 'memory', memory, syncMicros }),
     );
     events.on('disk', (space) => this.#report({ type: 'space', space }));
+    events.on('fullDisks', (disks) => this.#report({ type: 'fullDisks', disks }));
     events.on('cutOff', (why) => this.#post({ type: 'cutOff', why }));
     const { peers } = options;
     if (peers) peers.onOutage = (outage) => this.#report({ type: 'outage', ...outage });

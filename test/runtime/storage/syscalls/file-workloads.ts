@@ -8,15 +8,13 @@ import { join } from 'node:path';
 import { ACTORS, DataDirectory } from '../../../../src/runtime/storage/data-directory.js';
 import { diskJournal } from '../../../../src/runtime/storage/disk-journal.js';
 import { openDiskLog, openDiskSnapshots } from '../../../../src/runtime/storage/disk-log.js';
-import {
-  allowNewLogs,
-  LOG_IDS,
-  logIdentityRecorder,
-} from '../../../../src/runtime/storage/disk-log-identity.js';
+import { allowNewLogs } from '../../../../src/runtime/storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../../../../src/runtime/storage/disk-repair.js';
 import { writeLayoutFile } from '../../../../src/runtime/storage/layout-file.js';
+import { LOG_IDS } from '../../../../src/runtime/storage/log-identity-file.js';
 import { retireActorDirectory } from '../../../../src/runtime/storage/retired-files.js';
 import type { SegmentedLog } from '../../../../src/runtime/storage/segmented-log.js';
+import { diskRecorder } from '../disk-recorder.js';
 import { acknowledged, durable, newValue, released } from './promises.js';
 
 /** A segment holds three records of the default size. */
@@ -81,8 +79,8 @@ function interruptDeletion(directory: string, segment: string): void {
 export async function unsyncedLog(dataDir: string): Promise<void> {
   const data = await DataDirectory.open(dataDir);
   const directory = data.actorDirectory('log-a');
-  const onSegment = logIdentityRecorder(directory, () => true);
-  const open = () => openDiskLog({ directory, segmentSizes, fsync: 'never', onSegment });
+  const identity = diskRecorder(directory, () => true);
+  const open = () => openDiskLog({ directory, segmentSizes, fsync: 'never', identity });
   const log = open();
   log.sync();
   durable(join(dataDir, LOG_IDS));

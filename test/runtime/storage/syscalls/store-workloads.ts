@@ -42,7 +42,7 @@ export async function replicatedStore(dataDir: string): Promise<void> {
   released();
   const directory = join(dataDir, 'actors', 'n1');
   rmSync(directory, { recursive: true });
-  rebuildReplicas(dataDir, [{ nodes, founders: nodes }], () => {});
+  rebuildReplicas([{ nodes, founders: nodes }], { dataDir, fsync: 'always', warn: () => {} });
   durable(dataDir);
   // An unusable log is replaced by a copy, or set aside if its group has no other log.
   for (const group of [nodes, ['n1']]) {

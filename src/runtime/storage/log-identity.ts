@@ -1,0 +1,151 @@
+/**
+ * The record of a replica's log: its id, its newest segment and its synced end. A log that was cut
+ * short looks like one that a crash has torn, and only this record tells them apart. The code is
+ * pure: `disk-log-identity.ts` gives it a real file, and the simulator gives it a disk with faults.
+ *
+ *     log id 8 · segment 4 · synced end 8 · crc 4        (little-endian, stored twice)
+ *
+ * The record is overwritten after a batch is durable, and no write waits for the record's own sync.
+ * After a power failure it can therefore be behind the log, but never ahead. An interrupted write
+ * leaves one of the two copies valid.
+ */
+import type { Crc32 } from './crc32.js';
+import { LOG_ID_BYTES, type SegmentHeader } from './log-format.js';
+
+const SEGMENT_AT = 8;
+const END_AT = 12;
+const CRC_AT = 20;
+const COPY_BYTES = 24;
+/** The record of release 0.4.0: the log's id and its newest segment. */
+const TEXT_RECORD = /^([0-9a-f]{16}) (\d{10})\n$/;
+
+export interface LogIdentity {
+  readonly logId: Uint8Array;
+  /** The number of the newest segment. 0 accepts any log, whatever its id. */
+  readonly segment: number;
+  /** The records below this sequence number are durable. 0 if unknown, as without fsync. */
+  readonly syncedEnd: number;
+}
+
+export const ANY_LOG: LogIdentity = {
+  logId: new Uint8Array(LOG_ID_BYTES),
+  segment: 0,
+  syncedEnd: 0,
+};
+
+export function encodeLogIdentity(identity: LogIdentity, crc: Crc32): Uint8Array {
+  return new IdentityBuffer().encode(identity, crc);
+}
+
+/** Returns undefined if no copy is valid. */
+export function decodeLogIdentity(bytes: Uint8Array, crc: Crc32): LogIdentity | undefined {
+  for (const at of [0, COPY_BYTES].filter((it) => it + COPY_BYTES <= bytes.length)) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset + at);
+    if (view.getUint32(CRC_AT, true) !== crc(bytes.subarray(at, at + CRC_AT))) continue;
+    return {
+      logId: bytes.subarray(at, at + LOG_ID_BYTES),
+      segment: view.getUint32(SEGMENT_AT, true),
+      syncedEnd: view.getFloat64(END_AT, true),
+    };
+  }
+  const [, id, segment] = TEXT_RECORD.exec(new TextDecoder().decode(bytes)) ?? [];
+  if (id === undefined) return undefined;
+  const logId = Uint8Array.from(id.match(/../g) ?? [], (it) => Number.parseInt(it, 16));
+  return { logId, segment: Number(segment), syncedEnd: 0 };
+}
+
+/** A reusable buffer, because a record is encoded after every batch. */
+class IdentityBuffer {
+  readonly #bytes = new Uint8Array(2 * COPY_BYTES);
+  readonly #view = new DataView(this.#bytes.buffer);
+  readonly #fields = this.#bytes.subarray(0, CRC_AT);
+
+  encode({ logId, segment, syncedEnd }: LogIdentity, crc: Crc32): Uint8Array {
+    this.#bytes.set(logId);
+    this.#view.setUint32(SEGMENT_AT, segment, true);
+    this.#view.setFloat64(END_AT, syncedEnd, true);
+    this.#view.setUint32(CRC_AT, crc(this.#fields), true);
+    return this.#bytes.copyWithin(COPY_BYTES, 0, COPY_BYTES);
+  }
+}
+
+/** The file that holds the record. The caller may reuse the bytes that it has written. */
+export interface LogIdentityFile {
+  /** Returns no bytes if the file is empty or missing. */
+  read(): Uint8Array;
+  /** Replaces the contents atomically and durably. */
+  replace(bytes: Uint8Array): void;
+  /** Writes in place, and does not wait for the disk. */
+  overwrite(bytes: Uint8Array): void;
+  /** Tries to make `overwrite` durable. Never throws. */
+  sync(): void;
+}
+
+/** Keeps the record up to date while a log is open. */
+export class LogIdentityRecorder {
+  readonly #file: LogIdentityFile;
+  readonly #crc: Crc32;
+  readonly #isAllowed: () => boolean;
+  readonly #buffer = new IdentityBuffer();
+  #stored: LogIdentity | undefined;
+  /** Both copies are valid, so an interrupted write in place cannot destroy the record. */
+  #hasBothCopies: boolean;
+  /** The segment during which the file could not be replaced. The next segment tries again. */
+  #failedSegment = 0;
+
+  /**
+   * `isAllowed` returns false while a release without these records may still open the directory.
+   * That release could replace the log without updating the record.
+   */
+  constructor(file: LogIdentityFile, crc: Crc32, isAllowed = (): boolean => true) {
+    this.#file = file;
+    this.#crc = crc;
+    this.#isAllowed = isAllowed;
+    const bytes = file.read();
+    this.#stored = decodeLogIdentity(bytes, crc);
+    const expected = this.#stored && this.#buffer.encode(this.#stored, crc);
+    this.#hasBothCopies = expected?.every((byte, at) => bytes[at] === byte) === true;
+  }
+
+  /** See `LogIdentity.syncedEnd`. */
+  get syncedEnd(): number {
+    return this.#stored?.syncedEnd ?? 0;
+  }
+
+  /**
+   * Records a durable state of the log. An error is ignored, because the previous record still
+   * holds, with two exceptions. The first record must be durable, or the replica could start empty
+   * again. So must the removal of the end when fsync is switched off, or the holes that a power
+   * failure leaves would count as corruption.
+   */
+  record({ logId, number: segment }: SegmentHeader, syncedEnd: number): void {
+    const next = this.#isAllowed() ? { logId, segment, syncedEnd } : ANY_LOG;
+    const stored = this.#stored;
+    const isSame = next.segment === stored?.segment && next.syncedEnd === stored.syncedEnd;
+    if ((isSame && this.#hasBothCopies) || segment === this.#failedSegment) return;
+    const bytes = this.#buffer.encode(next, this.#crc);
+    const mustBeDurable = stored === undefined || next.syncedEnd < stored.syncedEnd;
+    try {
+      if (mustBeDurable || !this.#tryOverwrite(bytes)) this.#file.replace(bytes);
+      this.#stored = next;
+      this.#hasBothCopies = true;
+    } catch (error) {
+      if (mustBeDurable) throw error;
+      this.#failedSegment = segment;
+    }
+  }
+
+  /** Call at a clean stop. */
+  sync(): void {
+    this.#file.sync();
+  }
+
+  #tryOverwrite(bytes: Uint8Array): boolean {
+    try {
+      if (this.#hasBothCopies) this.#file.overwrite(bytes);
+    } catch {
+      this.#hasBothCopies = false;
+    }
+    return this.#hasBothCopies;
+  }
+}

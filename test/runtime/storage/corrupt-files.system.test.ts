@@ -1,0 +1,250 @@
+/**
+ * Corrupts each kind of file of a data directory in each way. The store must keep every
+ * acknowledged write, or refuse to start and change nothing. The system suite runs a sample.
+ */
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { recover } from '../../../src/entry/lazy.js';
+import { directoryNameOf } from '../../../src/runtime/storage/data-directory.js';
+import { KvStore } from '../../../src/services/kv/start-store.js';
+import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
+import { localAccess } from '../../../src/store/store-access.js';
+import { HAS_REPEATS } from '../../repeats.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
+import { until } from '../../until.js';
+import { ALL_FAULTS, copyData, type FileFault, fingerprint, injectFault } from './file-faults.js';
+
+file.setTimeout(0);
+
+const KV = {
+  name: 'kv',
+  module: new URL('../../../src/services/kv/kv-replica.js', import.meta.url),
+};
+/** Two groups make the threads use journals. Group 1 has the only shard. */
+const SIZE = { groups: 2, shards: 1, threads: 1, maxRaftState: -1 };
+const REFUSAL = { code: /^DATA_(CORRUPT|MISSING)$/, message: /restore a backup/ };
+const SAMPLE = [
+  'one server, clean stop: last segment is cut at a boundary',
+  'one server, kill: first segment is missing',
+  'one server, kill: shards.json is changed in one bit',
+  'one server, kill: conclave-data.json is missing',
+  'cluster, kill: snapshot is changed in one bit',
+  'cluster, kill: server.json is missing',
+];
+/** `CASES` selects cases by a regular expression. */
+const SELECTED = new RegExp(process.env['CASES'] ?? (HAS_REPEATS ? '' : SAMPLE.join('|')));
+
+function open(options: OpenStoreOptions) {
+  return openStore(KV, { ...SIZE, ...options }, async (it) => {
+    return { store: new KvStore(localAccess(it, await it.started)), replicas: it.replicas };
+  });
+}
+
+type Server = Awaited<ReturnType<typeof open>>;
+
+/** A store whose server `a` has the replica to corrupt. The last replica lacks the last write. */
+class Deployment {
+  readonly root: string;
+  readonly names: readonly string[];
+  readonly dataDir: string;
+  readonly #ports: readonly number[];
+  nodes: readonly string[] = [];
+  warnings = '';
+
+  constructor(root: string, ports: readonly number[]) {
+    this.root = root;
+    this.#ports = ports;
+    this.names = ports.length === 0 ? ['a'] : ['a', 'b', 'c'];
+    this.dataDir = join(root, 'live', 'a');
+  }
+
+  start(name: string): Promise<Server> {
+    const peerPort = this.#ports[this.names.indexOf(name)];
+    const addresses = this.#ports.map((port) => `127.0.0.1:${port}`);
+    return open({
+      dataDir: join(this.root, 'live', name),
+      ...(peerPort !== undefined && { name, peerPort, join: addresses }),
+      onEvent: (it) => {
+        if (it.type === 'log') this.warnings += `${it.message}\n`;
+      },
+    });
+  }
+
+  async run(use: (servers: readonly [Server, ...Server[]]) => Promise<void>): Promise<void> {
+    const started = await Promise.allSettled(this.names.map((it) => this.start(it)));
+    const servers = started.flatMap((it) => ('value' in it ? [it.value] : []));
+    try {
+      for (const it of started) if ('reason' in it) throw it.reason;
+      await use(servers as [Server]);
+    } finally {
+      await Promise.all(servers.map(({ store }) => store.close()));
+    }
+  }
+
+  /** Writes a snapshot and three segments, and saves the files at three moments. */
+  async fill(): Promise<void> {
+    const save = (name: string): void => copyData(join(this.root, 'live'), join(this.root, name));
+    await this.run(async (servers) => {
+      const [{ store, replicas }] = servers;
+      const serverOf = (node: string): string => node.split('@')[1] ?? '';
+      const nodes = store.nodes.filter((it) => it.startsWith('g1'));
+      this.nodes = nodes.sort((a, b) => serverOf(a).localeCompare(serverOf(b)));
+      await servers.at(-1)?.store.kill(nodes[2] as string);
+      const clerk = store.clerk();
+      await clerk.put('large', 'v'.repeat(1_100_000));
+      const { commitIndex } = await replicas.status(await store.leader(1));
+      await replicas.snapshot(nodes.slice(0, 2).filter(replicas.layout.isHere), commitIndex);
+      for (const size of [1_100_000, 3_200_000]) await clerk.put('large', 'v'.repeat(size));
+      save('older');
+      // The journal has no copy of so large a write, and so cannot repair it.
+      await clerk.put('paid', 'yes'.repeat(20_000));
+      save('kill');
+    });
+    save('clean stop');
+  }
+
+  /** The paths of a replica's files, by their kind. */
+  filesOf(stop: string, node: string): Record<string, string> {
+    const folder = join('actors', directoryNameOf(node));
+    const segments = this.list(stop, folder, /\.log$/);
+    return {
+      'first segment': segments.at(-3) as string,
+      'middle segment': segments.at(-2) as string,
+      'last segment': segments.at(-1) as string,
+      snapshot: this.list(stop, join(folder, 'snapshots'), /snapshot$/).at(-1) as string,
+      'log id': join('log-ids', basename(folder)),
+    };
+  }
+
+  list(stop: string, folder: string, pattern: RegExp): string[] {
+    const names = readdirSync(join(this.root, stop, 'a', folder)).filter((it) => pattern.test(it));
+    return names.sort().map((it) => join(folder, it));
+  }
+
+  /** Returns false if the fault changes nothing. */
+  prepare(stop: string, paths: readonly string[], fault: FileFault): boolean {
+    this.warnings = '';
+    copyData(join(this.root, stop), join(this.root, 'live'));
+    return paths.every((it) =>
+      injectFault(join(this.dataDir, it), fault, join(this.root, 'older', 'a', it)),
+    );
+  }
+}
+
+interface Case {
+  readonly stop: string;
+  readonly kind: string;
+  readonly path: string;
+  readonly fault: FileFault;
+}
+
+/** `either`: the file may still be valid, or the store may not need it. */
+function expectation({ stop, kind, fault }: Case): 'rebuild' | 'refusal' | 'either' {
+  if (kind === 'log id') {
+    // One copy of the record is enough, and an older record still holds.
+    return /at a boundary|one bit|older/.test(fault) ? 'either' : 'rebuild';
+  }
+  // The first segment ends with a small batch, which the journal may write again.
+  if (stop === 'kill' && kind === 'first segment' && /cut|zeroed|bit/.test(fault)) return 'either';
+  if (/segment|snapshot/.test(kind)) return 'rebuild';
+  // In this short file, the bit is in the name of the checksum's field. No value changes.
+  if (kind === 'sessions.json' && fault === 'changed in one bit') return 'either';
+  const isWrittenAgain = fault === 'missing' && /sessions|cluster/.test(kind);
+  return kind === 'journal' || isWrittenAgain || fault === 'an older copy' ? 'either' : 'refusal';
+}
+
+async function checkCase(t: Test, deployment: Deployment, given: Case): Promise<void> {
+  const { dataDir } = deployment;
+  const [victim = '', intact = ''] = deployment.nodes;
+  const expected = expectation(given);
+  // The replay of a journal completes the logs, and then deletes the journal.
+  // A cluster member counts its start in `server.json` before it needs these two files.
+  const changing = /sessions|shards/.test(given.kind) ? /journal\.|server\.json/ : /journal\./;
+  const files = () => fingerprint(dataDir).filter((it) => !changing.test(it));
+  const before = files();
+  const victimFiles = fingerprint(join(dataDir, 'actors', directoryNameOf(victim)));
+  try {
+    if (expected === 'refusal') await (await deployment.start('a')).store.close();
+    else {
+      await deployment.run(async ([a, b = a]) => {
+        const isRebuilt = /was rebuilt from|a new replica will replace/.test(deployment.warnings);
+        t.ok(isRebuilt || expected === 'either');
+        if (isRebuilt) {
+          await until(async () => /old files stay in/.test(deployment.warnings));
+          const [, kept = ''] = /old files stay in (.*) until/.exec(deployment.warnings) ?? [];
+          if (given.stop === 'kill') t.ok(existsSync(kept));
+          else t.same(fingerprint(kept), victimFiles, 'the corrupt files are kept');
+        }
+        await b.store.kill(intact);
+        t.equal((await a.store.clerk().get('paid'))?.length, 60_000);
+      });
+    }
+    t.not(expected, 'refusal');
+  } catch (error) {
+    t.not(expected, 'rebuild', String(error));
+    t.match(error, REFUSAL);
+    t.match(String(error), basename(given.path));
+    t.same(files(), before, 'nothing has changed');
+  }
+}
+
+/** Both replicas that have the last write get the fault. */
+async function checkWithoutMajority(t: Test, deployment: Deployment, given: Case): Promise<void> {
+  const { stop, kind, fault, path } = given;
+  const { dataDir, nodes, root } = deployment;
+  const other = deployment.filesOf(stop, nodes[1] as string)[kind] as string;
+  deployment.prepare(stop, [path, other], fault);
+  const before = fingerprint(dataDir);
+  await t.rejects(
+    deployment.run(async () => {}),
+    REFUSAL,
+  );
+  t.notOk(existsSync(join(dataDir, 'retired')));
+  if (stop === 'kill') return;
+  if (kind === 'last segment') {
+    const { report } = await recover({ dataDir, output: join(root, `${fault}.backup`) });
+    t.match(report?.groups[0]?.replica, /g1n[12]/, 'recovery uses the valid part of a log');
+    t.match(report?.warnings.join(), /log of g1n1 is corrupt/);
+  }
+  t.same(fingerprint(dataDir), before, 'nothing has changed');
+}
+
+/** Without these files, a member would wait forever, and a recovered store would start empty. */
+async function checkLostDescriptions(t: Test, deployment: Deployment): Promise<void> {
+  const { dataDir } = deployment;
+  const start = () => open({ dataDir }).then(({ store }) => store.close());
+  deployment.prepare('clean stop', ['cluster.json'], 'missing');
+  await t.rejects(start(), { code: 'DATA_MISSING', message: /cluster\.json/ });
+  await recover({ dataDir, confirm: () => true });
+  rmSync(join(dataDir, 'restore.backup'));
+  await t.rejects(start(), { code: 'DATA_MISSING', message: /restore\.backup/ });
+}
+
+for (const mode of ['one server', 'cluster']) {
+  test(`corrupt files: ${mode}`, async (t) => {
+    const deployment = new Deployment(t.testdir(), await freePorts(mode === 'cluster' ? 3 : 0));
+    await deployment.fill();
+    if (mode === 'cluster') await checkLostDescriptions(t, deployment);
+    for (const stop of ['clean stop', 'kill']) {
+      const files = deployment.filesOf(stop, deployment.nodes[0] as string);
+      for (const name of deployment.list(stop, '.', /\.json$/)) files[name] = name;
+      if (stop === 'kill') {
+        const [journal] = deployment.list(stop, 'actors', /^journal/);
+        files['journal'] = deployment.list(stop, journal as string, /\.log$/).at(-1) as string;
+      }
+      const cases = Object.entries(files).flatMap(([kind, path]) => {
+        return ALL_FAULTS.map((fault) => ({ stop, kind, path, fault }));
+      });
+      for (const given of cases) {
+        const name = `${mode}, ${stop}: ${given.kind} is ${given.fault}`;
+        if (!SELECTED.test(name) || !deployment.prepare(stop, [given.path], given.fault)) continue;
+        await t.test(name, async (t) => {
+          await checkCase(t, deployment, given);
+          const hasSecond = mode === 'one server' && expectation(given) === 'rebuild';
+          if (hasSecond) await checkWithoutMajority(t, deployment, given);
+        });
+      }
+    }
+  });
+}

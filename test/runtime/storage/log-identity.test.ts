@@ -1,0 +1,113 @@
+/** The record of a log's synced end, on the simulated disk. */
+import assert from 'node:assert/strict';
+import { crc32 as crc } from 'node:zlib';
+import { test } from 'tap';
+import { stream } from '../../../src/runtime/random/prng.js';
+import type { FsyncPolicy } from '../../../src/runtime/storage/actor-log.js';
+import {
+  decodeLogIdentity,
+  LogIdentityRecorder,
+} from '../../../src/runtime/storage/log-identity.js';
+import { codeOf } from '../../../src/runtime/support/errors.js';
+import { SimulatedDisk } from '../../../src/tools/sim/simulated-disk.js';
+import { SimulatedIdentityFile } from '../../../src/tools/sim/simulated-files.js';
+
+const segmentSizes = { firstBytes: 2048, maxBytes: 2048 };
+const SEEDS = Number(process.env['SEEDS'] ?? 100);
+
+test('synced end: no crash makes a log look corrupt, also when fsync is switched', async (t) => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const random = stream(seed, 'synced end');
+    const options = {
+      name: `seed ${seed}`,
+      random,
+      crc,
+      segmentSizes,
+      fsync: 'always' as FsyncPolicy,
+    };
+    const disk = new SimulatedDisk(options);
+    for (let run = 0; run < 20; run++) {
+      options.fsync = random.pick(['always', 'always', 'never'] as const);
+      disk.faults.writeFailureChance = 0;
+      disk.faults.syncFailureChance = 0;
+      const { syncedEnd } = new LogIdentityRecorder(disk.identityFile, crc);
+      assert(disk.mend() === undefined || syncedEnd === 0, `seed ${seed}: holes before the end`);
+      // A failed call ends the incarnation at a random instant, which may be within recovery.
+      disk.faults.writeFailureChance = 50_000;
+      if (options.fsync === 'always') disk.faults.syncFailureChance = 50_000;
+      let hasFailed = false;
+      try {
+        const { log } = disk.open();
+        for (let step = random.below(12); step >= 0; step--) {
+          log.append(new Uint8Array(random.below(700)).fill(7), 1);
+          log.flush();
+          if (step > 0) log.settle();
+        }
+        if (random.below(4) === 0) log.close();
+      } catch (error) {
+        if (codeOf(error) !== 'STORAGE') throw error;
+        hasFailed = true;
+      }
+      // Only a log with fsync repairs the cache after a failed sync.
+      disk.crash(hasFailed ? 'power' : random.pick(['process', 'power', 'power'] as const));
+      const bytes = disk.identityFile.read();
+      assert(bytes.length === 0 || decodeLogIdentity(bytes, crc), `seed ${seed}: no valid copy`);
+    }
+  }
+  t.pass();
+});
+
+test('synced end: a log that ends at any earlier byte is corrupt, unless fsync was off', async (t) => {
+  const outcomes = (fsync: FsyncPolicy, stop: 'clean' | 'kill') => {
+    // The segment's header is followed by three batches of 40 bytes.
+    const codes = Array.from({ length: 120 }, (_, kept) => {
+      const disk = new SimulatedDisk({
+        name: 'a',
+        random: stream(1, 'a'),
+        crc,
+        segmentSizes,
+        fsync,
+      });
+      const { log } = disk.open();
+      for (const token of [1, 2, 3]) {
+        log.append(Uint8Array.of(token), token);
+        log.sync();
+      }
+      if (stop === 'clean') log.close();
+      disk.crash(stop === 'clean' ? 'power' : 'process');
+      disk
+        .files()
+        .open('00000001.log')
+        .write(512 + kept, new Uint8Array(120));
+      try {
+        disk.open().log.sync();
+        return 'opens';
+      } catch (error) {
+        return codeOf(error);
+      }
+    });
+    return [...new Set(codes)];
+  };
+  for (const stop of ['clean', 'kill'] as const) {
+    t.same(outcomes('always', stop), ['DATA_CORRUPT'], stop);
+    t.same(outcomes('never', stop), ['opens'], stop);
+  }
+});
+
+test('synced end: a record of 0.4.0 is read, and a full disk does not stop its replica', async (t) => {
+  const file = new SimulatedIdentityFile();
+  const logId = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 255);
+  const header = { logId, number: 3, firstSequence: 1, capacityBytes: 1024 };
+  const { replace } = file;
+  const failReplace = (): never => assert.fail('ENOSPC');
+  file.replace(new TextEncoder().encode('01020304050607ff 0000000003\n'));
+  const recorder = new LogIdentityRecorder(file, crc);
+  file.replace = failReplace;
+  recorder.record(header, 5);
+  t.same(decodeLogIdentity(file.read(), crc), { logId, segment: 3, syncedEnd: 0 });
+  file.replace = replace;
+  recorder.record({ ...header, number: 4 }, 6);
+  t.same(decodeLogIdentity(file.read(), crc), { logId, segment: 4, syncedEnd: 6 });
+  file.replace = failReplace;
+  t.throws(() => recorder.record({ ...header, number: 4 }, 0), /ENOSPC/, 'fsync cannot go off');
+});
