@@ -16,7 +16,8 @@ import { stampOf } from '../../services/durable/xstate/shape.js';
 import { connectClient } from './client-command.js';
 import type { ExitCode } from './command.js';
 import type { InstancesInvocation } from './commands/instances.js';
-import { escaped, longDuration, tableOf } from './instances-text.js';
+import { escapeControls } from './control-characters.js';
+import { longDuration, tableOf } from './instances-text.js';
 import type { Output } from './output.js';
 import { plural, tally } from './quantities.js';
 
@@ -102,7 +103,7 @@ function printDeploys(
     tableOf(output, 'machine deploy version status added processes', rows) ?? 'no deploys',
   );
   for (const { machine, id } of rolledBack) {
-    output.print(escaped(`rolled back the deploy ${id} of '${machine}'`));
+    output.print(escapeControls(`rolled back the deploy ${id} of '${machine}'`));
   }
 }
 

@@ -16,7 +16,7 @@ import {
 import { hasValidLock, headerOf, suspensionOf } from '../../services/durable/record/header.js';
 import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
 import { contentsOf, promiseRetriesOf } from '../../services/durable/xstate/record.js';
-import { visibleText } from '../checker/visible-text.js';
+import { escapeControls } from './control-characters.js';
 import type { Output } from './output.js';
 import { formatDuration } from './quantities.js';
 import { renderTable } from './table.js';
@@ -72,7 +72,7 @@ export function printMachines(
   });
   output.report({ machines, waiting: Object.fromEntries(waiting) });
   const rows = machines.map((it) =>
-    Object.values(it).map((cell) => escaped(cell.toLocaleString('en-US'))),
+    Object.values(it).map((cell) => escapeControls(cell.toLocaleString('en-US'))),
   );
   const table = renderTable(MACHINE_COLUMNS, rows, output.colours);
   output.print(rows.length > 0 ? table : 'the store has no instances');
@@ -81,7 +81,9 @@ export function printMachines(
 
 function noteWaiting(output: Output, waiting: ReadonlyMap<string, number>): void {
   for (const [machine, count] of waiting) {
-    output.note(escaped(`instances of '${machine}' that no worker has created yet: ${count}`));
+    output.note(
+      escapeControls(`instances of '${machine}' that no worker has created yet: ${count}`),
+    );
   }
 }
 
@@ -144,7 +146,7 @@ export function printRetries(
 ): void {
   const failures = [...errors].map(([key, error]) => ({ id: idOf(key), error }));
   output.report({ continued, untried, failures });
-  for (const { error } of failures) output.print(escaped(error));
+  for (const { error } of failures) output.print(escapeControls(error));
   output.print(`${continued} continued, ${failures.length} failed, ${untried} not tried`);
 }
 
@@ -152,13 +154,13 @@ export function printDeployReport(output: Output, report: DeployReport): void {
   const { total, upgraded, broken } = report;
   const examples = report.examples.map(({ machine, id, message }) => ({ machine, id, message }));
   output.report({ ...report, examples });
-  for (const { message } of examples) output.print(escaped(message));
+  for (const { message } of examples) output.print(escapeControls(message));
   output.print(`${total} checked: the deploy would upgrade ${upgraded} and break ${broken}`);
 }
 
 export function printDeleted(output: Output, key: string): void {
   output.report({ machine: machineOf(key), id: idOf(key), status: 'deleted' });
-  output.print(escaped(`${key}: deleted`));
+  output.print(escapeControls(`${key}: deleted`));
 }
 
 export function printInstance(
@@ -175,7 +177,7 @@ export function printInstance(
   ]);
   const sections = {
     'Retrying promises': instance.promiseRetries
-      ?.map((it) => escaped(describeRetry(it)))
+      ?.map((it) => escapeControls(describeRetry(it)))
       .join('\n'),
     Context: jsonText(instance.context),
     Output: jsonText(instance.output),
@@ -248,8 +250,8 @@ function decodeInstance(view: View) {
 }
 
 function headingOf({ machine, id, value, status, error }: ReturnType<typeof instanceOf>): string {
-  const heading = escaped(`${machine}/${id}: ${stateText(value)} (${status})`);
-  return error === undefined ? heading : `${heading}\n${escaped(error)}`;
+  const heading = escapeControls(`${machine}/${id}: ${stateText(value)} (${status})`);
+  return error === undefined ? heading : `${heading}\n${escapeControls(error)}`;
 }
 
 /** Converts any stored value to JSON data. */
@@ -266,7 +268,7 @@ function asJson(root: unknown): unknown {
 }
 
 function jsonText(value: unknown): string | undefined {
-  return JSON.stringify(value, null, 2)?.split('\n').map(escaped).join('\n');
+  return JSON.stringify(value, null, 2)?.split('\n').map(escapeControls).join('\n');
 }
 
 function dueText(remainingMs: number): string {
@@ -292,12 +294,7 @@ export function tableOf(
   const columns = Object.fromEntries(titles.split(' ').map((it) => [it, 'left' as const]));
   return renderTable(
     columns,
-    rows.map((row) => row.map(escaped)),
+    rows.map((row) => row.map(escapeControls)),
     output.colours,
   );
-}
-
-/** Ids, events and errors come from users, and must not control the terminal. */
-export function escaped(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, visibleText);
 }

@@ -1,11 +1,13 @@
 /**
  * The output of a command. Results go to standard output, as text or, with `--json`, as exactly one
- * JSON document. Logs, progress and errors go to standard error.
+ * JSON document. Logs, progress and errors go to standard error. Control characters in messages are
+ * escaped here, so callers pass plain text without colours.
  */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { type Colours, coloursFor } from './colours.js';
+import { escapeMessage } from './control-characters.js';
 import { describeFailure, stackOf } from './failures.js';
 import { isOpenAs } from './named-files.js';
 import { Progress } from './progress.js';
@@ -141,7 +143,7 @@ export class Output {
   /** Logs a line to standard error, unless `--quiet` is set. */
   note(text: string): void {
     if (this.#redirection) this.#redirection.message('info', text);
-    else if (!this.settings.quiet) this.log(text);
+    else if (!this.settings.quiet) this.log(escapeMessage(text));
   }
 
   /** Reports the first signal, which starts a clean shutdown. */
@@ -156,12 +158,12 @@ export class Output {
   /** Logs a line to standard error if `--verbose` is set. */
   detail(text: string): void {
     if (this.#redirection) this.#redirection.message('debug', text);
-    else if (this.settings.verbose) this.log(this.#errorColours.dim(text));
+    else if (this.settings.verbose) this.log(this.#errorColours.dim(escapeMessage(text)));
   }
 
   warn(text: string): void {
     if (this.#redirection) this.#redirection.message('warn', text);
-    else this.log(`${this.#errorColours.yellow('warning:')} ${text}`);
+    else this.log(`${this.#errorColours.yellow('warning:')} ${escapeMessage(text)}`);
   }
 
   /** Whether the command is a server, whose output is only a log. */
@@ -173,7 +175,7 @@ export class Output {
     this.#redirection = redirection;
   }
 
-  /** Writes a formatted line to standard error, whatever the settings. */
+  /** Writes a formatted and escaped line to standard error, whatever the settings. */
   log(line: string): void {
     const { stdout, stderr } = this.#streams;
     this.#send(this.#reserved.has(stderr) && !this.settings.json ? stdout : stderr, `${line}\n`);
@@ -185,8 +187,8 @@ export class Output {
     this.#reserved.delete(this.#streams.stderr);
     const failure = describeFailure(error);
     if (this.#redirection?.failure(error) !== true) {
-      this.log(`${this.#errorColours.red('error:')} ${failure.message}`);
-      if (this.settings.verbose) this.log(this.#errorColours.dim(stackOf(error)));
+      this.log(`${this.#errorColours.red('error:')} ${escapeMessage(failure.message)}`);
+      if (this.settings.verbose) this.log(this.#errorColours.dim(escapeMessage(stackOf(error))));
     }
     this.report({ error: failure });
   }

@@ -14,6 +14,7 @@ import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
 import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
+import { escapeMessage } from './control-characters.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
@@ -58,9 +59,8 @@ async function copierOf(path: string, loaded: UserModule): Promise<() => UserMod
     if (!(error instanceof SyntaxError)) throw error;
     // Warn only in the process that inspects the module, and not again on each thread.
     if (isMainThread) {
-      process.stderr.write(
-        `warning: the replicas share the module variables of ${path}: ${error.message}\n`,
-      );
+      const message = `the replicas share the module variables of ${path}: ${error.message}`;
+      process.stderr.write(`warning: ${escapeMessage(message)}\n`);
     }
     return () => loaded;
   }
