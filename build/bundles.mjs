@@ -1,7 +1,8 @@
 /**
- * Builds the bundles: one for a server's main thread, one for each built-in actor that has its own
- * thread, one for shared threads, and one for the live visualizer. `bundle.ts` explains when they
- * are used. `npm run build` runs this script after the compiler.
+ * Builds the bundles: for the main thread of a server and of a MapReduce job, for each built-in
+ * actor that has its own thread, for shared threads, for the attempts of built-in MapReduce apps,
+ * and for the live visualizer. `bundle.ts` explains when they are used. `npm run build` runs this
+ * script after the compiler.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
@@ -15,6 +16,8 @@ const OUT = join(DIST, 'bundles');
 const ACTORS = [
   'services/durable/durable-replica',
   'services/kv/kv-replica',
+  'services/mapreduce/job/coordinator',
+  'services/mapreduce/job/mr-worker',
   'services/raft/plain-node',
   'services/redis/port-thread',
   'store/replicas/thread/controller-replica',
@@ -100,9 +103,15 @@ const shared = `
 const bundles = await Promise.all([
   ...actors,
   make('shared', shared),
-  make('serve', "export * from './tools/cli/run.js';", [
-    externalLazyImports(/(serve-run|mapreduce-task)\.js$/),
+  make('serve', "export * from './tools/cli/run.js';", [externalLazyImports(/serve-run\.js$/)]),
+  make('mapreduce', "export * from './tools/cli/run.js';", [
+    externalLazyImports(/mapreduce-(filter|job|task)\.js$/),
   ]),
+  make(
+    'mapreduce-attempt',
+    "export { default } from './services/mapreduce/attempt/attempt-worker.js';",
+    [externalLazyImports(/^$/)],
+  ),
   make('live', "import './tools/live/live-entry.cjs';"),
 ]);
 

@@ -119,12 +119,15 @@ export function decodeNextTask(bytes: Uint8Array): NextTask {
 function fromReport(report: Report): Encodable {
   if (report.type === 'failed') return ['failed', report.attempt, plain(report.failure)];
   const { attempt, files, counters } = report;
-  const skipped = counters.skipped === undefined ? [] : [plain(counters.skipped)];
-  return ['finished', attempt, files.map(FILE.pack), COUNTERS.pack(counters), ...skipped];
+  const { skipped, warning } = counters;
+  // The optional fields come last, and are left out if neither is present.
+  const optional =
+    (skipped ?? warning) === undefined ? [] : [skipped ? plain(skipped) : null, warning ?? null];
+  return ['finished', attempt, files.map(FILE.pack), COUNTERS.pack(counters), ...optional];
 }
 
 function toReport(value: unknown): Report {
-  const [type, attempt, third, numbers, skipped] = array(value, 3);
+  const [type, attempt, third, numbers, skipped = null, warning = null] = array(value, 3);
   if (type === 'failed') {
     return { type, attempt: text(attempt), failure: object<AttemptFailure>(third) };
   }
@@ -132,7 +135,8 @@ function toReport(value: unknown): Report {
   const files = array(third, 0).map(FILE.read);
   const counters = {
     ...COUNTERS.read(numbers),
-    ...(skipped !== undefined && { skipped: object<SkippedRecords>(skipped) }),
+    ...(skipped !== null && { skipped: object<SkippedRecords>(skipped) }),
+    ...(warning !== null && { warning: text(warning) }),
   };
   return { type, attempt: text(attempt), files, counters };
 }

@@ -185,6 +185,11 @@ export function totalSkipped(
   };
 }
 
+/** Returns the first warning of the winning attempts. The others would differ only in their keys. */
+export function warningsOf(winners: readonly Counters[]): readonly string[] {
+  return winners.flatMap(({ warning }) => warning ?? []).slice(0, 1);
+}
+
 interface AttemptBase {
   readonly id: AttemptId;
   /** 1 for the first attempt at the task. */
@@ -238,9 +243,11 @@ export interface Counters {
   readonly cpuMicros: number;
   /** The records that the attempt skipped because `map` threw. Absent if there are none. */
   readonly skipped?: SkippedRecords;
+  /** The first sign that the attempt's output may not be what the app intended, if any. */
+  readonly warning?: string;
 }
 
-export type CounterName = Exclude<keyof Counters, 'skipped'>;
+export type CounterName = Exclude<keyof Counters, 'skipped' | 'warning'>;
 
 /** Why an attempt failed. */
 export type FailureKind =

@@ -1,7 +1,13 @@
 /** Builds the status for the client: the job's progress, its results and its final report. */
 import type { Reduced } from '../reducer.js';
 import type { JobEffect } from './effects.js';
-import { type CounterName, type Counters, type ResultFile, totalSkipped } from './job-spec.js';
+import {
+  type CounterName,
+  type Counters,
+  type ResultFile,
+  totalSkipped,
+  warningsOf,
+} from './job-spec.js';
 import { type JobContext, type JobEvent, phaseOf } from './job-state.js';
 import type { JobReport, JobStatusResult, PhaseReport, TaskCounts } from './messages.js';
 import type { TaskState } from './task.js';
@@ -55,6 +61,7 @@ function resultsOf(context: JobContext): readonly ResultFile[] {
 export function reportOf(context: JobContext): JobReport {
   const { map, reduce, commit } = context.wallMicros;
   const skipped = totalSkipped(context.skipped, countersOf(context.maps));
+  const warnings = warningsOf(countersOf(context.maps));
   return {
     map: phaseReport(context.maps, map),
     reduce: phaseReport(context.reduces, reduce),
@@ -62,6 +69,7 @@ export function reportOf(context: JobContext): JobReport {
     tally: context.tally,
     skipped: skipped.examples,
     skippedCount: skipped.count,
+    ...(warnings.length > 0 && { warnings }),
   };
 }
 

@@ -170,6 +170,8 @@ export interface JobReport {
   readonly skipped: readonly SkippedRecord[];
   /** The number of skipped records, of which `skipped` may list only some. */
   readonly skippedCount: number;
+  /** Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 /** Why a job failed permanently. */

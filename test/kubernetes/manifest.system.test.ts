@@ -88,7 +88,12 @@ test('mapreduce --on kubernetes: a map pod has memory for a file that is not spl
 
 test('mapreduce --submit: reattaching without kubectl leaves the running job', async (t) => {
   const cwd = workshop(t, BOOKS);
-  const options = { app: 'wc', inputs: [join(cwd, 'in')], out: join(cwd, 'out'), on: 'kubernetes' };
+  const options = {
+    app: 'wc',
+    inputs: [join(cwd, 'in')],
+    out: join(cwd, 'out'),
+    on: 'kubernetes' as const,
+  };
   const job = await planElsewhere(options, true);
   job.arrays = { map: 'shop/test', reduce: 'shop/test' };
   const { PATH } = process.env;

@@ -5,7 +5,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { BOOKS, outputOf } from '../tools/cli/workshop.js';
+import {
+  BOOKS,
+  FREQUENT_ENV,
+  FREQUENT_OUTPUT,
+  FREQUENT_WORDS,
+  outputOf,
+} from '../tools/cli/workshop.js';
 import { until } from '../until.js';
 import { type RunningScript, skip, TestCluster } from './cluster/cluster.js';
 import { buildNodeImage, imageFolder } from './cluster/image.js';
@@ -36,6 +42,21 @@ const CLAIM = JSON.stringify({
   spec: { accessModes: ['ReadWriteMany'], resources: { requests: { storage: '1Gi' } } },
 });
 
+/** With these preferences, `kubectl delete` asks first, and leaves the pods of a Job running. */
+const KUBERC = JSON.stringify({
+  apiVersion: 'kubectl.config.k8s.io/v1beta1',
+  kind: 'Preference',
+  defaults: [
+    {
+      command: 'delete',
+      options: [
+        { name: 'interactive', default: 'true' },
+        { name: 'cascade', default: 'orphan' },
+      ],
+    },
+  ],
+});
+
 const CREATE_USER = `kubectl create serviceaccount user
   kubectl create role jobs --verb create,list,get,patch,delete --resource jobs
   kubectl create role pods --verb get,list --resource pods,pods/log,events
@@ -43,6 +64,7 @@ const CREATE_USER = `kubectl create serviceaccount user
   done
   mkdir home; kubectl config view --flatten > home/kubeconfig
   kubectl --kubeconfig home/kubeconfig config set users.admin.token "$(kubectl create token user)"
+  mkdir home/.kube; echo '${KUBERC}' > home/.kube/kuberc
   chown -R ${USER} home`;
 
 let cluster: TestCluster;
@@ -67,7 +89,7 @@ function createJob(name: string, marker?: 'hold' | 'fail') {
     cd ${path()}; chgrp ${TEAM} .; chmod 770 .
     exec setpriv --reuid ${USER} --regid ${USER} --groups ${TEAM} \\
       node ../conclave/dist/src/cli/main.js mapreduce ./app.mjs in --reduces 2 \\
-      --split-size 1 --max-attempts 1 --task-timeout 600000 --on kubernetes \\
+      --max-attempts 1 --task-timeout 600000 --on kubernetes \\
       --on-option claim=shared --on-option mount=${volume}`;
   return {
     path,
@@ -113,6 +135,53 @@ test('--submit reports a failed task, and --resume keeps the maps', { skip }, as
   t.match(await job.start('--submit --resume').ended, { code: 0 });
   t.equal(job.mapped(), '');
   job.checkOutput(t);
+});
+
+test('pods get the time zone and --env, and reduce can drop keys', { skip }, async (t) => {
+  const job = createJob('environment');
+  writeFileSync(job.path('app.mjs'), FREQUENT_WORDS);
+  const variables = `export TZ=${FREQUENT_ENV.TZ} MIN_COUNT=${FREQUENT_ENV.MIN_COUNT}`;
+  const ended = await cluster.spawn(`${variables}\n${job.script} --submit --env MIN_COUNT`).ended;
+  t.match(ended, { code: 0, stderr: /pods get your time zone and MIN_COUNT, but not the rest/ });
+  t.same(outputOf(job.path('mr-out')), FREQUENT_OUTPUT);
+});
+
+test('--submit reports a failed task next to a running sidecar', { skip }, async (t) => {
+  const job = createJob('sidecar', 'hold');
+  writeFileSync(job.path('fail'), '');
+  const command = job.start('--submit');
+  const name = (await job.heldPod('.metadata.labels.job-name')).replace(/map$/, 'reduce');
+  // Add the sidecar to the suspended reduce Job, in place of an admission webhook.
+  const { apiVersion, kind, spec } = JSON.parse(
+    await cluster.run(`kubectl get job ${name} -o json`),
+  );
+  spec.template.spec.containers.push({ ...spec.template.spec.containers[0], name: 'istio-proxy' });
+  spec.template.metadata = {};
+  spec.selector = undefined;
+  const manifest = JSON.stringify({ apiVersion, kind, metadata: { name }, spec });
+  await cluster.run(`kubectl replace --force --filename - <<< '${manifest}'`);
+  rmSync(job.path('hold'));
+  t.match(await command.ended, { code: 1, stderr: /error: node node-.*the database is down/ });
+  await checkNoJobs(t);
+});
+
+test('--submit ends when access is denied, and reattaches later', { skip }, async (t) => {
+  const job = createJob('denied', 'hold');
+  const command = job.start('--submit');
+  await job.heldPod();
+  await cluster.run('kubectl delete rolebinding jobs');
+  t.match(await command.ended, {
+    code: 1,
+    stderr: /error: .*cannot list resource "jobs".*reattach/,
+  });
+  await cluster.run(`kubectl create rolebinding jobs --role jobs --serviceaccount shop:user
+    cp home/kubeconfig valid; sed -i 's/token: .*/token: expired/' home/kubeconfig`);
+  t.match(await job.start('--submit').ended, { code: 1, stderr: /error: .*logged in.*reattach/ });
+  await cluster.run('cp valid home/kubeconfig');
+  rmSync(job.path('hold'));
+  t.match(await job.start('--submit').ended, { code: 0, stderr: /reattaching/ });
+  job.checkOutput(t);
+  await checkNoJobs(t);
 });
 
 test('--submit names the option for a pod that runs out of memory', { skip }, async (t) => {

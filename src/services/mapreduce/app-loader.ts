@@ -15,21 +15,19 @@ import {
   moduleUrl,
   type UserModule,
 } from '../../runtime/support/user-module.js';
-import type { App } from './app.js';
+import { type App, BUILTIN_APPS } from './app.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
 import * as sort from './apps/sort.js';
 import * as wc from './apps/wc.js';
 import { AppError, WrongExportsError } from './attempt-errors.js';
 
-const BUILTIN_APPS = ['wc', 'indexer', 'grep', 'sort'] as const;
-
 /**
  * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
  * none of these, or if `grep` has no valid pattern.
  */
 export function findApp(app: string | URL, options: AppOptions): AppReference {
-  if (typeof app === 'string' && (BUILTIN_APPS as readonly string[]).includes(app)) {
+  if (typeof app === 'string' && BUILTIN_APPS.includes(app)) {
     if (app === 'grep') requirePattern(options);
     return { type: 'builtin', name: app };
   }
@@ -89,7 +87,8 @@ function builtinApp(name: string, options: AppOptions): App {
       return { ...defaults, ...wc };
     case 'indexer': {
       const shared = new Set(String(options['sharedNames'] ?? '').split('/'));
-      return { ...defaults, map: indexer.makeMap(shared), reduce: indexer.reduce };
+      const { mapBytes, nameOf, reduce } = indexer;
+      return { ...defaults, mapBytes, valueOfFile: (file) => nameOf(file, shared), reduce };
     }
     case 'grep':
       return { ...defaults, granularity: 'chunks', ...makeGrep(requirePattern(options)) };

@@ -5,7 +5,8 @@
 
 /**
  * Emits one key and value. Both are stored as strings, so after `emit(word, 1)`, `reduce` receives
- * `'1'`. Any type other than a string or a number fails the attempt.
+ * `'1'`. Any type other than a string or a number fails the attempt. With `combine = 'sum'`, a
+ * value that `Number` converts to an integer, such as `null`, is counted with a warning.
  *
  * @example
  * export function map(file: string, contents: string, emit: Emit): void {
@@ -79,23 +80,44 @@ export type MapBytesFunction = (
 ) => Nothing | Promise<Nothing>;
 
 /**
+ * The output of `reduce` for one key. A string or a number writes one line, `null` writes no line,
+ * and an array or a generator writes one line for each item.
+ *
+ * @example
+ * export const reduce: ReduceFunction<ReduceResult> = (key, values) =>
+ *   values.length > 1 ? values : null;
+ */
+export type ReduceResult =
+  | string
+  | number
+  | null
+  | Iterable<string | number>
+  | AsyncIterable<string | number>;
+
+/**
  * An app's `reduce`, which returns the output value for a key. `values` are strings even if `map`
  * emitted numbers. They are ordered by input file and position, and must all fit into memory.
+ * Use `ReduceFunction<ReduceResult>` to write no line or several lines for a key.
  *
  * @example
  * export const reduce: ReduceFunction = (key, values) =>
  *   String(values.reduce((sum, value) => sum + Number(value), 0));
  */
-export type ReduceFunction = (key: string, values: readonly string[]) => string | Promise<string>;
+export type ReduceFunction<Result extends ReduceResult = string> = (
+  key: string,
+  values: readonly string[],
+) => Result | Promise<Result>;
 
 /**
  * An app's combiner, which shrinks the output of each map task. It is either a function like
- * `reduce`, or `'sum'`, which adds up integer values and is much faster.
+ * `reduce` that returns one value, or `'sum'`, which adds up integer values and is much faster.
  *
  * @example
  * export const combine: Combine = 'sum';
  */
 export type Combine = 'sum' | ReduceFunction;
+
+export const BUILTIN_APPS: readonly string[] = ['wc', 'indexer', 'grep', 'sort'];
 
 export interface App {
   readonly name: string;
@@ -103,7 +125,12 @@ export interface App {
   readonly map?: MapFunction;
   /** Works on bytes instead of text: much faster when keys are parts of the input. */
   readonly mapBytes?: MapBytesFunction;
-  readonly reduce: ReduceFunction;
+  /**
+   * For built-in apps: the value of every key that `mapBytes` emits for a file, instead of a count.
+   * The engine drops most repetitions of a key within the file.
+   */
+  readonly valueOfFile?: (file: string) => string;
+  readonly reduce: ReduceFunction<ReduceResult>;
   /** Shrinks a map's output before it is written. It may run any number of times, or never. */
   readonly combine?: Combine;
   /** Replaces the hash of the key. Returns a partition from 0 to `partitions` - 1. */
@@ -124,6 +151,7 @@ export interface App {
 
 /** Returns how the job stores values between map and reduce: as text, or as integer counts. */
 export function valueKind(app: App, isCombining: boolean): 'text' | 'counts' {
+  if (app.valueOfFile !== undefined) return 'text';
   if (app.combine === 'sum' && isCombining) return 'counts';
   return app.mapBytes !== undefined && (app.combine === undefined || !isCombining)
     ? 'counts'

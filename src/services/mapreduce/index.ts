@@ -14,6 +14,7 @@ export type {
   MapFunction,
   Pairs,
   ReduceFunction,
+  ReduceResult,
 } from './app.js';
 export { mapReduce } from './job/job.js';
 export type {

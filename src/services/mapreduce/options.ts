@@ -209,5 +209,9 @@ export interface MapReduceReport {
   readonly skippedRecords: readonly SkippedRecord[];
   /** The total number of skipped records. */
   readonly skippedRecordsCount: number;
+  /** Signs that the output may be wrong, such as a `null` that `combine = 'sum'` counted as 0. */
+  readonly warnings?: readonly string[];
+  /** Changes to the module that may make the job faster, such as a combiner. */
+  readonly hints?: readonly string[];
   readonly wallSeconds: number;
 }

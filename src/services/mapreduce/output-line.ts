@@ -3,13 +3,16 @@ import { BadOutputError } from './attempt-errors.js';
 
 const QUOTED_UNITS_MAX = 120;
 
-/** Converts a string or number to a string. Otherwise throws an error that starts with `what`. */
-export function asText(value: unknown, what: string): string {
+/** Converts a string or number to a string. Other types are not valid as keys or values. */
+export function textOrUndefined(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
-  if (typeof value === 'number') return String(value);
-  const type =
-    value === null ? 'null' : Array.isArray(value) ? 'an array' : `of type ${typeof value}`;
-  throw new TypeError(`${what} that is ${type}; keys and values are strings or numbers`);
+  return typeof value === 'number' ? `${value}` : undefined;
+}
+
+/** Completes the phrase "a value that is …". */
+export function describeType(value: unknown): string {
+  if (value === null) return 'null';
+  return Array.isArray(value) ? 'an array' : `of type ${typeof value}`;
 }
 
 /** Rejects a lone surrogate. UTF-8 would store it as U+FFFD, which can merge different keys. */

@@ -45,9 +45,18 @@ export async function runSequentially(
   for (const { key } of keys) {
     const values = groups.get(key) as string[];
     if (app.keysOnly === true) for (const _ of values) lines.push(key);
-    else lines.push(`${key} ${String(await app.reduce(key, values))}`);
+    else {
+      const result = await app.reduce(key, values);
+      if (typeof result !== 'object') lines.push(lineOf(key, result));
+      else for await (const item of (result ?? []) as unknown[]) lines.push(lineOf(key, item));
+    }
   }
   return lines;
+}
+
+function lineOf(key: string, value: unknown): string {
+  if (typeof value === 'string' || typeof value === 'number') return `${key} ${value}`;
+  throw new TypeError(`reduce returned ${String(value)} for the key ${JSON.stringify(key)}`);
 }
 
 async function mapOne(

@@ -1,21 +1,28 @@
 /**
- * Loads the CLI. `serve` and `mapreduce --task` load it from a single bundle (see
- * platform/bundle.ts).
+ * Loads the CLI. `serve`, `mapreduce --task` and the jobs of built-in apps load it from a single
+ * bundle (see platform/bundle.ts).
  */
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../../runtime/platform/bundle.js';
+import { BUILTIN_APPS } from '../../services/mapreduce/app.js';
 
 type Run = typeof import('./run.js');
 
 /** Runs the command line `words` (without the program name) and exits the process. */
 export async function enter(words: readonly string[]): Promise<never> {
-  const command = words.find((word) => !word.startsWith('-'));
-  const isBundled = command === 'serve' || (command === 'mapreduce' && words.includes('--task'));
-  const file = isBundled ? bundle('serve') : undefined;
+  const file = bundleFor(words);
   const { runToExit } =
     file === undefined ? await import('./run.js') : (load(fileURLToPath(file)) as Run);
   return await runToExit(words);
+}
+
+function bundleFor(words: readonly string[]): string | undefined {
+  const at = words.findIndex((word) => !word.startsWith('-'));
+  const [command, app = ''] = words.slice(at);
+  if (command === 'serve') return bundle('serve');
+  const loadsNoModule = words.includes('--task') || BUILTIN_APPS.includes(app);
+  return command === 'mapreduce' && loadsNoModule ? bundle('mapreduce') : undefined;
 }
 
 const load = createRequire(import.meta.url);

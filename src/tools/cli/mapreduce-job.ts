@@ -2,14 +2,19 @@
 import { relative } from 'node:path';
 import type { TaskKind } from '../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
+import { BUILTIN_APPS } from '../../services/mapreduce/app.js';
 import {
   manifestOf,
   podOptionsOf,
   startReducesCommand,
 } from '../../services/mapreduce/external/kubernetes.js';
 import { runOnKubernetes } from '../../services/mapreduce/external/kubernetes-job.js';
-import { planElsewhere } from '../../services/mapreduce/external/plan-elsewhere.js';
+import {
+  type PlanOptions,
+  planElsewhere,
+} from '../../services/mapreduce/external/plan-elsewhere.js';
 import { runOnSlurm } from '../../services/mapreduce/external/slurm-job.js';
+import { readVariables } from '../../services/mapreduce/external/task-environment.js';
 import { mapReduce } from '../../services/mapreduce/job/job.js';
 import type {
   MapReduceOptions,
@@ -18,6 +23,7 @@ import type {
 } from '../../services/mapreduce/options.js';
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
+import { escapeControls } from './control-characters.js';
 import { warnOfSkipped } from './mapreduce-skipped.js';
 import type { Output } from './output.js';
 import { formatBytes, formatCount, formatDuration, plural } from './quantities.js';
@@ -25,7 +31,7 @@ import { type Columns, renderTable } from './table.js';
 
 export async function runMapReduce(invocation: MapReduceInvocation): Promise<ExitCode> {
   const { operands, output, signal } = invocation;
-  const { on, onOptions, submit, resume, task: _task, number, job, ...values } = invocation.values;
+  const { on, onOptions, submit, resume, env, task: _, number, job, ...values } = invocation.values;
   if (number !== undefined || job !== undefined) {
     throw new ConclaveError('USAGE', '--number and --job need --task map or --task reduce');
   }
@@ -43,9 +49,18 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
     if (level === 'warn') output.note(message);
     else output.detail(message);
   };
+  const variables = readVariables(env, (message) => output.warn(message));
+  if (variables !== undefined && BUILTIN_APPS.includes(app)) {
+    output.note(`${app} ignores the variables of --env, which are for modules`);
+  }
+  if (on === 'elsewhere' && values.workers !== undefined) {
+    output.note('--workers is ignored, because your scheduler starts the tasks');
+  }
   const plan = { ...values, app, inputs, signal, onEvent };
-  if (on === 'elsewhere') return await planOnly(plan, output);
-  if (on === 'kubernetes' && !submit) return await printManifest(plan, onOptions, output);
+  if (on === 'elsewhere') return await planOnly({ ...plan, variables }, output);
+  if (on === 'kubernetes' && !submit) {
+    return await printManifest({ ...plan, variables, on }, onOptions, output);
+  }
   const progress = output.progress();
   const options: MapReduceOptions = {
     ...plan,
@@ -60,16 +75,17 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
   const runOnCluster = on === 'slurm' ? runOnSlurm : runOnKubernetes;
   const report = await (on === 'threads'
     ? mapReduce(options)
-    : runOnCluster({ ...options, onOptions, resume, signal }));
+    : runOnCluster({ ...options, variables, onOptions, resume, signal }));
   progress.stop();
   output.report(report);
   const { skippedRecordsCount: count, skippedRecords: examples } = report;
   warnOfSkipped(output, 'the job', { count, examples });
+  for (const warning of report.warnings ?? []) output.warn(warning);
   output.narrate(summaryOf(report, output));
   return 0;
 }
 
-async function planOnly(options: MapReduceOptions, output: Output): Promise<ExitCode> {
+async function planOnly(options: PlanOptions, output: Output): Promise<ExitCode> {
   const job = await planElsewhere(options, false);
   const [maps, reduces] = [job.countOf('map'), job.countOf('reduce')];
   const { jobId } = job.plan.spec;
@@ -86,7 +102,7 @@ async function planOnly(options: MapReduceOptions, output: Output): Promise<Exit
 }
 
 async function printManifest(
-  options: MapReduceOptions,
+  options: PlanOptions,
   words: readonly string[],
   output: Output,
 ): Promise<ExitCode> {
@@ -121,11 +137,16 @@ function summaryOf(report: MapReduceReport, output: Output): string {
     `${report.app}: ${plural(inputs, 'file')}, ${formatBytes(map.bytesIn)}, ` +
     `${plural(workers, 'worker')}, ${formatDuration(report.wallSeconds * 1000)}`;
   const skipped = report.skippedRecordsCount;
+  // A glob lists mr-out-10 before mr-out-2.
+  const names = files.length > 10 ? `mr-out-{0..${files.length - 1}}` : 'mr-out-*';
   const tail =
-    `${plural(reduce.pairsOut, 'line')} in ${plural(files.length, 'file')}: ${where}/mr-out-*` +
+    `${plural(reduce.pairsOut, 'line')} in ${plural(files.length, 'file')}: ${where}/${names}` +
     (skipped === 0 ? '' : `; ${plural(skipped, 'record')} skipped`);
   const table = renderTable(COLUMNS, [row('map', map), row('reduce', reduce)], output.colours);
-  return `${output.colours.bold(head)}\n${table}\n${tail}`;
+  const hints = (report.hints ?? []).map((hint) => `hint: ${hint}`);
+  return [output.colours.bold(escapeControls(head)), table, ...hints, escapeControls(tail)].join(
+    '\n',
+  );
 }
 
 function row(name: string, phase: PhaseReport): string[] {

@@ -5,19 +5,23 @@ import { totalSkipped } from '../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { PlannedJob } from '../../services/mapreduce/external/planned-job.js';
 import { hostOf, runPlannedTask } from '../../services/mapreduce/external/planned-task.js';
+import { applyEnvironment } from '../../services/mapreduce/external/task-environment.js';
 import {
   VISIBILITY_TIMEOUT_MS,
   waitUntilVisible,
 } from '../../services/mapreduce/external/visibility-wait.js';
 import { outputName } from '../../services/mapreduce/output-directory.js';
 import type { ExitCode } from './command.js';
-import type { MapReduceInvocation } from './commands/mapreduce.js';
+import { MAPREDUCE_OPTIONS, type MapReduceInvocation } from './commands/mapreduce.js';
 import { describeFailure } from './failures.js';
 import { warnOfSkipped } from './mapreduce-skipped.js';
+import { longFlag } from './options.js';
 import { formatBytes, formatDuration } from './quantities.js';
 
 /** The variables in which Slurm, Kubernetes and AWS Batch pass the index of an array task. */
 const NUMBERS = ['SLURM_ARRAY_TASK_ID', 'JOB_COMPLETION_INDEX', 'AWS_BATCH_JOB_ARRAY_INDEX'];
+/** The plan determines all other options. */
+const TASK_OPTIONS = ['task', 'number', 'job', 'out'];
 
 /**
  * Runs the task. Errors include this machine's name, because the user reads the logs of many
@@ -43,6 +47,7 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
     const message = '--task runs the job that is planned in --out, and takes no app or input';
     throw new ConclaveError('USAGE', `${message}: ${operands[0]}`);
   }
+  noteIgnoredOptions(invocation);
   const index = values.number ?? numberOfArray();
   const name = `${kind} task ${index}`;
   const nothing = (why: string): ExitCode => {
@@ -52,6 +57,7 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   };
   const job = await plannedJob(invocation);
   if (job === undefined) return nothing(`the job has finished in ${values.out}`);
+  applyEnvironment(job.plan);
   const result = await runPlannedTask(job, {
     kind,
     index,
@@ -74,10 +80,20 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   const skipped = totalSkipped(result.skipped, [result.counters]);
   output.report({ task: kind, number: index, result: { ...result, skipped: skipped.examples } });
   warnOfSkipped(output, name, skipped);
+  if (result.counters.warning !== undefined) output.warn(result.counters.warning);
   const { bytesIn, bytesOut, cpuMicros } = result.counters;
   const sizes = `${formatBytes(bytesIn)} read, ${formatBytes(bytesOut)} written`;
   output.narrate(`${name}: ${sizes}, ${formatDuration(cpuMicros / 1000)} of CPU time`);
   return 0;
+}
+
+function noteIgnoredOptions({ given, output }: MapReduceInvocation): void {
+  for (const [name, { flags }] of Object.entries(MAPREDUCE_OPTIONS)) {
+    if (!given.has(name) || TASK_OPTIONS.includes(name)) continue;
+    output.note(
+      `${longFlag(flags.join(' '))} is ignored, because a task uses the options of its plan`,
+    );
+  }
 }
 
 function numberOfArray(): number {

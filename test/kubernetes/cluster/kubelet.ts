@@ -113,11 +113,14 @@ export class Kubelet {
       state = { terminated: { ...terminated, reason } };
     }
     const [{ name, image }] = spec.containers;
+    // Further containers are sidecars. They run no program, and end only with the pod's deletion.
+    const sidecars = deletionTimestamp === undefined ? spec.containers.slice(1) : [];
+    const others = sidecars.map((it) => ({ name: it.name, image, ready, state: { running: {} } }));
     const status = {
-      phase,
+      phase: sidecars.length > 0 ? 'Running' : phase,
       podIP: container?.address,
       conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
-      containerStatuses: [{ name, image, ready, state }],
+      containerStatuses: [...others, { name, image, ready, state }],
     };
     const path = `/api/v1/namespaces/${namespace}/pods/${metadata.name}`;
     if (this.#reportedStatus.get(uid) !== JSON.stringify(status)) {

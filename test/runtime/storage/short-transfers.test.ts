@@ -13,6 +13,7 @@ import { takeFingerprint } from '../../../src/services/mapreduce/input/input-fin
 import { textsOf } from '../../../src/services/mapreduce/input/input-texts.js';
 import { sampleBounds } from '../../../src/services/mapreduce/input/sample.js';
 import { readWhole } from '../../../src/services/mapreduce/input/split-reader.js';
+import { ByteBlock, textOf } from '../../../src/services/mapreduce/sort/byte-block.js';
 import { SectionReader } from '../../../src/services/mapreduce/sort/run-reader.js';
 import { RunWriter } from '../../../src/services/mapreduce/sort/run-writer.js';
 import { BackupEncoder, verifyFile } from '../../../src/store/backup/backup-file.js';
@@ -36,12 +37,15 @@ function fileWith(t: Test, bytes: Uint8Array, name = 'file') {
 
 test('short transfers: a sorted run is written and read whole', async (t) => {
   const writer = new RunWriter(fileWith(t, Buffer.of()).path);
-  for (const key of LINES.map((it) => Buffer.from(it))) writer.write(key, 0, key.length, key, 0, 1);
+  for (const line of LINES) {
+    const block = new ByteBlock(Buffer.from(line));
+    writer.write({ block, keyStart: 0, keyEnd: line.length, sharedBytes: 0 }, block, 0, 1);
+  }
   const file = writer.endSection(0);
   writer.commit();
   const reader = new SectionReader({ file, writer: 'm0.1', bufferBytes: 10_000 });
   const keys: string[] = [];
-  while (reader.next()) keys.push(reader.bytes.toString('utf8', reader.keyStart, reader.keyEnd));
+  while (reader.next()) keys.push(textOf(reader.block, reader.keyStart, reader.keyEnd));
   t.ok(keys.join() === LINES.join());
 });
 

@@ -1,7 +1,7 @@
 /** Compares the optimized byte loops of counting jobs with simple implementations. */
 import { t as file, test } from 'tap';
 import { countLineFeeds } from '../../../src/services/mapreduce/input/split-reader.js';
-import { forEachWord, WORD } from '../../../src/services/mapreduce/input/words.js';
+import { forEachWord } from '../../../src/services/mapreduce/input/words.js';
 import { ByteTable } from '../../../src/services/mapreduce/sort/byte-table.js';
 
 file.setTimeout(0);
@@ -139,7 +139,6 @@ test("words: splitting matches each language's idea of a word", (t) => {
     const found: string[] = [];
     forEachWord(bytes, (start, end) => found.push(bytes.toString('utf8', start, end)));
     t.same(found, words);
-    t.same(text.match(WORD), words);
   }
   t.end();
 });

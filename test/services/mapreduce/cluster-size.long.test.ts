@@ -14,7 +14,7 @@ import { plan } from './shared-folder.js';
 
 file.setTimeout(0);
 
-/** The memory that docs/guides/mapreduce.md recommends: the buffers plus 200 MiB. */
+/** The memory that docs/reference/mapreduce.md recommends: the buffers plus 200 MiB. */
 const allowedMB = (buffersMiB: number) => ((buffersMiB + 200) * 2 ** 20) / 1e6;
 
 /** In one thread, where a process for each would take a quarter of an hour. */

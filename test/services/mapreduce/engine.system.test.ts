@@ -281,10 +281,12 @@ test('engine: equals a sequential run for any input, split, memory and form of a
 
 test('indexer: a line of millions of words needs little more memory than the line', (t) => {
   const app = new URL('../../../src/services/mapreduce/apps/indexer.js', import.meta.url).href;
-  const source = `import { map } from ${JSON.stringify(app)};
-    map('f', 'a b '.repeat(4e6), (word) => process.stdout.write(word));`;
+  const source = `import { mapBytes } from ${JSON.stringify(app)};
+    let words = 0;
+    mapBytes('f', Buffer.alloc(16e6, 'a b '), () => words++);
+    process.stdout.write(String(words));`;
   const args = ['--max-old-space-size=64', '--input-type=module', '-e', source];
   const child = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  t.match(child, { status: 0, stdout: 'ab' });
+  t.match(child, { status: 0, stdout: '8000000' });
   t.end();
 });

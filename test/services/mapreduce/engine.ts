@@ -61,6 +61,8 @@ export function makeJob(directory: string, changes: Partial<JobSpec> = {}): JobS
 export interface EngineRun {
   /** The contents of the output files, by partition. */
   readonly outputs: readonly string[];
+  /** The bytes of all output files, in order. */
+  readonly bytes: Buffer;
   /** All lines, in the order of their bytes. */
   readonly lines: readonly string[];
   readonly spills: number;
@@ -95,12 +97,13 @@ export async function runEngine(options: EngineOptions): Promise<EngineRun> {
     maps.push([...result.files]);
     spills += result.spills;
   }
-  const outputs: string[] = [];
+  const contents: Buffer[] = [];
   for (let index = 0; index < job.reduces; index++) {
-    outputs.push(readFileSync(await runReduce(app, job, index, maps), 'utf8'));
+    contents.push(readFileSync(await runReduce(app, job, index, maps)));
   }
+  const outputs = contents.map(String);
   const lines = sortedLines(outputs.join(''));
-  return { outputs, lines, spills, tasks: tasks.length };
+  return { outputs, bytes: Buffer.concat(contents), lines, spills, tasks: tasks.length };
 }
 
 function runMap(app: App, job: JobSpec, task: MapTask) {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { ChunkReader } from '../../../src/services/mapreduce/input/split-reader.js';
-import { compareBytes } from '../../../src/services/mapreduce/sort/key-order.js';
+import { ByteBlock } from '../../../src/services/mapreduce/sort/byte-block.js';
 import { Merge } from '../../../src/services/mapreduce/sort/merge.js';
 import { SectionReader } from '../../../src/services/mapreduce/sort/run-reader.js';
 import { RunWriter } from '../../../src/services/mapreduce/sort/run-writer.js';
@@ -18,9 +18,9 @@ const bytes = fc.oneof(
 );
 const sections = fc.array(fc.array(fc.tuple(bytes, bytes), { maxLength: 20 }), { maxLength: 6 });
 
-const compare = (a: Uint8Array, b: Uint8Array): number =>
-  compareBytes(a, 0, a.length, b, 0, b.length);
-const sorted = (pairs: readonly Pair[]): Pair[] => [...pairs].sort(([a], [b]) => compare(a, b));
+const blockOf = (from: Uint8Array): ByteBlock => new ByteBlock(Buffer.from(from));
+const sorted = (pairs: readonly Pair[]): Pair[] =>
+  [...pairs].sort(([a], [b]) => Buffer.compare(a, b));
 /** A slice of a `Buffer` would be a view. */
 const copy = (from: Uint8Array, start: number, end: number): Uint8Array =>
   new Uint8Array(from.subarray(start, end));
@@ -36,8 +36,14 @@ test('sections: sorted runs merge into one sequence with any buffer size', (t) =
       (all, sizes) => {
         const writer = new RunWriter(path);
         const files = all.map((pairs, partition) => {
+          let previous: Uint8Array = new Uint8Array(0);
           for (const [key, value] of sorted(pairs)) {
-            writer.write(key, 0, key.length, value, 0, value.length);
+            let sharedBytes = 0;
+            while (sharedBytes < key.length && key[sharedBytes] === previous[sharedBytes])
+              sharedBytes++;
+            previous = key;
+            const runKey = { block: blockOf(key), keyStart: 0, keyEnd: key.length, sharedBytes };
+            writer.write(runKey, blockOf(value), 0, value.length);
           }
           return writer.endSection(partition);
         });
@@ -48,7 +54,8 @@ test('sections: sorted runs merge into one sequence with any buffer size', (t) =
         const merged = new Merge(readers);
         const got: Pair[] = [];
         while (merged.next()) {
-          const { bytes, keyStart, keyEnd, valueStart, valueEnd } = merged;
+          const { bytes } = merged.block;
+          const { keyStart, keyEnd, valueStart, valueEnd } = merged;
           got.push([copy(bytes, keyStart, keyEnd), copy(bytes, valueStart, valueEnd)]);
         }
         // A sort that keeps the order of equals gives the order of (section, position).

@@ -14,7 +14,7 @@ const BIN = PATH.split(delimiter).find((it) => existsSync(join(it, 'spark-submit
 const skip = BIN === '' && 'needs spark-submit (conda-forge: pyspark and openjdk)';
 
 const GUIDE = readFileSync(
-  new URL('../../../../docs/guides/mapreduce.md', import.meta.url),
+  new URL('../../../../docs/reference/mapreduce.md', import.meta.url),
   'utf8',
 );
 const [RECIPE = '', SPLITTING = ''] = GUIDE.match(/(?<=^```python\n)[^`]+/gm) ?? [];

@@ -17,7 +17,14 @@ import { lacksSlurm, Slurm } from '../../../bench/peers/slurm.js';
 import { ROOT } from '../../docs/documents.js';
 import { faulty } from '../../services/mapreduce/shared-folder.js';
 import { conclave, MAIN, type RunOptions } from './child.js';
-import { BOOKS, outputOf, workshop } from './workshop.js';
+import {
+  BOOKS,
+  FREQUENT_ENV,
+  FREQUENT_OUTPUT,
+  FREQUENT_WORDS,
+  outputOf,
+  workshop,
+} from './workshop.js';
 
 file.setTimeout(0);
 
@@ -76,6 +83,16 @@ test('mapreduce --on slurm: every app produces the same bytes as a local job', {
       }
     }),
   );
+});
+
+test('mapreduce --on slurm: tasks inherit the environment, and can drop keys', {
+  skip,
+}, async (t) => {
+  const env = { ...(await cluster(t)).env, ...FREQUENT_ENV };
+  const cwd = workshop(t, { ...BOOKS, 'app.mjs': FREQUENT_WORDS });
+  const job = ['mapreduce', './app.mjs', 'in', '--reduces', '2', '--on', 'slurm'];
+  t.match(await conclave(job, { cwd, env }), { code: 0, stderr: '' });
+  t.same(outputOf(join(cwd, 'mr-out')), FREQUENT_OUTPUT);
 });
 
 test('mapreduce --on slurm: outlives the loss of a node in either phase', { skip }, async (t) => {

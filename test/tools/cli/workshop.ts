@@ -15,6 +15,18 @@ export function workshop(t: Test, files: Readonly<Record<string, string>>): stri
 
 export const BOOKS = { 'in/a.txt': 'the cat and the dog', 'in/b.txt': 'the end\n' };
 
+/** Lists the files of the words that occur at least `MIN_COUNT` times, with the local hour. */
+export const FREQUENT_WORDS = `export function map(file, text, emit) {
+  for (const word of text.match(/\\w+/g)) emit(word, file);
+}
+export function reduce(word, files) {
+  if (files.length < Number(process.env.MIN_COUNT ?? 0)) return null;
+  return [...new Set(files)].map((file) => file + ' ' + new Date(0).getHours());
+}`;
+export const FREQUENT_ENV = { MIN_COUNT: '2.000001', TZ: 'Asia/Tokyo' };
+/** The output of `FREQUENT_WORDS` for `BOOKS` and `FREQUENT_ENV`. */
+export const FREQUENT_OUTPUT = ['the in/a.txt 9', 'the in/b.txt 9'];
+
 export const outputOf = (folder: string): string[] =>
   readdirSync(folder)
     .filter((name) => name.startsWith('mr-out-'))

@@ -2,33 +2,26 @@
  * Builds an inverted index: for each word, the number of files that contain it and their names. A
  * file is listed by its base name, or by its path if several files share that base name.
  */
-import type { Emit } from '../app.js';
-import { WORD } from '../input/words.js';
+import type { EmitBytes } from '../app.js';
+import { forEachWord } from '../input/words.js';
 import { compareStrings, SURROGATE } from '../sort/key-order.js';
 
 /** Files can be split, because `reduce` removes duplicate names. */
 export const splittable = true;
 
-/** `shared` contains the base names that belong to more than one file. */
-export function makeMap(shared: ReadonlySet<string>) {
-  return (file: string, contents: string, emit: Emit): undefined => {
-    const base = file.slice(file.lastIndexOf('/') + 1);
-    const name = shared.has(base) ? file : base;
-    const expression = new RegExp(WORD);
-    // Match one word at a time. An array of all words of a long line can exhaust the heap.
-    const words = new Set<string>();
-    for (let found = expression.exec(contents); found; found = expression.exec(contents)) {
-      words.add(found[0]);
-    }
-    for (const word of words) emit(word, name);
-  };
+export function mapBytes(_file: string, bytes: Uint8Array, emit: EmitBytes): undefined {
+  forEachWord(bytes, emit);
 }
 
-export const map = makeMap(new Set());
+/** Returns the value of a file's words. `shared` has the base names of more than one file. */
+export function nameOf(file: string, shared: ReadonlySet<string>): string {
+  const base = file.slice(file.lastIndexOf('/') + 1);
+  return shared.has(base) ? file : base;
+}
 
 export function reduce(_word: string, names: readonly string[]): string {
   // Try the native sort first: it is far faster, and a word can occur in thousands of files.
-  const files = [...new Set(names)].sort();
+  const files = [...names].sort().filter((name, at, all) => at === 0 || name !== all[at - 1]);
   const list = files.join(',');
   return `${files.length} ${SURROGATE.test(list) ? files.sort(compareStrings).join(',') : list}`;
 }

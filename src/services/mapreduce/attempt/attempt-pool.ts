@@ -7,6 +7,7 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
 import type { AttemptFailure } from '../../../../machines/mapreduce/job-spec.js';
 import { NoThreadError, TaskPool } from '../../../runtime/host/task-pool.js';
+import { bundle } from '../../../runtime/platform/bundle.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { failureOf } from '../attempt-errors.js';
 import { baseHeapMebibytes, wholeFileMebibytes } from '../input/text-limit.js';
@@ -62,7 +63,7 @@ export class AttemptPool implements AttemptRunner {
       this.#heapMebibytes = heap;
       void this.close();
     }
-    const pool = this.#open();
+    const pool = this.#open(attempt);
     const { port1, port2 } = new MessageChannel();
     const closed = closeOf(port1);
     const controller = new AbortController();
@@ -90,11 +91,13 @@ export class AttemptPool implements AttemptRunner {
     await pool?.destroy();
   }
 
-  #open(): Pool {
+  /** A pool runs either built-in apps or modules, so its first attempt can choose the entry. */
+  #open({ job }: TaskAttempt): Pool {
     if (this.#pool !== undefined) return this.#pool;
+    const bundled = job.app.type === 'builtin' ? bundle('mapreduce-attempt') : undefined;
     const pool: Pool = new TaskPool({
       what: 'a thread for the app',
-      filename: new URL('./attempt-entry.cjs', import.meta.url).href,
+      filename: bundled ?? new URL('./attempt-entry.cjs', import.meta.url).href,
       maxThreads: 1,
       concurrentTasksPerWorker: 1,
       idleTimeout: IDLE_MILLIS,

@@ -96,6 +96,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
       spills: result.spills,
       cpuMicros: cpuMicros() - startMicros,
       ...(result.skipped !== undefined && { skipped: result.skipped }),
+      ...(result.warning !== undefined && { warning: result.warning }),
     };
     return { type: 'finished', files: result.files, counters };
   } finally {

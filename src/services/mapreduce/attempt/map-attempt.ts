@@ -23,6 +23,7 @@ import {
   type TextPlace,
 } from '../input/text-limit.js';
 import { requireWholeCharacters } from '../output-line.js';
+import { ByteBlock, EMPTY_BLOCK } from '../sort/byte-block.js';
 import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
 import type { ProgressWriter } from './attempt-progress.js';
@@ -50,6 +51,7 @@ export interface AttemptResult {
   readonly files: readonly ResultFile[];
   readonly spills: number;
   readonly skipped?: SkippedRecords | undefined;
+  readonly warning?: string | undefined;
   /** The pairs that counted as progress, but were discarded because `map` then threw. */
   readonly droppedPairs?: number;
 }
@@ -65,11 +67,13 @@ export async function runMapAttempt(
   const runner = new MapRunner(context, skipsRecords ? skipper : output, attempt.skip);
   for (const split of attempt.task.splits) {
     progress.beginInput(split.input);
+    output.beginFile(split.file);
     await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
   }
   progress.endInput();
   const { skipped, droppedPairs } = skipper;
-  return { files: await output.finish(), spills: output.spills, skipped, droppedPairs };
+  const files = await output.finish();
+  return { files, spills: output.spills, warning: output.warning, skipped, droppedPairs };
 }
 
 /** Passes splits to the app as whole files, chunks or single lines. */
@@ -81,7 +85,7 @@ class MapRunner {
   readonly #isBuiltin: boolean;
   #buffer: Buffer;
   /** The chunk that `mapBytes` is processing. `#place` is its position in the file. */
-  #bytes: Buffer = Buffer.alloc(0);
+  #chunk = EMPTY_BLOCK;
   #place: TextPlace = { file: '', offset: 0 };
 
   constructor(
@@ -182,12 +186,16 @@ class MapRunner {
     };
     try {
       if (app.mapBytes !== undefined) {
-        this.#bytes = this.#asText(bytes, place.offset);
+        this.#chunk = new ByteBlock(this.#asText(bytes, place.offset));
         const emit: EmitBytes = (start, end, count) => {
           if (isOpen()) this.#emitBytes(start, end, count);
         };
         const isTrusted = this.#isBuiltin;
-        const result = app.mapBytes(split.file, this.#bytes, isTrusted ? this.#emitBytes : emit);
+        const result = app.mapBytes(
+          split.file,
+          this.#chunk.bytes,
+          isTrusted ? this.#emitBytes : emit,
+        );
         if (this.#noteIfAsync(result)) await result;
       } else if (app.map !== undefined) {
         const emit: Emit = (key, value) => {
@@ -267,7 +275,7 @@ class MapRunner {
    * closure per chunk would make V8 deoptimize the caller.
    */
   readonly #emitBytes: EmitBytes = (start, end, count = 1) => {
-    const bytes = this.#bytes;
+    const { bytes } = this.#chunk;
     if (!(start >= 0 && start <= end && end <= bytes.length && Number.isInteger(start + end))) {
       throw new RangeError(`emit(${start}, ${end}) is not a range of ${bytes.length} bytes`);
     }
@@ -280,7 +288,7 @@ class MapRunner {
       requireHeapFor(bytes.subarray(start, end), { file, offset: offset + start });
     }
     this.#context.progress.addPair();
-    this.#output.emitBytes(bytes, start, end, count);
+    this.#output.emitBytes(this.#chunk, start, end, count);
   };
 }
 

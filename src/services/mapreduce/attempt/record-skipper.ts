@@ -14,6 +14,7 @@ import {
   type Split,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
+import { ByteBlock } from '../sort/byte-block.js';
 import type { MapOutput } from '../sort/map-output.js';
 
 /**
@@ -110,18 +111,18 @@ export class RecordSkipper {
     this.#hold(bytes, () => this.#output.addChecked(keyText, checked));
   }
 
-  emitBytes(bytes: Uint8Array, start: number, end: number, count: number): void {
+  emitBytes(block: ByteBlock, start: number, end: number, count: number): void {
     if (this.#isBuiltin) {
       // Built-in apps reject invalid text before they emit, so holding their pairs gains nothing.
       this.#emittedBytes = Number.POSITIVE_INFINITY;
-      this.#output.emitBytes(bytes, start, end, count);
+      this.#output.emitBytes(block, start, end, count);
       return;
     }
     this.#emittedPairs++;
-    this.#output.checkKeyBytes(bytes, start, end);
-    // Copy the key, because the app may change `bytes` before it returns.
-    const key = Buffer.from(bytes.subarray(start, end));
-    this.#hold(key.length, () => this.#output.emitBytes(key, 0, key.length, count));
+    this.#output.checkKeyBytes(block, start, end);
+    // Copy the key, because the app may change the bytes before it returns.
+    const key = Buffer.from(block.bytes.subarray(start, end));
+    this.#hold(key.length, () => this.#output.emitBytes(new ByteBlock(key), 0, key.length, count));
   }
 
   #hold(bytes: number, add: () => void): void {

@@ -4,10 +4,13 @@
  */
 import type { ReduceAttempt } from '../../../../machines/mapreduce/job-spec.js';
 import { valueKind } from '../app.js';
-import { asText, quoted, requireText } from '../output-line.js';
+import { requireText } from '../output-line.js';
+import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
+import { copy, textOf } from '../sort/byte-block.js';
 import { Groups } from '../sort/groups.js';
+import { releaseMapBuffers } from '../sort/map-output.js';
 import { mergeSections } from '../sort/merge-sections.js';
-import { copy } from '../sort/record-stream.js';
+import { type RecordStream, readCount, repeatsKey, writeText } from '../sort/record-stream.js';
 import { SectionFile } from '../sort/run-writer.js';
 import type { AttemptContext, AttemptResult } from './map-attempt.js';
 
@@ -19,6 +22,7 @@ export async function runReduceAttempt(
   context: AttemptContext,
 ): Promise<AttemptResult> {
   const { app, job, progress, scratch, path } = context;
+  releaseMapBuffers();
   const stream = mergeSections(
     attempt.inputs.map(({ file, attempt: writer }) => ({ file, writer })),
     {
@@ -27,25 +31,25 @@ export async function runReduceAttempt(
       onBytes: (bytes) => progress.addBytes(bytes),
     },
   );
-  const groups = new Groups(stream, valueKind(app, job.combine));
   const output = new LineWriter(path, job.format);
-  if (app.output === 'keys') writeKeys(groups, output, context);
-  else await reduceAll(groups, output, context);
+  if (app.output === 'keys') writeKeys(stream, output, context);
+  else await reduceAll(new Groups(stream, valueKind(app, job.combine)), output, context);
   output.endSection(attempt.task.index);
   return { files: output.commit(), spills: 0 };
 }
 
 /** Writes each key as often as it was counted, without calling `reduce`. */
-function writeKeys(groups: Groups, output: LineWriter, { progress }: AttemptContext): void {
-  while (groups.next()) {
-    while (groups.nextValue()) {
-      for (let count = groups.valueCount; count > 0; count--) {
-        output.writeKey(groups);
-        progress.addPair();
-      }
+function writeKeys(stream: RecordStream, output: LineWriter, { progress }: AttemptContext): void {
+  let keys = 0;
+  while (stream.next()) {
+    if (keys === 0 || !repeatsKey(stream)) keys++;
+    const count = readCount(stream.block.bytes, stream.valueStart, stream.valueEnd);
+    for (let line = 0; line < count; line++) {
+      output.writeKey(stream);
+      progress.addPair();
     }
-    progress.addRecords(1);
   }
+  progress.addRecords(keys);
 }
 
 async function reduceAll(
@@ -55,19 +59,20 @@ async function reduceAll(
 ): Promise<void> {
   const isSumming = app.combine === 'sum' && job.combine;
   const onMany = (values: number) => progress.beginFrequentKey({ key: groups.keyText, values });
+  const write = (key: string, item: unknown): void => {
+    output.write(groups, key, textOfItem(key, item));
+    progress.addPair();
+  };
   while (groups.next()) {
     const key = groups.keyText;
     // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
     const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
-    const result = app.reduce(key, values);
-    const value = typeof result === 'string' ? result : await result;
-    output.write(
-      groups,
-      key,
-      asText(value, `reduce returned, for the key ${quoted(key)}, a value`),
-    );
+    const returned = app.reduce(key, values);
+    const result = typeof returned === 'string' ? returned : await returned;
+    if (typeof result === 'string') write(key, result);
+    else if (isAsyncIterable(result)) for await (const item of result) write(key, item);
+    else for (const item of itemsOf(key, result)) write(key, item);
     progress.endKey();
-    progress.addPair();
     progress.addRecords(1);
   }
 }
@@ -89,25 +94,25 @@ class LineWriter extends SectionFile {
     requireText(value, 'value', key);
     const buffer = this.reserve(groups.keyLength + value.length * 3 + 2);
     let at = copy(groups.key, 0, groups.keyLength, buffer, this.at);
-    buffer[at++] = SPACE;
-    at += buffer.write(value, at, 'utf8');
-    buffer[at++] = LINE_FEED;
+    buffer.bytes[at++] = SPACE;
+    at = writeText(buffer.bytes, at, value);
+    buffer.bytes[at++] = LINE_FEED;
     this.endRecord(at);
   }
 
-  writeKey(groups: Groups): void {
+  writeKey({ block, keyStart, keyEnd }: RecordStream): void {
     if (this.#format === 'jsonl') {
-      this.#writeText(`${JSON.stringify([groups.keyText, ''])}\n`);
+      this.#writeText(`${JSON.stringify([textOf(block, keyStart, keyEnd), ''])}\n`);
       return;
     }
-    const buffer = this.reserve(groups.keyLength + 1);
-    const at = copy(groups.key, 0, groups.keyLength, buffer, this.at);
-    buffer[at] = LINE_FEED;
+    const buffer = this.reserve(keyEnd - keyStart + 1);
+    const at = copy(block, keyStart, keyEnd, buffer, this.at);
+    buffer.bytes[at] = LINE_FEED;
     this.endRecord(at + 1);
   }
 
   #writeText(line: string): void {
     const buffer = this.reserve(line.length * 3);
-    this.endRecord(this.at + buffer.write(line, this.at, 'utf8'));
+    this.endRecord(this.at + buffer.bytes.write(line, this.at, 'utf8'));
   }
 }

@@ -18,7 +18,9 @@ import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
-import { asText, quoted, requireText } from '../output-line.js';
+import { ignoredOptions } from '../job/job-advice.js';
+import { quoted, requireText } from '../output-line.js';
+import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
 import { loadFilterApp } from './filter-app.js';
@@ -91,11 +93,12 @@ export async function filterReduce(
       for (let count = sumOf(values); count > 0; count--) await text.add(line);
       continue;
     }
-    const result = await callApp(app, () => {
-      return app.reduce(key, isSumming ? [String(sumOf(values))] : values);
+    await callApp(app, async () => {
+      const result = await app.reduce(key, isSumming ? [String(sumOf(values))] : values);
+      const write = (item: unknown) => text.add(lineOf(job, key, textOfItem(key, item)));
+      if (isAsyncIterable(result)) for await (const item of result) await write(item);
+      else for (const item of itemsOf(key, result)) await write(item);
     });
-    const what = `reduce returned, for ${quoted(key)}, a value`;
-    await text.add(await callApp(app, () => lineOf(job, key, asText(result, what))));
   }
   if (job.app.type === 'module') await callApp(app, () => backgroundWork.ended(STALLED_MS));
   await text.end();
@@ -124,6 +127,7 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
   };
   const reference = findApp(options.app, appOptions);
   const app = await loadFilterApp(reference, appOptions, warn);
+  for (const notice of ignoredOptions({ pattern }, reference, traitsOf(app))) warn(notice);
   const { combines, splittable } = traitsOf(app);
   if (options.combine === true && !combines) {
     throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
@@ -160,16 +164,17 @@ async function mapAndWrite(
   attempt: MapAttempt,
   context: AttemptContext,
   file: string,
-  { write }: FilterOptions,
+  { write, warn }: FilterOptions,
 ): Promise<void> {
   const { app, job, backgroundWork, scratch } = context;
   const isModule = job.app.type === 'module';
   if (isModule) await backgroundWork.begin();
-  const { files } = await callApp(app, async () => {
+  const { files, warning } = await callApp(app, async () => {
     const result = await runMapAttempt(attempt, context);
     if (isModule) await backgroundWork.ended(STALLED_MS);
     return result;
   });
+  if (warning !== undefined) warn(warning);
   const sections = files.map((file) => ({ file, writer: attempt.id }));
   const stream = mergeSections(sections, { memoryBytes: job.memoryBytes, scratch });
   const pairs = new Groups(stream, valueKind(app, job.combine));

@@ -9,11 +9,25 @@ import { findInputs } from '../input/inputs.js';
 import { planJob } from '../job/job-plan.js';
 import type { MapReduceOptions } from '../options.js';
 import { PlannedJob } from './planned-job.js';
+import { localTimeZone, podEnvironmentNotice, type TaskVariables } from './task-environment.js';
+
+export interface PlanOptions extends MapReduceOptions {
+  /** The variables of `--env`. */
+  readonly variables?: TaskVariables | undefined;
+  /** Set if the tasks run in pods, which inherit no environment. */
+  readonly on?: 'kubernetes';
+}
 
 /** Identifies a command by its directory and options, ignoring `workers` and `force`. */
-export function requestOf(options: MapReduceOptions): string {
-  const { signal, force, workers, ...rest } = options;
+export function requestOf(options: PlanOptions): string {
+  const { signal, force, workers, variables, ...rest } = options;
   const entries = Object.entries(rest).filter(([, value]) => typeof value !== 'function');
+  if (variables !== undefined) {
+    entries.push([
+      'variables',
+      createHash('sha256').update(JSON.stringify(variables)).digest('hex'),
+    ]);
+  }
   return JSON.stringify([process.cwd(), entries.sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
@@ -45,10 +59,7 @@ export function hashSources(options: MapReduceOptions): string | undefined {
  * Rejects like `planJob`, and with `OUTPUT` if the output directory has an unfinished planned job.
  * `isAwaited` means that the caller will collect the report.
  */
-export async function planElsewhere(
-  options: MapReduceOptions,
-  isAwaited: boolean,
-): Promise<PlannedJob> {
+export async function planElsewhere(options: PlanOptions, isAwaited: boolean): Promise<PlannedJob> {
   if (options.replicatedCoordinator === true) {
     const message =
       'a cluster job has no coordinator to replicate: remove --replicated-coordinator';
@@ -58,7 +69,12 @@ export async function planElsewhere(
   // Plan for one worker, so that limits such as the memory apply to each task.
   const plan = await planJob({ ...options, out: resolve(options.out ?? 'mr-out'), workers: 1 });
   try {
-    return PlannedJob.create(plan, { request: requestOf(options), sources, isAwaited });
+    const { variables, onEvent } = options;
+    const isModuleInPods = options.on === 'kubernetes' && plan.spec.app.type === 'module';
+    if (isModuleInPods) onEvent?.({ level: 'warn', message: podEnvironmentNotice(variables) });
+    const timeZone = isModuleInPods ? localTimeZone() : undefined;
+    const request = requestOf(options);
+    return PlannedJob.create(plan, { request, sources, isAwaited, variables, timeZone });
   } catch (error) {
     plan.output.close();
     throw error;

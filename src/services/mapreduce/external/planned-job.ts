@@ -52,6 +52,7 @@ import {
   PLAN_FILE,
   removeIfEmpty,
 } from '../output-directory.js';
+import type { TaskEnvironment } from './task-environment.js';
 
 const REPORT_FILE = 'report.json';
 const RESULT_FILE = 'result.json';
@@ -62,7 +63,7 @@ const NOTES = 'notes';
 const DUE = 'due';
 const RESULT_NAME = /^(map|reduce)-(\d+)$/;
 
-export interface Plan {
+export interface Plan extends TaskEnvironment {
   /** The version of Conclave that planned the job. Only this version may run its tasks. */
   readonly version: string;
   /** Identifies the command (`requestOf`), so that a repeated command finds its job. */
@@ -112,7 +113,7 @@ export class PlannedJob {
   /** Writes the plan, and releases the output directory so that tasks can run. */
   static create(
     { spec, tasks, output, appName, inputsCount }: JobPlan,
-    about: Pick<Plan, 'request' | 'sources' | 'isAwaited'>,
+    about: Pick<Plan, 'request' | 'sources' | 'isAwaited' | keyof TaskEnvironment>,
   ): PlannedJob {
     const more = { version: packageVersion(), madeOut: output.wasMade };
     const plan = { ...more, ...about, appName, inputsCount, spec, tasks };
@@ -120,7 +121,7 @@ export class PlannedJob {
     for (let index = 0; index < spec.reduces; index++) {
       writeFileSync(join(output.directory, DUE, String(index)), '');
     }
-    writeJson(join(output.directory, PLAN_FILE), plan);
+    writeJson(join(output.directory, PLAN_FILE), plan, modeOf(plan));
     output.handOver();
     return new PlannedJob(output.out, output.directory, plan);
   }
@@ -268,7 +269,7 @@ export class PlannedJob {
     if (this.plan.isAwaited) {
       const { request, sources } = this.plan;
       const stored: StoredReport = { request, sources, report };
-      writeJson(join(this.directory, REPORT_FILE), stored);
+      writeJson(join(this.directory, REPORT_FILE), stored, modeOf(this.plan));
     }
     removeFile(join(this.directory, PLAN_FILE));
     // Remove working directories (`map-3.1f0c…`) before results (`map-3`). Otherwise a process that
@@ -349,6 +350,14 @@ function readJson<T>(path: string): T | undefined {
   }
 }
 
-function writeJson(path: string, value: unknown): void {
-  writeFileAtomic(path, [Buffer.from(JSON.stringify(value))]);
+/**
+ * Only the owner may read the values of variables, or the request, which has a hash of them. Without
+ * variables the umask decides, so that another member of a group can run the tasks.
+ */
+function modeOf({ variables }: Plan): number | undefined {
+  return variables === undefined ? undefined : 0o600;
+}
+
+function writeJson(path: string, value: unknown, mode?: number): void {
+  writeFileAtomic(path, [Buffer.from(JSON.stringify(value))], mode);
 }

@@ -5,8 +5,10 @@ import {
   type CounterName,
   type TaskKind,
   totalSkipped,
+  warningsOf,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import { speedHints } from '../job/job-advice.js';
 import type { MapReduceReport, PhaseReport } from '../options.js';
 import { outputName, renameAll } from '../output-directory.js';
 import { isGone, type PlannedJob, type TaskResult } from './planned-job.js';
@@ -115,6 +117,8 @@ function reportOf(
     reduce,
     skippedRecords: skipped.examples,
     skippedRecordsCount: skipped.count,
+    warnings: warningsOf(maps.map((it) => it.counters)),
+    hints: speedHints(plan, map, reduce),
     wallSeconds: map.wallSeconds + reduce.wallSeconds,
   };
 }

@@ -55,7 +55,8 @@ function requireTask(job: PlannedJob, kind: TaskKind, index: number): void {
   const { plan } = job;
   if (plan.version !== version) {
     const message = `the job was planned by Conclave ${plan.version}`;
-    throw new ConclaveError('DATA_VERSION', `${message}, and this is ${version}`);
+    const remedy = `finish it with that version, or remove ${job.directory} and start over`;
+    throw new ConclaveError('DATA_VERSION', `${message}, and this is ${version}; ${remedy}`);
   }
   const count = job.countOf(kind);
   if (index < count) return;

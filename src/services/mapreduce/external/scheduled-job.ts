@@ -9,9 +9,10 @@ import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
 import type { MapReduceOptions, MapReduceReport } from '../options.js';
-import { hashSources, planElsewhere, requestOf } from './plan-elsewhere.js';
+import { hashSources, type PlanOptions, planElsewhere, requestOf } from './plan-elsewhere.js';
 import { PlannedJob } from './planned-job.js';
 import { commit, sizeOf } from './planned-output.js';
+import { describeChange } from './task-environment.js';
 import { POLL_MS, waitUntilVisible } from './visibility-wait.js';
 
 /** If the last reduce has not committed the output after this long, this process commits it. */
@@ -20,12 +21,20 @@ const COMMIT_MS = 10_000;
 const ASK_MS_MIN = 1_000;
 const ASK_MS_MAX = 15_000;
 
-export interface ScheduledJobOptions extends MapReduceOptions {
+export interface ScheduledJobOptions extends PlanOptions {
   /** The values of `--on-option`. */
   readonly onOptions: readonly string[];
   /** Reuse the finished tasks of a failed run of the same job, if there is one. */
   readonly resume: boolean;
   readonly signal: AbortSignal;
+}
+
+/** The scheduler denies access. The job cannot be cancelled either, so it keeps running. */
+export class AccessDeniedError extends ConclaveError {
+  constructor(cause: unknown) {
+    const remedy = 'the job is still on the cluster: restore your access, and repeat the command';
+    super('REFUSED', `${messageOf(cause)}; ${remedy} to reattach`, { cause });
+  }
 }
 
 /** Controls the processes of one job on Slurm or Kubernetes. */
@@ -43,7 +52,7 @@ export interface Scheduler {
 /**
  * Resolves with the report once the output is committed. Rejects like `mapReduce`. On failure it
  * cancels the tasks and removes the job's files, except for results that `--resume` can use. If
- * the terminal is closed, the job keeps running.
+ * the terminal is closed or the scheduler denies access, the job keeps running.
  */
 export async function runScheduledJob(
   options: ScheduledJobOptions,
@@ -72,6 +81,7 @@ export async function runScheduledJob(
   } catch (error) {
     // The terminal was closed. Leave the job running, so that the user can reattach.
     if (signal.aborted && (signal.reason as Error).cause === 'SIGHUP') throw error;
+    if (error instanceof AccessDeniedError) throw error;
     await scheduler.cancel().catch(warnOfLeftovers);
     const isResumable = job.plan.sources !== undefined && job.done('map').size > 0;
     if (isResumable && !signal.aborted && !job.isOver) throw keepForResume(job, error);
@@ -81,7 +91,7 @@ export async function runScheduledJob(
 }
 
 /** Returns the report of a finished run of this job, unless its output is gone or outdated. */
-function earlierReport(options: MapReduceOptions): MapReduceReport | undefined {
+function earlierReport(options: PlanOptions): MapReduceReport | undefined {
   const stored = PlannedJob.takeReport(options.out ?? 'mr-out', requestOf(options));
   if (stored === undefined || !stored.report.files.every((file) => existsSync(file)))
     return undefined;
@@ -96,21 +106,25 @@ function hasChanged(sources: string | undefined, options: MapReduceOptions): boo
  * Returns the existing job to continue. A failed job requires `--resume`, because changes to the
  * files that a module imports cannot be detected.
  */
-function knownJob(options: MapReduceOptions, resume: boolean): PlannedJob | undefined {
+function knownJob(options: PlanOptions, resume: boolean): PlannedJob | undefined {
   const job = PlannedJob.find(options.out ?? 'mr-out');
   // A job that was only planned stores no report, so this command could not finish it.
   if (job === undefined || !job.plan.isAwaited) return undefined;
   const isSame = job.plan.request === requestOf(options);
   if (!job.hasFailed) {
+    const change = describeChange({ variables: job.plan.variables }, options);
+    if (change !== undefined)
+      options.onEvent?.({ level: 'warn', message: `cannot reattach: ${change}` });
     if (!isSame) return undefined;
     options.onEvent?.({ level: 'warn', message: 'reattaching to the running job' });
     return job;
   }
   if (!resume) return undefined;
-  if (!isSame || hasChanged(job.plan.sources, options)) {
-    const why = isSame
-      ? 'its input, its module or Conclave has changed'
-      : 'the command differs in more than --on-option and --workers';
+  let why = describeChange(job.plan, options);
+  if (!isSame) why ??= 'the command differs in more than --on-option and --workers';
+  if (hasChanged(job.plan.sources, options))
+    why ??= 'its input, its module or Conclave has changed';
+  if (why !== undefined) {
     const message = `cannot resume the job in ${job.out}: ${why}; remove --resume to start over`;
     throw new ConclaveError('USAGE', message);
   }

@@ -109,7 +109,7 @@ export async function runStandaloneTask(
       while (state.context.live.length > 0) handle(await nextEvent(), id, nowMicros());
     }
     const { winner, attemptsCount: attempts, retriesCount: retries } = state.context;
-    if (winner === null) throw taskError(state, splits, tasks.frequentKey);
+    if (winner === null) throw asJobFailed(taskFailure(state, splits, tasks.frequentKey), job);
     return { winner, attempts, retries, skipped };
   } finally {
     await close();
@@ -156,8 +156,8 @@ function slowKeyReporter(job: JobSpec, onSlow: (message: string) => void) {
 }
 
 /** For a timeout, the error names the frequent key, which the chart does not know. */
-function taskError({ value, context }: TaskState, splits: readonly Split[], key?: FrequentKey) {
+function taskFailure({ value, context }: TaskState, splits: readonly Split[], key?: FrequentKey) {
   const last = context.lastFailure;
   const lastFailure = last?.kind === 'timeout' ? withFrequentKey(last, key) : last;
-  return asJobFailed(describeFailure({ value, context: { ...context, lastFailure } }, splits));
+  return describeFailure({ value, context: { ...context, lastFailure } }, splits);
 }

@@ -12,6 +12,8 @@ import type { InputFile } from './inputs.js';
 const MEBIBYTE = 1 << 20;
 const SPLIT_BYTES_MIN = 4 * MEBIBYTE;
 const SPLIT_BYTES_MAX = 64 * MEBIBYTE;
+/** Output that is as large as this input still fits into the default buffer, without a spill. */
+const UNCOMBINED_SPLIT_BYTES_MAX = 36 * MEBIBYTE;
 /** Enough tasks per worker to balance the load, but few enough to keep the overhead low. */
 const TASKS_PER_WORKER = 2;
 /** With more files than this, small files share tasks. */
@@ -26,6 +28,8 @@ export interface SplitOptions {
   /** The app accepts parts of files. */
   readonly splittable: boolean;
   readonly workers: number;
+  /** No combiner shrinks the output of a map, so a larger task saves no work. */
+  readonly isUncombined?: boolean;
   /** Default: 4 to 64 MiB, depending on the input size and the number of workers. */
   readonly splitSizeBytes?: number | undefined;
 }
@@ -36,8 +40,12 @@ export interface SplitOptions {
  */
 export function planMapTasks(inputs: readonly InputFile[], options: SplitOptions): MapTask[] {
   const totalBytes = inputs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  const even = totalBytes / (Math.max(1, options.workers) * TASKS_PER_WORKER);
-  const defaultBytes = Math.max(SPLIT_BYTES_MIN, Math.min(SPLIT_BYTES_MAX, Math.ceil(even)));
+  const workers = Math.max(1, options.workers);
+  const bytesMax = options.isUncombined ? UNCOMBINED_SPLIT_BYTES_MAX : SPLIT_BYTES_MAX;
+  // Every worker gets the same number of tasks.
+  const rounds = Math.max(TASKS_PER_WORKER, Math.ceil(totalBytes / (workers * bytesMax)));
+  const even = totalBytes / (workers * rounds);
+  const defaultBytes = Math.max(SPLIT_BYTES_MIN, Math.ceil(even));
   const splitBytes = options.splittable
     ? (options.splitSizeBytes ?? defaultBytes)
     : Number.POSITIVE_INFINITY;

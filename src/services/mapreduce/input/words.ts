@@ -33,9 +33,6 @@ function lettersOf(four: number): number {
   return Math.imul(isLetter >>> 7, GATHER) >>> 28;
 }
 
-/** The same definition of a word as a regular expression, for strings. */
-export const WORD = /\p{L}[\p{L}\p{M}\u200c\u200d]*/gu;
-
 const isLetter = /^\p{L}$/u;
 const isMark = /^[\p{M}\u200c\u200d]$/u;
 const BLOCK_BITS = 8;

@@ -1,12 +1,22 @@
 /** Converts the permanent failure of a job into the error for its caller. */
+import type { AttemptFailure, JobSpec } from '../../../../machines/mapreduce/job-spec.js';
 import type { JobFailure } from '../../../../machines/mapreduce/messages.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 
-export function asJobFailed(failure: JobFailure | null): ConclaveError {
+export function asJobFailed(failure: JobFailure | null, job: JobSpec): ConclaveError {
   const cause = failure?.cause ?? undefined;
   const error = new Error(cause?.message);
   if (cause?.stack !== undefined) error.stack = cause.stack;
-  return new ConclaveError('JOB_FAILED', failure?.message ?? 'the job was cancelled', {
+  const message = failure?.message ?? 'the job was cancelled';
+  return new ConclaveError('JOB_FAILED', message + skippingAdvice(cause, job), {
     ...(cause === undefined ? {} : { cause: error }),
   });
+}
+
+/** Suggests skipping if a module failed while it mapped a file. Other errors name their remedy. */
+function skippingAdvice(cause: AttemptFailure | undefined, job: JobSpec): string {
+  if (job.app.type !== 'module' || job.skipBadRecords || cause?.file === undefined) return '';
+  if (cause.kind !== 'exception' && cause.kind !== 'exit') return '';
+  const first = job.splittable ? '' : 'export splittable and ';
+  return `; to skip the lines on which map fails, ${first}add --skip-bad-records`;
 }

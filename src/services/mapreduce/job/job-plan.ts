@@ -18,6 +18,7 @@ import { requireWholeTexts } from '../input/text-limit.js';
 import type { MapReduceOptions } from '../options.js';
 import { newJobId, OutputDirectory } from '../output-directory.js';
 import { prepareApp } from '../prepare-app.js';
+import { ignoredOptions } from './job-advice.js';
 
 const DEFAULT_OUT = './mr-out';
 const DEFAULT_REDUCES = 10;
@@ -56,6 +57,7 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
   requireTraits({ name: appName, isModule: reference.type === 'module' }, options, traits);
   const out = options.out ?? DEFAULT_OUT;
   const onNotice = (message: string) => options.onEvent?.({ level: 'warn', message });
+  for (const notice of ignoredOptions(options, reference, traits)) onNotice(notice);
   const files = findInputs(options.inputs, { out, onNotice });
   if (traits.takesWholeTexts) requireWholeTexts(files);
   const jobId = newJobId();
@@ -82,9 +84,12 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
       directory: output.directory,
     };
     const { workers: workersCount } = numbers;
-    const { splittable } = traits;
-    const splitSizeBytes = options.splitSizeBytes;
-    const tasks = planMapTasks(inputs, { splittable, workers: workersCount, splitSizeBytes });
+    const tasks = planMapTasks(inputs, {
+      splittable: traits.splittable,
+      workers: workersCount,
+      isUncombined: traits.sorts || !spec.combine,
+      splitSizeBytes: options.splitSizeBytes,
+    });
     return { spec, tasks, output, appName, inputsCount: inputs.length, workersCount };
   } catch (error) {
     output.close();

@@ -22,13 +22,17 @@ import {
   type PhaseReport,
 } from '../options.js';
 import { JobActors } from './job-actors.js';
+import { speedHints } from './job-advice.js';
 import { asJobFailed } from './job-failure.js';
 import { type JobPlan, planJob } from './job-plan.js';
 
 /**
- * The polling interval, which bounds how long the client takes to notice that the job has ended.
+ * The polling interval bounds how long the client takes to notice that the job has ended. Polling
+ * takes CPU time from the tasks, so the interval is a share of the job's age, within these limits.
  */
-const POLL_MILLIS = 15;
+const POLL_MILLIS_MIN = 15;
+const POLL_MILLIS_MAX = 100;
+const POLL_SHARE = 1 / 10;
 const ANSWER_MILLIS_MAX = 500;
 const PROGRESS_MILLIS = 100;
 
@@ -82,7 +86,7 @@ async function runJob(
     const ended = pollUntilEnded(plan, actors, client, progressReporter(options));
     const status = await Promise.race([ended, actors.lost, interruption]);
     const { phase, failure, report } = status;
-    if (phase !== 'succeeded' || report === null) throw asJobFailed(failure);
+    if (phase !== 'succeeded' || report === null) throw asJobFailed(failure, plan.spec);
     return {
       jobId: plan.spec.jobId,
       app: plan.appName,
@@ -94,6 +98,8 @@ async function runJob(
       reduce: phaseOf(report.reduce),
       skippedRecords: report.skipped,
       skippedRecordsCount: report.skippedCount,
+      warnings: report.warnings ?? [],
+      hints: speedHints(plan, report.map, report.reduce),
       wallSeconds: (performance.now() - startedAt) / 1000,
     };
   } finally {
@@ -117,15 +123,20 @@ async function pollUntilEnded(
   client: ClientState,
   onStatus: (status: JobStatusResult) => void,
 ): Promise<JobStatusResult> {
+  const startedAt = performance.now();
   while (!client.isStopped) {
     const status = await requestStatus(actors, { type: client.files ? 'committed' : 'none' });
     if (client.isStopped) break;
     if (status !== undefined) onStatus(status);
     if (status?.report) return status;
     if (status?.phase === 'commit' && !client.files) client.files = output.commit(status.results);
-    else await sleep(POLL_MILLIS);
+    else await sleep(pollMillis(performance.now() - startedAt));
   }
   throw interrupted(undefined);
+}
+
+function pollMillis(ageMillis: number): number {
+  return Math.max(POLL_MILLIS_MIN, Math.min(POLL_MILLIS_MAX, Math.ceil(ageMillis * POLL_SHARE)));
 }
 
 /** Returns undefined if the request or its reply was lost. The caller retries. */

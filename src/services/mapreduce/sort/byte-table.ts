@@ -10,18 +10,17 @@
  * The table's hash is private. A different hash (sort/partition.ts) chooses the partition, once per
  * distinct key.
  */
-import { type KeyList, SORTABLE_KEYS_MAX } from './key-sort.js';
 
 /** The low 24 bits of a slot are the entry's number, from 1. The high 8 bits are from the hash. */
 const NUMBER_MASK = 0xffffff;
 const TAG_MASK = ~NUMBER_MASK;
-/** The keys are sorted later, so the sorter's limit applies too. */
-export const TABLE_KEYS_MAX = Math.min(SORTABLE_KEYS_MAX, NUMBER_MASK);
+export const TABLE_KEYS_MAX = NUMBER_MASK;
 
 const INITIAL_ARENA_BYTES = 1 << 18;
 const INITIAL_SLOTS = 1 << 14;
 /** The table is at most half full, so most lookups need one probe. */
 const SLOTS_PER_KEY = 2;
+const SPARSE_SLOTS_PER_KEY = 64;
 /**
  * An entry has the key's first 16 bytes, its offset in the arena, its length and a 64-bit count.
  */
@@ -59,7 +58,11 @@ const MIX_C = 0xc2b2ae3d | 0;
 const MIX_D = 0x27d4eb2f | 0;
 
 /** The keys of a table in no particular order, and the sums of their counts. */
-export interface CountedKeys extends KeyList {
+export interface CountedKeys {
+  /** Key `i` is `arena[offsets[i], offsets[i] + lengths[i])`. */
+  readonly arena: Uint8Array;
+  readonly offsets: Uint32Array;
+  readonly lengths: Uint32Array;
   readonly counts: Float64Array;
 }
 
@@ -149,7 +152,11 @@ export class ByteTable {
 
   /** Removes all keys, but keeps the memory for reuse. */
   clear(): void {
-    this.#slots.fill(0);
+    if (this.#size === 0) return;
+    // Shrink a nearly empty table, so that many small files do not each clear a large one.
+    const isSparse =
+      this.#slots.length > Math.max(INITIAL_SLOTS, this.#size * SPARSE_SLOTS_PER_KEY);
+    this.#slots = isSparse ? new Int32Array(INITIAL_SLOTS) : this.#slots.fill(0);
     this.#arenaUsed = 0;
     this.#size = 0;
   }

@@ -1,16 +1,30 @@
 /** Groups a sorted stream by key, and iterates over the values of each key. */
+import { allocateBlock, copy, textOf } from './byte-block.js';
 import { FREQUENT_BYTES, FREQUENT_VALUES } from './frequent-key.js';
-import { type RecordStream, readCount } from './record-stream.js';
+import {
+  REPEATED,
+  REPEATED_HEADER_BYTES,
+  type RecordStream,
+  readCount,
+  repeatsKey,
+} from './record-stream.js';
 
 export class Groups {
   readonly #stream: RecordStream;
   readonly #kind: 'text' | 'counts';
-  /** The stream's current pair has not been returned yet. */
-  #isPending = false;
-  #isStarted = false;
+  /**
+   * The stream's current pair: the unread first value of the current key, a value that has been
+   * read, or the first pair of the next key.
+   */
+  #position: 'start' | 'firstValue' | 'value' | 'nextKey' | 'end' = 'start';
+  /** The current value if the stream's pair is `REPEATED`, and how often it is still to come. */
+  #repeatedText: string | undefined;
+  #repeatsLeft = 0;
   /** The current key is `key[0, keyLength)`. */
-  key = Buffer.allocUnsafeSlow(256);
+  key = allocateBlock(256);
   keyLength = 0;
+  /** The length of its common prefix with the previous key. */
+  sharedBytes = 0;
 
   constructor(stream: RecordStream, kind: 'text' | 'counts') {
     this.#stream = stream;
@@ -19,39 +33,51 @@ export class Groups {
 
   /** Moves to the next key, skipping any unread values. Returns false at the end. */
   next(): boolean {
-    if (this.#isStarted) while (this.nextValue());
-    else this.#isPending = this.#stream.next();
-    this.#isStarted = true;
-    if (!this.#isPending) return false;
-    const { bytes, keyStart, keyEnd } = this.#stream;
+    if (this.#position === 'start') this.#position = this.#stream.next() ? 'nextKey' : 'end';
+    while (this.#position === 'firstValue' || this.#position === 'value') this.nextValue();
+    if (this.#position === 'end') return false;
+    const { block, keyStart, keyEnd } = this.#stream;
     const length = keyEnd - keyStart;
-    if (length > this.key.length) this.key = Buffer.allocUnsafeSlow(length * 2);
-    const key = this.key;
-    for (let i = 0; i < length; i++) key[i] = bytes[keyStart + i] as number;
-    this.keyLength = length;
+    if (length > this.key.bytes.length) this.key = allocateBlock(length * 2);
+    this.sharedBytes = this.#stream.sharedBytes;
+    this.keyLength = copy(block, keyStart, keyEnd, this.key, 0);
+    this.#position = 'firstValue';
     return true;
   }
 
   /** Moves to the current key's next value. Returns false if there is none. */
   nextValue(): boolean {
-    if (!this.#isPending) {
-      if (!this.#stream.next()) return false;
-      this.#isPending = true;
+    if (this.#repeatsLeft > 0) {
+      this.#repeatsLeft--;
+      return true;
     }
-    if (!this.#isSameKey()) return false;
-    this.#isPending = false;
+    if (this.#position === 'firstValue') this.#position = 'value';
+    else if (this.#position !== 'value') return false;
+    else if (!this.#stream.next()) this.#position = 'end';
+    else if (!repeatsKey(this.#stream)) this.#position = 'nextKey';
+    if (this.#position !== 'value') return false;
+    if (this.#kind === 'text') this.#readRepeats();
     return true;
+  }
+
+  #readRepeats(): void {
+    const { block, valueStart, valueEnd } = this.#stream;
+    const textStart = valueStart + REPEATED_HEADER_BYTES;
+    this.#repeatedText = undefined;
+    if (textStart > valueEnd || block.bytes[valueStart] !== REPEATED) return;
+    this.#repeatsLeft = block.view.getUint16(valueStart + 1, true) - 1;
+    this.#repeatedText = textOf(block, textStart, valueEnd);
   }
 
   /** The current value as a string. A count is formatted in decimal. */
   get valueText(): string {
     if (this.#kind === 'counts') return String(this.valueCount);
-    const { bytes, valueStart, valueEnd } = this.#stream;
-    return textOf(bytes, valueStart, valueEnd);
+    const { block, valueStart, valueEnd } = this.#stream;
+    return this.#repeatedText ?? textOf(block, valueStart, valueEnd);
   }
 
   get valueCount(): number {
-    return readCount(this.#stream.bytes, this.#stream.valueStart, this.#stream.valueEnd);
+    return readCount(this.#stream.block.bytes, this.#stream.valueStart, this.#stream.valueEnd);
   }
 
   get keyText(): string {
@@ -78,17 +104,4 @@ export class Groups {
     while (this.nextValue()) sum += this.valueCount;
     return sum;
   }
-
-  #isSameKey(): boolean {
-    const { bytes, keyStart, keyEnd } = this.#stream;
-    const length = this.keyLength;
-    if (keyEnd - keyStart !== length) return false;
-    const key = this.key;
-    for (let i = length - 1; i >= 0; i--) if (key[i] !== bytes[keyStart + i]) return false;
-    return true;
-  }
-}
-
-function textOf(bytes: Uint8Array, start: number, end: number): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('utf8');
 }

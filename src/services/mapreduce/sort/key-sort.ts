@@ -1,151 +1,191 @@
 /**
- * Sorts keys that are stored as bytes in an arena, without an object per key. Five bytes of each
- * key and the key's number are packed into 64 bits and sorted natively. Keys that share those bytes
- * are sorted again by the next five. The sort is stable.
+ * A stable radix sort of keys that are stored in one block of memory, most significant bytes first.
+ * Reading a key is likely to miss the CPU cache. Each round therefore copies three bytes of every
+ * key into a compact array of digits, and sorts by those. Keys with equal digits get another round.
  */
-import { compareBytes } from './key-order.js';
+import { commonPrefix } from './byte-block.js';
 
-/** Key `e` is `arena[offsets[e], offsets[e] + lengths[e])`. */
-export interface KeyList {
-  readonly arena: Uint8Array;
-  readonly offsets: Uint32Array;
-  readonly lengths: Uint32Array;
-}
+/** Each key directly follows its length, which is a 32-bit little-endian number. */
+export const KEY_LENGTH_BYTES = 4;
+/** The 32-bit words of scratch space that the sorter needs per key. */
+export const SCRATCH_WORDS = 4;
 
-/** A key's number takes 24 of the 64 bits. */
-export const SORTABLE_KEYS_MAX = 1 << 24;
-const NUMBER_MASK = SORTABLE_KEYS_MAX - 1;
-const PREFIX_BYTES = 5;
-/** Groups up to this size use insertion sort. */
-const SMALL_GROUP = 12;
-/** The index of the low half of a 64-bit element, which depends on the machine's byte order. */
-const LOW = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 1;
-const HIGH = 1 - LOW;
+/**
+ * A digit has three bytes of a key, padded with zeros. Its lowest byte is the number of bytes that
+ * are not padding, or `CONTINUES` if the key has more.
+ */
+const DIGIT_BYTES = 3;
+const CONTINUES = DIGIT_BYTES + 1;
+/** Flipping this bit makes signed digits compare as unsigned bytes do. */
+const SIGN_BIT = 1 << 31;
+/** Ranges up to this size use insertion sort. */
+const SMALL_RANGE = 32;
 
-/** Sorts slices of a list of key numbers. A sorter can be reused for many slices of one list. */
 export class KeySorter {
-  readonly #keys: KeyList;
-  readonly #packed: BigUint64Array;
-  readonly #words: Uint32Array;
+  /** For each sorted key except the first, the length of its common prefix with the previous key. */
+  readonly sharedBytes: Int32Array;
+  readonly #view: DataView;
+  readonly #keys: Int32Array;
+  readonly #digits: Int32Array;
+  readonly #spareKeys: Int32Array;
+  readonly #spareDigits: Int32Array;
+  readonly #counts = new Int32Array(256);
 
-  /** `capacity` is the length of the longest slice to sort. */
-  constructor(keys: KeyList, capacity: number) {
+  /** `keys` has the offset of each key in `view`. Four more bytes must follow the last key. */
+  constructor(view: DataView, keys: Int32Array, scratch: Int32Array) {
+    const { length } = keys;
+    this.#view = view;
     this.#keys = keys;
-    this.#packed = new BigUint64Array(capacity);
-    this.#words = new Uint32Array(this.#packed.buffer);
+    this.#digits = scratch.subarray(0, length);
+    this.#spareKeys = scratch.subarray(length, 2 * length);
+    this.#spareDigits = scratch.subarray(2 * length, 3 * length);
+    this.sharedBytes = scratch.subarray(3 * length);
   }
 
-  /** Sorts `numbers[from, to)` in place by their keys, and equal keys by number. */
-  sort(numbers: Uint32Array, from: number, to: number): void {
-    const words = this.#words;
-    for (let i = from; i < to; i++) words[(i - from) * 2 + LOW] = numbers[i] as number;
-    this.#sortRange(0, to - from, 0);
-    for (let i = from; i < to; i++) {
-      numbers[i] = (words[(i - from) * 2 + LOW] as number) & NUMBER_MASK;
-    }
-  }
-
-  /** Sorts elements whose first `depth` bytes are equal. */
-  #sortRange(from: number, to: number, depth: number): void {
-    this.#pack(from, to, depth);
-    this.#packed.subarray(from, to).sort();
-    const words = this.#words;
+  /** Sorts `keys[from, to)` in place. The first `equalBytes` of these keys are known to be equal. */
+  sort(from: number, to: number, equalBytes = 0): void {
+    const digits = this.#digits;
     let start = from;
-    while (start < to) {
-      const high = words[start * 2 + HIGH] as number;
-      const low = (words[start * 2 + LOW] as number) & ~NUMBER_MASK;
-      let end = start + 1;
-      while (
-        end < to &&
-        words[end * 2 + HIGH] === high &&
-        ((words[end * 2 + LOW] as number) & ~NUMBER_MASK) === low
-      ) {
-        end++;
+    let end = to;
+    let depth = equalBytes;
+    while (end - start > 1) {
+      depth += this.#commonBytes(start, end, depth);
+      this.#sortByDigits(start, end, this.#loadDigits(start, end, depth));
+      this.#noteSharedBytes(start, end, depth);
+      depth += DIGIT_BYTES;
+      // A group with more than half of the keys continues in this loop. The recursion is therefore
+      // shallow, however long the keys are.
+      const half = (end - start) >> 1;
+      const rangeEnd = end;
+      end = start;
+      for (let group = start, next = start; group < rangeEnd; group = next) {
+        const digit = digits[group] as number;
+        while (next < rangeEnd && digits[next] === digit) next++;
+        if (next - group === 1 || (digit & 255) !== CONTINUES) continue;
+        if (next - group <= half) this.sort(group, next, depth);
+        else {
+          start = group;
+          end = next;
+        }
       }
-      if (end - start > 1) this.#sortGroup(start, end, depth + PREFIX_BYTES);
-      start = end;
     }
   }
 
-  /** Packs the five key bytes at `depth`, padded with zeros, above each element's number. */
-  #pack(from: number, to: number, depth: number): void {
-    const { arena, offsets, lengths } = this.#keys;
-    const words = this.#words;
+  /** The next round overwrites the results for keys that have equal digits and more bytes. */
+  #noteSharedBytes(from: number, to: number, depth: number): void {
+    const { sharedBytes } = this;
+    const digits = this.#digits;
+    for (let i = from + 1, previous = digits[from] as number; i < to; i++) {
+      const digit = digits[i] as number;
+      sharedBytes[i] = depth + Math.min(Math.clz32(previous ^ digit) >> 3, previous & 255);
+      previous = digit;
+    }
+  }
+
+  /** Returns the number of bytes after `depth` in which all keys of the range are equal. */
+  #commonBytes(from: number, to: number, depth: number): number {
+    const view = this.#view;
+    const keys = this.#keys;
+    const first = keys[from] as number;
+    let total = 0;
+    // The window doubles, so one key that differs early wastes little work on the other keys.
+    for (let window = 64; ; window *= 2) {
+      const at = depth + total;
+      let common = Math.min(window, keyLengthAt(view, first) - at);
+      for (let i = to - 1; i > from && common > 0; i--) {
+        const key = keys[i] as number;
+        const length = Math.min(common, keyLengthAt(view, key) - at);
+        common = commonPrefix(view, first + at, view, key + at, length);
+      }
+      total += common;
+      if (common < window) return total;
+    }
+  }
+
+  /** Reads each key's digit at `depth`. Returns the bits in which the digits differ. */
+  #loadDigits(from: number, to: number, depth: number): number {
+    const view = this.#view;
+    const keys = this.#keys;
+    const digits = this.#digits;
+    let inAny = 0;
+    let inAll = -1;
     for (let i = from; i < to; i++) {
-      const number = (words[i * 2 + LOW] as number) & NUMBER_MASK;
-      const end = (offsets[number] as number) + (lengths[number] as number);
-      let at = (offsets[number] as number) + depth;
-      let high = 0;
-      for (let byte = 0; byte < 4; byte++) {
-        high = (high << 8) | (at < end ? (arena[at] as number) : 0);
-        at++;
-      }
-      words[i * 2 + HIGH] = high;
-      words[i * 2 + LOW] = ((at < end ? (arena[at] as number) : 0) << 24) | number;
+      const key = keys[i] as number;
+      const rest = keyLengthAt(view, key) - depth;
+      const word = view.getInt32(key + depth);
+      const digit =
+        rest > DIGIT_BYTES ? (word & ~255) | CONTINUES : (word & ~(-1 >>> (8 * rest))) | rest;
+      digits[i] = digit ^ SIGN_BIT;
+      inAny |= digit;
+      inAll &= digit;
     }
+    return inAny ^ inAll;
   }
 
-  /** Sorts elements whose zero-padded first `depth` bytes are equal. They are ordered by number. */
-  #sortGroup(from: number, to: number, depth: number): void {
-    if (to - from <= SMALL_GROUP) {
+  #sortByDigits(from: number, to: number, differingBits: number): void {
+    if (to - from <= SMALL_RANGE) {
       this.#insertionSort(from, to);
       return;
     }
-    const longer = this.#moveEndedFirst(from, to, depth);
-    if (to - longer > 1) this.#sortRange(longer, to, depth);
+    let isInSpare = false;
+    for (let shift = 0; shift < 32; shift += 8) {
+      const mask = (differingBits >>> shift) & 255;
+      if (mask === 0) continue;
+      this.#countingSort(from, to, shift, mask, isInSpare);
+      isInSpare = !isInSpare;
+    }
+    if (isInSpare) this.#copyFromSpare(from, to);
   }
 
-  /**
-   * Moves the keys of at most `depth` bytes to the front, and returns the index of the first longer
-   * key. The short keys can differ only in trailing zero bytes, so they are sorted by length.
-   */
-  #moveEndedFirst(from: number, to: number, depth: number): number {
-    const { lengths } = this.#keys;
-    const ended: number[] = [];
-    const others: number[] = [];
+  /** Moves a range into or out of the spare arrays, ordered by some bits of one byte. */
+  #countingSort(from: number, to: number, shift: number, mask: number, isInSpare: boolean): void {
+    const keys = isInSpare ? this.#spareKeys : this.#keys;
+    const digits = isInSpare ? this.#spareDigits : this.#digits;
+    const sortedKeys = isInSpare ? this.#keys : this.#spareKeys;
+    const sortedDigits = isInSpare ? this.#digits : this.#spareDigits;
+    const counts = this.#counts;
+    for (let bucket = 0; bucket <= mask; bucket++) counts[bucket] = 0;
     for (let i = from; i < to; i++) {
-      const number = (this.#words[i * 2 + LOW] as number) & NUMBER_MASK;
-      if ((lengths[number] as number) <= depth) ended.push(number);
-      else others.push(number);
+      const bucket = (((digits[i] as number) ^ SIGN_BIT) >> shift) & mask;
+      counts[bucket] = (counts[bucket] as number) + 1;
     }
-    if (ended.length === 0) return from;
-    const length = lengths[ended[0] as number];
-    if (ended.some((number) => lengths[number] !== length)) {
-      ended.sort((a, b) => (lengths[a] as number) - (lengths[b] as number) || a - b);
+    for (let bucket = 0, start = from; bucket <= mask; bucket++) {
+      const count = counts[bucket] as number;
+      counts[bucket] = start;
+      start += count;
     }
-    let at = from;
-    for (const number of ended) this.#words[at++ * 2 + LOW] = number;
-    const longer = at;
-    for (const number of others) this.#words[at++ * 2 + LOW] = number;
-    return longer;
+    for (let i = from; i < to; i++) {
+      const digit = digits[i] as number;
+      const bucket = ((digit ^ SIGN_BIT) >> shift) & mask;
+      const at = counts[bucket] as number;
+      counts[bucket] = at + 1;
+      sortedDigits[at] = digit;
+      sortedKeys[at] = keys[i] as number;
+    }
+  }
+
+  #copyFromSpare(from: number, to: number): void {
+    this.#keys.set(this.#spareKeys.subarray(from, to), from);
+    this.#digits.set(this.#spareDigits.subarray(from, to), from);
   }
 
   #insertionSort(from: number, to: number): void {
-    const words = this.#words;
+    const keys = this.#keys;
+    const digits = this.#digits;
     for (let i = from + 1; i < to; i++) {
-      const number = (words[i * 2 + LOW] as number) & NUMBER_MASK;
+      const key = keys[i] as number;
+      const digit = digits[i] as number;
       let at = i;
-      while (at > from) {
-        const before = (words[(at - 1) * 2 + LOW] as number) & NUMBER_MASK;
-        if (this.#compare(before, number) <= 0) break;
-        words[at * 2 + LOW] = before;
-        at--;
+      for (; at > from && (digits[at - 1] as number) > digit; at--) {
+        digits[at] = digits[at - 1] as number;
+        keys[at] = keys[at - 1] as number;
       }
-      words[at * 2 + LOW] = number;
+      digits[at] = digit;
+      keys[at] = key;
     }
   }
+}
 
-  #compare(a: number, b: number): number {
-    const { arena, offsets, lengths } = this.#keys;
-    const [x, y] = [offsets[a] as number, offsets[b] as number];
-    const order = compareBytes(
-      arena,
-      x,
-      x + (lengths[a] as number),
-      arena,
-      y,
-      y + (lengths[b] as number),
-    );
-    return order === 0 ? a - b : order;
-  }
+export function keyLengthAt(view: DataView, key: number): number {
+  return view.getUint32(key - KEY_LENGTH_BYTES, true);
 }

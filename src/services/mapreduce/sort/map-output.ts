@@ -7,27 +7,47 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { type App, type ReduceFunction, valueKind } from '../app.js';
-import { asText, requireText, requireUnicode } from '../output-line.js';
+import {
+  describeType,
+  quoted,
+  requireText,
+  requireUnicode,
+  textOrUndefined,
+} from '../output-line.js';
+import { textOfCombined } from '../reduce-result.js';
+import { ByteBlock, textOf } from './byte-block.js';
 import { ByteTable, TABLE_KEYS_MAX } from './byte-table.js';
 import { Groups } from './groups.js';
-import { SORTABLE_KEYS_MAX } from './key-sort.js';
 import { Merge } from './merge.js';
 import { mergeSections, type Section } from './merge-sections.js';
-import { PairBuffer } from './pair-buffer.js';
-import { makePartitioner, type Partitioner } from './partition.js';
-import {
-  COUNT_BYTES_MAX,
-  COUNT_MAX,
-  type RecordStream,
-  writeCount,
-  writeText,
-} from './record-stream.js';
+import { PairBuffer, type SortedBuffer } from './pair-buffer.js';
+import { makePartitioner } from './partition.js';
+import { COUNT_MAX, REPEATS_MAX, type RecordStream, writeText } from './record-stream.js';
 import { RunWriter } from './run-writer.js';
-import { type SortedBuffer, sortCounts, sortPairs } from './sorted-buffer.js';
 
 const LINE_FEED = 10;
-/** Tables and arenas grow by doubling, so they may allocate twice the memory that they use. */
-const GROWTH = 2;
+/** The shares of the memory limit for the hash table, and for reading spills. */
+const TABLE_SHARES = { sums: 1 / 2, distinct: 1 / 2, repeats: 1 / 8, none: 0 };
+const MERGE_SHARE = 1 / 16;
+
+/**
+ * The purpose of the hash table that keys pass before they reach the buffer:
+ *
+ * - `sums`: it adds up the counts of `combine = 'sum'`.
+ * - `distinct`: it drops a file's repeated keys, for an app with `valueOfFile`.
+ * - `repeats`: it counts equal pairs while the value stays the same, as with `emit(word, 1)`. They
+ *   are sorted as one pair, and `reduce` still receives every value in order. The attempt changes to
+ *   `none` if the table does not halve the number of pairs.
+ */
+type TableUse = 'sums' | 'distinct' | 'repeats' | 'none';
+
+function tableUseOf(app: App, isSumming: boolean): TableUse {
+  if (app.valueOfFile !== undefined) return 'distinct';
+  // Most lines of `sort` are distinct, so it is faster to add up their counts after sorting.
+  if (isSumming) return app.output === 'keys' ? 'none' : 'sums';
+  // A `partition` function may spread the pairs of one key, so it must see each of them.
+  return app.mapBytes === undefined && app.partition === undefined ? 'repeats' : 'none';
+}
 
 export interface MapOutputOptions {
   readonly app: App;
@@ -40,28 +60,33 @@ export interface MapOutputOptions {
 }
 
 /**
- * The table of this thread's last successful attempt. It is reused because growing a new table
- * costs as much as filling it.
+ * The memory of this thread's last successful attempt. It is reused because growing a new table, or
+ * writing to new pages, costs as much as filling them.
  */
-let spareTable: ByteTable | undefined;
+let spare: { readonly table: ByteTable; readonly block: ByteBlock } | undefined;
 
-function takeTable(): ByteTable {
-  const table = spareTable ?? new ByteTable();
-  spareTable = undefined;
-  table.clear();
-  return table;
+/** Lets the garbage collector free the buffers that this thread keeps for its next map attempt. */
+export function releaseMapBuffers(): void {
+  spare = undefined;
 }
 
 export class MapOutput {
+  /** Describes the first value that `combine = 'sum'` counted although it was not a number. */
+  warning: string | undefined;
   readonly #options: MapOutputOptions;
   readonly #kind: 'text' | 'counts';
-  /** The combiner is `'sum'`: equal keys are counted in `#table`, and `#pairs` stays empty. */
+  /** The combiner is `'sum'`. */
   readonly #isSumming: boolean;
-  readonly #partitionOf: Partitioner;
+  #tableUse: TableUse;
+  /** With `distinct` and `repeats`, the value of all keys in the table. */
+  #tableValue = '';
+  /** With `repeats`, the number of pairs that the table has counted. */
+  #tablePairs = 0;
+  readonly #table: ByteTable;
+  readonly #tableBytesMax: number;
   readonly #pairs: PairBuffer;
-  readonly #table = takeTable();
-  readonly #spillBytes: number;
-  readonly #count = new Uint8Array(COUNT_BYTES_MAX);
+  /** The keys of built-in apps are words or lines, and cannot contain a line feed. */
+  readonly #checksKeyBytes: boolean;
   /** Scratch space for encoding a string key before it is added to the table. */
   #keyBytes = Buffer.allocUnsafeSlow(256);
   /** The sections of each spill, one per partition. */
@@ -72,14 +97,34 @@ export class MapOutput {
     this.#options = options;
     this.#kind = valueKind(app, job.combine);
     this.#isSumming = app.combine === 'sum' && job.combine;
-    this.#partitionOf = makePartitioner(job, app);
-    this.#spillBytes = Math.floor(job.memoryBytes / GROWTH);
-    this.#pairs = new PairBuffer(this.#partitionOf);
+    this.#tableUse = tableUseOf(app, this.#isSumming);
+    this.#table = spare?.table ?? new ByteTable();
+    this.#table.clear();
+    const tableShare = TABLE_SHARES[this.#tableUse];
+    this.#tableBytesMax = job.memoryBytes * tableShare;
+    this.#pairs = new PairBuffer({
+      capacityBytes: Math.floor(job.memoryBytes * (1 - MERGE_SHARE - tableShare)),
+      partitions: job.reduces,
+      partitionOf: makePartitioner(job, app),
+      hasRanges: job.partitioning.type === 'ranges',
+      onFull: () => this.#spill(),
+      spare: spare?.block,
+    });
+    spare = undefined;
+    this.#checksKeyBytes = job.format === 'text' && job.app.type === 'module';
   }
 
   /** The number of times that the buffer has spilled to disk. */
   get spills(): number {
     return this.#spills.length;
+  }
+
+  /** Call this before the pairs of each split. */
+  beginFile(file: string): void {
+    const { valueOfFile } = this.#options.app;
+    if (valueOfFile === undefined) return;
+    this.#tableValue = valueOfFile(file);
+    this.#table.clear();
   }
 
   emitText(key: unknown, value: unknown): void {
@@ -89,54 +134,53 @@ export class MapOutput {
 
   /** Returns an emitted key as text. Throws if the output cannot hold it. */
   checkedKey(key: unknown): string {
-    return this.#checked(asText(key, 'map emitted a key'), 'key');
+    return this.#checked(textOrUndefined(key) ?? refuseType(key, 'map emitted a key'), 'key');
   }
 
   /** Returns an emitted value as text, or as a count if the combiner is `'sum'`. */
   checkedValue(key: string, value: unknown): string | number {
-    if (this.#isSumming) return requireCount(Number(value), key);
-    const text = asText(value, `map emitted, for the key ${JSON.stringify(key)}, a value`);
-    return this.#checked(text, 'value', key);
+    if (this.#isSumming) return this.#countOf(key, value);
+    const text =
+      textOrUndefined(value) ??
+      refuseType(value, `map emitted, for the key ${quoted(key)}, a value`);
+    return typeof value === 'number' ? text : this.#checked(text, 'value', key);
   }
 
   /** Adds the results of `checkedKey` and `checkedValue`. */
   addChecked(key: string, value: string | number): void {
-    if (typeof value === 'number') {
-      this.#addCount(key, value);
-      return;
-    }
-    this.#pairs.addText(key, value);
-    this.#spillIfFull();
+    if (typeof value === 'number') this.#addCount(key, value);
+    else if (this.#tableUse === 'repeats') this.#addRepeat(key, value);
+    else this.#pairs.addText(key, value);
   }
 
-  emitBytes(bytes: Uint8Array, start: number, end: number, count: number): void {
-    if (this.#isSumming) {
-      // The table's keys are checked when they are sorted.
-      if (this.#table.add(bytes, start, end, count)) this.#spillIfTableIsFull();
-      return;
+  emitBytes(block: ByteBlock, start: number, end: number, count: number): void {
+    if (this.#tableUse === 'none') {
+      this.checkKeyBytes(block, start, end);
+      this.#pairs.addBytes(block, start, end, this.#kind === 'counts' ? count : String(count));
+    } else if (this.#table.add(block.bytes, start, end, count)) {
+      if (this.#tableUse === 'distinct') this.#addDistinct(block, start, end);
+      this.#drainTableIfFull();
     }
-    this.checkKeyBytes(bytes, start, end);
-    this.#pairs.addBytes(bytes, start, end, this.#kind === 'counts' ? count : String(count));
-    this.#spillIfFull();
   }
 
   /** Writes the result file, with one section per partition, in order. */
   async finish(): Promise<readonly ResultFile[]> {
     const { app, job, path } = this.#options;
-    const last = this.#sorted();
+    this.#drainTable();
+    const last = this.#pairs.sorted();
     const writer = new RunWriter(path);
     for (let partition = 0; partition < job.reduces; partition++) {
       const stream = this.#merged(partition, last);
       if (typeof app.combine === 'function' && job.combine) {
         await writeCombined(new Groups(stream, this.#kind), writer, app.combine);
-      } else if (this.#isSumming && this.#spills.length > 0) {
-        this.#writeSums(new Groups(stream, 'counts'), writer);
+      } else if (this.#isSumming) {
+        writer.writeSums(stream);
       } else {
         writer.writeAll(stream);
       }
       writer.endSection(partition);
     }
-    spareTable = this.#table;
+    spare = { table: this.#table, block: this.#pairs.block };
     return writer.commit();
   }
 
@@ -146,7 +190,7 @@ export class MapOutput {
     const runs: Section[] = this.#spills
       .map((sections) => ({ file: sections[partition] as ResultFile, writer: id }))
       .filter(({ file }) => file.records > 0);
-    const memoryBytes = Math.floor(job.memoryBytes / 4);
+    const memoryBytes = Math.floor(job.memoryBytes * MERGE_SHARE);
     const merged = mergeSections(runs, {
       memoryBytes,
       scratch: join(scratch, `partition-${partition}`),
@@ -154,14 +198,53 @@ export class MapOutput {
     return new Merge([merged, last(partition)]);
   }
 
-  #spillIfFull(): void {
-    const isFull = this.#pairs.usedBytes >= this.#spillBytes;
-    if (isFull || this.#pairs.size === SORTABLE_KEYS_MAX) this.#spill();
+  #addDistinct(block: ByteBlock, start: number, end: number): void {
+    // The value is the same for the whole file, so only its first pair is checked.
+    if (this.#table.size === 1) this.#checked(this.#tableValue, 'value', textOf(block, start, end));
+    this.#pairs.addBytes(block, start, end, this.#tableValue);
   }
 
-  #spillIfTableIsFull(): void {
-    const isFull = this.#table.usedBytes >= this.#spillBytes;
-    if (isFull || this.#table.size === TABLE_KEYS_MAX) this.#spill();
+  #addRepeat(key: string, value: string): void {
+    if (value !== this.#tableValue) this.#drainTable();
+    if (this.#tableUse === 'none') {
+      this.#pairs.addText(key, value);
+      return;
+    }
+    this.#tableValue = value;
+    this.#tablePairs++;
+    this.#addCount(key, 1);
+  }
+
+  #drainTableIfFull(): void {
+    const { usedBytes, size } = this.#table;
+    if (usedBytes >= this.#tableBytesMax || size === TABLE_KEYS_MAX) this.#drainTable();
+  }
+
+  /** Moves any sums or repeats to `#pairs`, and empties the table. */
+  #drainTable(): void {
+    if (this.#tableUse === 'sums' || this.#tableUse === 'repeats') {
+      const { arena, offsets, lengths, counts } = this.#table.list();
+      const block = new ByteBlock(Buffer.from(arena.buffer));
+      for (let key = 0; key < counts.length; key++) {
+        const start = offsets[key] as number;
+        this.#addCounted(block, start, start + (lengths[key] as number), counts[key] as number);
+      }
+    }
+    const isWasted = this.#tableUse === 'repeats' && this.#tablePairs < 2 * this.#table.size;
+    if (isWasted) this.#tableUse = 'none';
+    this.#tablePairs = 0;
+    this.#table.clear();
+  }
+
+  #addCounted(block: ByteBlock, start: number, end: number, count: number): void {
+    if (this.#tableUse === 'sums') {
+      this.checkKeyBytes(block, start, end);
+      this.#pairs.addBytes(block, start, end, count);
+      return;
+    }
+    for (let left = count; left > 0; left -= REPEATS_MAX) {
+      this.#pairs.addRepeated(block, start, end, this.#tableValue, Math.min(left, REPEATS_MAX));
+    }
   }
 
   /**
@@ -172,43 +255,33 @@ export class MapOutput {
     const { job, scratch } = this.#options;
     mkdirSync(scratch, { recursive: true });
     const writer = new RunWriter(join(scratch, `spill-${this.#spills.length}.run`));
-    const sorted = this.#sorted();
+    const sorted = this.#pairs.sorted();
     for (let partition = 0; partition < job.reduces; partition++) {
-      writer.writeAll(sorted(partition));
+      if (this.#isSumming) writer.writeSums(sorted(partition));
+      else writer.writeAll(sorted(partition));
       writer.endSection(partition);
     }
     this.#spills.push(writer.commit());
     this.#pairs.clear();
-    this.#table.clear();
   }
 
-  #sorted(): SortedBuffer {
-    const { job } = this.#options;
-    if (!this.#isSumming) return sortPairs(this.#pairs, job.reduces);
-    const keys = this.#table.list();
-    const { arena, offsets, lengths } = keys;
-    const partitions = new Uint32Array(this.#table.size);
-    for (let entry = 0; entry < partitions.length; entry++) {
-      const start = offsets[entry] as number;
-      const end = start + (lengths[entry] as number);
-      this.checkKeyBytes(arena, start, end);
-      partitions[entry] = this.#partitionOf(arena, start, end, undefined);
-    }
-    return sortCounts(keys, partitions, job.reduces);
+  /** `Number` also accepts null, booleans and blank strings. Apps may rely on that, so they count. */
+  #countOf(key: string, value: unknown): number {
+    const count = requireCount(Number(value), key);
+    if (typeof value === 'number' || typeof value === 'bigint') return count;
+    if (typeof value === 'string' && (count !== 0 || value.trim() !== '')) return count;
+    this.warning ??=
+      `map emitted, for the key ${quoted(key)}, a value that is ` +
+      `${typeof value === 'string' ? 'blank' : describeType(value)}, which combine = 'sum' ` +
+      `counted as ${count}; emit an integer, or leave the pair out`;
+    return count;
   }
 
   #addCount(key: string, count: number): void {
     const bytesMax = key.length * 3;
     if (bytesMax > this.#keyBytes.length) this.#keyBytes = Buffer.allocUnsafeSlow(bytesMax * 2);
     const length = writeText(this.#keyBytes, 0, key);
-    if (this.#table.add(this.#keyBytes, 0, length, count)) this.#spillIfTableIsFull();
-  }
-
-  #writeSums(groups: Groups, writer: RunWriter): void {
-    while (groups.next()) {
-      const end = writeCount(this.#count, 0, groups.sum());
-      writer.write(groups.key, 0, groups.keyLength, this.#count, 0, end);
-    }
+    if (this.#table.add(this.#keyBytes, 0, length, count)) this.#drainTableIfFull();
   }
 
   #checked(text: string, what: 'key' | 'value', ofKey?: string): string {
@@ -218,13 +291,19 @@ export class MapOutput {
   }
 
   /** Throws if the output cannot hold the key. */
-  checkKeyBytes(bytes: Uint8Array, start: number, end: number): void {
-    if (this.#options.job.format !== 'text') return;
+  checkKeyBytes(block: ByteBlock, start: number, end: number): void {
+    if (!this.#checksKeyBytes) return;
+    const { bytes } = block;
     for (let i = start; i < end; i++) {
-      if (bytes[i] === LINE_FEED)
-        requireText(Buffer.from(bytes.subarray(start, end)).toString(), 'key');
+      if (bytes[i] === LINE_FEED) requireText(textOf(block, start, end), 'key');
     }
   }
+}
+
+function refuseType(value: unknown, what: string): never {
+  throw new TypeError(
+    `${what} that is ${describeType(value)}; keys and values are strings or numbers`,
+  );
 }
 
 function requireCount(count: number, key: string): number {
@@ -244,8 +323,14 @@ async function writeCombined(
     const key = groups.keyText;
     const result = combine(key, groups.values());
     const combined = typeof result === 'string' ? result : await result;
-    const text = asText(combined, `combine returned for ${JSON.stringify(key)}`);
+    const text = textOfCombined(key, combined);
     const value = Buffer.from(requireUnicode(text, 'value', key));
-    writer.write(groups.key, 0, groups.keyLength, value, 0, value.length);
+    const { key: block, keyLength: keyEnd, sharedBytes } = groups;
+    writer.write(
+      { block, keyStart: 0, keyEnd, sharedBytes },
+      new ByteBlock(value),
+      0,
+      value.length,
+    );
   }
 }

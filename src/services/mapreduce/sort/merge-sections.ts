@@ -9,7 +9,7 @@ import { RunWriter } from './run-writer.js';
 
 /** The maximum number of sections that are open at once. */
 const FAN_IN_MAX = 64;
-const READ_BYTES_MAX = 1 << 18;
+const READ_BYTES_MAX = 1 << 17;
 const READ_BYTES_MIN = 1 << 12;
 
 export interface Section {
@@ -47,8 +47,11 @@ function mergePass(
 ): Section[] {
   const merged: Section[] = [];
   mkdirSync(options.scratch, { recursive: true });
-  for (let from = 0; from < runs.length; from += fanIn) {
-    const group = runs.slice(from, from + fanIn);
+  for (let from = 0; from < runs.length; ) {
+    // Merge only as many runs as necessary: 65 runs need a merge of two, not a copy of all.
+    const excess = merged.length + runs.length - from - fanIn;
+    const group = runs.slice(from, from + Math.min(fanIn, excess + 1));
+    from += group.length;
     const first = group[0] as Section;
     if (group.length === 1) {
       merged.push(first);

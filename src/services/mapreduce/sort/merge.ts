@@ -3,23 +3,31 @@
  * and their order within a stream. Values therefore stay ordered by (input, position) through any
  * number of passes, provided that only adjacent runs are merged.
  */
-import { compareBytes, keyPrefix } from './key-order.js';
-import type { RecordStream } from './record-stream.js';
+import { commonPrefix, EMPTY_BLOCK } from './byte-block.js';
+import { type RecordStream, repeatsKey } from './record-stream.js';
 
-/** This many leading key bytes are compared as one number, which a double holds exactly. */
-const PREFIX_BYTES = 6;
-const NO_BYTES = new Uint8Array(0);
+/** The shared bytes of a stream that has ended, with which it loses against every other stream. */
+const ENDED = -1;
 
-/** A heap of streams, ordered by (key, stream). */
+/**
+ * A tree of losers, which needs one comparison per level for each pair. The two keys at a node both
+ * follow the key that was returned last, so the key that shares more bytes with that one sorts
+ * first. Their bytes are read only if both share equally many.
+ */
 export class Merge implements RecordStream {
   readonly #streams: readonly RecordStream[];
-  /** The prefix of each stream's current key. */
-  readonly #prefixes: Float64Array;
-  /** Stream numbers; the first `#live` form a heap whose top is the current pair. */
-  readonly #heap: Uint32Array;
-  #live = 0;
-  #started = false;
-  bytes: Uint8Array = NO_BYTES;
+  /**
+   * The stream that lost at each inner node. The root is node 1, the children of node i are 2i and
+   * 2i + 1, and the streams are the leaves after the last inner node.
+   */
+  readonly #losers: Int32Array;
+  /** The bytes that each stream's key shares with the key that beat it, or with the last output. */
+  readonly #shared: Int32Array;
+  /** The stream that has the current pair. */
+  #winner = 0;
+  #isStarted = false;
+  sharedBytes = 0;
+  block = EMPTY_BLOCK;
   keyStart = 0;
   keyEnd = 0;
   valueStart = 0;
@@ -27,16 +35,18 @@ export class Merge implements RecordStream {
 
   constructor(streams: readonly RecordStream[]) {
     this.#streams = streams;
-    this.#prefixes = new Float64Array(streams.length);
-    this.#heap = new Uint32Array(streams.length);
+    this.#shared = new Int32Array(streams.length);
+    this.#losers = new Int32Array(streams.length);
   }
 
   next(): boolean {
-    if (!this.#started) this.#start();
-    else if (this.#live > 0) this.#advanceTop();
-    if (this.#live === 0) return false;
-    const top = this.#streams[this.#heap[0] as number] as RecordStream;
-    this.bytes = top.bytes;
+    if (this.#streams.length === 0) return false;
+    this.#winner = this.#isStarted ? this.#replay(this.#winner) : this.#build(1);
+    this.#isStarted = true;
+    this.sharedBytes = this.#shared[this.#winner] as number;
+    if (this.sharedBytes === ENDED) return false;
+    const top = this.#streams[this.#winner] as RecordStream;
+    this.block = top.block;
     this.keyStart = top.keyStart;
     this.keyEnd = top.keyEnd;
     this.valueStart = top.valueStart;
@@ -44,55 +54,58 @@ export class Merge implements RecordStream {
     return true;
   }
 
-  #start(): void {
-    this.#started = true;
-    for (let number = 0; number < this.#streams.length; number++) {
-      if (this.#load(number)) this.#heap[this.#live++] = number;
-    }
-    for (let at = (this.#live >> 1) - 1; at >= 0; at--) this.#sink(at);
+  /** Reads the first pair of each stream below a node, and returns the winner. */
+  #build(node: number): number {
+    if (node >= this.#streams.length) return this.#advance(node - this.#streams.length);
+    const left = this.#build(2 * node);
+    const right = this.#build(2 * node + 1);
+    const isLeftFirst = this.#beats(left, right);
+    this.#losers[node] = isLeftFirst ? right : left;
+    return isLeftFirst ? left : right;
   }
 
-  #advanceTop(): void {
-    if (!this.#load(this.#heap[0] as number)) {
-      this.#live--;
-      this.#heap[0] = this.#heap[this.#live] as number;
+  /** Advances a stream, repeats the comparisons on its path to the root, and returns the winner. */
+  #replay(stream: number): number {
+    const losers = this.#losers;
+    const keyLength = this.keyEnd - this.keyStart;
+    let winner = this.#advance(stream);
+    // The same key from the same stream wins all comparisons again.
+    const hasKeyAsPrefix = this.#shared[stream] === keyLength;
+    if (hasKeyAsPrefix && repeatsKey(this.#streams[stream] as RecordStream)) return stream;
+    for (let node = (stream + losers.length) >> 1; node > 0; node >>= 1) {
+      const other = losers[node] as number;
+      if (!this.#beats(other, winner)) continue;
+      losers[node] = winner;
+      winner = other;
     }
-    if (this.#live > 1) this.#sink(0);
+    return winner;
   }
 
-  #load(number: number): boolean {
+  #advance(number: number): number {
     const stream = this.#streams[number] as RecordStream;
-    if (!stream.next()) return false;
-    this.#prefixes[number] = keyPrefix(stream.bytes, stream.keyStart, stream.keyEnd, PREFIX_BYTES);
-    return true;
+    this.#shared[number] = stream.next() ? stream.sharedBytes : ENDED;
+    return number;
   }
 
-  #sink(from: number): void {
-    const heap = this.#heap;
-    const item = heap[from] as number;
-    let at = from;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= this.#live) break;
-      if (
-        child + 1 < this.#live &&
-        this.#isBefore(heap[child + 1] as number, heap[child] as number)
-      ) {
-        child++;
-      }
-      if (!this.#isBefore(heap[child] as number, item)) break;
-      heap[at] = heap[child] as number;
-      at = child;
-    }
-    heap[at] = item;
-  }
-
-  #isBefore(a: number, b: number): boolean {
-    const difference = (this.#prefixes[a] as number) - (this.#prefixes[b] as number);
-    if (difference !== 0) return difference < 0;
+  /** Returns true if stream `a` sorts first. Updates the shared bytes of the loser. */
+  #beats(a: number, b: number): boolean {
+    const known = this.#shared[a] as number;
+    const other = this.#shared[b] as number;
+    if (known !== other || known === ENDED) return known > other;
     const x = this.#streams[a] as RecordStream;
     const y = this.#streams[b] as RecordStream;
-    const order = compareBytes(x.bytes, x.keyStart, x.keyEnd, y.bytes, y.keyStart, y.keyEnd);
-    return order === 0 ? a < b : order < 0;
+    const xAt = x.keyStart + known;
+    const yAt = y.keyStart + known;
+    const xRest = x.keyEnd - xAt;
+    const yRest = y.keyEnd - yAt;
+    const rest = Math.min(xRest, yRest);
+    const same = commonPrefix(x.block.view, xAt, y.block.view, yAt, rest);
+    const order =
+      same < rest
+        ? x.block.view.getUint8(xAt + same) - y.block.view.getUint8(yAt + same)
+        : xRest - yRest;
+    const isFirst = order === 0 ? a < b : order < 0;
+    this.#shared[isFirst ? b : a] = known + same;
+    return isFirst;
   }
 }

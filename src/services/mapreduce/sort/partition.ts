@@ -4,7 +4,7 @@
  * the number of partitions. Sorted output uses ranges between sampled boundaries instead.
  */
 import type { Partitioning } from '../../../../machines/mapreduce/job-spec.js';
-import { compareBytes } from './key-order.js';
+import { type ByteBlock, textOf } from './byte-block.js';
 
 const FNV_OFFSET = 0x811c9dc5 | 0;
 const FNV_PRIME = 0x01000193;
@@ -21,7 +21,7 @@ function fnv1a(bytes: Uint8Array, start: number, end: number): number {
  * `boundaries` must be ascending, and n boundaries make n + 1 partitions.
  */
 function partitionOfRange(
-  boundaries: readonly Uint8Array[],
+  boundaries: readonly Buffer[],
   bytes: Uint8Array,
   start: number,
   end: number,
@@ -30,8 +30,8 @@ function partitionOfRange(
   let high = boundaries.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const boundary = boundaries[middle] as Uint8Array;
-    if (compareBytes(boundary, 0, boundary.length, bytes, start, end) <= 0) low = middle + 1;
+    const boundary = boundaries[middle] as Buffer;
+    if (boundary.compare(bytes, start, end) <= 0) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -39,7 +39,7 @@ function partitionOfRange(
 
 /** Returns a partition from 0 to `reduces` - 1. `text` is the key as a string, if available. */
 export type Partitioner = (
-  bytes: Uint8Array,
+  block: ByteBlock,
   start: number,
   end: number,
   text: string | undefined,
@@ -56,14 +56,14 @@ export function makePartitioner(
   const { reduces, partitioning } = job;
   if (partitioning.type === 'ranges') {
     const boundaries = partitioning.bounds.map((bound) => Buffer.from(bound));
-    return (bytes, start, end) => partitionOfRange(boundaries, bytes, start, end);
+    return ({ bytes }, start, end) => partitionOfRange(boundaries, bytes, start, end);
   }
   const { partition } = app;
   if (partition === undefined) {
-    return (bytes, start, end) => (fnv1a(bytes, start, end) & 0x7fffffff) % reduces;
+    return ({ bytes }, start, end) => (fnv1a(bytes, start, end) & 0x7fffffff) % reduces;
   }
-  return (bytes, start, end, text) => {
-    const key = text ?? Buffer.from(bytes.subarray(start, end)).toString();
+  return (block, start, end, text) => {
+    const key = text ?? textOf(block, start, end);
     const chosen = partition(key, reduces);
     if (Number.isInteger(chosen) && chosen >= 0 && chosen < reduces) return chosen;
     throw new RangeError(

@@ -2,6 +2,7 @@
  * A sorted sequence of key/value pairs as bytes. Memory buffers, sections on disk and merges all
  * implement this interface.
  */
+import type { ByteBlock } from './byte-block.js';
 
 /**
  * A cursor over pairs. `next()` advances it and sets the fields, so no object is allocated per
@@ -11,11 +12,22 @@ export interface RecordStream {
   /** Returns false at the end, and on every later call. Throws if the data cannot be read. */
   next(): boolean;
   /** The buffer that the offsets below refer to. */
-  readonly bytes: Uint8Array;
+  readonly block: ByteBlock;
   readonly keyStart: number;
   readonly keyEnd: number;
   readonly valueStart: number;
   readonly valueEnd: number;
+  /**
+   * The exact length of the key's common prefix with the previous key, or 0 for the first key. With
+   * it, merging and grouping rarely need to compare keys.
+   */
+  readonly sharedBytes: number;
+}
+
+/** True if the current key, which must not be the first, equals the previous key. */
+export function repeatsKey(stream: RecordStream): boolean {
+  // A proper prefix of the previous key would have sorted before it.
+  return stream.sharedBytes === stream.keyEnd - stream.keyStart;
 }
 
 /** Five varint bytes hold a length below 2^35, and no key or value is longer than 2^32. */
@@ -24,6 +36,15 @@ export const VARINT_BYTES_MAX = 5;
 export const COUNT_BYTES_MAX = 8;
 /** A larger count would lose precision when it is doubled to encode the sign. */
 export const COUNT_MAX = 2 ** 52 - 1;
+
+/**
+ * A text value that starts with this byte, which UTF-8 never uses, stands for several equal values.
+ * Their number follows as a 16-bit little-endian integer, and then the text. The number is small,
+ * because a reader uses it before the checksum can show that it is corrupt.
+ */
+export const REPEATED = 0xff;
+export const REPEATED_HEADER_BYTES = 3;
+export const REPEATS_MAX = 0xffff;
 
 /** Writes an unsigned integer below 2^53 as a varint (LEB128). Returns the end offset. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
@@ -56,6 +77,8 @@ export function writeCount(bytes: Uint8Array, at: number, count: number): number
 }
 
 export function readCount(bytes: Uint8Array, at: number, end: number): number {
+  const first = bytes[at] as number;
+  if (first < 0x80) return (first >> 1) ^ -(first & 1);
   const coded = readVarint(bytes, at, end);
   return coded % 2 === 1 ? -(coded + 1) / 2 : coded / 2;
 }
@@ -70,11 +93,4 @@ export function writeText(to: Buffer, at: number, text: string): number {
     to[at + i] = unit;
   }
   return at + length;
-}
-
-/** Copies a range and returns the end offset. For a short range, a loop beats a native call. */
-export function copy(from: Uint8Array, start: number, end: number, to: Buffer, at: number): number {
-  if (end - start > 64) to.set(from.subarray(start, end), at);
-  else for (let i = at, j = start; j < end; j++) to[i++] = from[j] as number;
-  return at + end - start;
 }

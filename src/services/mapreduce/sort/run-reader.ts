@@ -4,7 +4,10 @@ import { crc32 } from 'node:zlib';
 import type { AttemptId, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { readFully } from '../../../runtime/storage/full-transfers.js';
 import { InputLostError } from '../attempt-errors.js';
+import { allocateBlock, type ByteBlock, EMPTY_BLOCK } from './byte-block.js';
 import { type RecordStream, VARINT_BYTES_MAX } from './record-stream.js';
+
+const SHORT_PAIR_BYTES = 1 + 2 * 0x80;
 
 export interface SectionOptions {
   readonly file: ResultFile;
@@ -19,7 +22,7 @@ export interface SectionOptions {
 /** Opens the file on the first read, and closes it at the end of the section. */
 export class SectionReader implements RecordStream {
   readonly #options: SectionOptions;
-  bytes: Buffer;
+  block: ByteBlock;
   #fd: number | undefined;
   /** Buffer offsets: the end of the data, the start of the current pair, and the read position. */
   #filled = 0;
@@ -27,6 +30,7 @@ export class SectionReader implements RecordStream {
   #at = 0;
   #unread: number;
   #checksum = 0;
+  sharedBytes = 0;
   keyStart = 0;
   keyEnd = 0;
   valueStart = 0;
@@ -35,16 +39,42 @@ export class SectionReader implements RecordStream {
   constructor(options: SectionOptions) {
     this.#options = options;
     this.#unread = options.file.bytes;
-    this.bytes = Buffer.allocUnsafeSlow(Math.min(options.bufferBytes, options.file.bytes));
+    this.block = allocateBlock(Math.min(options.bufferBytes, options.file.bytes));
   }
 
   next(): boolean {
+    return this.#nextShortPair() || this.#nextPair();
+  }
+
+  /** The fast path, for a pair that is in the buffer and whose lengths take one byte each. */
+  #nextShortPair(): boolean {
+    const { bytes } = this.block;
+    const at = this.#at;
+    if (at + SHORT_PAIR_BYTES > this.#filled) return false;
+    const sharedBytes = bytes[at] as number;
+    const keyLength = bytes[at + 1] as number;
+    if (keyLength >= 0x80 || sharedBytes > keyLength) return false;
+    const keyEnd = at + 2 + keyLength;
+    const valueLength = bytes[keyEnd] as number;
+    if (valueLength >= 0x80) return false;
+    this.sharedBytes = sharedBytes;
+    this.keyStart = at + 2;
+    this.keyEnd = keyEnd;
+    this.valueStart = keyEnd + 1;
+    this.valueEnd = keyEnd + 1 + valueLength;
+    this.#at = this.valueEnd;
+    return true;
+  }
+
+  #nextPair(): boolean {
     if (this.#at === this.#filled && this.#unread === 0) {
       this.#end();
       return false;
     }
     this.#start = this.#at;
+    this.sharedBytes = this.#length();
     const keyLength = this.#length();
+    if (this.sharedBytes > keyLength) throw this.#corrupt('has an impossible length');
     this.#need(keyLength);
     const keyOffset = this.#at - this.#start;
     this.#at += keyLength;
@@ -63,7 +93,7 @@ export class SectionReader implements RecordStream {
     let scale = 1;
     for (let size = 0; size < VARINT_BYTES_MAX; size++) {
       this.#need(1);
-      const byte = this.bytes[this.#at++] as number;
+      const byte = this.block.bytes[this.#at++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
       scale *= 128;
@@ -83,12 +113,12 @@ export class SectionReader implements RecordStream {
     if (total - (this.#filled - this.#start) > this.#unread) {
       throw this.#corrupt('ends within a pair');
     }
-    if (total > this.bytes.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(total, this.bytes.length * 2));
-      this.bytes.copy(larger, 0, this.#start, this.#filled);
-      this.bytes = larger;
+    if (total > this.block.bytes.length) {
+      const larger = allocateBlock(Math.max(total, this.block.bytes.length * 2));
+      this.block.bytes.copy(larger.bytes, 0, this.#start, this.#filled);
+      this.block = larger;
     } else {
-      this.bytes.copyWithin(0, this.#start, this.#filled);
+      this.block.bytes.copyWithin(0, this.#start, this.#filled);
     }
     this.#at -= this.#start;
     this.#filled -= this.#start;
@@ -98,21 +128,21 @@ export class SectionReader implements RecordStream {
 
   #read(): void {
     const { file } = this.#options;
-    const wanted = Math.min(this.bytes.length - this.#filled, this.#unread);
+    const wanted = Math.min(this.block.bytes.length - this.#filled, this.#unread);
     let count: number;
     try {
       this.#fd ??= openSync(file.path, 'r');
       const position = file.offset + file.bytes - this.#unread;
       count = readFully(
         this.#fd,
-        this.bytes.subarray(this.#filled, this.#filled + wanted),
+        this.block.bytes.subarray(this.#filled, this.#filled + wanted),
         position,
       );
     } catch (error) {
       throw this.#corrupt(`cannot be read: ${(error as Error).message}`);
     }
     if (count === 0) throw this.#corrupt('is truncated');
-    const fresh = this.bytes.subarray(this.#filled, this.#filled + count);
+    const fresh = this.block.bytes.subarray(this.#filled, this.#filled + count);
     this.#checksum = crc32(fresh, this.#checksum);
     this.#filled += count;
     this.#unread -= count;
@@ -127,7 +157,7 @@ export class SectionReader implements RecordStream {
   #end(): void {
     if (this.#fd !== undefined) closeSync(this.#fd);
     this.#fd = undefined;
-    this.bytes = Buffer.alloc(0);
+    this.block = EMPTY_BLOCK;
     this.#at = 0;
     this.#filled = 0;
   }

@@ -1,7 +1,8 @@
 /**
  * Writes sorted runs. A run is a file of one or more sections, and a section is a sequence of
- * `varint key length, key, varint value length, value`. Each reduce task reads one section of each
- * map's output. The coordinator stores the length and CRC-32 of every section.
+ * `shared bytes, key length, key, value length, value`, with the numbers as varints. Each reduce
+ * task reads one section of each map's output. The coordinator stores the length and CRC-32 of
+ * every section. Only the version of Conclave that planned a job reads its runs.
  */
 import { closeSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
@@ -10,7 +11,16 @@ import { writeFully } from '../../../runtime/storage/full-transfers.js';
 import { renameFile } from '../../../runtime/storage/held-files.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { IoError } from '../attempt-errors.js';
-import { copy, type RecordStream, VARINT_BYTES_MAX, writeVarint } from './record-stream.js';
+import { allocateBlock, type ByteBlock, copy } from './byte-block.js';
+import {
+  COUNT_BYTES_MAX,
+  type RecordStream,
+  readCount,
+  repeatsKey,
+  VARINT_BYTES_MAX,
+  writeCount,
+  writeVarint,
+} from './record-stream.js';
 
 const BUFFER_BYTES = 1 << 18;
 
@@ -19,7 +29,7 @@ export class SectionFile {
   readonly #path: string;
   readonly #temporary: string;
   readonly #fd: number;
-  #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+  #buffer = allocateBlock(BUFFER_BYTES);
   #used = 0;
   readonly #sections: ResultFile[] = [];
   /** The open section. `bytes` and `checksum` cover only the part that has been flushed. */
@@ -32,10 +42,10 @@ export class SectionFile {
   }
 
   /** Returns the buffer with at least `sizeBytes` free. The caller writes at the offset `at`. */
-  reserve(sizeBytes: number): Buffer {
-    if (this.#used + sizeBytes > this.#buffer.length) {
+  reserve(sizeBytes: number): ByteBlock {
+    if (this.#used + sizeBytes > this.#buffer.bytes.length) {
       this.#flush();
-      if (sizeBytes > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(sizeBytes);
+      if (sizeBytes > this.#buffer.bytes.length) this.#buffer = allocateBlock(sizeBytes);
     }
     return this.#buffer;
   }
@@ -71,7 +81,7 @@ export class SectionFile {
 
   #flush(): void {
     if (this.#used === 0) return;
-    const bytes = this.#buffer.subarray(0, this.#used);
+    const bytes = this.#buffer.bytes.subarray(0, this.#used);
     this.#section.checksum = crc32(bytes, this.#section.checksum);
     attempt(this.#temporary, () => writeFully(this.#fd, bytes));
     this.#section.bytes += this.#used;
@@ -87,32 +97,42 @@ function attempt<T>(path: string, work: () => T): T {
   }
 }
 
+export type RunKey = Pick<RecordStream, 'block' | 'keyStart' | 'keyEnd' | 'sharedBytes'>;
+
 /** Writes sections one after another. `endSection` completes each one. */
 export class RunWriter extends SectionFile {
   /** Appends a pair. Within a section, keys must be in ascending order. */
-  write(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyEnd: number,
-    valueBytes: Uint8Array,
-    valueStart: number,
-    valueEnd: number,
-  ): void {
-    const keyLength = keyEnd - keyStart;
+  write(key: RunKey, value: ByteBlock, valueStart: number, valueEnd: number): void {
     const valueLength = valueEnd - valueStart;
-    const buffer = this.reserve(keyLength + valueLength + 2 * VARINT_BYTES_MAX);
-    let at = writeVarint(buffer, this.at, keyLength);
-    at = copy(keyBytes, keyStart, keyEnd, buffer, at);
-    at = writeVarint(buffer, at, valueLength);
-    at = copy(valueBytes, valueStart, valueEnd, buffer, at);
-    this.endRecord(at);
+    const buffer = this.reserve(key.keyEnd - key.keyStart + valueLength + 3 * VARINT_BYTES_MAX);
+    const at = writeVarint(buffer.bytes, this.#writeKey(key, buffer), valueLength);
+    this.endRecord(copy(value, valueStart, valueEnd, buffer, at));
   }
 
-  /** Appends the remaining pairs of a stream. */
+  /** Appends all pairs of a stream. */
   writeAll(stream: RecordStream): void {
-    while (stream.next()) {
-      const { bytes } = stream;
-      this.write(bytes, stream.keyStart, stream.keyEnd, bytes, stream.valueStart, stream.valueEnd);
+    while (stream.next()) this.write(stream, stream.block, stream.valueStart, stream.valueEnd);
+  }
+
+  /** Appends each key of a stream once, with the sum of its counts. */
+  writeSums(stream: RecordStream): void {
+    for (let hasPair = stream.next(); hasPair; ) {
+      const keyLength = stream.keyEnd - stream.keyStart;
+      const buffer = this.reserve(keyLength + COUNT_BYTES_MAX + 3 * VARINT_BYTES_MAX);
+      const at = this.#writeKey(stream, buffer);
+      let sum = 0;
+      do {
+        sum += readCount(stream.block.bytes, stream.valueStart, stream.valueEnd);
+        hasPair = stream.next();
+      } while (hasPair && repeatsKey(stream));
+      const end = writeCount(buffer.bytes, at + 1, sum);
+      buffer.bytes[at] = end - at - 1;
+      this.endRecord(end);
     }
+  }
+
+  #writeKey({ block, keyStart, keyEnd, sharedBytes }: RunKey, buffer: ByteBlock): number {
+    const at = writeVarint(buffer.bytes, this.at, sharedBytes);
+    return copy(block, keyStart, keyEnd, buffer, writeVarint(buffer.bytes, at, keyEnd - keyStart));
   }
 }

@@ -12,7 +12,7 @@ import {
   type ValuesOf,
 } from '../options.js';
 
-const options = {
+export const MAPREDUCE_OPTIONS = {
   out: text('--out <dir>', { text: 'output directory', initial: './mr-out' }),
   reduces: integer('--reduces <n>', {
     text: 'number of reduce tasks and of output files',
@@ -91,6 +91,12 @@ const options = {
       'claim=<volume>, mount=<path> and optionally image=<name>, cpu=<n> and memory=<size>',
     shown: 'none',
   }),
+  env: texts('--env <name>', {
+    text:
+      'repeatable; an environment variable to pass to the tasks of a module. Pods get only ' +
+      'these and the time zone; threads and slurm inherit all variables',
+    shown: 'none',
+  }),
   submit: toggle('--submit', 'with kubernetes: run the job through kubectl, and wait for its end'),
   resume: toggle(
     '--resume',
@@ -112,7 +118,7 @@ const options = {
   }),
 };
 
-export type MapReduceInvocation = Invocation<ValuesOf<typeof options>>;
+export type MapReduceInvocation = Invocation<ValuesOf<typeof MAPREDUCE_OPTIONS>>;
 
 export const mapreduce = {
   name: 'mapreduce',
@@ -125,13 +131,15 @@ export const mapreduce = {
     // Optional here, so that missing input is reported as an INPUT error instead of a usage error.
     '[input...]': 'files, directories (recursively, without dot-files) or globs',
   },
-  options,
+  options: MAPREDUCE_OPTIONS,
   notes: [
     'Sizes are in bytes, with an optional suffix: 64K is 65536, 16M is 16777216, 1G is ' +
       '1073741824.',
     'UTF-16 files with a byte order mark, and gzip or zstd files, are decoded automatically.',
     'A module exports map(file, contents, emit) or mapBytes(file, bytes, emit), and ' +
       'reduce(key, values). It may also export combine, partition and splittable.',
+    'reduce returns the value of one line, null for no line, or an array or a generator for ' +
+      'several lines.',
     "'mapreduce map <app>' and 'mapreduce reduce <app>' are filters for Hadoop Streaming, " +
       'Spark and the shell. They use standard input and output, with one tab-separated pair ' +
       'per line.',

@@ -5,12 +5,15 @@
  */
 import type { MapTask, RecordId } from '../../../../machines/mapreduce/job-spec.js';
 import type { Prng } from '../../../runtime/random/prng.js';
+import { itemsOf, textOfItem } from '../../../services/mapreduce/reduce-result.js';
 
 /** How a seed's job differs from a plain word count. */
 type Variant =
   | 'none'
   /** The output also lists the inputs in which each word occurs. */
   | 'indexer'
+  /** Reduce writes no line for a rare word, and several lines for a frequent word. */
+  | 'rows'
   /** Some lines fail every attempt that reads them, and the job must skip them. */
   | 'badRecords'
   /** Like `badRecords`, but skipping is disabled, so the job must fail. */
@@ -32,13 +35,15 @@ export interface SimJob {
 }
 
 const WORDS = ['a', 'be', 'sea', 'dusk', 'ember', 'fog', 'gale', 'harbour', 'isle', 'jetty'];
+/** The variant `rows` drops words with a lower count, and splits higher counts over two lines. */
+const ROW_COUNT = 4;
 const BAD = '!';
 
 export function drawJob(random: Prng): SimJob {
   const variant = random.pick([
     'none',
     'none',
-    'none',
+    'rows',
     'badRecords',
     'badRecords',
     'nondeterministic',
@@ -121,10 +126,12 @@ export function mapLine(
 }
 
 /** Counts the ones, and lists the tags. */
-function reduceKey(key: string, values: readonly string[]): string {
+function reduceKey({ variant }: SimJob, values: readonly string[]): string | number[] | null {
   const tags = [...new Set(values.filter((value) => value !== '1'))].sort();
   const count = values.filter((value) => value === '1').length;
-  return [key, String(count), ...tags].join(' ');
+  if (variant === 'rows' && count < ROW_COUNT) return null;
+  if (variant === 'rows' && count > ROW_COUNT) return [ROW_COUNT, count - ROW_COUNT];
+  return [String(count), ...tags].join(' ');
 }
 
 export function partitionOf(key: string, reduces: number): number {
@@ -145,13 +152,20 @@ export function sequentialRun(job: SimJob): readonly string[] {
       }
     }
   }
-  return groups.map((group) => outputOf([...group]));
+  return groups.map((group) => outputOf(job, [...group]));
 }
 
-/** Formats one line per key, sorted by key. */
-export function outputOf(groups: readonly (readonly [string, readonly string[]])[]): string {
+/** Formats the lines of each key, sorted by key. */
+export function outputOf(
+  job: SimJob,
+  groups: readonly (readonly [string, readonly string[]])[],
+): string {
   const sorted = [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
-  return sorted.map(([key, values]) => `${reduceKey(key, values)}\n`).join('');
+  const lines = sorted.flatMap(([key, values]) => {
+    const items = [...itemsOf(key, reduceKey(job, values))];
+    return items.map((item) => `${key} ${textOfItem(key, item)}\n`);
+  });
+  return lines.join('');
 }
 
 /** The records that a run with skipping must leave out. */

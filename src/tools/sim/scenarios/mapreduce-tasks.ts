@@ -279,7 +279,7 @@ class Run {
         groups.set(key, [...(groups.get(key) ?? []), value]);
       }
     }
-    return { type: 'finished', outputs: [outputOf([...groups])] };
+    return { type: 'finished', outputs: [outputOf(this.#world.job, [...groups])] };
   }
 
   #narrate(text: string): void {

@@ -1,0 +1,75 @@
+/** The environment that a job's tasks get, and the advice that the command prints. */
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { jobsIn } from '../../../src/services/mapreduce/output-directory.js';
+import { conclave } from './child.js';
+import { runHere } from './in-process.js';
+import {
+  BOOKS,
+  FREQUENT_ENV,
+  FREQUENT_OUTPUT,
+  FREQUENT_WORDS,
+  outputOf,
+  workshop,
+} from './workshop.js';
+
+file.setTimeout(0);
+
+const SMALL = ['--workers', '1', '--reduces', '1'];
+
+test('mapreduce: pods get the time zone and --env from a private plan', async (t) => {
+  const cwd = workshop(t, { ...BOOKS, 'app.mjs': FREQUENT_WORDS });
+  const line = 'mapreduce ./app.mjs in --on kubernetes --on-option claim=c --on-option mount=/';
+  const words = [...line.split(' '), ...SMALL, '--env', 'MIN_COUNT', '--env', 'NOT_SET'];
+  const { stdout, stderr } = await conclave(words, { cwd, env: FREQUENT_ENV });
+  t.match(stderr, /NOT_SET: the variable is not set.*not the rest of your environment/s);
+  for (const value of Object.values(FREQUENT_ENV)) t.notOk((stdout + stderr).includes(value));
+  const out = join(cwd, 'mr-out');
+  t.equal(statSync(join(jobsIn(out)[0] ?? '', 'plan.json')).mode & 0o777, 0o600);
+  for (const { spec } of JSON.parse(stdout).items) {
+    for (let index = 0; index < spec.completions; index++) {
+      const env = { TZ: 'UTC', JOB_COMPLETION_INDEX: String(index) };
+      const task = [...spec.template.spec.containers[0].command.slice(2), '--reduces', '5'];
+      t.match(await conclave(task, { cwd, env }), { code: 0, stderr: /^--reduces is ignored/ });
+    }
+  }
+  t.same(outputOf(out), FREQUENT_OUTPUT);
+  const withValue = runHere(['mapreduce', 'wc', 'in', '--env', 'TOKEN=secret']);
+  await t.rejects(withValue, { code: 'USAGE', message: /^--env takes the name(?!.*secret)/ });
+});
+
+test('mapreduce: more than ten output files are suggested in their order', async (t) => {
+  const lines = Array.from({ length: 240 }, (_, i) => `${1000 + i}\n`);
+  const cwd = workshop(t, { 'in/a': lines.toReversed().join('') });
+  const ended = await conclave('mapreduce sort in --reduces 12 --workers 1'.split(' '), { cwd });
+  t.match(ended.stdout, /^240 lines in 12 files: mr-out\/mr-out-\{0\.\.11\}$/m);
+  const texts = Array.from({ length: 12 }, (_, i) => readFileSync(join(cwd, `mr-out/mr-out-${i}`)));
+  t.equal(texts.join(''), lines.join(''));
+});
+
+test('mapreduce: reports ignored options, a null count and a missing combiner', async (t) => {
+  const app = (value: string) => `export const reduce = (key, [first]) => first;
+    export function map(file, text, emit) { for (let i = 0; i < 5e4; i++) emit('k', ${value}); }`;
+  const sum = `${app('null')} export const combine = 'sum';`;
+  const cwd = workshop(t, { ...BOOKS, 'plain.mjs': app('1'), 'sum.mjs': sum });
+  const run = (line: string) => conclave(['mapreduce', ...line.split(' '), ...SMALL], { cwd });
+  t.match(await run('./plain.mjs in --pattern x --split-size 1M'), {
+    stderr: /^--pattern is ignored.*\n--split-size is ignored.*\n$/,
+    stdout: /^hint: .*combine = 'sum'.*\nhint: .*splittable = true/m,
+  });
+  const stderr = /^warning: .*"k", a value that is null, which combine = 'sum' counted as 0.*\n$/;
+  t.match(await run('./sum.mjs in --force --quiet'), { code: 0, stderr });
+  t.same(outputOf(join(cwd, 'mr-out')), ['k 0']);
+  const filter = await conclave(['mapreduce', 'map', './sum.mjs'], { cwd, stdin: 'a' });
+  t.match(filter, { stdout: 'k\t0\n', stderr });
+});
+
+test('mapreduce: a failed map suggests skipping, and its input is escaped', async (t) => {
+  const app = `export const splittable = true, reduce = String;
+    export function map(file, text) { throw new Error(text); }`;
+  const cwd = workshop(t, { 'in/a': 'clear \x1b[2J', 'app.mjs': app });
+  const job = ['mapreduce', './app.mjs', 'in', '--max-attempts', '1', ...SMALL];
+  const stderr = /clear \\u001b\[2J; to skip the lines on which map fails, add --skip-bad-records/;
+  t.match(await conclave(job, { cwd }), { code: 1, stderr });
+});

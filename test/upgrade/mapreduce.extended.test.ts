@@ -1,0 +1,53 @@
+/** A job that 0.4.0 left unfinished is redone, and its intermediate files are never read. */
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { jobsIn } from '../../src/services/mapreduce/output-directory.js';
+import { conclave } from '../tools/cli/child.js';
+import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
+import { previousRelease, skip } from './previous-release.js';
+
+file.setTimeout(0);
+
+const COUNTS = ['and 1', 'cat 1', 'dog 1', 'end 1', 'the 3'];
+const APP = `import { existsSync, writeFileSync } from 'node:fs';
+export const map = (file, text) => text.match(/\\w+/g).map((word) => [word, 1]);
+export async function reduce(word, counts) {
+  writeFileSync('reducing', '');
+  while (!existsSync('go')) await new Promise((resolve) => setTimeout(resolve, 20));
+  return counts.length;
+}`;
+
+test('upgrade: a job that was killed under 0.4.0 is redone', { skip }, async (t) => {
+  const cwd = workshop(t, { ...BOOKS, 'app.mjs': APP });
+  const entry = previousRelease('src/cli/main.js', '0.4.0');
+  const job = ['mapreduce', './app.mjs', 'in', '--reduces', '1'];
+  const killWhen = { exists: join(cwd, 'reducing'), signal: 'SIGKILL' } as const;
+  t.match(await conclave(job, { cwd, entry, killWhen }), { signal: 'SIGKILL' });
+  writeFileSync(join(cwd, 'go'), '');
+  t.match(await conclave(job, { cwd }), { code: 0 });
+  t.same(readdirSync(join(cwd, 'mr-out')), ['mr-out-0']);
+  t.same(outputOf(join(cwd, 'mr-out')), COUNTS);
+});
+
+test('upgrade: a task refuses a plan of 0.4.0, and both of its remedies work', {
+  skip,
+}, async (t) => {
+  const entry = previousRelease('src/cli/main.js', '0.4.0');
+  const job = ['mapreduce', 'wc', 'in', '--reduces', '1'];
+  const task = (kind: string, number: string) => ['mapreduce', '--task', kind, '--number', number];
+  for (const remedy of ['finish', 'remove']) {
+    const cwd = workshop(t, BOOKS);
+    for (const words of [[...job, '--on', 'elsewhere'], task('map', '0'), task('map', '1')]) {
+      t.match(await conclave(words, { cwd, entry }), { code: 0 });
+    }
+    const stderr = /planned by Conclave 0\.4\.0.*finish it with that version, or remove/;
+    t.match(await conclave(task('reduce', '0'), { cwd }), { code: 1, stderr });
+    if (remedy === 'finish') await conclave(task('reduce', '0'), { cwd, entry });
+    else {
+      rmSync(jobsIn(join(cwd, 'mr-out'))[0] as string, { recursive: true });
+      await conclave(job, { cwd });
+    }
+    t.same(outputOf(join(cwd, 'mr-out')), COUNTS);
+  }
+});
