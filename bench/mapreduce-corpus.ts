@@ -111,6 +111,28 @@ export function makeCorpus(options: CorpusOptions): string[] {
   return paths;
 }
 
+const LOG_START_MS = Date.UTC(2026, 0, 1);
+const LOG_SPAN_MS = 30 * 86_400_000;
+
+/** Writes a web server's log in random order. A line has about 75 bytes, and starts with its time. */
+export function makeLog(path: string, sizeBytes: number): void {
+  const random = makeRandom(20261231);
+  const pick = (...choices: string[]) => choices[random() % choices.length];
+  const file = openSync(path, 'w');
+  for (let written = 0; written < sizeBytes; ) {
+    let text = '';
+    while (text.length < Math.min(BUFFER_BYTES, sizeBytes - written)) {
+      const time = new Date(LOG_START_MS + (random() % LOG_SPAN_MS)).toISOString();
+      const client = `10.${random() % 8}.${random() % 256}.${random() % 256}`;
+      const url = `/api/${pick('users', 'orders', 'items', 'search')}/${random() % 1_000_000}`;
+      const reply = `${pick('200', '200', '404', '500')} ${random() % 50_000} ${random() % 900}ms`;
+      text += `${time} ${client} ${pick('GET', 'GET', 'POST', 'PUT')} ${url} ${reply}\n`;
+    }
+    written += writeSync(file, text);
+  }
+  closeSync(file);
+}
+
 /** Repeats the corpus with hard links, so that the copies take no disk space. */
 export function repeated(files: readonly string[], directory: string, copies: number): string {
   mkdirSync(directory);

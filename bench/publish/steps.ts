@@ -56,7 +56,7 @@ export const STEPS: readonly Step[] = [
     omitted: /^(writes|reads|write latency)$/,
   },
   { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
-  sized('mapreduce', 200, '--size 50', '--size 1'),
+  sized('mapreduce', 320, '--size 50 --option log=200', '--size 1 --option log=1'),
   sized('store', 420, '--against etcd', '--against etcd --quick'),
   sized('capacity', 720, '--option servers=9', '--quick'),
   // The CPU use of idle instances is too small to tell from noise.
