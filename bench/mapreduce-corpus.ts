@@ -114,7 +114,7 @@ export function makeCorpus(options: CorpusOptions): string[] {
 const LOG_START_MS = Date.UTC(2026, 0, 1);
 const LOG_SPAN_MS = 30 * 86_400_000;
 
-/** Writes a web server's log in random order. A line has about 75 bytes, and starts with its time. */
+/** Writes an access log in random order. A line has about 75 bytes, and starts with its time. */
 export function makeLog(path: string, sizeBytes: number): void {
   const random = makeRandom(20261231);
   const pick = (...choices: string[]) => choices[random() % choices.length];

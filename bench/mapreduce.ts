@@ -77,7 +77,8 @@ function methods(corpus: string, files: readonly string[], out: string): readonl
 function sortMethods(log: string, out: string): readonly Method[] {
   const csv = "header = false, quote = '', escape = '', delim = '\t'";
   const lines = `read_csv('${log}', columns = {line: 'VARCHAR'}, auto_detect = false, ${csv})`;
-  const sql = `SET threads = ${WORKERS}; COPY (FROM ${lines} ORDER BY line) TO '${out}' (HEADER false)`;
+  const sql =
+    `SET threads = ${WORKERS}; ` + `COPY (FROM ${lines} ORDER BY line) TO '${out}' (HEADER false)`;
   const gnu = ['LC_ALL=C', 'sort', `--parallel=${WORKERS}`, '-o', out, log];
   return [
     job(SORT, 'sort', [log], out),

@@ -185,7 +185,7 @@ export function totalSkipped(
   };
 }
 
-/** Returns the first warning of the winning attempts. The others would differ only in their keys. */
+/** Returns the first warning of the winning attempts. The others have the same remedy. */
 export function warningsOf(winners: readonly Counters[]): readonly string[] {
   return winners.flatMap(({ warning }) => warning ?? []).slice(0, 1);
 }

@@ -26,10 +26,11 @@ export function requireUnicode(text: string, what: 'key' | 'value', ofKey?: stri
 }
 
 /** Rejects a non-empty range of valid UTF-8 that starts or ends inside a character. */
-export function requireWholeCharacters(bytes: Buffer, start: number, end: number): void {
+export function requireWholeCharacters(bytes: Uint8Array, start: number, end: number): void {
   if (start === end || !(isContinuation(bytes[start]) || isContinuation(bytes[end]))) return;
+  const key = new TextDecoder().decode(bytes.subarray(start, end));
   throw new BadOutputError(
-    `the key ${quoted(bytes.toString('utf8', start, end))} is not valid UTF-8, because ` +
+    `the key ${quoted(key)} is not valid UTF-8, because ` +
       `emit(${start}, ${end}) cuts through a character; emit ranges of whole characters`,
   );
 }

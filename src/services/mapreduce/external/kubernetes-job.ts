@@ -21,8 +21,8 @@ import { VISIBILITY_TIMEOUT_MS } from './visibility-wait.js';
 /** The exit codes after SIGKILL and SIGTERM, with which Kubernetes evicts or preempts a pod. */
 const EVICTION_EXIT_CODES = [137, 143];
 /**
- * The limit for one run of `kubectl`. Its own `--request-timeout` does not cover a credential plugin,
- * and keeps it from using a pod's service account.
+ * The limit for one run of `kubectl`. Its own `--request-timeout` does not cover a credential
+ * plugin, and keeps it from using a pod's service account.
  */
 const KUBECTL_TIMEOUT_MS = 60_000;
 /** How `kubectl` reports a missing permission, and missing or expired credentials. */
@@ -146,7 +146,7 @@ export class KubernetesScheduler implements Scheduler {
     if (this.#location === undefined) return;
     // Do not wait, because a pod on a lost node remains until that node returns.
     const args = ['delete', 'jobs', ...this.#names, '--ignore-not-found', '--wait=false'];
-    // A kuberc file can change both defaults. An unanswered prompt deletes nothing, and exits with 0.
+    // A kuberc file can change both defaults. An unanswered prompt silently deletes nothing.
     await this.#kubectl([...args, '--cascade=background', '--interactive=false']).catch((error) => {
       // A kubectl that is too old for these flags reads no kuberc.
       if (!/unknown flag|invalid argument/.test(messageOf(error))) throw error;

@@ -351,8 +351,8 @@ function readJson<T>(path: string): T | undefined {
 }
 
 /**
- * Only the owner may read the values of variables, or the request, which has a hash of them. Without
- * variables the umask decides, so that another member of a group can run the tasks.
+ * Only the owner may read the values of variables, or the request, which has a hash of them.
+ * Without variables the umask decides, so that another member of a group can run the tasks.
  */
 function modeOf({ variables }: Plan): number | undefined {
   return variables === undefined ? undefined : 0o600;

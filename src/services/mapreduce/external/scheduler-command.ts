@@ -26,7 +26,8 @@ export function runSchedulerCommand(
         return reject(new ConclaveError('USAGE', `${command} was not found: ${remedy}`, { cause }));
       }
       if (cause.killed === true) {
-        const message = `${scheduler} did not answer ${command} ${args[0]} within ${timeoutMs / 1000} s`;
+        const call = `${command} ${args[0]}`;
+        const message = `${scheduler} did not answer ${call} within ${timeoutMs / 1000} s`;
         return reject(new ConclaveError('REFUSED', message, { cause }));
       }
       const output = stderr.trim().split('\n').join('; ') || cause.message;

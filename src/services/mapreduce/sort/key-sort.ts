@@ -22,7 +22,7 @@ const SIGN_BIT = 1 << 31;
 const SMALL_RANGE = 32;
 
 export class KeySorter {
-  /** For each sorted key except the first, the length of its common prefix with the previous key. */
+  /** For each sorted key but the first, the length of its common prefix with the previous key. */
   readonly sharedBytes: Int32Array;
   readonly #view: DataView;
   readonly #keys: Int32Array;
@@ -42,7 +42,7 @@ export class KeySorter {
     this.sharedBytes = scratch.subarray(3 * length);
   }
 
-  /** Sorts `keys[from, to)` in place. The first `equalBytes` of these keys are known to be equal. */
+  /** Sorts `keys[from, to)` in place. The first `equalBytes` of these keys must be equal. */
   sort(from: number, to: number, equalBytes = 0): void {
     const digits = this.#digits;
     let start = from;

@@ -36,8 +36,8 @@ const MERGE_SHARE = 1 / 16;
  * - `sums`: it adds up the counts of `combine = 'sum'`.
  * - `distinct`: it drops a file's repeated keys, for an app with `valueOfFile`.
  * - `repeats`: it counts equal pairs while the value stays the same, as with `emit(word, 1)`. They
- *   are sorted as one pair, and `reduce` still receives every value in order. The attempt changes to
- *   `none` if the table does not halve the number of pairs.
+ *   are sorted as one pair, and `reduce` still receives every value in order. The attempt changes
+ *   to `none` if the table does not halve the number of pairs.
  */
 type TableUse = 'sums' | 'distinct' | 'repeats' | 'none';
 
@@ -265,7 +265,7 @@ export class MapOutput {
     this.#pairs.clear();
   }
 
-  /** `Number` also accepts null, booleans and blank strings. Apps may rely on that, so they count. */
+  /** `Number` also accepts null, booleans and blank strings. Released apps may rely on that. */
   #countOf(key: string, value: unknown): number {
     const count = requireCount(Number(value), key);
     if (typeof value === 'number' || typeof value === 'bigint') return count;

@@ -238,7 +238,7 @@ class PairStream implements RecordStream {
     return true;
   }
 
-  /** Sorted pairs are scattered in memory. In this short loop, the CPU overlaps the cache misses. */
+  /** Sorted pairs are scattered in memory. In this short loop, the CPU overlaps cache misses. */
   #readBatch(): void {
     const { view } = this.block;
     const count = Math.min(BATCH_PAIRS, this.#keys.length - this.#at);
