@@ -1,5 +1,5 @@
 /**
- * Builds the bundles: for the main thread of a server and of a MapReduce job, for each built-in
+ * Builds the bundles: for the main thread of a server or of a MapReduce job, for each built-in
  * actor that has its own thread, for shared threads, for the attempts of built-in MapReduce apps,
  * and for the live visualizer. `bundle.ts` explains when they are used. `npm run build` runs this
  * script after the compiler.
@@ -16,17 +16,17 @@ const OUT = join(DIST, 'bundles');
 const ACTORS = [
   'services/durable/durable-replica',
   'services/kv/kv-replica',
-  'services/mapreduce/job/coordinator',
-  'services/mapreduce/job/mr-worker',
   'services/raft/plain-node',
   'services/redis/port-thread',
   'store/replicas/thread/controller-replica',
 ];
-/** The modules whose actors can be tenants of a shared thread. */
+/** The modules whose actors can be tenants of a shared thread, and MapReduce's actors. */
 const TENANTS = [
   'runtime/gateway/gateway-entry',
   'services/durable/durable-replica',
   'services/kv/kv-replica',
+  'services/mapreduce/job/coordinator',
+  'services/mapreduce/job/mr-worker',
   'services/redis/port-thread',
   'services/redis/redis-replica',
   'store/replicas/thread/controller-replica',
@@ -103,9 +103,8 @@ const shared = `
 const bundles = await Promise.all([
   ...actors,
   make('shared', shared),
-  make('serve', "export * from './tools/cli/run.js';", [externalLazyImports(/serve-run\.js$/)]),
-  make('mapreduce', "export * from './tools/cli/run.js';", [
-    externalLazyImports(/mapreduce-(filter|job|task)\.js$/),
+  make('serve', "export * from './tools/cli/run.js';", [
+    externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
   ]),
   make(
     'mapreduce-attempt',

@@ -9,6 +9,8 @@ import { existsSync } from 'node:fs';
 const HERE = new URL(import.meta.url);
 const SOURCES = new URL('../../', HERE);
 const BUNDLES = new URL('../../../bundles/', HERE);
+/** These actors have their own threads, but use the shared bundle to keep the package small. */
+const IN_SHARED_BUNDLE = /\/mapreduce\/job\/(coordinator|mr-worker)\.js$/;
 
 /** Returns the URL of a bundle, or undefined if the build has no bundle with this name. */
 export function bundle(name: string): string | undefined {
@@ -30,5 +32,6 @@ export function bundleOfActors(modules: readonly string[]): string | undefined {
   const [module, ...others] = new Set(modules);
   if (module === undefined) return bundle('shared');
   if (others.length > 0 || !isBuiltIn(module)) return undefined;
+  if (IN_SHARED_BUNDLE.test(module)) return bundle('shared');
   return bundle(module.slice(SOURCES.href.length).replace('.js', '').replaceAll('/', '-'));
 }

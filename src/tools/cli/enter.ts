@@ -11,18 +11,17 @@ type Run = typeof import('./run.js');
 
 /** Runs the command line `words` (without the program name) and exits the process. */
 export async function enter(words: readonly string[]): Promise<never> {
-  const file = bundleFor(words);
+  const file = isBundled(words) ? bundle('serve') : undefined;
   const { runToExit } =
     file === undefined ? await import('./run.js') : (load(fileURLToPath(file)) as Run);
   return await runToExit(words);
 }
 
-function bundleFor(words: readonly string[]): string | undefined {
+function isBundled(words: readonly string[]): boolean {
   const at = words.findIndex((word) => !word.startsWith('-'));
   const [command, app = ''] = words.slice(at);
-  if (command === 'serve') return bundle('serve');
   const loadsNoModule = words.includes('--task') || BUILTIN_APPS.includes(app);
-  return command === 'mapreduce' && loadsNoModule ? bundle('mapreduce') : undefined;
+  return command === 'serve' || (command === 'mapreduce' && loadsNoModule);
 }
 
 const load = createRequire(import.meta.url);
