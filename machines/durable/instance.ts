@@ -298,6 +298,7 @@ export const instanceMachine = setup({
   },
 }).createMachine({
   id: 'instance',
+  meta: { labels: 'descriptions' },
   description: 'One instance of a durable statechart, with its locks, failures and crashes.',
   context: {
     header: NO_HEADER,

@@ -80,6 +80,7 @@ export const jobMachine = setup({
   },
 }).createMachine({
   id: 'job',
+  meta: { labels: 'descriptions' },
   description: 'The coordinator of a MapReduce job: tracks its tasks, workers and outcome.',
   options: BOUNDED,
   initial: 'working',

@@ -151,6 +151,7 @@ export const mrWorkerMachine = setup({
   },
 }).createMachine({
   id: 'mr-worker',
+  meta: { labels: 'descriptions' },
   description: 'A MapReduce worker: requests tasks and runs them.',
   initial: 'configuring',
   context: ({ input }) => ({

@@ -408,6 +408,7 @@ export const taskMachine = setup({
   },
 }).createMachine({
   id: 'task',
+  meta: { labels: 'descriptions' },
   description: 'One map or reduce task and its attempts.',
   initial: 'idle',
   context: ({ input }) => ({

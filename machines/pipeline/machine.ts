@@ -33,6 +33,7 @@ export const pipelineMachine = setup({
   },
 }).createMachine({
   id: 'pipeline',
+  meta: { labels: 'descriptions' },
   description: 'One replica of a replicated log with a fixed leader.',
   options: BOUNDED,
   context: ({ input }) => initialContext(input),

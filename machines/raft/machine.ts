@@ -35,6 +35,7 @@ export const raftMachine = setup({
   actions: actionsOf(RAFT_REDUCERS),
 }).createMachine({
   id: 'raft',
+  meta: { labels: 'descriptions' },
   description: 'One node of a Raft group.',
   options: BOUNDED,
   type: 'parallel',

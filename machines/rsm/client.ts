@@ -196,6 +196,7 @@ export const rsmClientMachine = setup({
   },
 }).createMachine({
   id: 'rsm-client',
+  meta: { labels: 'descriptions' },
   description: 'A client that finds the leader of a group and retries until it gets a reply.',
   context: ({
     input: { nodes, pauseMicrosMin, pauseMicrosMax, searchMicrosMin = pauseMicrosMin },

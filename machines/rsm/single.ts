@@ -62,6 +62,7 @@ export const singleMachine = setup({
   actions: { serve: on('asked', serve) },
 }).createMachine({
   id: 'single',
+  meta: { labels: 'descriptions' },
   description: 'A single server without replication.',
   context: { lastApplied: 0 },
   initial: 'serving',

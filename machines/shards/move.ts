@@ -156,6 +156,7 @@ export const moveMachine = setup({
   },
 }).createMachine({
   id: 'move',
+  meta: { labels: 'descriptions' },
   description: "One shard's migration, as the new owner's leader drives it.",
   context: ({ input }) => ({ ...input, ...NO_COPY, progressAt: 0, retryAt: 0, roundAt: 0 }),
   initial: 'queued',

@@ -71,6 +71,7 @@ export const moverMachine = setup({
   },
 }).createMachine({
   id: 'mover',
+  meta: { labels: 'descriptions' },
   description: "A group's leader as it follows the controller's configurations.",
   context: ({ input }) => ({ ...input, dueAt: 0, current: 0, next: null }),
   initial: 'standby',

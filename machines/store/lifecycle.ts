@@ -34,6 +34,7 @@ export const storeMachine = setup({
   },
 }).createMachine({
   id: 'store',
+  meta: { labels: 'descriptions' },
   description: 'A store on one server, from its start to its shutdown.',
   context: { hasServed: false, conflict: undefined },
   type: 'parallel',

@@ -28,6 +28,7 @@ export const groupMachine = setup({
   types: {} as { events: { type: GroupEvent } },
 }).createMachine({
   id: 'group',
+  meta: { labels: 'descriptions' },
   description: 'One generation of a group, from its join to the removal of its files.',
   initial: 'starting',
   states: {
@@ -81,6 +82,7 @@ export const replicaMachine = setup({
   types: {} as { events: { type: ReplicaEvent } },
 }).createMachine({
   id: 'replica',
+  meta: { labels: 'descriptions' },
   description: 'A replica that is added to a running group. The first replicas begin as voters.',
   initial: 'adding',
   states: {

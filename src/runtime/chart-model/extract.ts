@@ -235,7 +235,7 @@ function callOf(it: unknown): Call {
   const { type, params, event } = it as Fields;
   if (typeof it !== 'function') return { name: String(type), ...paramsOf(params) };
   if (typeof type !== 'string') {
-    return { name: ANONYMOUS.has(it.name) ? 'inline' : it.name, isInline: true };
+    return { name: ANONYMOUS.has(it.name) ? 'inline' : String(it.name), isInline: true };
   }
   // One of XState's action creators, such as `assign` or `raise`.
   const sent = isRecord(event) ? `(${event['type']})` : '';

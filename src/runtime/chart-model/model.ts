@@ -83,7 +83,7 @@ export interface StateModel {
   readonly transitions: readonly TransitionModel[];
   /** The state's own XState id, if it declares one. */
   readonly id?: string;
-  /** The metadata other than `source` and `timers`. The overview reads `collapsed`. */
+  /** The metadata other than `source` and `timers`. The overview reads `collapsed` and `labels`. */
   readonly meta?: Meta;
   /** The entry actions in detail. Present if any of them is more than a name. */
   readonly entryCalls?: readonly Call[];

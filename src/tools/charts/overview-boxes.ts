@@ -1,7 +1,8 @@
 /** The parts of an overview's drawing, and their sizes in pixels. */
+import { wrap } from '../../runtime/chart-model/labels.js';
 import type { Point, Rect, Size } from './geometry.js';
 import type { Overview, OverviewState, OverviewTransition } from './overview.js';
-import { sansWidth, wrapSans } from './text-width.js';
+import { sansWidth, withShortWords, wrapSans } from './text-width.js';
 
 export const NAME_SIZE = 14;
 export const PHRASE_SIZE = 12;
@@ -12,6 +13,8 @@ export const BADGES: Size = { width: 112, height: 16 };
 export const FRAME_PADDING = 14;
 /** Bold text is about this much wider than regular text. */
 export const BOLD = 1.09;
+/** The details card and the full view have the whole description. */
+const DESCRIPTION_LENGTH_MAX = 60;
 
 /** A state with its size. A frame's size is that of its heading, because it grows to fit. */
 export interface Node extends Size {
@@ -93,9 +96,12 @@ export function nodeOf(content: Omit<Node, keyof Size>, badges: Size | undefined
   };
 }
 
-/** Measures a phrase that is wrapped to a width. */
+/** Measures a phrase that is wrapped to a width. A description in quotes gets the last lines. */
 export function phraseOf(text: string, width: number): Phrase {
-  const lines = wrapSans(text, PHRASE_SIZE, width);
+  const [quoted = '', description = ''] = / “(.*)”/.exec(text) ?? [];
+  const lines = wrapSans(text.replace(quoted, ''), PHRASE_SIZE, width);
+  const [start, ...rest] = wrap(withShortWords(description), DESCRIPTION_LENGTH_MAX);
+  if (start) lines.push(...wrapSans(`“${start}${rest.length > 0 ? '…' : ''}”`, PHRASE_SIZE, width));
   const widest = Math.max(...lines.map((line) => sansWidth(line, PHRASE_SIZE)));
   return { lines, width: Math.ceil(widest) + 8, height: lines.length * PHRASE_HEIGHT + 4 };
 }

@@ -59,6 +59,13 @@ const CHIP_HEIGHT = 22;
 const CHIP_GAP = 10;
 /** The footer wraps at this width, unless the drawing is wider. */
 const FOOTER_WIDTH = 392;
+/** A layout for a window aims for this width, and is then scaled. More width only adds gaps. */
+const WINDOW_WIDTH = 760;
+/** The factors by which a layout for a window tries to be wider, and the gain that it must give. */
+const STRETCHES = [1.5, 2.5, 4, 0.7];
+const STRETCH_GAIN_MIN = 1.06;
+/** A larger chart is laid out only once, because each layout is slow. */
+const STRETCHED_STATES_MAX = 120;
 
 /**
  * Computes the layout of an overview, which `overviewSvg` can then draw. Rejects with `INPUT` if
@@ -70,8 +77,36 @@ const FOOTER_WIDTH = 392;
  */
 export async function layoutOverview(
   overview: Overview,
-  { badges = false, foldEvents = badges !== false, size = PANE }: OverviewLayoutOptions = {},
+  options: OverviewLayoutOptions = {},
 ): Promise<OverviewLayout> {
+  return layoutWith(overview, options);
+}
+
+/**
+ * Returns the layout that can be drawn largest in a window. Each frame is shaped on its own, so
+ * nested frames often give a tall drawing unless the layout aims for a wider one.
+ */
+export function layoutForWindow(overview: Overview, window: Size): OverviewLayout {
+  const size = { width: WINDOW_WIDTH, height: (WINDOW_WIDTH * window.height) / window.width };
+  const scaleOf = ({ width, height }: Size): number =>
+    Math.min(window.width / width, window.height / height);
+  // A grid leaves large gaps between parallel regions.
+  const regions = overview.states.filter((it) => it.isRegion && !it.isCollapsed);
+  let best = layoutWith(overview, { size }, regions.length > 1 ? 1 : undefined);
+  for (const stretch of overview.states.length > STRETCHED_STATES_MAX ? [] : STRETCHES) {
+    if (scaleOf(best) >= 1) break;
+    const other = layoutWith(overview, { size }, stretch);
+    if (scaleOf(other) > STRETCH_GAIN_MIN * scaleOf(best)) best = other;
+  }
+  return best;
+}
+
+/** With a `stretch`, the states are always laid out in rows. */
+function layoutWith(
+  overview: Overview,
+  { badges = false, foldEvents = badges !== false, size = PANE }: OverviewLayoutOptions,
+  stretch?: number,
+): OverviewLayout {
   checkStateCount(overview.name, overview.states.length);
   const space = badges === true ? BADGES : badges || undefined;
   const names = new StateNames(overview.name, overview.states);
@@ -86,7 +121,8 @@ export async function layoutOverview(
   const { drawn, chips, folds } = partsOf(nodes, arrows);
   const footerHeight = chips.length + folds.length === 0 ? 0 : CHIP_HEIGHT + CHIP_GAP;
   const pane = { width: size.width - 2 * MARGIN, height: size.height - 2 * MARGIN - footerHeight };
-  const drawing = layoutOnGrid(drawn, arrows, pane) ?? overviewInRows(drawn, arrows, pane, names);
+  const onGrid = stretch === undefined ? layoutOnGrid(drawn, arrows, pane) : undefined;
+  const drawing = onGrid ?? overviewInRows(drawn, arrows, { ...pane, stretch }, names);
   const place = footerUnder(extentOf(drawing));
   const placedChips = chips.map(place);
   const events = drawn.flatMap((node, at) => placeEvents(node, drawing.states[at] as Rect));

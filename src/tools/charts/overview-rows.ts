@@ -1,9 +1,9 @@
 /** Lays out an overview in rows. It takes the charts that do not fit on a grid. */
-import { type Point, type Rect, roundedPath, type Size } from './geometry.js';
+import { type Point, type Rect, roundedPath } from './geometry.js';
 import { startOf } from './grid-arrows.js';
 import type { OverviewArrow } from './overview.js';
 import { type Drawing, type Node, type Phrase, phraseOf } from './overview-boxes.js';
-import { layoutInRows } from './rows/row-layout.js';
+import { layoutInRows, type RowPane } from './rows/row-layout.js';
 import type { Merged } from './shared.js';
 import type { StateNames } from './state-names.js';
 
@@ -15,7 +15,7 @@ const LINE_LENGTH_MAX = 850;
 export function overviewInRows(
   nodes: readonly Node[],
   arrows: readonly Merged<OverviewArrow>[],
-  pane: Size,
+  pane: RowPane,
   names: StateNames,
 ): Drawing {
   const graph = {

@@ -172,7 +172,9 @@ function drawEventRow(row: EventRow & Point, state: OverviewState, attributes: s
 function drawLines({ lines, x, y }: Phrase & Point, indent: number, style: string): string {
   const texts = lines.map((line, at) => {
     const place = `x="${n(x + indent)}" y="${n(y + 13 + at * PHRASE_HEIGHT)}"`;
-    return `<text${style}${fitted(line)} ${place}>${escapeXml(line)}</text>`;
+    const isDescription = lines.slice(1, at + 1).some((it) => it.startsWith('“'));
+    const slant = isDescription ? ' font-style="italic"' : '';
+    return `<text${style}${slant}${fitted(line)} ${place}>${escapeXml(line)}</text>`;
   });
   return texts.join(' ');
 }

@@ -3,6 +3,7 @@
  * events that change no state. The result is plain data without positions.
  *
  * A machine controls its overview with metadata:
+ * - `labels: 'descriptions'` on the root draws a description instead of the event and the guard.
  * - `collapsed: true` on a state hides the state's children.
  * - `from: [key, …]` on a parent's transition lists the children in which its guard can be true.
  * - `secondary: true` on a transition adds it to another arrow between the same states, if any.
@@ -12,6 +13,7 @@ import {
   causeText,
   noteLines,
   transitionLabel,
+  wrap,
 } from '../../runtime/chart-model/labels.js';
 import {
   type ChartModel,
@@ -85,7 +87,7 @@ export interface OverviewTransition {
   readonly event: string | undefined;
   readonly guard: string | undefined;
   readonly actions: readonly string[];
-  /** The transition's description, or else its event and guard. */
+  /** The label: the event, the guard and the description, or only the description. */
   readonly phrase: string;
   /** `event [guard] / actions`. */
   readonly line: string;
@@ -117,6 +119,7 @@ interface Link {
  */
 export function overviewOf({ name, root }: ChartModel, options: OverviewOptions = {}): Overview {
   const tree = new VisibleTree(root, options);
+  const summaryOf = summarizer(root);
   const links = statesOf(root).flatMap((owner) => {
     return owner.transitions.flatMap((transition) => tree.linksOf(owner, transition));
   });
@@ -158,7 +161,7 @@ export function overviewOf({ name, root }: ChartModel, options: OverviewOptions 
         ],
       };
     }),
-    arrows: [...arrowsOf(links), ...defaults],
+    arrows: [...arrowsOf(links, summaryOf), ...defaults],
   };
 }
 
@@ -166,12 +169,20 @@ function selects(paths: OverviewOptions['expand'], path: string): boolean {
   return typeof paths === 'object' ? paths.includes(path) : paths === true;
 }
 
-function summaryOf(owner: StateModel, transition: TransitionModel): OverviewTransition {
-  const { event, guard, actions, description } = transition;
-  const index = owner.transitions.indexOf(transition);
-  const phrase = description ?? causeText(transition);
-  const line = transitionLabel(transition);
-  return { source: owner.path, index, event, guard, actions, phrase, line };
+type Summarize = (owner: StateModel, transition: TransitionModel) => OverviewTransition;
+
+function summarizer(root: StateModel): Summarize {
+  const hidesCauses = root.meta?.['labels'] === 'descriptions';
+  return (owner, transition) => {
+    const { event, guard, actions, description } = transition;
+    const index = owner.transitions.indexOf(transition);
+    let phrase = causeText(transition);
+    if (description !== undefined && description !== phrase) {
+      phrase = hidesCauses ? description : `${phrase} “${wrap(String(description), Infinity)}”`;
+    }
+    const line = transitionLabel(transition);
+    return { source: owner.path, index, event, guard, actions, phrase, line };
+  };
 }
 
 export function ownLines(state: StateModel): string[] {
@@ -369,7 +380,7 @@ export function matches(descriptor: string | undefined, event: string | undefine
   return descriptor.endsWith('.*') && `${event}.`.startsWith(descriptor.slice(0, -1));
 }
 
-function arrowsOf(links: readonly Link[]): OverviewArrow[] {
+function arrowsOf(links: readonly Link[], summaryOf: Summarize): OverviewArrow[] {
   const arrows = new Map<string, OverviewArrow & { transitions: OverviewTransition[] }>();
   const isSecondary = ({ transition }: Link): boolean => transition.meta?.['secondary'] === true;
   const hasSecondary = links.some(isSecondary);

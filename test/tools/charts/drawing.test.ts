@@ -10,6 +10,7 @@ import {
   toJson,
 } from '../../../src/tools/charts/index.js';
 import type { OverviewOptions } from '../../../src/tools/charts/overview.js';
+import { layoutForWindow } from '../../../src/tools/charts/overview-layout.js';
 import { machineOf, trip } from './large-machines.js';
 import { hiddenIn } from './layout-defects.js';
 import { order, player } from './sample-machines.js';
@@ -138,4 +139,27 @@ test('charts: a long way back becomes a short arrow that names its target', asyn
     [],
   );
   t.match(arrows.flatMap(({ label }) => label.lines).join(' '), '→ Choosing Destination');
+});
+
+test('an arrow has its event, its guard and the start of its description', async (t) => {
+  const PAY = { guard: 'hasFunds', target: 'paid', description: 'As in\nthe app. '.repeat(9) };
+  const config = { initial: 'open', states: { open: { on: { PAY } }, paid: {} } };
+  const wordsOf = async (meta: object): Promise<string> => {
+    const svg = await drawMachine(machineOf('till', { ...config, meta }));
+    return (
+      svg
+        .match(/[^>]*(?=<\/text>)/g)
+        ?.filter(Boolean)
+        .join(' ') ?? ''
+    );
+  };
+  t.match(await wordsOf({}), /PAY \[hasFunds] “(As in the app\. ?){4}…”$/);
+  t.match(await wordsOf({ labels: 'descriptions' }), /^open paid As in the app/);
+});
+
+test('a layout for a wide window is drawn larger than the usual one', async (t) => {
+  const overview = overviewOf(chartModel(player));
+  const size = { width: 1200, height: 300 };
+  const scaleOf = (it: typeof size) => Math.min(size.width / it.width, size.height / it.height);
+  t.ok(scaleOf(layoutForWindow(overview, size)) > scaleOf(await layoutOverview(overview)));
 });

@@ -57,8 +57,13 @@ export interface RowDrawing {
   readonly routes: ReadonlyMap<number, Route>;
 }
 
+export interface RowPane extends Size {
+  /** Makes each level aim for a shape that is this many times as wide. */
+  readonly stretch?: number | undefined;
+}
+
 /** The drawing gets roughly the proportions of `pane`. */
-export function layoutInRows(graph: RowGraph, pane: Size): RowDrawing {
+export function layoutInRows(graph: RowGraph, pane: RowPane): RowDrawing {
   const detours = new Set<number>();
   const passes = graph.nodes.length > REPEATED_NODES_MAX ? 1 : PASSES_MAX;
   for (let pass = 1; ; pass++) {
@@ -76,18 +81,19 @@ export function layoutInRows(graph: RowGraph, pane: Size): RowDrawing {
 
 function layoutOnce(
   { nodes, edges, measure }: RowGraph,
-  pane: Size,
+  pane: RowPane,
   detours: ReadonlySet<number>,
 ): RowDrawing {
   const top = hierarchyOf(nodes, edges, detours);
   const layout = new RowLayout(measure);
   const moves = Math.floor(BUDGET / (nodes.length + edges.length));
-  const aspect = Math.min(1.6, pane.width / pane.height);
+  const { stretch = 1 } = pane;
+  const aspect = stretch * Math.min(1.6, pane.width / pane.height);
   // Each level is shaped on its own, so the whole can still be too wide.
   for (const factor of [1, 0.6, 0.3]) {
     const goal = {
       aspect: factor * aspect,
-      width: factor * pane.width,
+      width: factor * Math.sqrt(stretch) * pane.width,
       moves: factor < 1 ? moves / 4 : moves,
     };
     if (!isTooWide(layout.arrange(top, goal))) break;
