@@ -11,7 +11,7 @@ import { order } from '../services/durable/machines.js';
 import { Fleet, ServerProcess } from '../store/bootstrap/fleet.js';
 import { openBrowser, openPage, PAGE } from '../tools/viz/chromium.js';
 import { advance, advanceUntil, caption, click } from '../tools/viz/controls.js';
-import { exportPlayer, openPlayer, press, submit } from '../tools/viz/play/controls.js';
+import { editorOf, exportPlayer, openPlayer, press, submit } from '../tools/viz/play/controls.js';
 import { ROOT } from './documents.js';
 
 tap.setTimeout(0);
@@ -81,7 +81,7 @@ screenshot('player', async (t) => {
   await press(page, 'pay');
   await submit(page, 'Payload of reject charge', { message: 'card declined' });
   await press(page, 'pay');
-  await page.getByLabel('Payload of resolve charge').fill('"receipt-7"');
+  await (await editorOf(page, 'Payload of resolve charge')).fill('"receipt-7"');
   await page.locator('.active[data-state="paying"]').waitFor();
   return page;
 });

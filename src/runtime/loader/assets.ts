@@ -3,6 +3,9 @@
 export const ASSET =
   /\/.*\.(s?css|sass|less|svg|png|jpe?g|gif|webp|avif|ico|woff2?|[ot]tf|mp[34]|wav|ogg)(\?.*)?$/i;
 
+/** Only a bundler can extract the script of such a file. */
+export const COMPONENT_FILE = /\.(vue|svelte)$/;
+
 let areIgnored = false;
 
 /**

@@ -1,4 +1,5 @@
 /** The child process of `inspectModule`. It sends one reply, and its parent then kills it. */
+import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { loadModule } from './load.js';
@@ -10,7 +11,9 @@ import {
   timedOut,
 } from './protocol.js';
 
-const { url, inspector, timeoutMs } = JSON.parse(process.argv.pop() ?? '') as InspectRequest;
+const request: InspectRequest = JSON.parse(process.argv.pop() ?? '');
+const { url, inspector, timeoutMs, hasInput } = request;
+const inputs: unknown[] = hasInput ? await once(process, 'message') : [];
 const send = process.send?.bind(process);
 // Hide the channel from modules that report to a process manager.
 delete process.send;
@@ -34,7 +37,7 @@ function loadFailure(error: unknown): LoadFailure {
 
 async function runInspector(): Promise<InspectReply> {
   try {
-    return { type: 'result', result: await inspect(url) };
+    return { type: 'result', result: await inspect(url, ...inputs) };
   } catch (error) {
     const stack = stackOf((error as Error | undefined)?.cause ?? error);
     const code = error instanceof ConclaveError && { code: error.code };
@@ -42,7 +45,7 @@ async function runInspector(): Promise<InspectReply> {
   }
 }
 
-const { inspect } = (await import(inspector)) as { inspect(url: string): Promise<unknown> };
+const { inspect } = (await import(inspector)) as { inspect(...given: unknown[]): Promise<unknown> };
 
 process.on('uncaughtException', (error) => reply(loadFailure(error)));
 process.on(TIMEOUT_EVENT, () => reply(timedOut(timeoutMs, stackOf(new Error()))));
@@ -63,7 +66,8 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.channel?.unref?.();
 
 try {
-  const options = { workerData: timeoutMs, execArgv: [] };
+  const workerData = { timeoutMs, isRestricted: 'permission' in process };
+  const options = { workerData, execArgv: [] };
   new Worker(new URL('./watchdog.js', import.meta.url), options).on('error', () => {}).unref();
 } catch {
   // Without a thread, the parent's timeout still applies.
@@ -71,6 +75,6 @@ try {
 
 const flushes = [process.stdout, process.stderr].map((stream) => stream.write.bind(stream, ''));
 send?.({ isLoading: true }, undefined, undefined, () => {});
-const outcome = await loadModule(url).then(runInspector, loadFailure);
+const outcome = await (hasInput ? runInspector() : loadModule(url).then(runInspector, loadFailure));
 for (const flush of flushes) await new Promise((resolve) => flush('utf8', resolve));
 reply(outcome);

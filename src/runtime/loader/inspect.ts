@@ -20,6 +20,8 @@ import {
 export interface InspectOptions {
   /** A module whose export `inspect(url)` returns plain data about the loaded module. */
   readonly inspector: URL;
+  /** If present, the inspector gets this second argument, and runs the module itself. */
+  readonly input?: object;
   /** The start of an error's message, such as `cannot draw FILE`. */
   readonly prefix: string;
   /** Returns an error's code, given the code that the inspector threw. */
@@ -43,7 +45,8 @@ const OUTPUT_MS = 200;
  */
 export async function inspectModule<Result>(url: string, options: InspectOptions): Promise<Result> {
   const { inspector, prefix, signal } = options;
-  const request = { url, inspector: inspector.href, timeoutMs: timeoutSeconds() * 1000 };
+  const hasInput = options.input !== undefined;
+  const request = { url, inspector: inspector.href, hasInput, timeoutMs: timeoutSeconds() * 1000 };
   const reply = signal?.aborted ? undefined : await runProcess(request, options);
   if (reply === undefined || signal?.aborted) throw interrupted('loading was aborted', signal);
   if (reply.type === 'result') return reply.result as Result;
@@ -68,6 +71,7 @@ function runProcess(request: InspectRequest, options: InspectOptions): Promise<I
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
+  if (options.input !== undefined) child.send?.(options.input, () => {});
   const pipes = [child.stdout, child.stderr];
   for (const pipe of pipes) pipe?.on('data', (bytes: Buffer) => process.stderr.write(bytes));
   let reply: InspectReply | undefined;

@@ -6,6 +6,8 @@ export interface InspectRequest {
   readonly url: string;
   readonly inspector: string;
   readonly timeoutMs: number;
+  /** True if the inspector's input follows as a message. */
+  readonly hasInput: boolean;
 }
 
 export interface LoadFailure {

@@ -15,20 +15,26 @@ const OPTIONS: NapiResolveOptions = {
   },
 };
 
-/** A resolver caches the file system, so each build needs a new one. */
+/** A resolver caches the file system until `clearCache`. */
 export class ImportResolver {
   /** A package's CommonJS build is preferred, because it needs no compiling. */
   readonly #resolvers = ['require', 'import'].map((format) => {
     return new ResolverFactory({ ...OPTIONS, conditionNames: ['browser', format] });
   });
 
+  clearCache(): void {
+    for (const resolver of this.#resolvers) resolver.clearCache();
+  }
+
   /** Returns the real path, or false if the `browser` field of package.json excludes the module. */
   resolve(id: string, importer: string): string | false | undefined {
     for (const resolver of this.#resolvers) {
       const { path, error } = resolver.resolveFileSync(importer, id);
       if (error?.startsWith('Path is ignored')) return false;
-      // The second call ignores tsconfig.json, which may be invalid.
-      const found = path ?? resolver.sync(dirname(importer), id).path;
+      if (path !== undefined && path !== importer) return path;
+      // Ignore tsconfig.json. It may be invalid, or its `baseUrl` may hide a package behind the
+      // importer, which has the same name.
+      const found = resolver.sync(dirname(importer), id).path;
       if (found !== undefined) return found;
     }
     return undefined;

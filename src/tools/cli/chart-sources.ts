@@ -6,12 +6,17 @@ import { isDeepStrictEqual } from 'node:util';
 import { CHARTS } from '../../../machines/charts.js';
 import { ANONYMOUS_ID, chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
+import { COMPONENT_FILE } from '../../runtime/loader/assets.js';
 import { inspectModule } from '../../runtime/loader/inspect.js';
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { TIMEOUT_VARIABLE } from '../../runtime/loader/protocol.js';
+import { ConclaveError, codeOf, messageOf } from '../../runtime/support/errors.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { browserGlobals } from '../viz/play/browser-globals.js';
 import type { FoundChart } from '../viz/play/exports.js';
+import { incompleteText, replacementLines } from '../viz/play/stand-in-report.js';
 import { machineFromJson } from './chart-json.js';
 import { readInputText } from './input-text.js';
+import type { Output } from './output.js';
 
 export interface NamedChart extends FoundChart {
   readonly name: string;
@@ -19,20 +24,39 @@ export interface NamedChart extends FoundChart {
   readonly operand: string;
 }
 
+export interface LoadOptions {
+  readonly signal: AbortSignal;
+  readonly output: Output;
+}
+
+/** After this time, the command says that a file is still loading. */
+const SLOW_MS = 2000;
+
 /** The name of a built-in chart has no dot or slash. */
 export function isPath(operand: string): boolean {
   return /[./\\]/.test(operand);
 }
 
+/** Returns the result of `loading`, and reports once if that takes long. */
+export async function reportingDelay<T>(
+  operands: readonly string[],
+  report: (text: string) => void,
+  loading: Promise<T>,
+): Promise<T> {
+  const text = `Still loading ${operands.filter(isPath).join(', ')} and its imports …`;
+  const timer = setTimeout(() => report(text), SLOW_MS);
+  return await loading.finally(() => clearTimeout(timer));
+}
+
 /** Returns the charts for some operands, in order and without duplicates. */
 export async function chartsNamed(
   operands: readonly string[],
-  signal: AbortSignal,
+  options: LoadOptions,
 ): Promise<NamedChart[]> {
   const found: NamedChart[] = [];
   for (const operand of operands) {
     const isBuiltIn = !isPath(operand);
-    const charts = isBuiltIn ? [{ model: builtIn(operand) }] : await chartsIn(operand, signal);
+    const charts = isBuiltIn ? [{ model: builtIn(operand) }] : await chartsIn(operand, options);
     for (const chart of charts) {
       const { model } = chart;
       if (found.some((it) => isDeepStrictEqual(it.model, model))) continue;
@@ -54,13 +78,43 @@ export function requireFile(file: string): void {
   const path = resolve(file);
   if (!existsSync(path)) throw refusal(file, `there is no file ${path}; check the path`);
   if (statSync(path).isDirectory()) {
-    throw refusal(file, 'it is a directory; name a JavaScript, TypeScript or JSON file');
+    throw refusal(file, `it is a directory; name a file, or search it with: conclave viz ${file}`);
   }
 }
 
-async function chartsIn(file: string, signal: AbortSignal): Promise<FoundChart[]> {
+async function chartsIn(file: string, { signal, output }: LoadOptions): Promise<FoundChart[]> {
   requireFile(file);
   if (/\.json$/i.test(file)) return [{ model: modelInJson(file) }];
+  let cause = '';
+  try {
+    if (!COMPONENT_FILE.test(file)) return await exportedCharts(file, signal);
+  } catch (error) {
+    if (!(await mayLoadWithStandIns(file, error))) throw error;
+    // An unknown global may be a typing mistake, so the warning keeps its line.
+    cause = /\S+ is not defined\n.*/.exec(messageOf(error))?.[0] ?? '';
+  }
+  const { chartsWithStandIns } = await import('./player/stand-in-charts.js');
+  const charts = await chartsWithStandIns(file, signal);
+  const lines = replacementLines(charts[0]?.standIns?.replaced ?? []);
+  if (cause !== '') output.warn(cause);
+  if (lines.length > 0) output.warn([`'${file}' runs with stand-ins for:`, ...lines].join('\n  '));
+  for (const { model, unknown = [] } of charts) {
+    if (unknown.length > 0) output.warn(`the chart '${model.name}' ${incompleteText(unknown)}`);
+  }
+  return charts;
+}
+
+/** Stand-ins do not help with another version of XState, an endless loop or an unrelated file. */
+async function mayLoadWithStandIns(file: string, error: unknown): Promise<boolean> {
+  if (codeOf(error) !== 'INPUT' || /an XState \d machine/.test(messageOf(error))) return false;
+  const { firstUserFrame } = await import('../../runtime/loader/diagnosis.js');
+  const { sourceText } = await import('../../runtime/loader/sources.js');
+  const { message, stack = '' } = (error as Error).cause as Error;
+  const isLoop = message.includes(TIMEOUT_VARIABLE) && firstUserFrame(stack) !== undefined;
+  return !isLoop && /machine|xstate|export .* from/i.test(sourceText(file));
+}
+
+async function exportedCharts(file: string, signal: AbortSignal): Promise<FoundChart[]> {
   const inspectWith = (inspector: URL): Promise<FoundChart[]> => {
     const prefix = `cannot draw '${file}'`;
     const url = pathToFileURL(file).href;

@@ -9,7 +9,7 @@ import { extendGallery, toGallery } from '../charts/gallery.js';
 import { exportNotes } from '../charts/index.js';
 import { distinctNames } from '../charts/names.js';
 import { playgroundLink } from '../live/page-file.js';
-import { chartsNamed, isPath, type NamedChart } from './chart-sources.js';
+import { chartsNamed, isPath, type NamedChart, reportingDelay } from './chart-sources.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
 import { drawOnThread } from './draw-thread.js';
@@ -37,7 +37,8 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     throw new ConclaveError('USAGE', message);
   }
   const names = operands.length === 0 ? CHARTS.map(({ name }) => name) : operands;
-  const charts = await chartsNamed(names, signal);
+  const report = (text: string): void => output.note(text);
+  const charts = await reportingDelay(names, report, chartsNamed(names, invocation));
   if (values.list) return list(charts, output);
   const draw = ({ name, model, isBuiltIn }: NamedChart): Promise<string> => {
     if (format === 'html') return toGallery([model]);
@@ -61,8 +62,9 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     const rank = ({ name }: NamedChart): number => MAIN_CHARTS.indexOf(name) + 1 || Infinity;
     const ordered = charts.toSorted((a, b) => rank(a) - rank(b) || 0);
     const models = ordered.map(({ model }) => model);
-    const page = operands.some(isPath)
-      ? await (await import('./player/player-page.js')).playerPage(ordered, output)
+    const player = operands.some(isPath) && (await import('./player/player-page.js'));
+    const page = player
+      ? await reportingDelay(names, report, player.playerPage(ordered, output))
       : extendGallery(await toGallery(models), { playground: playgroundLink(file) });
     writeDrawing(file, page, format);
     output.note('Open this file in a browser:');

@@ -45,15 +45,15 @@ test('viz FILE: replays the run after each save, and shows errors', inChromium, 
   await press(page, 'after 100ms');
   await page.getByRole('button', { name: 'full view' }).click();
 
-  save("throw new Error('<b>markup</b>');");
-  await shows('.build-error', 'failed to load: <b>markup</b>');
+  save("const = '<b>markup</b>';");
+  await shows('.build-error', '<b>markup</b>');
   await shows('main', 'paid');
   const looping = watch(join(cwd, 'in.txt'));
   save("require('node:fs').writeFileSync('in.txt', 'looping'); for (;;) {}");
   await once(looping, 'change');
   looping.close();
   save("export * from './later';");
-  await shows('.build-error', "Cannot find module './later'");
+  await shows('details.player-notice', './later (not found)');
   save(wordIs('shipped'), 'lib/later.ts');
   await shows('main', 'shipped');
   rmSync(join(cwd, 'order.ts'));

@@ -93,3 +93,16 @@ test('modules: charts draws a default export and UTF-16 JSON, and keeps its inpu
   t.match(ended, { code: 2, stderr: /would overwrite the input/ });
   t.equal(readFileSync(join(cwd, 'own.json'), 'utf8'), config);
 });
+
+test('modules: only a drawing replaces a missing import', async (t) => {
+  const files = { 'app.ts': moduleWith("import 'gone';") };
+  const [charts, ...others] = await runAll(files, { cwd: projectWith(t, files) });
+  t.match(charts, { code: 0, stderr: /gone \(not found\)/ });
+  for (const ended of others) t.match(ended, { code: 1, stdout: /Cannot find module 'gone'/ });
+});
+
+test('modules: an endless loop also times out with stand-ins', async (t) => {
+  const cwd = projectWith(t, { 'Loop.vue': '<script>for (;;) {}</script>' });
+  const ended = await conclave(['charts', 'Loop.vue'], { cwd, env: { CONCLAVE_LOAD_SECONDS: '1' } });
+  t.match(ended, { code: 1, stderr: /did not finish loading within 1 s/ });
+});

@@ -36,7 +36,7 @@ export const charts = {
   summary: "draw the system's statecharts, or your own XState machines",
   usage: '[name…] [options]',
   operands: {
-    '[name...]': 'built-in charts, or .js, .ts or .json files (default: all built-in charts)',
+    '[name...]': 'built-in charts, or .js, .ts, .vue or .json files (default: all built-in charts)',
   },
   options,
   notes: [
@@ -47,7 +47,7 @@ export const charts = {
   examples: [
     { line: 'charts', does: 'draw every chart into ./charts' },
     { line: 'charts --format html', does: 'write one page with all charts' },
-    { line: 'charts ./order.js', does: 'draw the XState 5 machines that a module exports' },
+    { line: 'charts ./order.js', does: 'draw the XState 5 machines of a file' },
     { line: 'charts ./order.ts --watch', does: 'redraw them in a browser after each save' },
     { line: 'charts raft --format mermaid', does: 'print one chart as Mermaid text' },
     { line: 'charts --list', does: 'list the charts' },

@@ -39,7 +39,7 @@ export const viz = {
   name: 'viz',
   summary: 'open the visualizer: step through a cluster, or play your own XState machine',
   usage: '[file…] [options]',
-  operands: { '[file...]': '.js, .ts or .json files with machines to play; reloads on save' },
+  operands: { '[file...]': 'files with machines to play, or a folder to search; reloads on save' },
   options,
   notes: [
     'The simulator runs in the browser. This command only serves the HTML file, until you ' +
@@ -48,7 +48,8 @@ export const viz = {
   ],
   examples: [
     { line: 'viz', does: 'explore five Raft nodes and examples from the papers' },
-    { line: 'viz ./order.ts', does: 'play the XState 5 machines that a module exports' },
+    { line: 'viz ./order.ts', does: 'play the XState 5 machines of a file' },
+    { line: 'viz src/', does: 'list the files that create a machine, and play one' },
     { line: 'viz --scenario kv --seed 17', does: 'show one seed with its faults' },
     { line: "viz --live 'http://127.0.0.1:8080/#t=…'", does: 'watch a running server' },
     { line: 'viz --export raft.html', does: 'save the visualizer as one file' },

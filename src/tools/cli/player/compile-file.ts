@@ -1,7 +1,9 @@
 /** Compiles one file of a bundle to CommonJS, and lists its imports. */
-import { createJiti } from 'jiti';
+import { createJiti, type TransformResult } from 'jiti';
+import { COMPONENT_FILE } from '../../../runtime/loader/assets.js';
 import type { Babel, SyntaxNode, SyntaxPath } from '../../../runtime/loader/syntax.js';
 import { TYPESCRIPT_FILE } from '../../../runtime/support/user-module.js';
+import { markFactories } from './mark-factories.js';
 
 export interface CompileJob {
   readonly path: string;
@@ -10,6 +12,8 @@ export interface CompileJob {
   readonly isOwn: boolean;
   /** Makes an ES module await its imports. */
   readonly isAsync: boolean;
+  readonly isEntry: boolean;
+  readonly hasStandIns: boolean;
 }
 
 export interface CompiledFile {
@@ -37,8 +41,16 @@ export function compileFile(job: CompileJob): CompiledFile {
 }
 
 function compile(job: CompileJob): CompiledFile {
-  const { path, isOwn, isAsync } = job;
-  const source = job.source.replace(/^\ufeff/, '').replace(/^#!/, '//');
+  const { path, isOwn, hasStandIns } = job;
+  let source = job.source.replace(/^\ufeff/, '').replace(/^#!/, '//');
+  if (COMPONENT_FILE.test(path)) source = scriptsOf(source);
+  if (hasStandIns && job.isEntry) {
+    const pre = ({ path: program }: { path: SyntaxPath }): void => {
+      source = markFactories(source, program);
+      program.node.body = [];
+    };
+    runBabel(job, source, [{ pre }]);
+  }
   const file: CompiledFile = {
     code: source,
     imports: new Set(),
@@ -47,26 +59,50 @@ function compile(job: CompileJob): CompiledFile {
     hasTopLevelAwait: false,
   };
   if (path.endsWith('.json')) return { ...file, code: `module.exports = ${source}` };
-  const ts = TYPESCRIPT_FILE.test(path);
-  const isKept = (): boolean => !isOwn && !ts && !file.isModule;
-  const { code = '', error } =
-    transform?.({
-      source,
-      filename: path,
-      async: isAsync,
-      interopDefault: true,
-      ts,
-      jsx: (!ts || path.endsWith('x')) && { runtime: 'automatic' },
-      babel: {
-        comments: false,
-        sourceType: isOwn ? 'module' : 'unambiguous',
-        parserOpts: { allowReturnOutsideFunction: true },
-        plugins: [(babel: Babel) => importScanner(babel, file, isKept)],
-      },
-    }) ?? {};
+  const isKept = (): boolean => !isOwn && !TYPESCRIPT_FILE.test(path) && !file.isModule;
+  const scanner = (babel: Babel): object => importScanner(babel, file, isKept);
+  const plugins = hasStandIns ? [scanner, decoratorRemover] : [scanner];
+  const { code = '', error } = runBabel(job, source, plugins) ?? {};
   if (!error) return isKept() ? file : { ...file, code };
   const message = String(error.message).replace(/^.*?: | \(\d+:\d+\).*|\n.*/gs, '');
   return { ...file, code: '', error: { message, line: error.loc?.line ?? 1 } };
+}
+
+function runBabel(job: CompileJob, source: string, plugins: object[]): TransformResult | undefined {
+  const language = /<script[^>]*lang=.[jt]sx/.test(job.source) ? '.tsx' : '.ts';
+  const filename = job.path.replace(COMPONENT_FILE, language);
+  const ts = TYPESCRIPT_FILE.test(filename);
+  return transform?.({
+    source,
+    filename,
+    async: job.isAsync,
+    interopDefault: true,
+    ts,
+    jsx: (!ts || filename.endsWith('x')) && { runtime: 'automatic' },
+    babel: {
+      comments: false,
+      sourceType: job.isOwn ? 'module' : 'unambiguous',
+      parserOpts: { allowReturnOutsideFunction: true },
+      plugins,
+    },
+  });
+}
+
+/** Returns the scripts of a Vue or Svelte component, on their original lines. */
+function scriptsOf(component: string): string {
+  const parts = /<!--.*?-->|(<script\b(?:"[^"]*"|'[^']*'|[^>"'])*>)(.*?)<\/script>|<|[^<]+/gs;
+  const blank = (text: string): string => text.replaceAll(/.+/g, '');
+  return component.replaceAll(parts, (whole, tag?: string, script?: string) => {
+    return tag === undefined || tag.includes('json') ? blank(whole) : `${blank(tag)}${script};`;
+  });
+}
+
+/** A decorator that is a stand-in would replace its class or field with another stand-in. */
+function decoratorRemover({ types }: Babel): object {
+  const remove = (node: SyntaxNode): void => {
+    if (node.decorators) node.decorators = null;
+  };
+  return { pre: ({ path }: { path: SyntaxPath }) => types.traverseFast(path.node, remove) };
 }
 
 /** A Babel plugin that fills in `file`. `isKept` is true if the source needs no compiling. */

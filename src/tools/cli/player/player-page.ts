@@ -3,7 +3,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { contentPolicy } from '../../bundling/content-policy.js';
 import { drawnModel } from '../../charts/drawn-model.js';
 import { extendGallery, galleryWith } from '../../charts/gallery.js';
-import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/bundle.js';
+import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/player-data.js';
 import type { NamedChart } from '../chart-sources.js';
 import type { Output } from '../output.js';
 import { bundleModule } from './bundle-module.js';
@@ -20,7 +20,8 @@ export async function playerPage(
   const files = [...new Set(charts.filter((it) => it.exported).map((it) => it.operand))];
   const bundles = files.map(async (file) => {
     try {
-      const bundle = await bundleModule(file);
+      const { standIns } = charts.find((it) => it.operand === file) ?? {};
+      const bundle = standIns?.bundle ?? (await bundleModule(file));
       if (version === undefined)
         output.warn(`the page contains the code of '${file}' and of its imports`);
       return bundle;
@@ -30,8 +31,10 @@ export async function playerPage(
       return reason;
     }
   });
-  const places = charts.map(({ isBuiltIn, exported, operand }) => {
-    return isBuiltIn ? null : { exported, module: files.indexOf(operand) };
+  const places = charts.map(({ isBuiltIn, exported, operand, unknown, standIns }) => {
+    // The reasons are left out, because an error's message can quote the environment.
+    const replaced = standIns?.replaced.map((it) => it.name);
+    return isBuiltIn ? null : { exported, unknown, replaced, module: files.indexOf(operand) };
   });
   const data: PlayerData = { charts: places, modules: await Promise.all(bundles), version };
   // In JSON, `<` occurs only within strings. Escaping it keeps users' text from ending the element.

@@ -1,23 +1,27 @@
 /** Runs `conclave viz FILE` and `charts --watch`: serves the player, and rebuilds it on save. */
 import { randomBytes } from 'node:crypto';
-import { dirname, join, resolve } from 'node:path';
-import { sourcesOf } from '../../../runtime/loader/sources.js';
+import { existsSync, statSync } from 'node:fs';
+import { untilAborted } from '../../../runtime/support/aborted.js';
 import { messageOf, usage } from '../../../runtime/support/errors.js';
 import type { Content } from '../../live/page-server.js';
 import { type BuildStatus, STATUS_PATH } from '../../viz/model/build-status.js';
-import { chartsNamed, isPath, type NamedChart, requireFile } from '../chart-sources.js';
+import { chartsNamed, isPath, reportingDelay, requireFile } from '../chart-sources.js';
 import type { ExitCode } from '../command.js';
 import type { ChartsInvocation } from '../commands/charts.js';
 import { servePage } from '../serve-page.js';
 import { FileChanges } from './file-changes.js';
+import { fileListPage, machineFilesIn } from './machine-files.js';
 import { playerPage } from './player-page.js';
+import { watchSources } from './watch-sources.js';
 
 type Invocation = Pick<ChartsInvocation, 'operands' | 'output' | 'signal'> & {
   readonly values: Pick<ChartsInvocation['values'], 'port' | 'open'>;
 };
 
+const HTML = 'text/html; charset=utf-8';
+
 export async function runWatch(invocation: ChartsInvocation): Promise<ExitCode> {
-  const { operands, given, signal } = invocation;
+  const { operands, given } = invocation;
   const other = ['list', 'format', 'view', 'out'].find((name) => given.has(name));
   if (other !== undefined) {
     throw usage(`--watch serves a page with all views and writes no files; remove --${other}`);
@@ -26,33 +30,74 @@ export async function runWatch(invocation: ChartsInvocation): Promise<ExitCode> 
     throw usage('--watch needs a file: conclave charts ./order.ts --watch');
   // No save can fix an unknown name.
   const builtIn = operands.filter((it) => !isPath(it));
-  await chartsNamed(builtIn, signal);
+  await chartsNamed(builtIn, invocation);
   return await servePlayer(invocation);
 }
 
 export async function servePlayer(invocation: Invocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
-  const files = operands.filter(isPath);
-  for (const file of files) requireFile(file);
   // The random path keeps other users of this machine from reading the code.
-  const token = randomBytes(16).toString('hex');
-  const path = `${token}/`;
-  const contents = new Map<string, Content>();
+  const path = `${randomBytes(16).toString('hex')}/`;
+  const contents = new Pages();
+  const empty = { type: HTML, body: await playerPage([], output, '0') };
+  const watches: Promise<void>[] = [];
+  const play = (chosen: readonly string[], address: string): void => {
+    contents.set(address, empty);
+    watches.push(watch({ ...invocation, operands: chosen }, contents, address));
+  };
+  const files = operands.filter(isPath);
+  const hasFolder = files.some(isFolder);
+  for (const file of files) if (!isFolder(file)) requireFile(file);
+  if (hasFolder) {
+    const found = operands.flatMap((it) => (isPath(it) && isFolder(it) ? machineFilesIn(it) : it));
+    output.note(['Choose a file in the browser. Only that file runs.', ...found].join('\n  '));
+    contents.set(`/${path}`, { type: HTML, body: await fileListPage(found) });
+    for (const [at, file] of found.entries()) {
+      contents.onFirstRequest.set(`/${path}${at}/`, (address) => play([file], address));
+    }
+  }
+  const server = await servePage({ port: values.port, open: values.open, contents, path }, output);
+  if (!hasFolder) play(operands, `/${path}`);
+  await untilAborted(signal);
+  await Promise.all(watches);
+  await server.close();
+  return 0;
+}
+
+export function isFolder(path: string): boolean {
+  return existsSync(path) && statSync(path).isDirectory();
+}
+
+/** The server's responses, of which some are created when a browser first asks for them. */
+class Pages extends Map<string, Content> {
+  readonly onFirstRequest = new Map<string, (address: string) => void>();
+
+  override get(address: string): Content | undefined {
+    if (!this.has(address)) this.onFirstRequest.get(address)?.(address);
+    return super.get(address);
+  }
+}
+
+/** Publishes the player at this address, and again after each save. */
+async function watch(invocation: Invocation, contents: Pages, address: string): Promise<void> {
+  const { operands, output, signal } = invocation;
   let version = 0;
   const publishStatus = (error?: BuildStatus['error']): void => {
     const body = JSON.stringify({ version: String(version), error });
-    contents.set(`/${token}${STATUS_PATH}`, { type: 'application/json', body });
+    contents.set(address + STATUS_PATH.slice(1), { type: 'application/json', body });
   };
-  const publishPage = async (charts: readonly NamedChart[]): Promise<void> => {
-    const body = await playerPage(charts, output, String(version + 1));
-    contents.set(`/${path}`, { type: 'text/html; charset=utf-8', body });
-    version++;
-    publishStatus();
+  const reportDelay = (title: string): void => {
+    publishStatus({ title, text: '', isPending: true });
+    output.note(title);
   };
-  const redraw = async (outdated: AbortSignal): Promise<void> => {
+  const redraw = async (changes: FileChanges, outdated: AbortSignal): Promise<void> => {
     try {
-      const charts = await chartsNamed(operands, outdated);
-      await publishPage(charts);
+      for (const file of operands.filter(isPath)) await watchSources(file, changes, outdated);
+      const charts = await chartsNamed(operands, { output, signal: outdated });
+      const body = await playerPage(charts, output, String(version + 1));
+      contents.set(address, { type: HTML, body });
+      version++;
+      publishStatus();
       output.note(`Drew ${charts.map(({ name }) => name).join(', ')}.`);
     } catch (error) {
       if (outdated.aborted) return;
@@ -60,31 +105,13 @@ export async function servePlayer(invocation: Invocation): Promise<ExitCode> {
       output.warn(messageOf(error));
     }
   };
-  await publishPage([]);
-  const server = await servePage({ port: values.port, open: values.open, contents, path }, output);
+  publishStatus();
   while (!signal.aborted) {
-    const changes = changesOf(files);
+    const changes = new FileChanges();
     const outdated = new AbortController();
-    const drawn = redraw(outdated.signal);
+    const drawn = reportingDelay(operands, reportDelay, redraw(changes, outdated.signal));
     await changes.next(signal);
     outdated.abort();
     await drawn;
   }
-  await server.close();
-  return 0;
-}
-
-/** Watches the files, their imports, and the configuration that affects how imports resolve. */
-function changesOf(files: readonly string[]): FileChanges {
-  const changes = new FileChanges();
-  for (const file of files) {
-    for (let path = resolve(file); path !== dirname(path); path = dirname(path)) {
-      for (const name of ['tsconfig.json', 'package.json']) changes.add(join(dirname(path), name));
-    }
-    const sources = sourcesOf(resolve(file), (path) => changes.add(path));
-    for (const missing of sources.flatMap((it) => it.unresolved)) {
-      changes.addCheck(() => missing.resolve() !== undefined);
-    }
-  }
-  return changes;
 }

@@ -37,8 +37,10 @@ export async function runViz(invocation: VizInvocation): Promise<ExitCode> {
 }
 
 async function playFiles(invocation: VizInvocation): Promise<ExitCode> {
-  const { operands, given } = invocation;
+  const { given } = invocation;
   const { isPath } = await import('../chart-sources.js');
+  const { isFolder, servePlayer } = await import('../player/run-watch.js');
+  const operands = invocation.operands.map((it) => (!isPath(it) && isFolder(it) ? `${it}/` : it));
   const name = operands.find((it) => !isPath(it));
   if (name !== undefined) {
     throw usage(`'${name}' is not a path; give a file such as ./order.ts, or use --scenario`);
@@ -49,7 +51,7 @@ async function playFiles(invocation: VizInvocation): Promise<ExitCode> {
   const other = ['scenario', 'seed', 'live', 'replay'].find((it) => given.has(it));
   if (other !== undefined)
     throw usage(`--${other} cannot be combined with a file; remove one of them`);
-  return await (await import('../player/run-watch.js')).servePlayer(invocation);
+  return await servePlayer({ ...invocation, operands });
 }
 
 type Asked = Pick<VizInvocation, 'values' | 'output' | 'signal'>;

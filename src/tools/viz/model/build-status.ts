@@ -4,7 +4,8 @@
 export interface BuildStatus {
   /** Identifies the sources of the page that is served. */
   readonly version: string;
-  readonly error?: { readonly title: string; readonly text: string };
+  /** With `isPending`, the banner reports a slow build instead of a failure. */
+  readonly error?: { readonly title: string; readonly text: string; readonly isPending?: true };
 }
 
 export const STATUS_PATH = '/build-status';

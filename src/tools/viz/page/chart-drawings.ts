@@ -2,6 +2,7 @@
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
+import type { Size } from '../../charts/geometry.js';
 import { layoutChart } from '../../charts/layout.js';
 import { checkDrawable } from '../../charts/limits.js';
 import {
@@ -11,6 +12,7 @@ import {
   overviewOf,
 } from '../../charts/overview.js';
 import {
+  layoutForWindow,
   layoutOverview,
   type OverviewLayout,
   type OverviewLayoutOptions,
@@ -31,6 +33,8 @@ export interface Chart {
   /** The wide and the narrow default overview, if the build has drawn them. */
   readonly prebuilt?: HTMLCollection | undefined;
   readonly layoutOptions?: (isNarrow: boolean) => OverviewLayoutOptions;
+  /** If present, the overview is laid out to fill this size. */
+  readonly pane?: Size | undefined;
 }
 
 /** How much of a chart is drawn. The lists are the `OverviewOptions` of the same names. */
@@ -65,7 +69,7 @@ export interface Drawing {
 
 /** Rejects if the chart is too large, or malformed, which is possible in a trace file. */
 export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean): Promise<Drawing> {
-  const { model, prebuilt, layoutOptions } = chart;
+  const { model, prebuilt, layoutOptions, pane } = chart;
   checkDrawable(model);
   const overview = overviewOf(model, detail.isFull ? { expand: true } : detail);
   const isDefault = JSON.stringify(detail) === JSON.stringify(DEFAULT_DETAIL);
@@ -74,9 +78,10 @@ export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean)
     // A layout blocks the thread, so let the browser paint first.
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
     const options = { size: isNarrow ? NARROW : WIDE, ...layoutOptions?.(isNarrow) };
+    const layout = () => (pane ? layoutForWindow(overview, pane) : layoutToFit(overview, options));
     text = detail.isFull
       ? drawFullView(await layoutChart(model), true)
-      : overviewSvg(await layoutToFit(overview, options), { embedded: true });
+      : overviewSvg(await layout(), { embedded: true });
   }
   const holder = document.createElement('template');
   holder.innerHTML = text;

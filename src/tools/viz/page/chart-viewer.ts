@@ -94,8 +94,11 @@ export class ChartViewer {
   #requests = 0;
   #isNarrow = false;
   #isFollowing = true;
+  readonly #fillsWindow: boolean;
 
-  constructor() {
+  /** With `fillsWindow`, a chart is laid out for the element's shape, and opens whole. */
+  constructor({ fillsWindow = false } = {}) {
+    this.#fillsWindow = fillsWindow;
     const sheet = this.#viewport.element;
     sheet.addEventListener('click', ({ target }) => this.#activate(target as Element));
     sheet.addEventListener('keydown', (event) => this.#handleKey(event));
@@ -167,7 +170,10 @@ export class ChartViewer {
     this.#detail = { ...this.#detail, ...change };
     this.#isNarrow = this.#measureNarrow();
     this.#card.hide();
-    const drawing = await drawingOf(this.#chart, this.#detail, this.#isNarrow).catch(messageOf);
+    const box = this.element.getBoundingClientRect();
+    const pane = this.#isFitted() && box.width * box.height > 0 ? box : undefined;
+    const chart = { ...this.#chart, pane };
+    const drawing = await drawingOf(chart, this.#detail, this.#isNarrow).catch(messageOf);
     if (request !== this.#requests) return undefined;
     if (typeof drawing === 'string') {
       this.showMessage(`The chart cannot be drawn: ${drawing}`);
@@ -191,7 +197,7 @@ export class ChartViewer {
     const drawing = await this.#redraw(change);
     if (drawing === undefined || this.#chart === undefined) return undefined;
     const { active } = this.#marks;
-    this.#viewport.camera = { zoom: 'auto', left: 0, top: 0 };
+    this.#viewport.camera = { zoom: this.#isFitted() ? 'window' : 'auto', left: 0, top: 0 };
     this.#revealInnermost(active.length > 0 ? active : initialPaths(this.#chart.model.root));
     return drawing;
   }
@@ -294,6 +300,10 @@ export class ChartViewer {
 
   #labelOf(part: Element): Label | undefined {
     return this.#drawing?.labels.find(({ element }) => element === part);
+  }
+
+  #isFitted(): boolean {
+    return this.#fillsWindow && !this.#isNarrow && !this.#detail.isFull;
   }
 
   #isExpanded(): boolean {

@@ -9,14 +9,18 @@ export const ZOOM_STEP = 1.3;
 const ZOOM_MAX = 3;
 /** Until the user zooms, the scale stays in this range, which keeps the text readable. */
 const AUTO_SCALE = { min: 0.7, overflowing: 0.92, max: 1.35 } as const;
+const WINDOW_SCALE = { min: 0.3, max: 1.7 } as const;
 /** A mouse that moves fewer pixels than this clicks instead of dragging. */
 const DRAG_PIXELS_MIN = 4;
 const WHEEL_PIXELS_PER_STEP = 40;
 const MARGIN = 16;
 
 export interface Camera {
-  /** `auto` fits the drawing if its text stays readable. `whole` fits it at any scale. */
-  readonly zoom: number | 'auto' | 'whole';
+  /**
+   * `auto` fits the drawing if its text stays readable, and `window` if its states can still be
+   * told apart. `whole` fits it at any scale.
+   */
+  readonly zoom: number | 'auto' | 'window' | 'whole';
   readonly left: number;
   readonly top: number;
 }
@@ -52,13 +56,15 @@ export class ChartViewport {
     const pane = this.element.getBoundingClientRect();
     if (svg === null || pane.width === 0) return;
     const { width, height } = svg.viewBox.baseVal;
-    const whole = Math.min((pane.width - 2) / width, (pane.height - 2) / height, AUTO_SCALE.max);
+    const exact = Math.min((pane.width - 2) / width, (pane.height - 2) / height);
+    const whole = Math.min(exact, AUTO_SCALE.max);
     // The parent includes the details card. Opening the card must not enlarge the drawing.
     const frameHeight = (this.element.parentElement as HTMLElement).clientHeight;
     const fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
     const auto = fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
+    const window = exact >= WINDOW_SCALE.min ? Math.min(exact, WINDOW_SCALE.max) : auto;
     this.#scale =
-      typeof zoom === 'number' ? clamp(zoom, whole / 2, ZOOM_MAX) : { auto, whole }[zoom];
+      typeof zoom === 'number' ? clamp(zoom, whole / 2, ZOOM_MAX) : { auto, window, whole }[zoom];
     svg.style.width = `${width * this.#scale}px`;
     svg.style.height = `${height * this.#scale}px`;
   }

@@ -2,6 +2,7 @@
 import type { ChartModel } from '../../../runtime/chart-model/model.js';
 import { ChartViewer } from './chart-viewer.js';
 import { button, byId, h, set } from './dom.js';
+import { saveButtons } from './gallery-save.js';
 import { mountPlayer } from './play/mount.js';
 import { installTheme } from './theme.js';
 
@@ -22,14 +23,16 @@ const charts = models.map((model, index) => {
 });
 
 function mount(section: HTMLElement, model: ChartModel): void {
-  const viewer = new ChartViewer();
+  const viewer = new ChartViewer({ fillsWindow: true });
   viewers.set(section.id, viewer);
   const about = model.root.description || 'Select a state or an arrow to see its details.';
   const head = h('div', { class: 'pane-head' }, h('h2', {}, model.name), h('p', {}, about));
+  viewer.tools.append(...saveButtons(viewer.element, model.name));
   head.append(viewer.tools);
   section.append(h('div', { class: 'pane' }, head, viewer.element));
-  void viewer.show({ model }, saved.get(section.id));
+  // The panel comes first, because the chart is laid out for the remaining space.
   void mountPlayer(section, model, viewer);
+  void viewer.show({ model }, saved.get(section.id));
 }
 
 function showChosen(): void {

@@ -28,6 +28,7 @@ export function reloadOnSave(
     }
     const error = status.error ?? thrown;
     banner.hidden = error === undefined;
+    banner.classList.toggle('pending', error?.isPending === true);
     setText(title, error?.title ?? '');
     setText(text, error?.text ?? '');
     setTimeout(poll, POLL_MS);

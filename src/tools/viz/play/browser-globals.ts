@@ -21,14 +21,16 @@ export function browserGlobals(): Record<string, unknown> {
     innerHeight: 720,
   };
   const window = new Proxy(globals, {
-    get(own, name: string): unknown {
-      if (name in own) return own[name];
-      const value = Reflect.get(globalThis, name);
-      // A browser's functions, such as `setTimeout`, throw if `this` is not the real window.
-      return typeof value === 'function' && !value.prototype ? value.bind(globalThis) : value;
-    },
+    get: (own, name: string) => (name in own ? own[name] : realGlobal(name)),
   });
   return Object.assign(globals, { window, self: window });
+}
+
+/** A browser's functions, such as `setTimeout`, throw if `this` is not the real window. */
+export function realGlobal(name: string): unknown {
+  const value = Reflect.get(globalThis, name);
+  const isMethod = typeof value === 'function' && !value.prototype && value !== Proxy;
+  return isMethod ? value.bind(globalThis) : value;
 }
 
 function emptyStorage(): object {

@@ -1,17 +1,20 @@
-/** The results that the user chooses for guards without code. */
+/** The results that the user chooses for guards that have no code, or that use a stand-in. */
 import { type AnyActorRef, type AnyStateMachine, createMachine, isMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import { chartModel } from '../../../runtime/chart-model/extract.js';
 import { callText } from '../../../runtime/chart-model/labels.js';
 import {
   type Call,
   type ChartModel,
+  type Condition,
   callsIn,
   conditionOf,
   statesOf,
 } from '../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import { toConfig } from '../../charts/json.js';
+import { wrapGuard } from './assumptions.js';
+import { isStandIn, standInUses } from './stand-in.js';
+import { modelOf, modelOfTransition, nodesOf, transitionsOf } from './transitions.js';
 
 export class GuardChoices {
   /** The results, by the guard's name and constant parameters. */
@@ -22,13 +25,28 @@ export class GuardChoices {
     this.#initial = new Map(Object.entries(initial));
   }
 
-  /** A guard starts as true, unless an eventless transition has it and could then loop. */
-  addMissing(machine: AnyStateMachine): void {
-    const uses = guardsOf(chartModel(machine));
-    for (const { call, key } of uses) {
-      if (call.isInline || call.name in machine.implementations.guards) continue;
+  /** Changes the machine, which must be the run's own copy. */
+  addTo(machine: AnyStateMachine): void {
+    const uses = guardsOf(modelOf(machine));
+    const chosen = (call: Call): boolean => {
+      const { key } = uses.find((it) => it.call === call) ?? { key: call.name };
+      // A guard starts as true, unless an eventless transition has it and could then loop.
       const isEventless = uses.some((it) => it.key === key && it.isEventless);
-      getOrAdd(this.results, key, () => this.#initial.get(key) ?? !isEventless);
+      return getOrAdd(this.results, key, () => this.#initial.get(key) ?? !isEventless);
+    };
+    for (const { call } of uses) {
+      if (!call.isInline && !(call.name in machine.implementations.guards)) chosen(call);
+    }
+    const withChoices = (guard: unknown, condition: Condition | undefined): unknown => {
+      if (condition === undefined || condition.type === 'in') return guard;
+      if (condition.type === 'call') {
+        return wrapGuard(guard, (evaluate) => unlessStandIn(evaluate) ?? chosen(condition));
+      }
+      const guards = condition.operands.map((it, at) => withChoices(Object(guard).guards[at], it));
+      return Object.assign(() => false, guard, { guards });
+    };
+    for (const it of nodesOf(machine.root).flatMap(transitionsOf)) {
+      Object.assign(it, { guard: withChoices(it.guard, conditionOf(modelOfTransition(it))) });
     }
   }
 
@@ -46,11 +64,23 @@ export class GuardChoices {
       const snapshot = actor.getSnapshot();
       if (!isMachineSnapshot(snapshot)) continue;
       const active = ['', ...activePaths(snapshot.value)];
-      const uses = guardsOf(chartModel(snapshot.machine)).filter((it) => it.key === key);
+      const uses = guardsOf(modelOf(snapshot.machine)).filter((it) => it.key === key);
       // XState selects only eventless transitions for this event.
       if (uses.some((it) => it.isEventless && active.includes(it.path)))
         actor.send({ type: 'xstate.init' });
     }
+  }
+}
+
+/** Returns undefined if the guard uses or returns a stand-in. */
+function unlessStandIn(evaluate: () => boolean): boolean | undefined {
+  const { count } = standInUses;
+  try {
+    const result = evaluate();
+    return count === standInUses.count && !isStandIn(result) ? Boolean(result) : undefined;
+  } catch (error) {
+    if (count === standInUses.count) throw error;
+    return undefined;
   }
 }
 
@@ -78,9 +108,11 @@ interface GuardUse {
 
 function guardsOf({ root }: ChartModel): GuardUse[] {
   return statesOf(root).flatMap(({ path, transitions }) =>
-    transitions.flatMap((it) =>
+    transitions.flatMap((it, at) =>
       callsIn(conditionOf(it)).map((call) => {
-        const key = callText({ name: call.name, params: call.params });
+        const isAnonymous = call.isInline && /^(guard|inline)$/.test(call.name);
+        const name = isAnonymous ? `guard ${at + 1} in ${path || root.key}` : call.name;
+        const key = call.expression ?? callText({ name, params: call.params });
         return { call, key, path, isEventless: it.event === undefined };
       }),
     ),

@@ -9,6 +9,7 @@ import { durationText } from '../../../runtime/chart-model/labels.js';
 import type { PlayedActor, Run, Step, Timer } from './run.js';
 import { samplePayload } from './samples.js';
 import { fieldsAfter, type Outcome } from './stub-actor.js';
+import { arrowText } from './transitions.js';
 import { valueText } from './value-text.js';
 
 export interface Offer {
@@ -142,6 +143,8 @@ export function stepText(run: Run, step: Step): string {
   if (step.type === 'guard') return `[${step.name}] is ${step.value}`;
   if (step.type === 'send') {
     const { type, ...payload } = step.event;
+    const assumed = run.assumptions.transitionOf(step.assume?.[0]);
+    if (assumed !== undefined && type.startsWith('xstate.')) return arrowText(assumed);
     const child = step.actor && run.actors.find((it) => it.address === step.actor)?.name;
     const text = Object.keys(payload).length === 0 ? type : `${type} ${valueText(payload)}`;
     return child ? `${text} to ${child}` : text;

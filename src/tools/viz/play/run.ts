@@ -13,16 +13,19 @@ import {
   createActor,
   type InspectionEvent,
 } from 'xstate';
-import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { isMachine } from '../../../runtime/chart-model/extract.js';
+import { Assumptions, groupOf, type Overrides } from './assumptions.js';
 import { GuardChoices } from './guard-choices.js';
 import { repeatably } from './repeatably.js';
+import { isStandIn, standInUses } from './stand-in.js';
 import { OUTCOME_EVENT, type Outcome, outcomesOf, STUB } from './stub-actor.js';
-import { valueText } from './value-text.js';
+import { type OnError, tolerantReducer, tolerateErrors } from './tolerant-actions.js';
+import { arrowText, guardText, nodesOf, transitionsOf } from './transitions.js';
+import { errorText, valueText } from './value-text.js';
 import { type Internals, removeEffects } from './without-effects.js';
 
 /** The conditions under which a run starts. */
-export interface Start {
+export interface Start extends Overrides {
   /** The time in Unix milliseconds. It also seeds the random numbers. */
   readonly time: number;
   readonly input?: unknown;
@@ -30,7 +33,9 @@ export interface Start {
 }
 
 /** One action of the user, as JSON. `actor` is the address of an actor. */
-export type Step =
+export type Step = Action & Overrides;
+
+type Action =
   | { readonly type: 'send'; readonly actor: string; readonly event: AnyEventObject }
   | { readonly type: 'fire'; readonly timer: string }
   | { readonly type: Outcome; readonly actor: string; readonly value?: unknown }
@@ -58,32 +63,56 @@ export interface PlayedActor {
   readonly outcomes?: ReturnType<typeof outcomesOf>;
 }
 
+interface Taken {
+  readonly ref: unknown;
+  readonly transition: AnyTransitionDefinition;
+  /** False if the step's own event has selected the transition. */
+  readonly isAutomatic: boolean;
+}
+
 /** The `_processingStatus` of an actor between its start and its end. */
 const RUNNING = 1;
 /** A longer step fails, because an endless loop would freeze the page. */
 const MICROSTEPS_MAX = 10_000;
+/** An assumed run may lack the data that ends a loop, so the run stops the loop at this length. */
+const ASSUMED_MICROSTEPS_MAX = 1000;
 
 export class Run {
   readonly guards: GuardChoices;
+  readonly assumptions = new Assumptions();
+  /** The errors of the user's code that the last step has ignored. */
+  warnings = new Set<string>();
   timers: Timer[] = [];
   /** The side effects that the last step would have had, and the transitions that it took. */
   effects: string[] = [];
-  taken: { readonly ref: unknown; readonly transition: AnyTransitionDefinition }[] = [];
+  taken: Taken[] = [];
   readonly #actors = new Map<unknown, PlayedActor>();
-  readonly #copies = new Map<AnyStateMachine, AnyStateMachine>();
   /** The root has a parent, so that a machine that uses `sendParent` can be played alone. */
   readonly #parent = createActor(STUB);
   readonly #root: AnyActorRef;
   #now: number;
   #microsteps = 0;
+  /** True until the step's own event has been processed. */
+  #awaitsEvent = false;
+  #wasAssumed = false;
+  readonly #warn: OnError = (subject, error, outcome) => {
+    this.warnings.add(`${subject} threw: ${errorText(error).replace(/\.$/, '')}. ${outcome}.`);
+  };
 
   /** If the machine fails to start, the snapshot has the error. */
-  constructor(machine: AnyStateMachine, { time, input, guards = {} }: Start) {
+  constructor(machine: AnyStateMachine, start: Start) {
+    const { time, input, guards = {} } = start;
+    this.assumptions.begin(start);
     this.#now = time;
     this.guards = new GuardChoices(guards);
     this.#takeOverSystem();
     const options = { parent: this.#parent, input: structuredClone(input) };
     this.#root = repeatably(time, () => createActor(machine, options).start());
+    this.#endStep();
+  }
+
+  get isAssumed(): boolean {
+    return this.assumptions.hasApplied || this.warnings.size > 0;
   }
 
   get snapshot(): AnyMachineSnapshot {
@@ -98,10 +127,18 @@ export class Run {
     });
   }
 
-  /** Returns the transitions that the event would select next. Throws if a guard throws. */
+  /** Returns the transitions that the event would select next. Throws if an error blocks it. */
   select(ref: AnyActorRef, event: AnyEventObject): AnyTransitionDefinition[] {
     const snapshot: AnyMachineSnapshot = ref.getSnapshot();
-    return repeatably(this.#now + 1, () => snapshot.machine.getTransitionData(snapshot, event));
+    const { warnings } = this;
+    this.warnings = new Set();
+    const all = repeatably(this.#now + 1, () =>
+      snapshot.machine.getTransitionData(snapshot, event),
+    );
+    const [warning] = this.warnings;
+    this.warnings = warnings;
+    if (all.length === 0 && warning !== undefined) throw new Error(warning);
+    return all;
   }
 
   /** Throws if the step is impossible or makes the root fail. The run is then unusable. */
@@ -109,9 +146,23 @@ export class Run {
     this.effects = [];
     this.taken = [];
     this.#microsteps = 0;
+    this.warnings = new Set();
+    this.#awaitsEvent = step.type !== 'guard';
+    this.assumptions.begin(step);
     const deliver = this.#prepare(structuredClone(step));
     repeatably(++this.#now, deliver);
     if (this.snapshot.status === 'error') throw this.snapshot.error;
+    this.#endStep();
+  }
+
+  #endStep(): void {
+    this.#wasAssumed ||= this.isAssumed;
+    standInUses.count = 0;
+    const eventless = this.actors.flatMap(({ ref, address }) => {
+      const { _nodes: active = [] } = ref.getSnapshot() as AnyMachineSnapshot;
+      return active.flatMap(({ always = [] }) => always.map((it) => groupOf(address, it)));
+    });
+    this.assumptions.end(eventless);
   }
 
   #prepare(step: Step): () => void {
@@ -132,7 +183,12 @@ export class Run {
     if (step.type !== 'send') {
       return () => ref.send({ type: OUTCOME_EVENT, outcome: step.type, value: step.value });
     }
-    if (this.select(ref, step.event).length === 0) throw new Error('no transition is enabled');
+    const source = this.assumptions.transitionOf(step.assume?.[0])?.source;
+    const isEnabled =
+      step.event.type === 'xstate.init'
+        ? ref.getSnapshot()._nodes.includes(source)
+        : this.select(ref, step.event).length > 0;
+    if (!isEnabled) throw new Error('no transition is enabled');
     return () => ref.send(step.event);
   }
 
@@ -160,12 +216,10 @@ export class Run {
   #observe(seen: InspectionEvent): void {
     const ref = seen.actorRef as AnyActorRef;
     if (seen.type === '@xstate.actor') this.#adopt(ref);
-    if (seen.type === '@xstate.microstep') {
-      if (++this.#microsteps > MICROSTEPS_MAX) throw new Error('the machine is in an endless loop');
-      for (const transition of seen._transitions) this.taken.push({ ref, transition });
-    }
+    if (seen.type === '@xstate.microstep') this.#noteMicrostep(ref, seen._transitions);
     if (seen.type !== '@xstate.event') return;
-    const { type, input, error } = seen.event;
+    const { input, error } = seen.event;
+    const type = String(seen.event.type);
     const actor = this.#actors.get(ref);
     if (type === 'xstate.init' && actor?.address) this.#list(`start ${actor.name}`, input);
     else if (type.startsWith('xstate.error')) {
@@ -173,6 +227,21 @@ export class Run {
     } else if (!/^(xstate|conclave)\./.test(type) && (seen.sourceRef || !actor || actor.outcomes)) {
       this.#list(`send to ${actor?.name ?? 'the parent'}`, seen.event);
     }
+  }
+
+  #noteMicrostep(ref: AnyActorRef, transitions: readonly AnyTransitionDefinition[]): void {
+    if (++this.#microsteps > MICROSTEPS_MAX) throw new Error('the machine is in an endless loop');
+    const address = this.#actors.get(ref)?.address ?? '';
+    const isInexact = this.#wasAssumed || this.isAssumed || this.guards.results.size > 0;
+    for (const transition of transitions) {
+      this.taken.push({ ref, transition, isAutomatic: !this.#awaitsEvent });
+      this.assumptions.noteTaken(address, transition);
+      if (!isInexact || this.#microsteps < ASSUMED_MICROSTEPS_MAX) continue;
+      this.assumptions.skip(groupOf(address, transition));
+      this.effects = [...new Set(this.effects)];
+      this.warnings.add(`The player stopped a loop at ${arrowText(transition)}.`);
+    }
+    this.#awaitsEvent = false;
   }
 
   #list(effect: string, value: unknown): void {
@@ -192,24 +261,38 @@ export class Run {
       this.#list(parent === undefined ? name : `${actor.name}: ${name}`, action.params);
     });
     if (isMachine(logic)) {
-      internals.logic = getOrAdd(this.#copies, logic, () => this.#completed(logic));
+      internals.logic = this.#playableCopy(logic, address);
     } else if (internals.logic === STUB) {
       this.#actors.set(ref, { ...actor, outcomes: outcomesOf(logic) });
-    }
+    } else internals.logic = tolerantReducer(logic, actor.name, this.#warn);
   }
 
-  /** Returns a copy of the machine that has a stand-in for each missing implementation. */
-  #completed(machine: AnyStateMachine): AnyStateMachine {
+  /** Returns a copy that has all implementations, obeys assumptions, and survives errors. */
+  #playableCopy(machine: AnyStateMachine, address: string): AnyStateMachine {
     const copy = machine.root.machine.provide({});
     const { guards, actors, delays } = copy.implementations;
-    this.guards.addMissing(copy);
+    this.guards.addTo(copy);
+    tolerateErrors(copy, this.#warn);
+    for (const it of nodesOf(copy.root).flatMap(transitionsOf)) {
+      this.assumptions.control(address, it, (error) => {
+        this.#warn(`The guard ${guardText([it])}`, error, 'It counts as false');
+      });
+    }
     Object.assign(copy.implementations, {
       guards: withDefault(guards, (name) => this.guards.standIn(name)),
       actors: withDefault(actors, () => STUB),
-      delays: withDefault(delays, () => Number.NaN),
+      delays: new Proxy(delays, { get: (_, name: string) => pendingDelay(delays[name]) }),
     });
     return copy;
   }
+}
+
+/** XState raises the event at once if a delay is not a number. An unknown delay must wait. */
+function pendingDelay(delay: unknown): (...given: unknown[]) => number {
+  return (...given) => {
+    const millis = typeof delay === 'function' ? delay(...given) : delay;
+    return typeof millis === 'number' ? millis : Number.NaN;
+  };
 }
 
 function withDefault(table: object, create: (name: string) => unknown): object {
@@ -217,6 +300,7 @@ function withDefault(table: object, create: (name: string) => unknown): object {
 }
 
 function nameOf({ id, src }: AnyActorRef, logic: AnyActorLogic): string {
+  if (isStandIn(id)) return String(id);
   if (!/^(x:\d+$|\d+\.)/.test(id)) return id;
   if (typeof src === 'string' && !src.startsWith('xstate.')) return src;
   return isMachine(logic) ? logic.id : 'inline actor';

@@ -1,5 +1,6 @@
 /** Suggests a payload or an input, from the fields that the machine's source text reads. */
 import type { AnyStateMachine, AnyTransitionDefinition } from 'xstate';
+import { isStandIn } from './stand-in.js';
 
 type Fields = Record<string, unknown>;
 
@@ -7,7 +8,7 @@ type Fields = Record<string, unknown>;
 const DEPTH_MAX = 6;
 
 export function sampleInput(machine: AnyStateMachine): Fields {
-  return fieldsRead('input', sourceOf(machine, machine.config.context), {});
+  return fieldsRead('input', sourceOf(machine, Object(machine.root.config).context), {});
 }
 
 /** A field that the context also has starts with the context's value. */
@@ -24,7 +25,9 @@ export function samplePayload(
 }
 
 function sourceOf(machine: AnyStateMachine, code: unknown, depth = 0): string {
-  if (depth > DEPTH_MAX) return '';
+  if (depth > DEPTH_MAX || isStandIn(code)) return '';
+  // A run wraps the user's guards, actions and inputs.
+  if ('original' in Object(code)) return sourceOf(machine, Object(code).original, depth);
   const { guards, actions } = machine.implementations;
   // XState's built-in actions and guards are functions that have their arguments as fields.
   const { resolve, check, execute: _, src: __, ...fields } = Object(code);

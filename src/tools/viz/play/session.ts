@@ -3,11 +3,12 @@
  * session loads the machine again and replays. That also restores values that the machine mutates.
  */
 import type { AnyStateMachine } from 'xstate';
+import type { Overrides } from './assumptions.js';
 import { stepText } from './offers.js';
 import { repeatably } from './repeatably.js';
 import { Run, type Start, type Step } from './run.js';
 import { sampleInput } from './samples.js';
-import { valueText } from './value-text.js';
+import { errorText, valueText } from './value-text.js';
 
 /** The contents of a link. */
 export interface Sequence extends Start {
@@ -20,6 +21,10 @@ export interface Sequence extends Start {
 export interface StepRecord {
   readonly text: string;
   readonly effects: readonly string[];
+  /** The errors of the user's code that the step has ignored. */
+  readonly warnings: readonly string[];
+  /** True if the real machine would not have taken this step in this way. */
+  readonly isAssumed: boolean;
   /** The fields of each actor's context after the step, by the actor's address. */
   readonly contexts: ReadonlyMap<string, ReadonlyMap<string, string>>;
 }
@@ -46,8 +51,11 @@ export class Session {
   /** Starts without input, or with a suggested input if the machine needs one. */
   static async start(load: LoadMachine, time: number): Promise<Session> {
     const session = await Session.replay(load, { time, steps: [], position: 0 });
-    if (session.problem === undefined) return session;
-    return await session.with({ input: sampleInput(session.run.snapshot.machine) });
+    if (session.problem === undefined && session.run.warnings.size === 0) return session;
+    const input = sampleInput(session.run.snapshot.machine);
+    const second = await session.with({ input });
+    const isUseful = Object.keys(input).length > 0 || second.run.warnings.size === 0;
+    return isUseful ? second : session;
   }
 
   /** Stops before the first step that fails, for example because the machine has changed. */
@@ -86,6 +94,14 @@ export class Session {
     return this;
   }
 
+  /** Repeats the last step, or the start, with other overrides. */
+  redo(change: (old: Overrides) => Overrides): Promise<Session> {
+    const steps = this.sequence.steps.slice(0, this.sequence.position);
+    const last = steps.pop();
+    if (last === undefined) return this.with({ ...change(this.sequence), steps });
+    return this.with({ steps: [...steps, { ...last, ...change(last) }] });
+  }
+
   /** Returns a description of the failure, if the step fails. */
   #apply(step: Step): string | undefined {
     let text = 'An unknown step';
@@ -105,12 +121,10 @@ export class Session {
       const fields = Object.entries(ref.getSnapshot().context ?? {});
       return [address, new Map(fields.map(([key, value]) => [key, valueText(value)]))] as const;
     });
-    this.records.push({ text, effects: this.run.effects, contexts: new Map(contexts) });
+    const { effects, isAssumed } = this.run;
+    const warnings = [...this.run.warnings];
+    this.records.push({ text, effects, warnings, isAssumed, contexts: new Map(contexts) });
   }
-}
-
-export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : valueText(error);
 }
 
 /** Uses base64url, because chat programs cut links at punctuation. */

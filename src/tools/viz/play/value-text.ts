@@ -1,4 +1,5 @@
 /** Formats any value of a user's machine on one line, including values that JSON cannot hold. */
+import { isStandIn } from './stand-in.js';
 
 /** The rest of a larger value is shown as `…`. */
 const VALUES_MAX = 2000;
@@ -8,7 +9,7 @@ export function valueText(root: unknown): string {
   const format = (value: unknown, parents: readonly unknown[]): string => {
     if (typeof value === 'string') return JSON.stringify(value);
     if (typeof value === 'bigint') return `${value}n`;
-    if (typeof value === 'function') return '[function]';
+    if (typeof value === 'function') return isStandIn(value) ? String(value) : '[function]';
     if (typeof value !== 'object' || value === null) return String(value);
     if (parents.includes(value)) return '[circular]';
     if (value instanceof Date) return `Date(${value.toJSON()})`;
@@ -33,4 +34,8 @@ export function valueText(root: unknown): string {
   } catch (error) {
     return `[a getter threw ${error}]`;
   }
+}
+
+export function errorText(error: unknown): string {
+  return error instanceof Error ? error.message : valueText(error);
 }

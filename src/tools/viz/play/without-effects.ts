@@ -27,13 +27,16 @@ export function removeEffects(actor: Internals, onSkip: (action: Action) => void
 }
 
 function createActor(logic: xstate.AnyActorLogic, options?: object): xstate.AnyActorRef {
-  return xstate.createActor(logic, {
+  const actor = xstate.createActor(logic, {
     ...options,
     clock: { setTimeout: () => 0, clearTimeout: () => {} },
     inspect({ type, actorRef }) {
       if (type === '@xstate.actor') removeEffects(actorRef as unknown as Internals, () => {});
     },
   });
+  // Without an observer, XState would throw the actor's error from a timer.
+  actor.subscribe({ error: () => {} });
+  return actor;
 }
 
 /** Stubs and delays never end, so a module that awaited such an actor would never load. */

@@ -74,3 +74,12 @@ test('imports resolve as in a bundler for browsers', async (t) => {
   };
   t.same(Object(await load(t, files)).all, [1, 2, 3, 4]);
 });
+
+test('a file can import a package that has the name of the file', async (t) => {
+  const files = {
+    'main.ts': "export { width } from 'main';",
+    'tsconfig.json': '{ "compilerOptions": { "baseUrl": "." } }',
+    'node_modules/main/index.js': 'exports.width = 7;',
+  };
+  t.equal(Object(await load(t, files)).width, 7);
+});

@@ -1,6 +1,6 @@
 /** Opens and operates the statechart player. */
 import { pathToFileURL } from 'node:url';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Locator, Page } from 'playwright-core';
 import type { Test } from 'tap';
 import { conclave } from '../../cli/child.js';
 import { projectWith } from '../../cli/user-project.js';
@@ -26,8 +26,17 @@ export function press(page: Page, name: string): Promise<void> {
   return page.locator('.player').getByRole('button', { name, exact: true }).click();
 }
 
+/** Opens the editor if it is hidden. */
+export async function editorOf(page: Page, name: string): Promise<Locator> {
+  const editor = page.locator(`textarea[aria-label="${name}"]`);
+  await editor.waitFor({ state: 'attached' });
+  const opener = name === 'Input' ? 'Add an input' : name.replace('Payload of', 'Add a payload to');
+  if (await editor.isHidden()) await press(page, opener);
+  return editor;
+}
+
 export async function submit(page: Page, name: string, value: unknown): Promise<void> {
-  const editor = page.getByRole('textbox', { name, exact: true });
+  const editor = await editorOf(page, name);
   await editor.fill(JSON.stringify(value));
   await editor.press('Enter');
 }

@@ -8,7 +8,7 @@ import { stream } from '../../../../src/runtime/random/prng.js';
 import { ROOT } from '../../../docs/documents.js';
 import { projectWith } from '../../cli/user-project.js';
 import { inChromium, openBrowser } from '../chromium.js';
-import { exportPlayer, openPlayer, press, submit } from './controls.js';
+import { editorOf, exportPlayer, openPlayer, press, submit } from './controls.js';
 import { counter, shop } from './machines.js';
 import { after, type Move, movesOf, type Reference, started } from './reference.js';
 
@@ -31,6 +31,11 @@ const FILES = {
     const theme = window.localStorage.getItem('theme') ?? import.meta.env.THEME ?? '${MARKUP}';
     export const front = createMachine({ context: { theme, logo, n },
       on: { '${MARKUP}': { actions: assign(() => { throw new Error(theme); }) } } });`,
+  'Till.vue': `<script setup>import { setup } from 'xstate'; import { api } from 'shop';
+    const guards = { isOpen: () => api.isOpen(), hasFunds() { throw new Error('provide this') } };
+    const pay = { guard: 'hasFunds', target: 'paid', description: 'As in the app' };
+    const till = () => setup({ guards }).createMachine({ initial: 'open',
+      states: { open: { on: { pay, [api.ASK]: { guard: 'isOpen' } } }, paid: {} } });</script>`,
   'n.ts': `import one from 'one'; import data from './data.json';
     export const n: number = await Promise.resolve(one + data.two);`,
   'data.json': '{ "two": 2 }',
@@ -112,9 +117,34 @@ async function walk(t: Test, page: Page, machine: AnyStateMachine, steps: number
   return new Set(pressed.map((it) => it.label)).size;
 }
 
+async function playTill(t: Test, page: Page): Promise<void> {
+  t.match(await page.locator('.player-notice').allInnerTexts(), [/incomplete/, /shop \(not found/]);
+  t.ok(await page.getByRole('checkbox', { name: 'isOpen' }).isChecked());
+  t.equal(await page.getByRole('textbox').count(), 0, 'empty editors are hidden');
+  t.equal(await page.textContent('.blocked .label'), 'pay [hasFunds] “As in the app”');
+  for (const control of ['.blocked .label', 'text=take anyway >> visible=true']) {
+    await page.click(control);
+    t.equal(await page.textContent('.player-state'), 'paid');
+    t.equal(await page.textContent('.player-step mark'), 'assumed');
+    await press(page, 'Back');
+  }
+  await (await editorOf(page, 'Payload of pay')).fill(`{"id":"${'x'.repeat(500)}"}`);
+  const overflows = `[...document.querySelectorAll(':is(.player-body, .chart-sheet)')]
+    .some((it) => it.scrollWidth > it.clientWidth)`;
+  t.notOk(await page.evaluate(overflows));
+  for (const [format, start] of Object.entries({ SVG: /^<svg.*>paid</s, PNG: /^.PNG/ })) {
+    const [saved] = await Promise.all([
+      page.waitForEvent('download'),
+      page.click(`text=${format}`),
+    ]);
+    t.equal(saved.suggestedFilename(), `till.${format.toLowerCase()}`);
+    t.match(readFileSync(await saved.path(), 'latin1'), start);
+  }
+}
+
 test('the player', inChromium, async (t) => {
   const cwd = projectWith(t, FILES);
-  const { address, stderr } = await exportPlayer(t, cwd, Object.keys(FILES).slice(0, 5));
+  const { address, stderr } = await exportPlayer(t, cwd, Object.keys(FILES).slice(0, 6));
   const page = await openPlayer(t, await openBrowser(t), address);
   const open = async (name: string): Promise<Page> => {
     await page.evaluate(`history.replaceState(null, '', '#${name}')`);
@@ -132,10 +162,9 @@ test('the player', inChromium, async (t) => {
 
   await t.test('has buttons on the arrows, also in a child machine', async (t) => {
     await open('shop');
-    await page.locator('.blocked .label', { hasText: 'buy' }).click();
     t.match(await page.textContent('.player'), "Blocked by [event['n'] > 0]");
     await submit(page, 'Payload of buy', { n: 1 });
-    await page.getByLabel('Payload of resolve charge').fill('{"n": 7}');
+    await (await editorOf(page, 'Payload of resolve charge')).fill('{"n": 7}');
     await page.locator('.enabled .label', { hasText: 'done: charge' }).click();
     t.same(await page.locator('ins, del').allInnerTexts(), ['7', '0']);
     t.match(await page.textContent('.player-step'), /sideEffect.*start courier/);
@@ -168,11 +197,13 @@ test('the player', inChromium, async (t) => {
     }
   });
 
+  await t.test("plays an application's machine", async (t) => playTill(t, await open('till')));
+
   await t.test('runs a front-end module, and shows its text and its errors as text', async (t) => {
     await open('front&run=cut');
     t.match(await page.textContent('.player-problem'), 'The link is incomplete');
     await page.click('.event.enabled');
-    t.match(await page.textContent('.player-problem'), `undone. ${MARKUP} failed: ${MARKUP}`);
+    t.match(await page.textContent('.player-problem'), `assign threw: ${MARKUP}`);
     const values = await page.locator('.player-field code').allInnerTexts();
     t.same(values, [`"${MARKUP}"`, '"./logo.svg?url"', '3']);
     t.equal(await page.locator('img').count(), 0);

@@ -1,11 +1,15 @@
 /** Adds the statechart player to a chart of the gallery, if the command has embedded its data. */
 import type { ChartModel } from '../../../../runtime/chart-model/model.js';
-import { PLAYER_DATA_ID, type PlayerData, runBundle } from '../../play/bundle.js';
+import { runBundle } from '../../play/bundle.js';
 import { machineAt } from '../../play/exports.js';
 import { machineWithoutCode } from '../../play/guard-choices.js';
-import { errorText, type LoadMachine } from '../../play/session.js';
+import { MachineWatch } from '../../play/machine-watch.js';
+import { PLAYER_DATA_ID, type PlayedChart, type PlayerData } from '../../play/player-data.js';
+import type { LoadMachine } from '../../play/session.js';
+import { incompleteText, replacementLines } from '../../play/stand-in-report.js';
+import { errorText } from '../../play/value-text.js';
 import type { ChartViewer } from '../chart-viewer.js';
-import { h } from '../dom.js';
+import { button, h } from '../dom.js';
 import { reloadOnSave } from '../reload-on-save.js';
 import { PlayerPanel } from './panel.js';
 
@@ -19,8 +23,7 @@ if (data?.version !== undefined) {
     text: 'Run it again, and open its new address.',
   });
   document.querySelector('main')?.before(banner);
-  if (data.charts.length === 0)
-    banner.after(h('p', { class: 'empty' }, 'Waiting for the machine …'));
+  if (data.charts.length === 0) banner.after(h('p', { class: 'empty' }, 'Loading the machine …'));
 }
 
 export async function mountPlayer(
@@ -32,23 +35,55 @@ export async function mountPlayer(
   if (!chart) return;
   const element = h('aside', { class: 'pane player', 'aria-label': 'Player' });
   section.append(element);
-  const hint = model.root.description || 'Select a highlighted event to send it.';
+  const toggle = button(
+    'panel',
+    () => {
+      element.hidden = !element.hidden;
+      toggle.ariaPressed = String(!element.hidden);
+    },
+    { title: 'Show or hide the panel', 'aria-pressed': 'true' },
+  );
+  viewer.tools.append(toggle);
+  const hint = model.root.description || 'Click an arrow to take it.';
   section.querySelector('.pane-head > p')?.replaceChildren(hint);
+  const code = await codeOf(chart, model);
+  new PlayerPanel({ id: section.id, element, model, viewer, ...code }).open();
+}
+
+/** Returns the function that loads the machine, and notices about any code that does not run. */
+async function codeOf(
+  { exported, module, replaced, unknown = [] }: PlayedChart,
+  model: ChartModel,
+): Promise<{ readonly load: LoadMachine; readonly notices: readonly HTMLElement[] }> {
   let load: LoadMachine = async () => machineWithoutCode(model);
-  let notice = '';
-  const { exported, module } = chart;
+  let lines = replaced ?? [];
+  const texts = unknown.length === 0 ? [] : [`The chart ${incompleteText(unknown)}`];
   const bundle = data?.modules[module];
   try {
     if (typeof bundle === 'string') throw new Error(bundle);
     if (bundle && exported) {
-      const loadCode: LoadMachine = async () => machineAt(await runBundle(bundle), exported);
+      const loadCode: LoadMachine = async () => {
+        if (replaced === undefined) return machineAt(await runBundle(bundle), exported);
+        const result = await MachineWatch.run(bundle);
+        const found = result.machines.find((it) => it.key === exported.key);
+        if (found === undefined) throw new Error('it does not create this machine');
+        lines = replacementLines(result.replaced, Infinity);
+        return found.machine;
+      };
       await loadCode();
       load = loadCode;
     }
   } catch (error) {
-    notice =
+    texts.push(
       `The module cannot run in a browser: ${errorText(error)}. ` +
-      'Choose the result of each guard below. The context is not available.';
+        'Choose the result of each guard below. The context is not available.',
+    );
   }
-  new PlayerPanel({ id: section.id, element, model, viewer, load, notice }).open();
+  const notices: HTMLElement[] = texts.map((it) => h('p', { class: 'player-notice' }, it));
+  if (lines.length > 0) {
+    const summary = h('summary', {}, `Stand-ins replace ${lines.join('; ')}`);
+    const items = lines.map((it) => h('p', {}, it));
+    notices.push(h('details', { class: 'player-notice' }, summary, ...items));
+  }
+  return { load, notices };
 }

@@ -2,21 +2,18 @@
 import { type AnyTransitionDefinition, isMachineSnapshot } from 'xstate';
 import type { ChartModel } from '../../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../../runtime/chart-model/paths.js';
+import { assumableArrows, skippableArrows } from '../../play/arrows.js';
+import { keyOf } from '../../play/assumptions.js';
 import { eventOffers, type Offer, payloadsOf, pendingOffers } from '../../play/offers.js';
 import type { PlayedActor, Step } from '../../play/run.js';
-import {
-  decodeSequence,
-  encodeSequence,
-  errorText,
-  type LoadMachine,
-  Session,
-} from '../../play/session.js';
+import { decodeSequence, encodeSequence, type LoadMachine, Session } from '../../play/session.js';
+import { arrowText, isAmong, modelOf, shapeOf } from '../../play/transitions.js';
+import { errorText } from '../../play/value-text.js';
 import type { Label } from '../chart-drawings.js';
 import type { ChartViewer } from '../chart-viewer.js';
 import { button, h, setText } from '../dom.js';
-import { jsonEditor, OfferRow, parseJson } from './offer-row.js';
+import { jsonEditor, OfferRow, openerOf, parseJson } from './offer-row.js';
 import { contextSection, guardSection, section, stateLine, stepSection } from './sections.js';
-import { isOnLabel, modelOf, shapeOf } from './transitions.js';
 
 interface PanelOptions {
   /** The chart's name in the address. */
@@ -25,8 +22,8 @@ interface PanelOptions {
   readonly model: ChartModel;
   readonly viewer: ChartViewer;
   readonly load: LoadMachine;
-  /** Says why the machine runs without its code, or is empty. */
-  readonly notice: string;
+  /** These say which code does not run. */
+  readonly notices: readonly HTMLElement[];
 }
 
 export class PlayerPanel {
@@ -111,7 +108,9 @@ export class PlayerPanel {
   }
 
   #restart(): void {
-    this.#change((it) => it.with({ position: 0, input: parseJson(this.#input.value) }));
+    this.#change((it) =>
+      it.with({ position: 0, assume: [], skip: [], input: parseJson(this.#input.value) }),
+    );
   }
 
   #change(next: (session: Session) => Promise<Session>): void {
@@ -130,14 +129,19 @@ export class PlayerPanel {
 
   #render(): void {
     const session = this.#session;
-    const { run, sequence, problem = '' } = session;
+    const { run, sequence, records, problem = records.at(-1)?.warnings.join('\n') ?? '' } = session;
     const machines = run.actors.filter(({ ref }) => isMachineSnapshot(ref.getSnapshot()));
     const shown = machines.find((it) => it.address === this.#shown) ?? (machines[0] as PlayedActor);
     this.#shown = shown.address;
     const take = (step: Step): void => this.#change((it) => it.take(step));
     const mark = (): void => this.#mark(shown, [...events, ...pending]);
+    const assume = ({ offer, step }: OfferRow): void => {
+      const { address = '' } = run.actors.find((it) => it.ref === offer.receiver) ?? {};
+      const keys = offer.candidates.slice(0, 1).map((it) => keyOf(address, it));
+      if (step !== undefined) take({ ...step, assume: keys });
+    };
     const rowOf = (it: Offer) =>
-      new OfferRow(it, run, { drafts: this.#drafts, take, onEdit: mark });
+      new OfferRow(it, run, { drafts: this.#drafts, take, assume, onEdit: mark });
     const events = eventOffers(shown).map(rowOf);
     const pending = pendingOffers(run).map(rowOf);
     const elementOf = (row: OfferRow): HTMLElement => row.element;
@@ -145,16 +149,19 @@ export class PlayerPanel {
     const focused = document.activeElement?.getAttribute('data-key');
     const input = section('Input', [h('li', {}, start, this.#input)]);
     // A suggested input has only placeholders, so the user must see it first.
-    const hasInput = sequence.input !== undefined;
+    const hasInput = !['', '{}'].includes(this.#input.value);
+    input.hidden = !hasInput;
     this.#body.replaceChildren(
-      h('p', { class: 'player-notice' }, this.#options.notice),
+      ...this.#options.notices,
       ...(hasInput ? [input] : []),
       section('Machines', machines.length > 1 ? [this.#chooser(machines)] : []),
       section('Events', events.map(elementOf)),
       section('Pending actors and delays', pending.map(elementOf)),
+      section('Automatic transitions of this step', this.#skipButtons(shown)),
       guardSection(session, take),
       contextSection(session, shown.address),
       ...(hasInput ? [] : [input]),
+      ...(input.hidden ? [openerOf(input, '+ input', 'Add an input')] : []),
       stepSection(session, (position) => this.#goTo(position)),
     );
     if (focused) {
@@ -166,9 +173,23 @@ export class PlayerPanel {
     this.#forward.disabled = sequence.position === sequence.steps.length;
     setText(this.#share, 'Copy link');
     setText(this.#state, stateLine(shown.ref.getSnapshot()));
+    this.#state.classList.toggle('assumed', records.at(-1)?.isAssumed);
     setText(this.#problem, problem);
     this.#draw(shown);
     mark();
+  }
+
+  #skipButtons(actor: PlayedActor): HTMLElement[] {
+    return skippableArrows(this.#session.run, actor).map(({ transition, take }) => {
+      const text = arrowText(transition);
+      const skip = button('skip', () => this.#change(take), {
+        class: 'player-link',
+        title: `Repeat the step, and stay in ${transition.source.key}`,
+        'aria-label': `Skip ${text}`,
+        'data-key': `stay ${keyOf(actor.address, transition)}`,
+      });
+      return h('li', {}, h('span', {}, text), skip);
+    });
   }
 
   #chooser(machines: readonly PlayedActor[]): HTMLElement {
@@ -194,27 +215,28 @@ export class PlayerPanel {
     this.#drawn = key;
   }
 
-  #mark({ ref }: PlayedActor, all: readonly OfferRow[]): void {
+  #mark(actor: PlayedActor, all: readonly OfferRow[]): void {
+    const { ref } = actor;
     const rows = all.filter(({ offer }) => offer.receiver === ref);
     const taken = this.#session.run.taken.filter((it) => it.ref === ref).map((it) => it.transition);
-    const on = (label: Label, transitions: readonly AnyTransitionDefinition[]) => {
-      return transitions.filter((it) => isOnLabel(label, it));
+    const arrows = assumableArrows(this.#session.run, actor);
+    const has = (label: Label, transitions: readonly AnyTransitionDefinition[]): boolean => {
+      return transitions.some((it) => isAmong(label.transitions, it));
     };
-    const rowsOf = (label: Label) => rows.filter((it) => on(label, it.offer.candidates).length > 0);
-    const enabledRow = (label: Label) =>
-      rowsOf(label).find((it) => on(label, it.selected).length > 0);
+    const enabledRow = (label: Label) => rows.find((it) => has(label, it.selected));
+    const arrowOf = (label: Label) => arrows.find((it) => has(label, [it.transition]));
     this.#options.viewer.mark({
       active: ['', ...activePaths(ref.getSnapshot().value)],
-      isTaken: (label) => on(label, taken).length > 0,
-      statusOf: (label) => {
-        if (rowsOf(label).length === 0) return undefined;
-        return enabledRow(label) === undefined ? 'blocked' : 'enabled';
-      },
+      isTaken: (label) => has(label, taken),
+      statusOf: (label) => (enabledRow(label) ? 'enabled' : arrowOf(label) && 'blocked'),
       press: (label) => {
-        const [first] = rowsOf(label);
         const enabled = enabledRow(label);
-        if (enabled !== undefined) enabled.press();
-        else first?.explain(on(label, first.offer.candidates));
+        const arrow = arrowOf(label);
+        const row =
+          enabled ?? rows.find((it) => arrow && it.offer.candidates.includes(arrow.transition));
+        // A row without a step has an invalid payload, and pressing it focuses the editor.
+        if (row !== undefined && (enabled || row.step === undefined)) row.press();
+        else if (arrow !== undefined) this.#change((it) => arrow.take(it, row?.step));
       },
     });
   }

@@ -42,15 +42,17 @@ export function guardSection({ run }: Session, take: (step: Step) => void): HTML
     const box = h('input', { type: 'checkbox', checked, onchange, 'data-key': `guard ${name}` });
     return h('li', {}, h('label', {}, box, name));
   });
-  return section('Guards without code', items);
+  return section('Guards to choose', items);
 }
 
 /** Lists the newest step first. */
 export function stepSection({ records }: Session, goTo: (position: number) => void): HTMLElement {
-  const items = records.map(({ text, effects }, at) => {
+  const items = records.map(({ text, effects, warnings, isAssumed }, at) => {
     const attributes = { title: 'Return to this step', 'data-key': `step ${at}` };
     const link = button(at === 0 ? text : `${at}. ${text}`, () => goTo(at), attributes);
-    return h('li', { class: 'player-step' }, link, ...effects.map((it) => h('code', {}, it)));
+    const mark = isAssumed && h('mark', {}, 'assumed');
+    const lines = [...warnings, ...effects].map((it) => h('code', {}, it));
+    return h('li', { class: 'player-step' }, link, mark, ...lines);
   });
   return section('Steps and their effects', items.reverse());
 }

@@ -1,0 +1,117 @@
+/** Runs a bundle with stand-ins for the imports and globals that it lacks, and lists them. */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { browserGlobals, realGlobal } from './browser-globals.js';
+import { type BundledFile, type BundleHost, providedPackage } from './bundle.js';
+import { isStandIn, STAND_IN_TEXT, standIn, used } from './stand-in.js';
+import { XSTATE_WITHOUT_EFFECTS } from './without-effects.js';
+
+/** The globals that do no I/O, and that both Node.js and browsers have. */
+const REAL_GLOBALS = new RegExp(
+  `^(${`undefined NaN Infinity Object Function Boolean Symbol Number BigInt String Math Date RegExp
+    JSON Intl Promise Proxy Reflect (Weak)?(Map|Set) WeakRef FinalizationRegistry Iterator DataView
+    \\w*Array(Buffer)? \\w*Error DOMException is(NaN|Finite) parse(Int|Float) (en|de)codeURI\\w*
+    atob btoa URL(SearchParams)? Text(En|De)coder Abort(Controller|Signal) (Custom)?Event Blob
+    EventTarget Headers FormData structuredClone queueMicrotask clearTimeout console crypto
+    performance`.replaceAll(/\s+/g, '|')})$`,
+);
+
+export interface Replacement {
+  readonly name: string;
+  readonly reason: string;
+  /** True if the machine's own file uses the replaced value. */
+  readonly isDirect: boolean;
+}
+
+export class StandInHost implements BundleHost {
+  readonly replaced = new Map<string, Replacement>();
+  /** Timers run only while the file loads, so that an `await` of a delay can end. */
+  isLoading = true;
+  readonly #entry: BundledFile | undefined;
+  readonly #xstate: object;
+  readonly #browser = browserGlobals();
+  readonly #globals: Record<string, unknown>;
+  readonly #standIns = new Map<string, unknown>();
+
+  /** `xstate` and `globals` are added to the usual ones. */
+  constructor(entry: BundledFile | undefined, given: Record<'xstate' | 'globals' | 'env', object>) {
+    this.#entry = entry;
+    this.#xstate = { ...XSTATE_WITHOUT_EFFECTS, ...given.xstate };
+    // The application may set a variable that is unset here, so reading one counts as a use.
+    const env = new Proxy(
+      { ...given.env, NODE_ENV: 'production' },
+      { get: (known, name) => Reflect.get(known, name) ?? used(undefined) },
+    );
+    this.#globals = Object.assign(Object.create(null), given.globals, {
+      process: this.#partial('process', { env, argv: [], versions: {} }),
+      __meta: this.#partial('import.meta', {
+        env,
+        url: 'file:///module.js',
+        main: false,
+        vitest: false,
+      }),
+      setTimeout: (run: () => void) => setTimeout(() => this.isLoading && run()),
+    });
+  }
+
+  provide(id: string): object | undefined {
+    const provided = providedPackage(id);
+    return provided === XSTATE_WITHOUT_EFFECTS
+      ? this.#xstate
+      : provided && standIn(id, {}, { isModule: true });
+  }
+
+  globalsOf(file: BundledFile): object {
+    const read = (name: string | symbol): unknown => {
+      if (typeof name === 'symbol') return undefined;
+      if (name in this.#globals) return this.#globals[name];
+      if (/^(window|self|global|globalThis)$/.test(name)) return scope;
+      if (REAL_GLOBALS.test(name) && name in globalThis) return realGlobal(name);
+      // Code that tests for a global can do without it.
+      const isOptional = !file.isOwn || file.code.includes(`typeof ${name} `);
+      if (isOptional) return this.#browser[name];
+      this.note(name, 'global', file);
+      return used(this.#browser[name] ?? getOrAdd(this.#standIns, name, () => standIn(name)));
+    };
+    const scope: object = new Proxy(this.#globals, {
+      // A forgotten import from XState is a mistake, and must throw.
+      has: (_, name) => !(name in this.#xstate) || name in globalThis,
+      get: (_, name) => read(name),
+    });
+    return scope;
+  }
+
+  /** Keeps the constants that the module has exported before it threw. */
+  replace(importer: BundledFile, id: string, error: unknown, exports: unknown): object {
+    // A package may catch the error itself. Otherwise the whole package is replaced.
+    if (!importer.isOwn) throw error;
+    this.note(id, messageOf(error), importer);
+    const fields = Object.entries(Object.getOwnPropertyDescriptors(Object(exports)));
+    const constants = fields
+      .map(([key, { value }]) => [key, value])
+      .filter(([, value]) => value !== undefined && typeof value !== 'function');
+    const create = () => standIn(id, Object.fromEntries(constants), { isModule: true });
+    return id.startsWith('.') ? create() : Object(getOrAdd(this.#standIns, `/${id}`, create));
+  }
+
+  /** After `export * from` a stand-in, a module may export any name. */
+  complete(exports: unknown): void {
+    if (isStandIn(exports) || !Object(exports).__esModule) return;
+    const key = Object.keys(Object(exports)).find((it) => STAND_IN_TEXT.test(it));
+    if (key) Reflect.setPrototypeOf(Object(exports), standIn('default', {}, { isModule: true }));
+  }
+
+  #partial(name: string, known: object): object {
+    const get = (_: object, key: string | symbol): unknown => {
+      if (typeof key === 'symbol' || key in known) return Reflect.get(known, key);
+      this.note(`${name}.${key}`, 'global');
+      return used(standIn(`${name}.${key}`));
+    };
+    return new Proxy(known, { get });
+  }
+
+  note(name: string, reason: string, user = this.#entry): void {
+    const isDirect = user === this.#entry || this.replaced.get(name)?.isDirect === true;
+    this.replaced.set(name, { name, reason: reason.trim().split('\n')[0] ?? '', isDirect });
+  }
+}

@@ -1,0 +1,134 @@
+import { join } from 'node:path';
+import { type Test, test } from 'tap';
+import { chartModel } from '../../../../src/runtime/chart-model/extract.js';
+import { bundleModule } from '../../../../src/tools/cli/player/bundle-module.js';
+import { MachineWatch, type WatchResult } from '../../../../src/tools/viz/play/machine-watch.js';
+import { type Files, projectWith } from '../../cli/user-project.js';
+
+const HEAD = "import { createActor, createMachine, setup } from 'xstate';";
+const STATES = "states: { dark: { on: { flip: 'lit' } }, lit: {} }";
+const lampIn = (initial: string): string => `createMachine({ initial: ${initial}, ${STATES} })`;
+const LAMP = lampIn("'lit'");
+const LIT = "export const lit = 'lit';";
+const importing = (id: string): string => `import { lit } from '${id}'; ${lampIn('lit')}`;
+
+/** The first file is the entry. A script gets the imports from XState. */
+async function watch(t: Test, given: string | Files): Promise<WatchResult> {
+  const files: Record<string, Files[string]> =
+    typeof given === 'string' ? { 'main.tsx': given } : { ...given };
+  const [entry = ''] = Object.keys(files);
+  if (/[jt]sx?$/.test(entry)) files[entry] = HEAD + files[entry];
+  const path = join(projectWith(t, files), entry);
+  return await MachineWatch.run(await bundleModule(path, { hasStandIns: true }));
+}
+
+const FILES_WITH_LAMP: Readonly<Record<string, string | Files>> = {
+  'a private constant': `const lamp = ${LAMP}; export const use = () => createActor(lamp);`,
+  'a renamed import': `import { createMachine as make } from 'xstate';
+    make({ initial: 'lit', ${STATES} })`,
+  'a factory': `export const make = (api) => setup({ actors: api.actors }).extend({}).${LAMP}`,
+  'a curried factory': `export default function (a) { return ({ b }) => ${LAMP} }`,
+  'an asynchronous factory': `async function make(api) {
+    await api.connect(); await new Promise((end) => setTimeout(() => end(), 1)); return ${LAMP} }`,
+  'a factory with defaults': `function make({ a = 'l' }, given, c = 't') {
+    return ${lampIn("a + (given.b ?? 'i') + c")} }`,
+  'a factory that checks its arguments': `function make(url, cache) {
+    if (typeof url !== 'string') throw new Error('no'); const { host } = new URL(url)
+    if (cache.has(host)) { return cache.get(host) }
+    if (!cache.current) cache.current = ${LAMP} }`,
+  'an imported factory': {
+    'main.ts': "import { make } from './make'; const lamp = make('lit');",
+    'make.ts': `${HEAD} createMachine({}); export const make = (it) => ${lampIn('it')}`,
+  },
+  'a hook in a component': `import React from 'react';
+    export const Lamp = React.memo(() => {
+      const [on] = React.useState(); React.useMemo(() => ${LAMP}); return <b>{on}</b> })`,
+  'a field of a decorated class': `import { Base, Inject } from 'framework';
+    @Inject() class Lamp extends Base { @Inject() start = 'lit'
+      machine = ${lampIn('this.start')}
+      constructor(@Inject() private api: Api) { super(); } }`,
+  'a private method': `class Lamp { #at = 'lit'; #make(a) { return ${lampIn('this.#at')} } }`,
+  'a class whose constructor throws': `class Lamp { constructor() { throw new Error('no') }
+    get machine() { this.api.log(); return ${LAMP} } }`,
+  'a method of an object': `defineComponent({ setup(props) { useMachine(${LAMP}) } })`,
+  'a Vue component': {
+    'Lamp.vue': `\ufeff<template><b v-if="a < b" /></template>\r\n<!-- <script>(</script> -->
+      <script setup lang="ts" generic="T extends Set<string>">\r\n${HEAD}
+      const { a } = defineProps<{ a: T }>(); ${LAMP}\r\n</script><style>b {}</style>`,
+  },
+  'a Svelte component': { 'Lamp.svelte': `<script>${HEAD} $: a = $state(1); ${LAMP}</script>` },
+  'a file that uses a browser': `window.open('/').focus(); new BroadcastChannel(__NAME__); ${LAMP}`,
+  'a file that loops over a stand-in': `while (queue.next()) {} ${LAMP}`,
+  'a file that needs its environment': `const url = new URL(import.meta.env.URL); ${LAMP}`,
+  'a file whose import throws after its constants': {
+    'main.ts': `import { client } from './client'; client.post(); ${importing('./client')}`,
+    'client.ts': `${LIT} if (!process.env.URL) throw new Error('no'); export const client = {};`,
+  },
+  'a file whose import exports all of a missing package': {
+    'main.ts': `import { other } from './all'; other(); ${importing('./all')}`,
+    'all.ts': `export * from 'missing'; ${LIT}`,
+  },
+  'a SvelteKit project that is not built': {
+    'src/main.ts': `import { goto } from '$app/navigation'; goto('/'); ${importing('$lib/names')}`,
+    'src/lib/names.ts': LIT,
+    'package.json': '{}',
+  },
+  'a workspace that is not installed': {
+    'app/main.ts': importing('@shop/names'),
+    'package.json': '{ "workspaces": ["*"] }',
+    'names/package.json': '{ "name": "@shop/names", "main": "dist/index.js" }',
+    'names/src/index.ts': LIT,
+  },
+};
+
+for (const [place, files] of Object.entries(FILES_WITH_LAMP)) {
+  test(`the whole machine is found in ${place}`, async (t) => {
+    const found = (await watch(t, files)).machines.map(({ machine, unknown }) => {
+      return [Object.keys(machine.states), machine.config.initial, unknown];
+    });
+    t.same(found, [[['dark', 'lit'], 'lit', []]]);
+  });
+}
+
+test('only the functions that create a machine are called', async (t) => {
+  const source = `const calls = [];
+    export function main() { calls.push('main'); make(); }
+    onMounted(() => calls.push('callback')).then(() => calls.push('then'));
+    const make = () => { calls.push('make'); return createMachine({ context: { calls } }); };
+    class Door { open() { calls.push('open'); this.createMachine(1); } createMachine() {} }`;
+  const { machines } = await watch(t, source);
+  t.same(machines[0]?.machine.config.context, { calls: ['make'] });
+});
+
+test('a state or an event from a stand-in makes the chart incomplete', async (t) => {
+  const configs = {
+    '{ initial: x.A, states: { [x.A]: { on: { go: x.B } }, [x.B]: {} } }': ['‹x·A›', '‹x·B›'],
+    '{ on: { [x.GO]: {} } }': ['‹x·GO›'],
+    "{ initial: 'a', states: { a: { on: { go: 'b.c', stop: '#end' } }, ...x } }": ['‹x›'],
+    "{ initial: 'a', states: { a: x.step('a') } }": ['‹x·step(a)›'],
+    '{ on: { ...x.on } }': ['‹x·on›'],
+    '{ on: Object.freeze(x) }': ['‹x›'],
+    'x.config': ['‹x·config›'],
+    '{ id: x.id, entry: x.log, invoke: { src: x.job }, after: { [2 * x.ms]: { guard: x } } }': [],
+  };
+  for (const [config, unknown] of Object.entries(configs)) {
+    const [found] = (await watch(t, `import { x } from 'x'; createMachine(${config})`)).machines;
+    t.same(found?.unknown, unknown, config);
+    t.doesNotThrow(() => structuredClone(found && chartModel(found.machine)));
+  }
+});
+
+test('a mistake in the file is not replaced', async (t) => {
+  const mistakes = {
+    'const a = null; const b = a.b;': /properties of null/,
+    "throw new Error('no');": /^no$/,
+    'function make() { const b = [][0].b; return createMachine({}) }': /properties of undefined/,
+    'const = 1;': /main.tsx:1: Unexpected token/,
+    'const save = assign(x);': /assign is not defined/,
+    "const make = () => createMachine({ entry: x, on: { go: '.gone' } });": /'gone' does not/,
+    "createMachine({ on: { go: { cond: 'isOld' } } });": /XState 4/,
+  };
+  for (const [mistake, message] of Object.entries(mistakes)) {
+    await t.rejects(watch(t, `import { x } from 'x'; ${LAMP}; ${mistake}`), { message });
+  }
+});
