@@ -103,6 +103,9 @@ test('modules: only a drawing replaces a missing import', async (t) => {
 
 test('modules: an endless loop also times out with stand-ins', async (t) => {
   const cwd = projectWith(t, { 'Loop.vue': '<script>for (;;) {}</script>' });
-  const ended = await conclave(['charts', 'Loop.vue'], { cwd, env: { CONCLAVE_LOAD_SECONDS: '1' } });
+  const ended = await conclave(['charts', 'Loop.vue'], {
+    cwd,
+    env: { CONCLAVE_LOAD_SECONDS: '1' },
+  });
   t.match(ended, { code: 1, stderr: /did not finish loading within 1 s/ });
 });
