@@ -277,7 +277,7 @@ test("a user's actor has its chart, live and in a replay", inChromium, async (t)
   const live = await open(t, visualizer.address);
   await live.locator('.arrow', { hasText: 'someone knocks' }).waitFor();
   system.endpoint('visitor').send({ to: 'door', kind: 'custom', payload: new Uint8Array() });
-  await caption(live, 'door: closed → open (someone knocks)');
+  await caption(live, 'door: closed → open (knocked “someone knocks”)');
   const later = await open(t, visualizer.address);
   await badge(later, 'open', 'door').waitFor();
   await finish();
