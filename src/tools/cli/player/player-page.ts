@@ -4,6 +4,7 @@ import { contentPolicy } from '../../bundling/content-policy.js';
 import { drawnModel } from '../../charts/drawn-model.js';
 import { extendGallery, galleryWith } from '../../charts/gallery.js';
 import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/player-data.js';
+import { replacementLines } from '../../viz/play/stand-in-report.js';
 import type { NamedChart } from '../chart-sources.js';
 import type { Output } from '../output.js';
 import { bundleModule } from './bundle-module.js';
@@ -32,8 +33,7 @@ export async function playerPage(
     }
   });
   const places = charts.map(({ isBuiltIn, exported, operand, unknown, standIns }) => {
-    // The reasons are left out, because an error's message can quote the environment.
-    const replaced = standIns?.replaced.map((it) => it.name);
+    const replaced = standIns && replacementLines(standIns.replaced, Infinity);
     return isBuiltIn ? null : { exported, unknown, replaced, module: files.indexOf(operand) };
   });
   const data: PlayerData = { charts: places, modules: await Promise.all(bundles), version };

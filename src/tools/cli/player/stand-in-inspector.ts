@@ -23,7 +23,7 @@ export async function inspect(url: string, bundle: Bundle): Promise<StandInChart
   const files = bundle.map((it, at) => {
     return at === 0 ? { ...it, code: `${it.code}\n//# sourceURL=${url}` } : it;
   });
-  const { machines, replaced } = await MachineWatch.run(files, process.env).catch((cause) => {
+  const { machines, replaced } = await MachineWatch.run(files).catch((cause) => {
     throw new Error(`the module failed to load: ${messageOf(cause)}`, { cause });
   });
   const charts = machines.map(({ key, name, machine, unknown }) => {

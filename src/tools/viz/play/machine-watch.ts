@@ -47,18 +47,18 @@ export class MachineWatch {
   /** A replay fakes the clock only until the first `await`, so the factories need this copy. */
   readonly #time = Date.now();
 
-  private constructor(bundle: Bundle, env: object) {
+  private constructor(bundle: Bundle) {
     const xstate = {
       createMachine: this.#watched(createMachine),
       setup: (given: object) => this.#watchedSetup(setup(given)),
     };
-    this.#host = new StandInHost(bundle[0], { xstate, env, globals: { __watch: this } });
+    this.#host = new StandInHost(bundle[0], { xstate, globals: { __watch: this } });
   }
 
   /** Rejects if the file itself has a mistake. */
-  static async run(bundle: Bundle, env: object = {}): Promise<WatchResult> {
+  static async run(bundle: Bundle): Promise<WatchResult> {
     standInUses.count = 0;
-    const watch = new MachineWatch(bundle, env);
+    const watch = new MachineWatch(bundle);
     const exports = await runBundle(bundle, watch.#host);
     const exported = Object.entries({ default: exports, ...Object(exports) })
       .sort(([a], [b]) => Number(a === 'default') - Number(b === 'default'))

@@ -7,7 +7,7 @@ export const PLAYER_DATA_ID = 'gallery:player';
 export interface PlayedChart extends Pick<FoundChart, 'exported' | 'unknown'> {
   /** An index into `modules`, or -1 for JSON. */
   readonly module: number;
-  /** The names of the stand-ins, if the file needs `MachineWatch`. */
+  /** The lines that list the stand-ins, if the file needs `MachineWatch`. */
   readonly replaced: readonly string[] | undefined;
 }
 

@@ -9,10 +9,10 @@ import { XSTATE_WITHOUT_EFFECTS } from './without-effects.js';
 /** The globals that do no I/O, and that both Node.js and browsers have. */
 const REAL_GLOBALS = new RegExp(
   `^(${`undefined NaN Infinity Object Function Boolean Symbol Number BigInt String Math Date RegExp
-    JSON Intl Promise Proxy Reflect (Weak)?(Map|Set) WeakRef FinalizationRegistry Iterator DataView
+    Intl Promise Proxy Reflect (Weak)?(Map|Set) WeakRef FinalizationRegistry Iterator DataView
     \\w*Array(Buffer)? \\w*Error DOMException is(NaN|Finite) parse(Int|Float) (en|de)codeURI\\w*
     atob btoa URL(SearchParams)? Text(En|De)coder Abort(Controller|Signal) (Custom)?Event Blob
-    EventTarget Headers FormData structuredClone queueMicrotask clearTimeout console crypto
+    EventTarget Headers FormData queueMicrotask clearTimeout console crypto
     performance`.replaceAll(/\s+/g, '|')})$`,
 );
 
@@ -34,12 +34,13 @@ export class StandInHost implements BundleHost {
   readonly #standIns = new Map<string, unknown>();
 
   /** `xstate` and `globals` are added to the usual ones. */
-  constructor(entry: BundledFile | undefined, given: Record<'xstate' | 'globals' | 'env', object>) {
+  constructor(entry: BundledFile | undefined, given: Record<'xstate' | 'globals', object>) {
     this.#entry = entry;
     this.#xstate = { ...XSTATE_WITHOUT_EFFECTS, ...given.xstate };
-    // The application may set a variable that is unset here, so reading one counts as a use.
+    // The real variables are left out, because a secret could become part of a stand-in's name.
+    // Reading an unset variable counts as the use of a stand-in.
     const env = new Proxy(
-      { ...given.env, NODE_ENV: 'production' },
+      { NODE_ENV: 'production' },
       { get: (known, name) => Reflect.get(known, name) ?? used(undefined) },
     );
     this.#globals = Object.assign(Object.create(null), given.globals, {
@@ -50,6 +51,8 @@ export class StandInHost implements BundleHost {
         main: false,
         vitest: false,
       }),
+      JSON: { stringify: JSON.stringify, parse: passingStandIns(JSON.parse) },
+      structuredClone: passingStandIns(structuredClone),
       setTimeout: (run: () => void) => setTimeout(() => this.isLoading && run()),
     });
   }
@@ -114,4 +117,8 @@ export class StandInHost implements BundleHost {
     const isDirect = user === this.#entry || this.replaced.get(name)?.isDirect === true;
     this.replaced.set(name, { name, reason: reason.trim().split('\n')[0] ?? '', isDirect });
   }
+}
+
+function passingStandIns<A extends unknown[]>(real: (...given: A) => unknown): typeof real {
+  return (...given) => (isStandIn(given[0]) ? given[0] : real(...given));
 }

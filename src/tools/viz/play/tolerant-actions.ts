@@ -40,8 +40,9 @@ export function tolerateErrors(machine: AnyStateMachine, onError: OnError): void
     try {
       return context(given);
     } catch (error) {
+      const result = context({ ...given, input: standIn('input') });
       onError(`The context of ${machine.id}`, error, 'A stand-in replaces the input');
-      return context({ ...given, input: standIn('input') });
+      return result;
     }
   };
   machine.config = { ...machine.config, context: orStandIn('context', machine.id, create) };

@@ -108,6 +108,7 @@ test('a state or an event from a stand-in makes the chart incomplete', async (t)
     "{ initial: 'a', states: { a: x.step('a') } }": ['‹x·step(a)›'],
     '{ on: { ...x.on } }': ['‹x·on›'],
     '{ on: Object.freeze(x) }': ['‹x›'],
+    '{ on: JSON.parse(x.read(process.env.PATH)) }': ['‹x·read()›'],
     'x.config': ['‹x·config›'],
     '{ id: x.id, entry: x.log, invoke: { src: x.job }, after: { [2 * x.ms]: { guard: x } } }': [],
   };

@@ -6,7 +6,7 @@ import { machineWithoutCode } from '../../play/guard-choices.js';
 import { MachineWatch } from '../../play/machine-watch.js';
 import { PLAYER_DATA_ID, type PlayedChart, type PlayerData } from '../../play/player-data.js';
 import type { LoadMachine } from '../../play/session.js';
-import { incompleteText, replacementLines } from '../../play/stand-in-report.js';
+import { incompleteText } from '../../play/stand-in-report.js';
 import { errorText } from '../../play/value-text.js';
 import type { ChartViewer } from '../chart-viewer.js';
 import { button, h } from '../dom.js';
@@ -56,7 +56,7 @@ async function codeOf(
   model: ChartModel,
 ): Promise<{ readonly load: LoadMachine; readonly notices: readonly HTMLElement[] }> {
   let load: LoadMachine = async () => machineWithoutCode(model);
-  let lines = replaced ?? [];
+  const lines = replaced ?? [];
   const texts = unknown.length === 0 ? [] : [`The chart ${incompleteText(unknown)}`];
   const bundle = data?.modules[module];
   try {
@@ -67,7 +67,6 @@ async function codeOf(
         const result = await MachineWatch.run(bundle);
         const found = result.machines.find((it) => it.key === exported.key);
         if (found === undefined) throw new Error('it does not create this machine');
-        lines = replacementLines(result.replaced, Infinity);
         return found.machine;
       };
       await loadCode();
