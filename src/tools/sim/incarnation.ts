@@ -31,6 +31,7 @@ import type { SimDisk } from './disk.js';
 import { IncarnationArchive } from './incarnation-archive.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import { Processor, type WorkCosts } from './processor.js';
+import type { Program, ProgramFactory } from './program.js';
 import type { SimPortContext, SimPorts } from './sim-ports.js';
 import type { Wire } from './wire.js';
 
@@ -71,7 +72,7 @@ export interface IncarnationContext {
   readonly wire: Wire;
   readonly clock: SimClock;
   readonly disk: SimDisk;
-  readonly binding: ActorBinding;
+  readonly binding: ActorBinding | ProgramFactory;
   readonly options: IncarnationOptions;
   /** The records recovered from disk. */
   readonly records: readonly Uint8Array[];
@@ -87,7 +88,7 @@ const FAILPOINT = { message: 'failpoint' };
 
 export class Incarnation {
   readonly #context: IncarnationContext;
-  readonly #actor: Actor<never, ActorPorts, unknown>;
+  readonly #actor: Program;
   readonly #recorder: ActorRecorder | undefined;
   #mailbox: Input[] = [];
   readonly #requests = new PendingRequests();
@@ -120,10 +121,11 @@ export class Incarnation {
     );
     const host = this.#host();
     this.#recorder = context.options.isRecorded === true ? recordActor(host) : undefined;
-    this.#actor = new Actor(
-      context.binding.definition as never,
-      (this.#recorder?.host ?? host) as never,
-    );
+    const { binding } = context;
+    this.#actor =
+      typeof binding === 'function'
+        ? binding({ ...host, failpoint: () => this.#countEffect(), post: (it) => this.#put(it) })
+        : new Actor(binding.definition as never, (this.#recorder?.host ?? host) as never);
   }
 
   get state(): unknown {
@@ -131,7 +133,7 @@ export class Incarnation {
   }
 
   get heldCount(): number {
-    return this.#actor.heldCount;
+    return this.#actor.heldCount ?? 0;
   }
 
   /** Returns this incarnation's inputs so far. `thrown` is the error that ended it, if any. */
@@ -219,7 +221,7 @@ export class Incarnation {
     if (upTo === undefined || this.#isHeld()) return;
     this.#syncedUpTo = undefined;
     this.#context.kernel.record(this.#context.name, { type: 'persisted', upTo });
-    this.#run(() => this.#actor.durable(upTo));
+    this.#run(() => this.#actor.durable?.(upTo));
   }
 
   #put(input: Input): void {
@@ -262,7 +264,8 @@ export class Incarnation {
 
   #host(): ActorHost<ActorPorts> {
     const { kernel, name, incarnation, clock, disk, binding, options } = this.#context;
-    const makePorts: SimPorts | undefined = options.ports ?? binding.ports;
+    const makePorts: SimPorts | undefined =
+      options.ports ?? ('ports' in binding ? binding.ports : undefined);
     const ports = {
       ...makePorts?.(this.#portContext()),
       router: { send: (message: Outgoing) => this.#send(message) },

@@ -131,7 +131,25 @@ class Shrinker {
     }
   }
 
+  /** A script chooses its own nodes, duration and schedule, so only its choices can be removed. */
+  get #isScripted(): boolean {
+    const { scenario } = this.#options;
+    return typeof scenario === 'object' && scenario.isScripted === true;
+  }
+
   search(): Shrunk {
+    if (!this.#isScripted) this.#searchSchedules();
+    this.#reduce(this.#best);
+    const { shape, choices } = this.#best;
+    return {
+      options: { ...shape, keep: formatKeep(choices) },
+      from: sizeOf(this.#original.choices, this.#original.shape.nodes),
+      to: sizeOf(choices, shape.nodes),
+      runs: this.#runs,
+    };
+  }
+
+  #searchSchedules(): void {
     this.#spend(0.2, () => this.#removeSources(this.#reduceShape(this.#best)));
     // An earlier failure makes every later attempt cheaper.
     this.#spend(0.2, () => {
@@ -147,14 +165,6 @@ class Shrinker {
       // A reduction costs as much as many schedules.
       misses = costOf(this.#best) < cost ? 0 : misses + SCHEDULES / 4;
     }
-    this.#reduce(this.#best);
-    const { shape, choices } = this.#best;
-    return {
-      options: { ...shape, keep: formatKeep(choices) },
-      from: sizeOf(this.#original.choices, this.#original.shape.nodes),
-      to: sizeOf(choices, shape.nodes),
-      runs: this.#runs,
-    };
   }
 
   /** Limits one phase to a share of the whole budget. */
@@ -174,6 +184,7 @@ class Shrinker {
 
   /** Tries a shorter fault phase if the failure comes after it, and then fewer nodes. */
   #reduceShape(start: FailedRun): FailedRun {
+    if (this.#isScripted) return start;
     let run = start;
     for (let micros = SECOND / 2; micros < run.shape.durationMicros; micros *= 2) {
       if (run.violation.atMicros < run.shape.durationMicros) break;

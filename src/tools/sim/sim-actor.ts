@@ -13,6 +13,7 @@ import { SimClock } from './clock.js';
 import { type DiskOwner, SimDisk, type SimDiskOptions } from './disk.js';
 import { Incarnation, type IncarnationLimits, type IncarnationOptions } from './incarnation.js';
 import type { Kernel } from './kernel.js';
+import type { ProgramFactory } from './program.js';
 import type { Crash } from './simulated-disk.js';
 import type { Receiver, Wire } from './wire.js';
 
@@ -54,7 +55,7 @@ export class SimActor implements Receiver, DiskOwner {
   readonly recordings: ActorRecording[] = [];
   readonly #kernel: Kernel;
   readonly #wire: Wire;
-  readonly #binding: ActorBinding;
+  readonly #binding: ActorBinding | ProgramFactory;
   readonly #options: SpawnOptions;
   readonly #limits: IncarnationLimits;
   readonly #lateness: Prng;
@@ -64,7 +65,12 @@ export class SimActor implements Receiver, DiskOwner {
   #isRefused = false;
   #failpointCrash: Crash = 'power';
 
-  constructor(name: Address, host: SimHost, binding: ActorBinding, options: SpawnOptions) {
+  constructor(
+    name: Address,
+    host: SimHost,
+    binding: ActorBinding | ProgramFactory,
+    options: SpawnOptions,
+  ) {
     const { kernel, wire, crc } = host;
     this.name = name;
     this.clock = new SimClock(() => kernel.now);

@@ -16,6 +16,7 @@ import type { Crc32 } from '../../runtime/storage/crc32.js';
 import { type NamesOf, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';
+import type { ProgramFactory } from './program.js';
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
 import type { Crash } from './simulated-disk.js';
 import { type Flight, type LaneOf, Wire, type WireOptions } from './wire.js';
@@ -115,6 +116,19 @@ export class Simulation {
   spawn(name: Address, binding: ActorBinding, options: SpawnOptions = {}): SimActor {
     this.#claim(name);
     for (const watcher of this.#spawnWatchers) watcher(binding);
+    return this.#start(name, binding, options);
+  }
+
+  /**
+   * Like `spawn`, for code that does not use the actor loop.
+   * @internal
+   */
+  spawnProgram(name: Address, create: ProgramFactory): SimActor {
+    this.#claim(name);
+    return this.#start(name, create, {});
+  }
+
+  #start(name: Address, binding: ActorBinding | ProgramFactory, options: SpawnOptions): SimActor {
     const actor = new SimActor(name, this.#host(), binding, options);
     this.#actors.set(name, actor);
     this.#wire.attach(name, actor);
@@ -195,6 +209,15 @@ export class Simulation {
   /** Delivers a message seen through `watchFlights` again, after a delay. */
   repeat(flight: Flight, delayMicros: Micros): void {
     this.#wire.repeat(flight, delayMicros);
+  }
+
+  /**
+   * Delivers a copy of an earlier message after one hop, even if the original was lost or its link
+   * is cut. `message` is its id in the trace.
+   * @internal
+   */
+  deliverLate(message: number, envelope: Envelope): void {
+    this.#wire.deliverLate(message, envelope);
   }
 
   /** Loses the message with this id in the trace, unless it has already arrived. */

@@ -77,6 +77,8 @@ export class Wire implements Directory {
   readonly #dropped = new Set<number>();
   /** The total time that `delay` has added to a message, by its id. */
   readonly #delays = new Map<number, Micros>();
+  /** The copies that `deliverLate` has put in flight. */
+  readonly #late = new Set<Envelope>();
   readonly #watchers: ((envelope: Envelope) => void)[] = [];
   readonly #arrivalWatchers: ((envelope: Envelope) => void)[] = [];
   readonly #flightWatchers: ((flight: Flight) => void)[] = [];
@@ -169,6 +171,13 @@ export class Wire implements Directory {
     this.#kernel.sometimes('net: old message again');
     const { from, to } = envelope;
     this.#carry(delayMicros, this.idOf(from), this.idOf(to), message, envelope, undefined);
+  }
+
+  /** The copy has been in the network since it was sent, so a cut link does not stop it. */
+  deliverLate(message: number, envelope: Envelope): void {
+    const copy = { ...envelope };
+    this.#late.add(copy);
+    this.#carry(0, this.idOf(copy.from), this.idOf(copy.to), message, copy, 0);
   }
 
   /** Loses every copy of the message that is still in flight, at the time of its arrival. */
@@ -332,7 +341,8 @@ export class Wire implements Directory {
   }
 
   #admit(fromId: number, toId: number, envelope: Envelope): DropReason | undefined {
-    if (!this.#firstPolicy.admits(fromId, toId)) return 'cut';
+    const isLate = this.#late.size > 0 && this.#late.delete(envelope);
+    if (!isLate && !this.#firstPolicy.admits(fromId, toId)) return 'cut';
     if (this.#severed.size > 0 && this.#severed.has(fromId * this.table.capacity + toId)) {
       return 'cut';
     }

@@ -65,6 +65,7 @@ export function rankRows(
   rows: readonly Row[],
   suspects: readonly Address[],
   subjects: ReadonlySet<string>,
+  repeatsMax = Infinity,
 ): Row[] {
   const repeats = new Map<string, number>();
   const laterRows = new Map<Address, number>();
@@ -81,7 +82,8 @@ export function rankRows(
     const pattern = `${actor} ${row.from} ${subject} ${shape}`;
     const repeated = repeats.get(pattern) ?? 0;
     repeats.set(pattern, repeated + 1);
-    if (!isLast && row.weight <= WEIGHT.normal && repeated > row.weight) continue;
+    if (!isLast && row.weight <= WEIGHT.normal && repeated > Math.min(row.weight, repeatsMax))
+      continue;
     const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0) + (subject ? WEIGHT.major : 0);
     const score = (1 << (row.weight + bonus)) / Math.sqrt(1 + scored.length) / (1 + repeated) ** 2;
     scored.push({ row, score: age === 0 ? Infinity : score });

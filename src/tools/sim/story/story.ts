@@ -3,7 +3,6 @@ import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { JobSnapshot } from '../../../../machines/mapreduce/invariants.js';
-import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Recorder, TraceBody } from '../../../runtime/trace/record.js';
 import { type Choice, millis } from '../choices.js';
 import { invariantName } from '../invariants.js';
@@ -20,6 +19,7 @@ import {
   WEIGHT,
 } from './diagram.js';
 import { type Focus, focusOf, subjectsOf } from './focus.js';
+import { ALL_LINKS_WORK, linksText } from './links.js';
 import { relevantJobRows } from './mapreduce-rows.js';
 import {
   ATTEMPTS_LEGEND,
@@ -35,7 +35,6 @@ const LINES_MAX = 40;
 const STATES_MAX = 5;
 /** A message that took longer than this is shown with its age. */
 const LATE_MICROS = 20_000;
-const LINKS_SHOWN = 8;
 /** A longer row or violation loses its middle, because the outcome is usually at the end. */
 const ROW_CHARS = 400;
 const VIOLATION_CHARS = 1000;
@@ -45,13 +44,45 @@ export interface Story {
   readonly violation: Violation;
 }
 
+/** Describes the nodes of a scenario whose states this folder does not know. */
+export interface NodeDescriber {
+  legend(rows: readonly Row[]): string[];
+  /** Returns the symbol in the node's column. */
+  symbolOf(state: unknown): string;
+  stateText(state: unknown): string;
+  /** `delay` is empty, or says when a late message was sent. */
+  describe(step: Observation, delay: string): Description;
+}
+
+export interface StoryStyle {
+  readonly describer?: NodeDescriber | undefined;
+  /** Describes cut links as a partition where they form one, and shows fewer similar rows. */
+  readonly isTerse?: boolean;
+  /** Default: `LINES_MAX`. */
+  readonly linesMax?: number;
+  /** Replaces the words that introduce the violation in the last sentence. */
+  readonly headline?: (violation: Violation) => string;
+}
+
+/** Returns every step of a run, whether it fails or not. */
+export function transcriptOf(options: RunOptions, style: StoryStyle): string[] {
+  const recorder = new StoryRecorder(
+    { syncs: true, heartbeats: true, replication: true },
+    -1,
+    style,
+  );
+  const watch = (sim: Simulation): void => recorder.watch(sim);
+  new PreparedRun({ ...options, recorder, isOpen: false, watch }).runToViolation();
+  return recorder.transcript();
+}
+
 /** Returns undefined if the run does not fail. */
-export function storyOf(options: RunOptions): Story | undefined {
+export function storyOf(options: RunOptions, style: StoryStyle = {}): Story | undefined {
   // The violation determines which steps matter, so a first run finds it.
   const first = new PreparedRun({ ...options, recorder: undefined, isOpen: false });
   const expected = first.runToViolation();
   if (expected === undefined) return undefined;
-  const recorder = new StoryRecorder(focusOf(first.scenario.name, expected), expected.step);
+  const recorder = new StoryRecorder(focusOf(first.scenario.name, expected), expected.step, style);
   const watch = (sim: Simulation): void => recorder.watch(sim);
   const prepared = new PreparedRun({ ...options, recorder, isOpen: false, watch });
   const violation = prepared.runToViolation();
@@ -63,6 +94,7 @@ class StoryRecorder implements Recorder, Narrator {
   readonly #focus: Focus;
   /** The number of the event that causes the violation. */
   readonly #finalStep: number;
+  readonly #style: StoryStyle;
   readonly #rows: Row[] = [];
   /** The text of the last row, and how often it has occurred at that instant. */
   #repeated = { text: '', count: 0 };
@@ -73,17 +105,20 @@ class StoryRecorder implements Recorder, Narrator {
   /** The descriptions of the workers' heartbeats. A heartbeat without news gets no row. */
   readonly #heartbeats = new Set<string>();
   /** The last state of each Raft node, even if it is down. */
-  readonly #states = new Map<Address, RaftSnapshot>();
+  readonly #states = new Map<Address, unknown>();
   readonly #sentAt = new Map<number, Micros>();
   /** For each link, the send times of the messages that arrived for the receiver's latest turn. */
   readonly #arrived = new Map<string, { readonly sentAt: Micros[]; isHandled?: true }>();
   /** When each heartbeat round was first sent, by leader, term and round. */
   readonly #roundSentAt = new Map<string, Micros>();
   #networkChanges = 0;
-  #cutLinks = '';
+  #links = ALL_LINKS_WORK;
+  /** Whether a message was lost since the links last changed. */
+  #hasDropped = false;
   #isOver = false;
 
-  constructor(focus: Focus, finalStep: number) {
+  constructor(focus: Focus, finalStep: number, style: StoryStyle) {
+    this.#style = style;
     this.#focus = focus;
     this.#finalStep = finalStep;
   }
@@ -96,12 +131,15 @@ class StoryRecorder implements Recorder, Narrator {
 
   record(at: Micros, actor: Address, body: TraceBody): void {
     if (body.type === 'send') this.#sentAt.set(body.message, at);
+    else if (body.type === 'drop') this.#hasDropped = true;
     else if (body.type === 'deliver') {
       const link = `${body.from} ${actor}`;
       if (this.#arrived.get(link)?.isHandled) this.#arrived.delete(link);
       const { sentAt } = getOrAdd(this.#arrived, link, () => ({ sentAt: [] }));
       sentAt.push(this.#sentAt.get(body.message) ?? at);
     } else if (body.type === 'exit') {
+      // The messages in the mailbox are lost.
+      for (const name of this.#sim.names()) this.#arrived.delete(`${name} ${actor}`);
       const state = this.#states.get(actor);
       const how = body.reason === 'stopped' ? 'stops' : 'crashes';
       const why =
@@ -128,6 +166,10 @@ class StoryRecorder implements Recorder, Narrator {
   step(actor: Address, step: Observation): void {
     const { before, event, after } = step;
     if (this.#isOver) return;
+    if (this.#style.describer !== undefined) {
+      this.#describedStep(actor, step, this.#style.describer);
+      return;
+    }
     const state = isRaftState(after) ? after : undefined;
     const symbol = state
       ? paperRole(state).charAt(0).toUpperCase() + state.context.currentTerm
@@ -149,7 +191,25 @@ class StoryRecorder implements Recorder, Narrator {
     else this.#add(actor, symbol, row.text, row.weight, row.from ?? from);
   }
 
-  lines({ invariant, detail, atMicros }: Violation): string[] {
+  #describedStep(actor: Address, step: Observation, describer: NodeDescriber): void {
+    const { from } = step.event as { from?: Address };
+    // These nodes handle one message in each step, in the order of arrival.
+    const sentAt = this.#arrived.get(`${from} ${actor}`)?.sentAt.shift() ?? this.#sim.now;
+    const delay = this.#sim.now - sentAt < LATE_MICROS ? '' : `, sent at ${millis(sentAt)}`;
+    const { text, weight } = describer.describe(step, delay);
+    this.#states.set(actor, step.after);
+    this.#add(actor, describer.symbolOf(step.after), text, weight, from);
+  }
+
+  transcript(): string[] {
+    return drawDiagram(this.#rows, this.#sim.actorNames());
+  }
+
+  lines(violation: Violation): string[] {
+    const { invariant, detail, atMicros } = violation;
+    const { linesMax = LINES_MAX, describer } = this.#style;
+    const headline =
+      this.#style.headline?.(violation) ?? `Violation of "${invariantName(invariant)}"`;
     const actors = this.#sim.actorNames();
     const named = [...new Set(this.#rows.map(({ actor }) => actor))].filter(Boolean).sort();
     const words = detail.split(/[^\w@-]+/);
@@ -163,21 +223,22 @@ class StoryRecorder implements Recorder, Narrator {
       .replace(/\b(\d{4,}) µs/g, (_, micros) => `${micros / 1000} ms`);
     const end = [
       ...this.#finalStates(suspects),
-      `Violation of "${invariantName(invariant)}" at ${millis(atMicros)}: ${sentence}.`,
+      `${headline} at ${millis(atMicros)}: ${sentence}.`,
     ].flatMap((it) => fitted(it));
     const relevant = this.#hasWorkers
       ? relevantJobRows(this.#rows, problem, this.#focus)
       : this.#rows;
-    const ranked = rankRows(relevant, suspects, subjects);
+    const ranked = rankRows(relevant, suspects, subjects, this.#style.isTerse ? 1 : Infinity);
     // The columns, the legend and the line breaks all depend on which rows are shown.
-    for (let count = LINES_MAX; ; count--) {
+    for (let count = linesMax; ; count--) {
       const shown = new Set(ranked.slice(0, count));
       const rows = relevant.filter((it) => shown.has(it));
       const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
       const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
-      const legend = this.#legend([...rows.map(({ text }) => text), ...end]);
+      const legend =
+        describer?.legend(rows) ?? this.#legend([...rows.map(({ text }) => text), ...end]);
       const lines = [...legend, ...symbolLegend(rows), `${heading}   ${share}`, ...diagram, ...end];
-      if (lines.length <= LINES_MAX || count === 0) return lines;
+      if (lines.length <= linesMax || count === 0) return lines;
     }
   }
 
@@ -185,24 +246,27 @@ class StoryRecorder implements Recorder, Narrator {
     const [raft] = this.#states.values();
     return [
       ...(this.#hasWorkers ? [ATTEMPTS_LEGEND] : []),
-      ...(raft ? [...raftLegend(raft.context.options, this.#focus), ...glossaryOf(texts)] : []),
+      ...(isRaftState(raft)
+        ? [...raftLegend(raft.context.options, this.#focus), ...glossaryOf(texts)]
+        : []),
     ];
   }
 
   #finalStates(suspects: readonly Address[]): string[] {
     if (this.#job !== undefined) return [`coordinator ends with ${jobText(this.#job.context)}`];
-    if (!this.#focus.replication) return [];
+    if (!this.#focus.replication && this.#style.describer === undefined) return [];
     return [...this.#states]
       .sort(([a], [b]) => Number(suspects.includes(b)) - Number(suspects.includes(a)))
       .slice(0, STATES_MAX)
       .map(([name, state]) => {
         const status = this.#sim.actor(name).isAlive ? 'ends as' : 'is down, and was';
-        return `${name} ${status} ${stateText(state)}`;
+        return `${name} ${status} ${this.#stateText(state)}`;
       })
       .sort();
   }
 
-  #stateText(state: RaftSnapshot): string {
+  #stateText(state: unknown): string {
+    if (!isRaftState(state)) return this.#style.describer?.stateText(state) ?? '';
     return this.#focus.replication ? stateText(state) : paperRole(state);
   }
 
@@ -247,8 +311,9 @@ class StoryRecorder implements Recorder, Narrator {
   }
 
   #chosen({ kind, actor, text }: Choice): void {
+    if (text === '') return;
     if (kind === 'fault') this.#add(actor, '!', text, WEIGHT.fault);
-    else if (text !== '') this.#add(actor, '*', text, WEIGHT.major);
+    else this.#add(actor, '*', text, WEIGHT.major);
   }
 
   #add(actor: Address, symbol: string, what: string, weight: number, from?: Address): void {
@@ -278,18 +343,14 @@ class StoryRecorder implements Recorder, Narrator {
     const { network } = this.#sim;
     if (network.changes === this.#networkChanges) return;
     this.#networkChanges = network.changes;
-    const names = this.#sim.names();
-    const cut = names.flatMap((a, at) => {
-      return names.slice(at + 1).flatMap((b) => {
-        if (network.isUp(a, b)) return network.isUp(b, a) ? [] : [`${b}->${a}`];
-        return [network.isUp(b, a) ? `${a}->${b}` : `${a}<->${b}`];
-      });
-    });
-    const more = cut.length > LINKS_SHOWN ? ` and ${cut.length - LINKS_SHOWN} more` : '';
-    const links = cut.slice(0, LINKS_SHOWN).join(', ') + more;
-    if (links === this.#cutLinks) return;
-    this.#cutLinks = links;
-    this.#add('', '', links === '' ? 'all links work again' : `links down: ${links}`, WEIGHT.fault);
+    const links = linksText(this.#sim, { showsPartitions: this.#style.isTerse === true });
+    if (links === this.#links) return;
+    // The previous state of the network needs no row if nothing has happened in it.
+    if (this.#style.isTerse && !this.#hasDropped && this.#rows.at(-1)?.text === this.#links)
+      this.#rows.pop();
+    this.#links = links;
+    this.#hasDropped = false;
+    this.#add('', '', links, WEIGHT.fault);
   }
 }
 
