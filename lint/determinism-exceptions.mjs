@@ -18,6 +18,11 @@ export const HOST_MODULES = [
  */
 export const EXCEPTIONS = [
   {
+    reason: "It gives a user's Raft a global object without real clocks and timers.",
+    names: ['globalThis'],
+    files: ['src/tools/labs/own/module-scope.ts'],
+  },
+  {
     reason: 'It is the default event loop, and the simulator passes its own.',
     names: ['THREAD_LOOP'],
     files: [

@@ -68,6 +68,7 @@ test('the edit violates election safety, and undo restores the run', options, as
 
   await reloadWith(edited);
   await shown('#broken', 'election safety');
+  await shown('#search', 'Violation of Election Safety');
   await page.locator('.arrow.taken[data-to="role.leader"] .label').click();
   t.same(await page.locator('.chart-details code').allTextContents(), ['always']);
   await page.locator('.source-link').click();

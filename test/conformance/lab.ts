@@ -1,4 +1,4 @@
 /** `npm run lab 3B`: runs one seed of each test of a lab. */
-import { main } from './runner.js';
+import { main } from './npm-script.js';
 
 await main('lab');

@@ -1,7 +1,7 @@
 /** Runs each test of a lab once; `npm run conformance` runs many seeds of each. */
 import { test } from 'tap';
+import type { RunnableTest } from '../../src/tools/cli/lab/suite.js';
 import { LAB_TESTS } from './labs.js';
-import type { RunnableTest } from './suite.js';
 
 const SEED = 1;
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { SIMULATED_TESTS } from '../../src/tools/labs/catalog.js';
 import { COURSE, labOf } from '../../src/tools/labs/course.js';
-import { readPlan } from '../conformance/plan.js';
+import { planOf } from '../conformance/plan-of.js';
 import { linksOf, ROOT } from './documents.js';
 
 const LABS_PAGE = readFileSync(join(ROOT, 'docs/start/labs.md'), 'utf8');
@@ -33,6 +33,6 @@ test('each lab command in the manual selects tests', async (t) => {
       .trim()
       .split(' ')
       .filter((word) => word !== '--');
-    t.type(readPlan('lab', args), 'object', line);
+    t.type(planOf(args), 'object', line);
   }
 });

@@ -6,6 +6,7 @@ import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { WireClient } from '../services/redis/wire-client.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave, type Ended } from '../tools/cli/child.js';
+import { EXAMPLE } from '../tools/labs/own/rafts.js';
 
 /** These commands run in this order, after the server has stopped. */
 const OFFLINE = [
@@ -19,6 +20,7 @@ const OFFLINE = [
   'check history.jsonl --html history.html',
   'viz --export viz.html',
   'charts raft',
+  'lab 3A/InitialElection raft.ts --jobs 1',
   'proof --scenario exactly-once --quick',
   'bench step --quick --runs 1 --option events=1000',
 ];
@@ -28,6 +30,7 @@ type Command = (line: string) => Promise<void>;
 export async function useCommands(t: Test, entry: string, cwd: string): Promise<void> {
   mkdirSync(cwd);
   writeFileSync(join(cwd, 'words.txt'), 'one two two');
+  writeFileSync(join(cwd, 'raft.ts'), EXAMPLE);
   const unused = new Set(COMMANDS.map(({ name }) => name));
   const command: Command = async (line) => {
     const words = line.split(' ');

@@ -11,7 +11,9 @@ import { createMachine } from 'xstate';
 
 const { exports } = createRequire(import.meta.url)('conclave/package.json');
 for (const path of Object.keys(exports).filter((it) => it !== './package.json')) {
-  assert.notDeepEqual(Object.keys(await import(`conclave${path.slice(1)}`)), [], path);
+  const names = Object.keys(await import(`conclave${path.slice(1)}`));
+  // This entry point has only types.
+  if (path !== './lab') assert.notDeepEqual(names, [], path);
 }
 
 const telemetry = await conclave.startTelemetry({ port: 0, logLevel: 'error' });

@@ -12,6 +12,7 @@ import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
 import { instances } from './commands/instances.js';
 import { kv } from './commands/kv.js';
+import { lab } from './commands/lab.js';
 import { type MapReduceInvocation, mapreduce } from './commands/mapreduce.js';
 import { playground } from './commands/playground.js';
 import { proof } from './commands/proof.js';
@@ -58,6 +59,7 @@ export const COMMANDS: readonly CommandSpec[] = [
     ...playground,
     run: async (it) => (await import('./viz/run-playground.js')).runPlayground(it),
   }),
+  defineCommand({ ...lab, run: async (it) => (await import('./lab/runner.js')).runLab(it) }),
   defineCommand({ ...viz, run: async (it) => (await import('./viz/run-viz.js')).runViz(it) }),
   defineCommand({ ...check, run: async (it) => (await import('./check-run.js')).runCheck(it) }),
   defineCommand({ ...charts, run: async (it) => (await import('./draw-charts.js')).runCharts(it) }),

@@ -7,7 +7,7 @@ const USES = {
 };
 
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Explore:': ['demo', 'playground', 'viz', 'charts'],
+  'Explore:': ['demo', 'playground', 'lab', 'viz', 'charts'],
   'Run and operate:': [
     'serve',
     'mapreduce',
@@ -26,7 +26,7 @@ export function mainUses(): string {
   return commandList(Object.entries(USES).map(([words, does]) => [`conclave ${words}`, does]));
 }
 
-/** Returns what to try after the demo. Only a clone has the npm scripts and the lab tests. */
+/** Returns what to try after the demo. Only a clone has the npm scripts. */
 export function nextSteps(from: 'clone' | 'package'): string {
   const serve = 'run a Redis-compatible server';
   if (from === 'package') {

@@ -12,7 +12,7 @@ import { Output, type OutputSettings } from './output.js';
 import { asksForJson, parseCommandLine } from './program.js';
 
 /** Runs the command line `words` (without the program name) and exits the process. */
-export async function runToExit(words: readonly string[]): Promise<never> {
+export async function runToExit(words: readonly string[], specs = COMMANDS): Promise<never> {
   const interruption = new Interruption();
   let output = outputFor({
     json: asksForJson(words),
@@ -52,7 +52,7 @@ export async function runToExit(words: readonly string[]): Promise<never> {
 
   async function run(): Promise<number> {
     const request = parseCommandLine(words, {
-      specs: COMMANDS,
+      specs,
       version: packageVersion(),
       colours: output.colours,
       columns: Math.min(100, process.stdout.columns || 80),

@@ -32,7 +32,7 @@ export function replayCommand(task: SeedTask, { isModule, bugFlag }: Spelling): 
   return words.join(' ');
 }
 
-function quoted(path: string): string {
+export function quoted(path: string): string {
   return /^[\w./\\:@+-]+$/.test(path) ? path : `"${path.replace(/["$`]/g, '\\$&')}"`;
 }
 

@@ -12,7 +12,9 @@ import { PART_A } from './raft/part-a.js';
 import { PART_B } from './raft/part-b.js';
 import { PART_C } from './raft/part-c.js';
 import { PART_D } from './raft/part-d.js';
-import type { RaftTest } from './raft/sim-bed.js';
+import { type RaftTest, type RaftUnderTest, testOn } from './raft/raft-test.js';
+import { BUILT_IN_RAFT } from './raft/sim-bed.js';
+import { searchesOf } from './search/search-test.js';
 import { CONTROLLER } from './shards/controller-labs.js';
 import { SHARDKV_2024 } from './shards/shardkv-2024.js';
 import { SHARDKV_2025 } from './shards/shardkv-2025.js';
@@ -30,8 +32,16 @@ export const SIMULATED_TESTS: readonly LabTest[] = [
   ...SHARDKV_2025,
 ];
 
+/** The searches for bugs in the built-in Raft. They are not tests of the course. */
+export const SEARCHES: readonly LabTest[] = searchesOf(BUILT_IN_RAFT);
+
+/** Returns the tests of lab 3 on this Raft, followed by the search of each part. */
+export function raftTestsOn(raft: RaftUnderTest): readonly LabTest[] {
+  return [...RAFT_TESTS.map((test) => testOn(raft, test)), ...searchesOf(raft)];
+}
+
 export function findLabTest(scenario: string | null | undefined): LabTest | undefined {
-  return SIMULATED_TESTS.find((test) => test.scenario.name === scenario);
+  return [...SIMULATED_TESTS, ...SEARCHES].find((test) => test.scenario.name === scenario);
 }
 
 /** Like `findScenario`, but also finds the lab tests. */

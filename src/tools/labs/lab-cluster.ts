@@ -3,10 +3,9 @@
  * to the labs' `config`. Subclasses add the checks for each service.
  */
 import type { Address } from '../../../actors/ports.js';
-import type { Status } from '../../../actors/raft/clients.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import type { LabNetwork } from './lab-network.js';
-import { LabFailure, type LabWorld, type Traffic } from './lab-world.js';
+import { LabFailure, type LabStatus, type LabWorld, type Traffic } from './lab-world.js';
 import { awaited, type Pending, type Script, sleep } from './script.js';
 
 /** The labs' election timeout in milliseconds. Tests wait this long for the cluster to settle. */
@@ -159,7 +158,7 @@ export class LabCluster {
   // ---- roles
 
   /** The labs' `GetState`. Returns undefined if the server is dead or dies during the call. */
-  *status(server: number): Script<Status | undefined> {
+  *status(server: number): Script<LabStatus | undefined> {
     if (!this.isAlive(server)) return undefined;
     return yield* awaited(this.world.status(this.name(server)));
   }
@@ -178,6 +177,7 @@ export class LabCluster {
    * is stricter: no other connected server may claim to lead or have a newer term.
    */
   *checkOneLeader(): Script<number> {
+    let problem = '';
     for (let attempt = 0; attempt < LEADER_TRIES; attempt++) {
       yield* sleep(450 + this.random.below(100));
       const leaders: number[] = [];
@@ -198,8 +198,13 @@ export class LabCluster {
       }
       const leader = terms.get(newest);
       if (leader !== undefined && leaders.length === 1) return leader;
+      const [staleTerm, stale] = [...terms].find(([term]) => term < newest) ?? [];
+      problem =
+        stale === undefined
+          ? 'there is no leader after 5 s, although a majority is connected'
+          : `${this.name(stale)} still leads term ${staleTerm}, although term ${newest} has begun`;
     }
-    return this.fail('there is no leader, or more than one, although there should be one by now');
+    return this.fail(problem);
   }
 
   /** The term in which all servers on the network are. */

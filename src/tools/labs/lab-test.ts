@@ -38,6 +38,8 @@ interface StartedTest extends Pick<ScenarioRun, 'histories' | 'shards' | 'data'>
 /** The system under test. */
 interface Bed {
   readonly servers: number;
+  /** Replaces these defaults of the scenario. */
+  readonly scenario?: Partial<Pick<Scenario, 'name' | 'description' | 'drawNodes'>>;
   readonly bugs: Readonly<Record<string, { readonly what: string }>>;
   /** See `Scenario.namesMax`. */
   readonly namesMax?: number;
@@ -59,6 +61,7 @@ export function labTest(test: TestName, bed: Bed): LabTest {
     ...(bed.namesMax && { namesMax: bed.namesMax }),
     isScripted: true,
     start: (world) => start(bed, world),
+    ...bed.scenario,
   };
   return { ...test, scenario };
 }

@@ -9,6 +9,8 @@ import type { Prng } from '../../runtime/random/prng.js';
 import type { Network } from '../../runtime/router/network.js';
 import type { Pending, Script } from './script.js';
 
+export type LabStatus = Pick<Status, 'currentTerm' | 'isLeader' | 'persistBytes'>;
+
 export interface LabWorld {
   readonly random: Prng;
   readonly network: Network;
@@ -27,7 +29,7 @@ export interface LabWorld {
   /** Gives a server a command: the labs' `Start`. */
   propose(server: Address, command: Uint8Array): Pending<ProposeResult | undefined>;
   /** The server's status: the labs' `GetState` and `PersistBytes`. */
-  status(server: Address): Pending<Status | undefined>;
+  status(server: Address): Pending<LabStatus | undefined>;
   /** Undefined where it is not counted. */
   readonly traffic: Traffic | undefined;
   /** Nothing happens late: what goes wrong is never the machine's fault. */

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../../src/runtime/support/errors.js';
 import { type Clerk, startStore } from '../../../src/services/kv/index.js';
+import type { Outcome } from '../../../src/tools/cli/lab/suite.js';
 import { element } from '../../../src/tools/labs/kv/generic-2024.js';
 import { NEVER, SNAPSHOTS } from '../../../src/tools/labs/kv/kvraft.js';
-import type { Outcome } from '../suite.js';
 
 /** Writes number `at`, and says what is wrong. */
 type Write = (clerk: Clerk, at: number) => Promise<string | undefined>;

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftCluster } from '../../../src/services/raft/index.js';
+import type { Outcome } from '../../../src/tools/cli/lab/suite.js';
 import { LabNetwork } from '../../../src/tools/labs/lab-network.js';
 import { LIMIT_MILLIS } from '../../../src/tools/labs/lab-test.js';
 import { RaftLab } from '../../../src/tools/labs/raft/raft-lab.js';
@@ -13,7 +14,6 @@ import {
   type RaftScript,
   serverNames,
 } from '../../../src/tools/labs/raft/raft-plan.js';
-import type { Outcome } from '../suite.js';
 import { ThreadWorld } from './thread-world.js';
 
 export async function runOnThreads(

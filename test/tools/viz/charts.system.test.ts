@@ -276,6 +276,7 @@ test("a user's actor has its chart, live and in a replay", inChromium, async (t)
   t.teardown(() => visualizer.close());
   const live = await open(t, visualizer.address);
   await live.locator('.arrow', { hasText: 'someone knocks' }).waitFor();
+  await live.locator('#cluster', { hasText: '1 actor is running' }).waitFor();
   system.endpoint('visitor').send({ to: 'door', kind: 'custom', payload: new Uint8Array() });
   await caption(live, 'door: closed → open (knocked “someone knocks”)');
   const later = await open(t, visualizer.address);

@@ -5,6 +5,8 @@ import { defineActor } from '../../../actors/index.js';
 const machine = createMachine({
   // A user's machine may have the same id as a built-in one.
   id: 'task',
+  // It may also have the variables of the Raft paper, without being our Raft.
+  context: { currentTerm: 1, votedFor: null, log: [], commitIndex: 0 },
   initial: 'closed',
   states: {
     closed: { on: { knocked: { description: 'someone knocks', target: 'open' } } },

@@ -21,7 +21,9 @@ interface Watcher {
 }
 
 export async function runPlayground(invocation: PlaygroundInvocation): Promise<ExitCode> {
-  const { values, output, signal } = invocation;
+  const { operands, values, output, signal } = invocation;
+  const [file] = operands;
+  if (file !== undefined) return (await import('../lab/serve-raft.js')).serveRaft(file, invocation);
   const path = hashOf({ ...values, replay: undefined });
   const watcher = await loadWatcher();
   if (watcher === undefined) output.note('Without the build tools, the page does not reload.');

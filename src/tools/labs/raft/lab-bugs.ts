@@ -45,6 +45,10 @@ export const LAB_BUGS: Readonly<Record<string, Sabotage>> = {
       answerVote: (c, e) => right.answerVote(c, e.term > 1 ? { ...e, lastTerm: -1 } : e),
     },
   },
+  'old-votes-counted': {
+    what: 'a candidate counts the votes of an older term',
+    reducers: { countVote: (c, e) => right.countVote(c, { ...e, term: c.currentTerm }) },
+  },
   'followers-do-not-commit': {
     what: "followers ignore the leader's commit index",
     reducers: { acceptAppend: (c, e) => right.acceptAppend(c, { ...e, commitIndex: 0 }) },

@@ -152,6 +152,7 @@ function* churnClient(lab: RaftLab, me: number, isOver: () => boolean): Script<C
     const started = answers.findLast((it) => it !== undefined);
     if (started === undefined) yield* sleep(79 + me * 17);
     else if (yield* isSeen(lab, started, command)) seen.push(command);
+    if (lab.clientPauseMillis > 0) yield* sleep(lab.clientPauseMillis);
   }
   return seen;
 }

@@ -33,6 +33,8 @@ const AGREE_MILLIS = 10_000;
 const COMMIT_MILLIS = 2000;
 
 export class RaftLab extends LabCluster {
+  /** The pause between two commands of a client in the churn tests. */
+  clientPauseMillis = 0;
   readonly #applied: readonly Applied[];
   /** Raft's index of a committed command → how many commands there are up to it. */
   readonly #indexAt = new Map<number, number>();
@@ -62,6 +64,11 @@ export class RaftLab extends LabCluster {
     return this.#of(server).commands.length;
   }
 
+  /** Returns a copy of the commands that the server's service holds. */
+  commandsOf(server: number): readonly Command[] {
+    return [...this.#of(server).commands];
+  }
+
   /** The last Raft index that the server has applied since it last started. */
   appliedAt(server: number): number {
     return this.#of(server).at;
@@ -76,7 +83,7 @@ export class RaftLab extends LabCluster {
     if (wrong !== undefined) this.world.fail(`${this.name(server)} ${wrong}`);
   }
 
-  protected override began(server: number): void {
+  override began(server: number): void {
     Object.assign(this.#of(server), { at: 0, commands: [] });
   }
 
@@ -179,6 +186,7 @@ export class RaftLab extends LabCluster {
     { servers, retry = false }: { readonly servers: number; readonly retry?: boolean },
   ): Script<number> {
     const end = this.world.nowMillis() + AGREE_MILLIS;
+    let problem = 'no connected server accepted it within 10 s';
     while (this.world.nowMillis() < end) {
       const started = yield* this.#proposeAnywhere(command);
       if (started === undefined) {
@@ -187,9 +195,11 @@ export class RaftLab extends LabCluster {
       }
       const index = yield* this.#committedBy(started.at, command, servers);
       if (index !== undefined) return index;
+      const { length } = this.#applied.filter(({ commands }) => commands.includes(command));
+      problem = `a leader gave it index ${started.at}, and ${length} had applied it 2 s later`;
       if (!retry) break;
     }
-    return this.fail(`no agreement on ${shown(command)} by ${servers} servers`);
+    return this.fail(`no agreement on ${shown(command)} by ${servers} servers: ${problem}`);
   }
 
   *#proposeAnywhere(command: Command): Script<Started | undefined> {

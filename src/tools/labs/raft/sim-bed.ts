@@ -8,12 +8,15 @@ import type { LogCache } from '../../../../actors/log-cache.js';
 import { decodeProposeResult } from '../../../../actors/raft/clients.js';
 import { commandOf } from '../../../../actors/raft/entries.js';
 import { defineRaftActor, raftActor, raftPorts } from '../../../../actors/raft/raft-actor.js';
+import { type RaftSnapshot, roleOf } from '../../../../machines/raft/invariants.js';
 import { createRaftMachine } from '../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../../machines/raft/reducers.js';
+import type { RaftOptions } from '../../../../machines/raft/state.js';
+import type { Prng } from '../../../runtime/random/prng.js';
 import { RAFT_BUGS, raftDefinition } from '../../sim/scenarios/raft/bugs/index.js';
 import { CheckedGroup } from '../../sim/scenarios/raft/checked-group.js';
 import { LabNetwork } from '../lab-network.js';
-import { type BedOptions, type LabTest, labTest } from '../lab-test.js';
+import type { BedOptions } from '../lab-test.js';
 import type { SimWorld } from '../sim-world.js';
 import { LAB_BUGS } from './lab-bugs.js';
 import { LabService, readSnapshot } from './lab-service.js';
@@ -25,12 +28,20 @@ import {
   type RaftScript,
   serverNames,
 } from './raft-plan.js';
+import {
+  type RaftBed,
+  type RaftTest,
+  type RaftUnderTest,
+  type ServerState,
+  testOn,
+} from './raft-test.js';
 
-/** The plan and the script can also run on worker threads. */
-export interface RaftTest extends LabTest {
-  readonly plan: RaftLabPlan;
-  readonly script: RaftScript;
-}
+/** Conclave's own Raft. */
+export const BUILT_IN_RAFT: RaftUnderTest = {
+  prefix: 'raft',
+  bugs: { ...LAB_BUGS, ...RAFT_BUGS },
+  start: (world, plan, options) => new BuiltInBed(world, plan, options),
+};
 
 export function raftTest(
   part: string,
@@ -38,12 +49,19 @@ export function raftTest(
   plan: RaftLabPlan,
   script: RaftScript,
 ): RaftTest {
-  const start = (world: SimWorld, options: BedOptions) => {
-    const { lab } = new RaftBed(world, plan, options);
-    return { script: script(lab), operations: () => lab.committed };
+  return testOn(BUILT_IN_RAFT, { part, name, plan, script });
+}
+
+/**
+ * The default options hide some mistakes. For example, a leader that sends its no-op together with
+ * the older entries never meets the situation of Figure 8.
+ */
+function variedOptions(random: Prng): Partial<RaftOptions> {
+  return {
+    ...(random.bernoulli(2, 3) && { preVote: false, checkQuorum: false }),
+    ...(random.bernoulli(1, 2) && { windowEntries: 1, appendBytesMax: 1 }),
+    ...(random.bernoulli(1, 2) && { reserveMicros: 0 }),
   };
-  const bed = { servers: plan.servers, bugs: { ...LAB_BUGS, ...RAFT_BUGS }, start };
-  return { ...labTest({ lab: 'raft', part, name }, bed), plan, script };
 }
 
 /** The production server, or one with an injected bug from the labs or the simulator. */
@@ -60,7 +78,7 @@ function serverWith(bug: string | undefined) {
   };
 }
 
-class RaftBed {
+class BuiltInBed implements RaftBed {
   readonly lab: RaftLab;
   readonly #world: SimWorld;
   /** The logs of the running servers, by address. */
@@ -78,7 +96,7 @@ class RaftBed {
     const stateIn = (bytes: Uint8Array): number => readSnapshot(bytes).state;
     new CheckedGroup(world.sim, { voters: names, stateIn, isMuted: !checksInvariants }).spawn({
       definition,
-      input: { options },
+      input: { options: { ...options, ...(plan.variesOptions && variedOptions(world.random)) } },
       ports: ({ name, complete }) =>
         raftPorts(
           new LabService({
@@ -90,6 +108,17 @@ class RaftBed {
         ),
       onStart: (name, { log }) => this.#logs.set(name, log),
     });
+    // A slow disk exposes a node that relies on a write before its sync.
+    for (const name of plan.variesOptions ? names : []) {
+      world.sim
+        .disk(name)
+        .setFaults({ syncMicrosMin: world.random.pick([1000, 1000, 1000, 6000]) });
+    }
+  }
+
+  stateOf(server: number): ServerState | undefined {
+    const state = this.#world.sim.state<RaftSnapshot>(this.lab.name(server));
+    return state && { term: state.context.currentTerm, isLeader: roleOf(state) === 'leader' };
   }
 
   /**

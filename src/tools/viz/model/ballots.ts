@@ -72,10 +72,10 @@ export function refusalReason(moment: Moment, answer: Flight): string | undefine
 function ruleAgainst(request: Request, snapshot: unknown, now: number): string | undefined {
   const voter = raftNodeOf(snapshot);
   if (voter === undefined) return undefined;
-  const { context, term, leaderId, votedFor } = voter;
+  const { builtIn, context, term, leaderId, votedFor } = voter;
   const { from, lastTerm, lastIndex } = request;
   if (request.term < term) return `it is in term ${term}, and ${from}’s term is older (Raft §5.1)`;
-  if (!request.isTransfer && hasLiveLeader(context, now)) {
+  if (!request.isTransfer && builtIn && hasLiveLeader(builtIn, now)) {
     const whom =
       voter.role === 'leader' ? 'is the leader' : `just heard from ${leaderId ?? 'a leader'}`;
     return `it ${whom}, and does not replace a live leader (thesis §4.2.3)`;

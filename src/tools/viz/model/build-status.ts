@@ -1,4 +1,5 @@
 /** The protocol between `conclave playground`, the page's reloader and the visualizer. */
+import type { RaftCode } from '../../labs/own/raft-module.js';
 
 /** The document that the reloader polls. */
 export interface BuildStatus {
@@ -12,3 +13,16 @@ export const STATUS_PATH = '/build-status';
 
 /** The reloader dispatches this event on the window, so that the visualizer saves its run. */
 export const BEFORE_RELOAD = 'conclave-reload';
+
+/** The id of the element that holds `OwnRaftData` as JSON. */
+export const OWN_RAFT_ID = 'own-raft';
+
+/** A user's Raft, which `conclave lab` and `conclave playground` embed in the visualizer. */
+export interface OwnRaftData {
+  /** The name of the file. */
+  readonly name: string;
+  /** Undefined if the file has not compiled yet. */
+  readonly code: RaftCode | undefined;
+  /** Present if a server watches the file. See `BuildStatus`. */
+  readonly version?: string;
+}

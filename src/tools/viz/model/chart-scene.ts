@@ -68,8 +68,9 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
     const colour = raftNodeOf(snapshot)?.term ?? 0;
     return { name, label, value, colour, isSelected: isSelected && name === actor };
   });
-  const { value } = recording.stateOf(actor, position);
-  const state = value === null ? 'down' : isRaftValue(value) ? roleOf(value) : stateText(value);
+  const { value, snapshot } = recording.stateOf(actor, position);
+  const role = isRaftValue(value) ? roleOf(value) : raftNodeOf(snapshot)?.own?.role;
+  const state = value === null ? 'down' : (role ?? stateText(value));
   const own = `${shortName(actor)}: ${state}`;
   const all = isGrouped
     ? `Raft in ${groupTitle(prefix)}`

@@ -4,6 +4,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { CHARTS } from '../../../../machines/charts.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
+import { isOwnSnapshot } from '../../labs/own/own-state.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
 import type { ChartSource } from './recording.js';
@@ -27,6 +28,8 @@ export function chartOfActor(
   if (recorded !== undefined) return recorded;
   const { snapshot, remains, value } = recording.stateOf(actor, position);
   const { machine } = (snapshot ?? remains ?? {}) as { machine?: Partial<AnyStateMachine> };
+  // A user's Raft may have the same id as a built-in chart.
+  if (isOwnSnapshot(snapshot ?? remains)) return machine && chartOfMachine(machine);
   if (machine !== undefined) return builtInChart(machine.id ?? '') ?? chartOfMachine(machine);
   if (isRaftValue(value)) return builtInChart('raft');
   if (isWorker(actor)) return builtInChart('mr-worker');

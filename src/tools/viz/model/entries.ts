@@ -7,6 +7,8 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { forEachPacked } from '../../../../actors/log-cache.js';
 import type { Address, Envelope } from '../../../../actors/ports.js';
 import { decodeMessage } from '../../../../actors/raft/wire.js';
+import { entryAt, type Log, lastIndexOf } from '../../labs/own/own-state.js';
+import { brief } from '../../labs/own/plain-data.js';
 import type { CommandDetail } from './command-text.js';
 import { groupPrefix } from './groups.js';
 import { commandText, entryText } from './message-text.js';
@@ -55,6 +57,15 @@ export class Entries {
     if (proposals.length !== to - from) return;
     for (const [at, text] of proposals.entries()) {
       this.#texts.set(keyOf(node, from + 1 + at, term), text);
+    }
+  }
+
+  /** Records the entries that a step of a user's Raft has added to its log. */
+  viewed(node: Address, before: Log | undefined, log: Log): void {
+    for (let index = lastIndexOf(log); index > log.snapshotIndex; index--) {
+      const entry = entryAt(log, index);
+      if (entry === undefined || (before && entry === entryAt(before, index))) break;
+      this.#texts.set(keyOf(node, index, entry.term), brief(entry.command ?? 'no-op'));
     }
   }
 

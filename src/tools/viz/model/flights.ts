@@ -19,6 +19,8 @@ export interface Flight {
   readonly correlation: number;
   readonly sizeBytes: number;
   readonly sentAt: Micros;
+  /** Set for an old message that the network has repeated at `sentAt`. */
+  readonly firstSentAt?: Micros;
   /** The position just after the send event. */
   sentPosition: number;
   /** The arrival time, or undefined while it is unknown. */
@@ -33,6 +35,8 @@ export interface Flight {
   isProbe?: boolean;
   /** True for a message of the `exactly-once` scenario, whose kind is only `custom`. */
   isLedger?: boolean;
+  /** True for a message of a user's Raft. Its payload is JSON, and has its own type. */
+  isOwn?: boolean;
 }
 
 /** A drop or a delay that the user has applied to one message. */
@@ -107,6 +111,26 @@ export class Flights {
   noteGap(at: Micros, position: number): void {
     const isOld = ({ sentAt }: Flight) => sentAt < at - SEEN_WITHIN_MICROS;
     this.#close(isOld, 'not seen', undefined, position);
+  }
+
+  /** Starts a new flight if the network repeats a message whose earlier flights have ended. */
+  reopen(message: number, at: Micros, position: number): void {
+    const first = this.#open.has(message) ? undefined : this.find(message, position);
+    if (first === undefined) return;
+    const start = {
+      sentAt: at,
+      sentPosition: position,
+      firstSentAt: first.firstSentAt ?? first.sentAt,
+    };
+    const copy = {
+      ...first,
+      ...start,
+      arrivesAt: undefined,
+      end: undefined,
+      endPosition: Infinity,
+    };
+    this.#all.push(copy);
+    this.#open.set(message, [copy]);
   }
 
   /** Records the arrival time that the network scheduled. A second call records a duplicate. */

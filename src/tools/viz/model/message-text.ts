@@ -19,6 +19,7 @@ import {
 import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
 import { ledgerTitle } from './ledger-text.js';
+import { ownMessageText } from './own-message.js';
 
 /** The category of a message, which selects its shape and colour. */
 export type Family =
@@ -74,6 +75,7 @@ function read(flight: Flight): MessageText {
   const plain = { family: plainFamily(flight), title: kind, fields: [] };
   if (payload === undefined) return plain;
   try {
+    if (flight.isOwn) return ownMessageText(flight, payload);
     if (flight.isLedger) return { ...plain, family: 'client', title: ledgerTitle(flight, payload) };
     const message = decodeMessage({ kind, from, payload }, 0);
     if (message !== undefined) return raftText(message, plain.family);

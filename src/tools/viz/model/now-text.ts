@@ -2,7 +2,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import { groupsOf, groupTitle, shortName } from './groups.js';
 import { addedBy, totalOf } from './ledger-text.js';
-import type { RaftNode } from './raft-node.js';
+import { type RaftNode, showsLog } from './raft-node.js';
 import {
   countVoters,
   latestLeader,
@@ -23,6 +23,7 @@ const NAMES_MAX = 2;
 export function nowText(moment: Moment, workload?: string): string {
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
+  if (broken?.isCodeError) return 'The run has stopped at an error in the code.';
   if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
   const groups = [...groupsOf(moment.recording.actors)].filter(([, names]) => {
     return names.some((name) => logAt(moment, name) !== undefined && !hasStopped(moment, name));
@@ -66,12 +67,14 @@ function problemOf(moment: Moment, names: readonly Address[]): string | undefine
   }
   const candidate = nodes.find(({ role }) => role === 'candidate' || role === 'preCandidate');
   if (candidate !== undefined) return campaignText(candidate);
+  if (leader === undefined && newest?.own !== undefined) return 'no server is the leader';
   if (leader === undefined)
     return 'no leader is running, so the nodes wait for an election timeout';
   return `the leader ${shortName(leader.context.id)} has lost its majority, and cannot commit`;
 }
 
-function campaignText({ context, role, term, votes, configuration }: RaftNode): string {
+function campaignText({ context, role, term, votes, configuration, own }: RaftNode): string {
+  if (own !== undefined) return `${context.id} is a candidate in term ${term}`;
   const asks =
     role === 'candidate'
       ? `asks for votes in term ${term}`
@@ -114,6 +117,7 @@ function replicationText({ recording }: Moment, leaders: readonly RaftNode[]): s
     return 'each group has a leader, which has committed all its entries';
   const { context, term, lastIndex, lastTerm } = busy ?? first;
   const leads = `${shortName(context.id)} leads term ${term}`;
+  if (!showsLog(first)) return leads;
   if (busy === undefined) return `${leads}, and has committed all its entries`;
   const command = recording.entries.textOf(context.id, lastIndex, lastTerm);
   return `${leads}, and is replicating entry ${lastIndex}${command && ` (${command})`}`;

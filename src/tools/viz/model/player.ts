@@ -5,7 +5,6 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
-import { findLabTest } from '../../labs/catalog.js';
 import { labOf } from '../../labs/course.js';
 import type { LabTest } from '../../labs/lab-test.js';
 import {
@@ -17,6 +16,7 @@ import {
 } from '../../sim/index.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';
+import { isOwnScenario, loadedRaft, scenarioOf, testOf } from './scenarios.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -26,6 +26,12 @@ export type Setup = Pick<
 
 /** The run that the visualizer shows by default. */
 export const DEFAULT_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
+
+/** Like `DEFAULT_SETUP`, but on the user's own Raft if the page has one. */
+export function initialSetup(): Setup {
+  const own = loadedRaft()?.freeRun;
+  return own ? { ...DEFAULT_SETUP, scenario: own.name, nodes: own.defaultNodes } : DEFAULT_SETUP;
+}
 
 /** A run stops at this many events, to bound the browser's memory use. */
 const EVENTS_MAX = 600_000;
@@ -49,7 +55,7 @@ export class Player extends Playback {
   constructor(setup: Setup, driven?: DrivenRun) {
     super();
     this.setup = setup;
-    this.test = findLabTest(setup.scenario);
+    this.test = testOf(setup.scenario);
     this.#session = this.#open();
     if (driven !== undefined) this.#drive(driven);
     this.toEnd();
@@ -83,7 +89,8 @@ export class Player extends Playback {
     const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
     const extra = bug === undefined ? '' : ` · bug ${bug}`;
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
-    return `${scenario} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
+    const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
+    return `${name} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
   }
 
   override get header(): TraceHeader {
@@ -169,7 +176,8 @@ export class Player extends Playback {
   #open(): SimulationSession {
     const { recording } = this;
     const watch: SessionOptions['watch'] = (sim) => recording.watch(sim);
-    const scenario = this.test?.scenario ?? this.setup.scenario;
+    const name = this.setup.scenario;
+    const scenario = this.test || isOwnScenario(name) ? scenarioOf(name) : name;
     const session = new SimulationSession({ ...this.setup, scenario, recorder: recording, watch });
     this.#recordUntraced(session);
     return session;

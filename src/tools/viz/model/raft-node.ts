@@ -1,8 +1,23 @@
 /** Extracts the fields that the visualizer shows from a Raft machine's snapshot. */
-import type { Configuration } from '../../../../machines/raft/configuration.js';
-import { effectiveConfiguration, termAt } from '../../../../machines/raft/log-metadata.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import {
+  type Configuration,
+  simpleConfiguration,
+} from '../../../../machines/raft/configuration.js';
+import {
+  effectiveConfiguration,
+  logAfter,
+  termAt,
+} from '../../../../machines/raft/log-metadata.js';
 import type { Progress, RaftContext } from '../../../../machines/raft/state.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import {
+  EMPTY_LOG,
+  isOwnSnapshot,
+  lastIndexOf,
+  type OwnSnapshot,
+  type OwnState,
+} from '../../labs/own/own-state.js';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
@@ -23,15 +38,23 @@ export interface RaftNode {
   readonly snapshotTerm: number;
   readonly configuration: Configuration;
   /** The leader's replication state for each follower. Empty on other nodes. */
-  readonly progress: readonly (readonly [string, Progress])[];
+  readonly progress: readonly (readonly [
+    string,
+    Pick<Progress, 'matchIndex' | 'nextIndex' | 'mode'>,
+  ])[];
   /** When the election timer expires, in microseconds on the node's own clock. */
   readonly electionDeadline: number;
   readonly electionMicros: number | null;
-  readonly context: RaftContext;
+  readonly context: Pick<RaftContext, 'id' | 'log' | 'isAsleep'>;
+  /** The whole context. Undefined for a user's Raft, whose votes and leader are unknown. */
+  readonly builtIn: RaftContext | undefined;
+  /** Set for a user's Raft. Without its `view`, the log and the commit index are unknown too. */
+  readonly own?: OwnState;
 }
 
 /** Returns undefined if the snapshot does not belong to a Raft node. */
 export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
+  if (isOwnSnapshot(snapshot)) return getOrAdd(OWN_NODES, snapshot, () => ownNodeOf(snapshot));
   const { context, value } = (snapshot ?? {}) as { context?: unknown; value?: StateValue };
   if (!isRaft(context)) return undefined;
   const { log } = context;
@@ -53,7 +76,59 @@ export function raftNodeOf(snapshot: unknown): RaftNode | undefined {
     electionDeadline: context.electionDeadline,
     electionMicros: context.electionMicros,
     context,
+    builtIn: context,
   };
+}
+
+/** A cache, because the views ask for the same nodes in every frame. */
+const OWN_NODES = new WeakMap<OwnSnapshot, RaftNode>();
+
+function ownNodeOf({ ownRaft: own, name, servers, timer }: OwnSnapshot): RaftNode {
+  const {
+    log = EMPTY_LOG,
+    commitIndex = 0,
+    votedFor = null,
+    matchIndex = {},
+    nextIndex = {},
+  } = own.view ?? {};
+  const { snapshotIndex, snapshotTerm = 0 } = log;
+  const configuration = simpleConfiguration({ voters: servers, learners: [] });
+  const lastIndex = lastIndexOf(log);
+  const runs: [term: number, from: number][] = [];
+  for (const [at, { term }] of log.entries.entries()) {
+    if (runs.at(-1)?.[0] !== term) runs.push([term, snapshotIndex + 1 + at]);
+  }
+  const empty = logAfter({ index: snapshotIndex, term: snapshotTerm, configuration });
+  const followers = own.isLeader ? servers.filter((it) => it !== name && it in matchIndex) : [];
+  return {
+    role: own.role ?? 'follower',
+    term: own.term,
+    votedFor,
+    leaderId: null,
+    votes: [],
+    commitIndex,
+    durableIndex: lastIndex,
+    firstIndex: snapshotIndex + 1,
+    lastIndex,
+    lastTerm: runs.at(-1)?.[0] ?? snapshotTerm,
+    snapshotIndex,
+    snapshotTerm,
+    configuration,
+    progress: followers.map((it) => [
+      it,
+      { matchIndex: matchIndex[it] ?? 0, nextIndex: nextIndex[it] ?? 0, mode: 'replicate' },
+    ]),
+    electionDeadline: timer?.deadline ?? 0,
+    electionMicros: timer?.micros ?? null,
+    context: { id: name, log: { ...empty, lastIndex, runs }, isAsleep: false },
+    builtIn: undefined,
+    own,
+  };
+}
+
+/** False for a user's Raft without `view()`. */
+export function showsLog(node: RaftNode | undefined): boolean {
+  return node !== undefined && (node.own === undefined || node.own.view !== undefined);
 }
 
 /**
@@ -94,7 +169,10 @@ export function termsIn({ context }: RaftNode, from: number, to: number): (numbe
   return terms;
 }
 
+/** A user's actor may have the paper's variables too, so this tests fields that are only ours. */
 function isRaft(context: unknown): context is RaftContext {
-  if (typeof context !== 'object' || context === null) return false;
-  return 'currentTerm' in context && 'commitIndex' in context && 'log' in context;
+  const { log, durableIndex } = (context ?? {}) as Partial<RaftContext>;
+  return (
+    durableIndex !== undefined && Array.isArray(log?.runs) && Array.isArray(log.configurations)
+  );
 }

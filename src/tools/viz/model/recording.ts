@@ -9,6 +9,7 @@ import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
+import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
@@ -22,7 +23,7 @@ import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
 import { Moves } from './moves.js';
 import { isProbeTraffic } from './probes.js';
-import { raftNodeOf, roleOf } from './raft-node.js';
+import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
@@ -76,7 +77,9 @@ export class Recording implements Recorder {
       if (!this.isMuted) this.entries.arrived(envelope);
     });
     sim.watchFlights(({ message, envelope, arrivesAt }) => {
-      if (!this.isMuted) this.flights.scheduled(message, envelope.payload, arrivesAt);
+      if (this.isMuted) return;
+      this.flights.reopen(message, sim.now, this.length);
+      this.flights.scheduled(message, envelope.payload, arrivesAt);
     });
   }
 
@@ -233,7 +236,8 @@ export class Recording implements Recorder {
     if (this.#sim !== undefined) flight.payload = this.#leaving;
     else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
     const snapshotOf = (name: Address) => this.#tracks.get(name)?.last?.snapshot;
-    if (flight.kind === 'custom') {
+    if (isOwnSnapshot(snapshotOf(flight.from))) flight.isOwn = true;
+    else if (flight.kind === 'custom') {
       flight.isLedger = [flight.from, flight.to].some((name) => ledgerLabel(snapshotOf(name)));
     }
     const nodeOf = (name: Address) => raftNodeOf(snapshotOf(name));
@@ -337,9 +341,18 @@ export class Recording implements Recorder {
     const clock = sim.actor(actor).clock.now();
     this.moves.noteStep(actor, position, event);
     this.moves.noteSnapshot(actor, position, snapshot);
-    if (event.event === 'propose') this.#proposed(actor, snapshot);
+    const previous = this.#tracks.get(actor)?.last?.snapshot;
+    const own = isOwnSnapshot(previous) ? previous.ownRaft : undefined;
+    if (isOwnSnapshot(snapshot))
+      this.entries.viewed(actor, own?.view?.log, snapshot.ownRaft.view?.log ?? EMPTY_LOG);
+    else if (event.event === 'propose') this.#proposed(actor, snapshot);
     this.#set(actor, position, { value: to, snapshot, clockAheadMicros: clock - at });
-    this.#markElectionOrCommit(event, position, from, snapshot);
+    this.#markElectionOrCommit(
+      event,
+      position,
+      from === null ? undefined : (own?.role ?? roleOf(from)),
+      snapshot,
+    );
   }
 
   #proposed(actor: Address, snapshot: unknown): void {
@@ -378,7 +391,12 @@ export class Recording implements Recorder {
       sampledAt: event.at,
       clockAheadMicros,
     });
-    this.#markElectionOrCommit(event, position, before.value, snapshot);
+    this.#markElectionOrCommit(
+      event,
+      position,
+      before.value === null ? undefined : roleOf(before.value),
+      snapshot,
+    );
     const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
     if (shards !== undefined) this.#setShards(position, shards);
   }
@@ -387,13 +405,13 @@ export class Recording implements Recorder {
   #markElectionOrCommit(
     event: TraceEvent,
     position: number,
-    before: StateValue | null,
+    before: Role | undefined,
     snapshot: { readonly value: StateValue },
   ): void {
     const { actor } = event;
-    const isLeader = roleOf(snapshot.value) === 'leader';
     const node = raftNodeOf(snapshot);
-    if (before !== null && isLeader && roleOf(before) !== 'leader') {
+    const isLeader = (node?.role ?? roleOf(snapshot.value)) === 'leader';
+    if (before !== undefined && isLeader && before !== 'leader') {
       const term = node === undefined ? '' : ` of term ${node.term}`;
       this.#mark('election', event, position, `${actor} becomes leader${term}`);
     }

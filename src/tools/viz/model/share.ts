@@ -1,9 +1,9 @@
 /** Encodes a run in a URL fragment: scenario, seed, settings and the user's actions. */
 
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import { scenarioNamed } from '../../labs/catalog.js';
 import { type DrivenRun, readDriven } from '../../sim/index.js';
 import type { Setup } from './player.js';
+import { scenarioOf } from './scenarios.js';
 
 export interface SharedRun {
   readonly setup: Setup;
@@ -38,7 +38,7 @@ export function fromHash(text: string): SharedRun | undefined {
   const parts = partsOf(text);
   const name = parts.get('scenario');
   if (name === null) return undefined;
-  const { name: scenario } = scenarioNamed(name);
+  const { name: scenario } = scenarioOf(name);
   const seed = parts.get('seed') ?? '1';
   if (!SEED.test(seed))
     throw new ConclaveError('INPUT', `the link's seed must be a whole number: ${seed}`);

@@ -2,10 +2,10 @@
  * Statistics of a run up to a position, as totals and as time series: messages, elections and
  * commits. Counting is incremental while the position moves forward.
  */
-import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Micros } from '../../../../actors/ports.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import type { Mark } from './marks.js';
+import { textOf } from './message-text.js';
 import type { Recording } from './recording.js';
 
 /** The counts for one interval of `SLOT_MICROS`. */
@@ -31,7 +31,7 @@ export class Stats {
   /** The number of events that threads dropped under load. */
   missing = 0;
   /** The number of messages sent per kind. */
-  readonly kinds = new Map<MessageKind, number>();
+  readonly kinds = new Map<string, number>();
   /** The time series, which starts at `startAt`. */
   readonly slots: Slot[] = [];
   readonly latencyBins = new Uint32Array(BINS + 1);
@@ -73,7 +73,9 @@ export class Stats {
     if (event.type === 'send') {
       this.sent++;
       this.sentBytes += event.sizeBytes;
-      this.kinds.set(event.kind, (this.kinds.get(event.kind) ?? 0) + 1);
+      const flight = this.#recording?.flights.find(event.message, this.events);
+      const kind = flight?.isOwn ? textOf(flight).title : event.kind;
+      this.kinds.set(kind, (this.kinds.get(kind) ?? 0) + 1);
       this.#sendTimes.set(event.message, event.at);
       this.#slotAt(event.at).messages++;
     } else if (event.type === 'deliver') {

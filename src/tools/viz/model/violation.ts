@@ -8,6 +8,8 @@ import type { Address } from '../../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { LAB_CHECK } from '../../labs/lab-world.js';
+import { CODE_ERROR } from '../../labs/own/misuse.js';
+import { paperRuleOf } from '../../labs/paper-rules.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
 import type { RaftNode } from './raft-node.js';
 import { logAt, type Moment, nodeAt, peersOf } from './reach.js';
@@ -25,6 +27,8 @@ export interface Broken {
   readonly name: string;
   /** True if a check of a lab test failed, and not an invariant. */
   readonly isLabCheck: boolean;
+  /** True if a user's Raft has thrown an exception, or has misused the interface. */
+  readonly isCodeError: boolean;
   /** The rule that the invariant states. */
   readonly rule: string;
   /** A sentence that describes the violation. */
@@ -56,13 +60,17 @@ function read(event: Violation, moment: Moment): Broken {
   const named = namesIn(event.detail, recording.actors);
   const clash = named.map((name) => clashOf(moment, name)).find((it) => it !== undefined);
   const known = INVARIANTS.get(invariantIdOf(event.invariant) ?? '');
+  // For a user's Raft, the banner has the same words as `conclave lab`.
+  const isOwn = logAt(moment, recording.actors[0] ?? '')?.own !== undefined;
+  const paper = isOwn ? paperRuleOf(event.invariant) : undefined;
   const entries = clash?.entries ?? [];
   return {
     position,
-    name: known?.name ?? event.invariant,
+    name: paper?.name ?? known?.name ?? event.invariant,
     isLabCheck: event.invariant === LAB_CHECK,
-    rule: known?.says ?? '',
-    happened: clash?.text ?? sentence(event.detail),
+    isCodeError: event.invariant === CODE_ERROR,
+    rule: paper === undefined ? (known?.says ?? '') : `${paper.says} (${paper.source})`,
+    happened: (isOwn ? undefined : clash?.text) ?? sentence(event.detail),
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],
     entries,
   };

@@ -11,6 +11,12 @@ export function whyMessage(moment: Moment, flight: Flight): string {
   const message = messageOf(flight);
   const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
   if (flight.isProbe === true) return sentence(probeText(flight)) + lost;
+  if (flight.isOwn) {
+    const { title, fields } = textOf(flight);
+    return (
+      sentence(`${from} to ${to}: ${title}(${fields.map((it) => it.join(' ')).join(', ')})`) + lost
+    );
+  }
   if (message === undefined) return sentence(`${from} to ${to}: “${textOf(flight).title}”`) + lost;
   return sentence(`${from} ${says(moment, flight, message)}`) + lost;
 }

@@ -5,6 +5,7 @@
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { canCampaign } from '../../../../machines/raft/election.js';
+import { ownStateText } from '../../labs/own/own-story.js';
 import { lastRefusal, refusalReason, refusersOf } from './ballots.js';
 import { type RaftNode, raftNodeOf } from './raft-node.js';
 import {
@@ -34,6 +35,7 @@ export function whyNode(moment: Moment, actor: Address, time: Micros): string {
     return sentence(`${actor} is paused: it handles no messages until it resumes${more}`);
   }
   if (node === undefined) return '';
+  if (node.own !== undefined) return sentence(`${actor} is ${ownStateText(node.own)}`);
   if (node.context.isAsleep) {
     const role = node.role === 'leader' ? `leads term ${node.term}` : `follows ${node.leaderId}`;
     return sentence(
@@ -66,7 +68,8 @@ function downText({ recording, position }: Moment, actor: Address): string {
   if (recording.servers.isUnreachable(server, position)) {
     return sentence(`${actor} is unreachable: server ${server} is down or cut off from this one`);
   }
-  const keeps = raftNodeOf(remains) === undefined ? '' : ': its log, term and vote remain on disk';
+  const keeps =
+    raftNodeOf(remains)?.builtIn === undefined ? '' : ': its log, term and vote remain on disk';
   return sentence(`${actor} is down${keeps}`);
 }
 
@@ -79,7 +82,7 @@ function leaderText(moment: Moment, node: RaftNode): string {
     return name === id || obstaclesText(moment, id, [name]) === '';
   });
   if (!lost.isEnough) {
-    const end = node.context.options.checkQuorum ? ' and should step down soon' : '';
+    const end = node.builtIn?.options.checkQuorum ? ' and should step down soon' : '';
     const consequence = `it cannot commit anything${end}`;
     const but = obstacles.replace(`${id} cannot`, 'cannot');
     return sentence(`${id} leads term ${term}, but ${but}: ${consequence}`);
@@ -123,9 +126,9 @@ function candidateText(moment: Moment, node: RaftNode): string {
   return sentence(`${attempt}: ${has}${why}`) + more;
 }
 
-function followerText(moment: Moment, { context, leaderId, term }: RaftNode): string {
+function followerText(moment: Moment, { context, builtIn, leaderId, term }: RaftNode): string {
   const { id } = context;
-  if (!canCampaign(context)) return `${id} does not campaign: it is not a voter`;
+  if (builtIn && !canCampaign(builtIn)) return `${id} does not campaign: it is not a voter`;
   if (leaderId === null) {
     return `${id} knows of no leader in term ${term} and should campaign when its timer expires`;
   }
@@ -136,7 +139,7 @@ function followerText(moment: Moment, { context, leaderId, term }: RaftNode): st
     return `${leaderId} is no longer the leader: ${id} should campaign when its timer expires`;
   }
   // A trace from an earlier release has no silence detector.
-  if (context.silence?.probed === leaderId) {
+  if (builtIn?.silence?.probed === leaderId) {
     return `${id} follows ${leaderId}, has probed it, and waits for the answer`;
   }
   return `${id} follows ${leaderId}: each heartbeat resets its election timer (the ring)`;

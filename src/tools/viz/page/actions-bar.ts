@@ -6,6 +6,7 @@ import { groupTitle } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
 import { keptLogOf } from '../model/raft-node.js';
 import { configurationAround, latestLeader, nodeAt } from '../model/reach.js';
+import { isOwnScenario } from '../model/scenarios.js';
 import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
@@ -168,9 +169,9 @@ function actorActions(app: App, actor: string): HTMLElement[] {
     action(status === 'paused' ? 'resume' : 'pause', 'P', togglePause),
     action(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
     action('time out', 'T', timeOut),
-    ...(canPropose(app)
+    ...(canPropose(app) ? [action('propose', 'C', propose)] : []),
+    ...(canPropose(app) && !isOwnScenario(app.simulated?.setup.scenario)
       ? [
-          action('propose', 'C', propose),
           action('read', 'R', read),
           action('make leader', 'L', makeLeader),
           action(isVoter(app, actor) ? 'remove' : 'add', 'A', toggleMember),

@@ -1,6 +1,6 @@
 /**
- * Runs simulated elections in web workers. A worker loads the page's own script, so the page stays
- * one file, and the visualizer replays an election with the code that measured it.
+ * Runs simulated elections in web workers. A worker loads the page's own script, so the
+ * visualizer replays an election with the code that measured it.
  */
 import {
   type Curve,
@@ -8,7 +8,7 @@ import {
   type Experiment,
   runElection,
 } from '../model/election-curve.js';
-import { byId } from './dom.js';
+import { startWorker } from './page-worker.js';
 
 interface Batch {
   readonly experiment: Experiment;
@@ -46,7 +46,6 @@ export class ElectionWorkers {
   readonly #running = new Set<Curve>();
   /** The number of batches of each curve so far. The curve with the fewest runs next. */
   readonly #batches = new WeakMap<Curve, number>();
-  #url: string | undefined;
 
   constructor(listener: Listener) {
     this.#listener = listener;
@@ -61,15 +60,8 @@ export class ElectionWorkers {
     const next = waiting.sort((a, b) => batchesOf(a) - batchesOf(b));
     for (const curve of next.slice(0, workers - this.#running.size)) {
       this.#batches.set(curve, batchesOf(curve) + 1);
-      this.#run(curve, this.#idle.pop() ?? this.#start());
+      this.#run(curve, this.#idle.pop() ?? startWorker('elections'));
     }
-  }
-
-  #start(): Worker {
-    // Chromium starts no module worker from a page on disk, so the script runs as a classic one.
-    const parts = ['"use strict";', byId('visualizer').textContent ?? ''];
-    this.#url ??= URL.createObjectURL(new Blob(parts, { type: 'text/javascript' }));
-    return new Worker(this.#url);
   }
 
   #run(curve: Curve, worker: Worker): void {

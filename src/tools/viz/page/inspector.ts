@@ -1,4 +1,6 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
+import type { OwnState } from '../../labs/own/own-state.js';
+import { brief } from '../../labs/own/plain-data.js';
 import { stateText } from '../model/describe.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
@@ -44,8 +46,8 @@ export class Inspector implements View {
     const facts: Fact[] = [
       ['from', flight.from],
       ['to', flight.to],
-      ['kind', flight.kind],
-      ['sent', timeText(flight.sentAt, 6)],
+      ['kind', flight.isOwn ? title : flight.kind],
+      ['sent', timeText(flight.firstSentAt ?? flight.sentAt, 6)],
       [
         flight.end === undefined ? 'arrives' : 'ended',
         flight.arrivesAt === undefined ? 'unknown' : timeText(flight.arrivesAt, 6),
@@ -77,7 +79,7 @@ export class Inspector implements View {
       ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
       ['state', state.value === null ? '' : stateText(state.value)],
-      ...(node === undefined ? [] : raftFacts(node)),
+      ...(node === undefined ? [] : node.own ? ownFacts(node.own, context) : raftFacts(node)),
     ] as const satisfies readonly Fact[];
     const text = context === undefined ? '' : JSON.stringify(context, replacer, 2);
     const key = `actor ${actor} ${JSON.stringify(facts)} ${text.length} ${text}`;
@@ -89,12 +91,20 @@ export class Inspector implements View {
       table(facts),
       h(
         'details',
-        { open: isOpen },
+        { open: isOpen, hidden: node?.own !== undefined },
         h('summary', {}, 'full machine context'),
         h('pre', { tabindex: 0 }, text),
       ),
     );
   }
+}
+
+/** A user's Raft shows its own variables, which are already abbreviated as text. */
+function ownFacts({ term, view }: OwnState, variables: unknown): Fact[] {
+  const { log: _, ...others } = view ?? {};
+  const shown = Object.entries(others).map(([name, it]) => [name, brief(it)]);
+  const known = Object.fromEntries(shown.filter(([, it]) => it !== '{}' && it !== 'undefined'));
+  return Object.entries({ currentTerm: String(term), ...known, ...Object(variables) });
 }
 
 function raftFacts(node: RaftNode): Fact[] {

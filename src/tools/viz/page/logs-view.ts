@@ -1,6 +1,6 @@
 /** Shows each replica's log: entries by term, commit index, what is on disk, and snapshots. */
 import { groupTitle, shortName } from '../model/groups.js';
-import { keptLogOf } from '../model/raft-node.js';
+import { keptLogOf, showsLog } from '../model/raft-node.js';
 import { latestLeader } from '../model/reach.js';
 import { countText } from '../model/words.js';
 import type { App, View } from './app.js';
@@ -10,13 +10,16 @@ import { focusedGroup } from './focus.js';
 import { HEAD, headOf, LAYERS, type LogRow, partsOf, sizesFor } from './log-rows.js';
 import { SvgParts } from './svg-parts.js';
 
+const NO_LOGS = 'No actor in this scenario has a Raft log.';
+const NO_VIEW = 'Give your Raft a view() method to see its logs here.';
+
 export class LogsView implements View {
   readonly #names = h('div', { class: 'log-names' });
   readonly #space = h('div', { class: 'log-space' });
   readonly #parts = new SvgParts(LAYERS);
   readonly #drawing: SVGSVGElement;
   readonly #scroller: HTMLElement;
-  readonly #empty = h('p', { class: 'empty' }, 'No actor in this scenario has a Raft log.');
+  readonly #empty = h('p', { class: 'empty' });
   readonly #title: Element;
   /** The cached size of the pane. Reading it from the DOM would force a layout. */
   #size = { width: 400, height: 190 };
@@ -78,7 +81,8 @@ export class LogsView implements View {
       const wasRaft = node !== undefined || /n\d+(@|$)/.test(actor);
       return wasRaft ? [{ actor, node, isDown: state.status === 'down' }] : [];
     });
-    const hasLogs = rows.some(({ node }) => node !== undefined);
+    const hasLogs = rows.some(({ node }) => showsLog(node));
+    setText(this.#empty, rows.some(({ node }) => node?.own) ? NO_VIEW : NO_LOGS);
     this.#empty.hidden = hasLogs;
     const logs = this.#scroller.parentElement as HTMLElement;
     logs.hidden = !hasLogs;

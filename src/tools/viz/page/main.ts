@@ -1,10 +1,11 @@
 /**
  * The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. The web
- * workers of the election time view run this script too, so no module may use the DOM as it loads.
+ * workers run this script too, so no module may use the DOM as it loads.
  */
 import { messageOf } from '../../../runtime/support/errors.js';
 import { emptyPlayer } from '../model/live-player.js';
-import { DEFAULT_SETUP, Player } from '../model/player.js';
+import { initialSetup, Player } from '../model/player.js';
+import { loadedRaft } from '../model/scenarios.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
 import { Answers } from './answers.js';
@@ -26,10 +27,12 @@ import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
 import { showMoment } from './moment.js';
 import { nowView } from './now-view.js';
+import { chartTabView, installOwnRaft } from './own-raft-page.js';
 import { installEnlarging } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
-import { resume, savedRun, saveRunBeforeReload } from './resume.js';
+import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
+import { SearchBar, serveSearch } from './search-bar.js';
 import { loadServedTrace, SetupView, showEmbeddedTrace } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
@@ -59,7 +62,7 @@ function openRun(status: HTMLElement): Player {
     status.textContent = `The link cannot be opened: ${messageOf(error)}`;
     status.classList.add('shown');
   }
-  return new Player(DEFAULT_SETUP);
+  return new Player(initialSetup());
 }
 
 function installHelp(): () => void {
@@ -81,9 +84,8 @@ function installHelp(): () => void {
   };
 }
 
-function start(): void {
+function start(saved: SavedRun | undefined): App {
   const status = byId('status');
-  const saved = savedRun();
   const opensLater = saved !== undefined || LOADS_EVENTS.test(location.hash);
   const app = new App(opensLater ? emptyPlayer() : openRun(status), status);
   const showHelp = installHelp();
@@ -117,6 +119,7 @@ function start(): void {
     new Transport(app, byId('transport')),
     runEndView(byId('transport'), () => setup.open(app)),
     new Answers(),
+    chartTabView,
   );
   const panes = document.querySelectorAll<HTMLElement>('main > .pane:not(.story)');
   installEnlarging(panes, () => app.changed());
@@ -142,12 +145,11 @@ function start(): void {
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
-    if (location.hash === '') stories.offerFirst(app);
+    if (location.hash === '' && loadedRaft() === undefined) stories.offerFirst(app);
   }
   elections.followAddress();
   saveRunBeforeReload(app);
-  // Expose the app for the browser console and for tests.
-  Object.assign(window, { conclave: app });
+  return app;
 }
 
 function openPage(): void {
@@ -160,12 +162,22 @@ function openPage(): void {
   });
   const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const isServer = 'server' in document.body.dataset;
+  const own = installOwnRaft();
   if (durableToken !== undefined) new DurableView(durableToken);
   else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
-  else start();
+  else if (own !== undefined && own.code === undefined) showPlaceholder('');
+  else {
+    const isWatched = own?.version !== undefined || document.getElementById('reloader') !== null;
+    const app = start(isWatched ? savedRun() : undefined);
+    // The built-in Raft needs no search until the user edits it.
+    if (isWatched && (own !== undefined || wasEdited())) new SearchBar(app, own?.code);
+    // Expose the app for the browser console and for tests.
+    Object.assign(window, { conclave: app });
+  }
   document.documentElement.dataset['ready'] = 'true';
   performance.mark('ready');
 }
 
-if (typeof document === 'undefined') serveElections();
-else openPage();
+if (typeof document !== 'undefined') openPage();
+else if (self.name === 'search') serveSearch();
+else serveElections();

@@ -4,7 +4,14 @@ import type { ActorState } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
 import { ledgerLabel } from '../model/ledger-text.js';
-import { isRaftValue, type RaftNode, type Role, raftNodeOf, roleOf } from '../model/raft-node.js';
+import {
+  isRaftValue,
+  type RaftNode,
+  type Role,
+  raftNodeOf,
+  roleOf,
+  showsLog,
+} from '../model/raft-node.js';
 import { configurationAround, type Moment } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
 import { countText } from '../model/words.js';
@@ -85,7 +92,10 @@ export class NodeFigure {
     set(this.element, 'style', `--c: ${termColour(node?.term ?? 0)}`);
     const roleText = this.#roleText(player, state, node, role);
     const term = node === undefined ? '' : `term ${node.term}`;
-    const log = node === undefined ? '' : `${node.commitIndex} of ${node.lastIndex} committed`;
+    const log =
+      node === undefined || !showsLog(node)
+        ? ''
+        : `${node.commitIndex} of ${node.lastIndex} committed`;
     setText(this.#role, roleText);
     setText(this.#term, term);
     const hasTerm = this.#place.radius >= TERM_RADIUS;
@@ -109,6 +119,7 @@ export class NodeFigure {
     const paused = state.status === 'paused' ? 'paused ' : '';
     const name = role === 'preCandidate' ? 'pre-vote' : role;
     if (node === undefined) return `${paused}${name}`;
+    if (node.own !== undefined) return paused + (node.own.role ?? 'not leader');
     const group = configurationAround(moment, this.#actor) ?? node.configuration;
     const isVoter = group.voters.includes(this.#actor) || group.outgoing.includes(this.#actor);
     const label = isVoter ? name : group.learners.includes(this.#actor) ? 'learner' : 'non-member';
@@ -128,7 +139,8 @@ function nameOn(actor: string, radius: number): string {
 
 /** Returns the one-line label of a small node. */
 function shortLog(node: RaftNode | undefined, role: string, hasTerm: boolean): string {
-  if (node === undefined || (role !== 'leader' && role !== 'follower')) return role;
+  if (node === undefined || !showsLog(node) || (role !== 'leader' && role !== 'follower'))
+    return role;
   const log = `${node.commitIndex}/${node.lastIndex}`;
   if (role === 'leader') return shortOf(`${role} · ${log}`, role);
   return shortOf(hasTerm ? `${log} committed` : `term ${node.term} · ${log}`, log);
@@ -140,13 +152,13 @@ function shortOf(words: string, fewer: string): string {
 
 /** Returns the arc that shows the time left until the node's election timeout. */
 function countdown(
-  { role, electionDeadline, electionMicros, context }: RaftNode,
+  { role, electionDeadline, electionMicros, context, builtIn }: RaftNode,
   now: number,
   radius: number,
 ): string {
   if (role === 'leader' || context.isAsleep) return '';
   // A node that starts an election at startup has a timeout of zero.
-  const whole = Math.max(1, electionMicros ?? context.options.electionMinMicros);
+  const whole = Math.max(1, electionMicros ?? builtIn?.options.electionMinMicros ?? 0);
   const share = Math.min(1, Math.max(0, (electionDeadline - now) / whole));
   const arc = `M0 ${-radius}A${radius} ${radius} 0`;
   if (share >= 0.999) return `${arc} 1 1 -0.01 ${-radius}`;

@@ -11,8 +11,9 @@ import type { App } from './app.js';
 import { momentOf, restoreMoment } from './moment.js';
 
 const KEY = 'conclave-run';
+const EDITED = 'conclave-edited';
 
-interface SavedRun {
+export interface SavedRun {
   readonly setup: Setup;
   readonly driven: RepeatableRun;
   readonly story: { id: string; part: number; isUnmodified: boolean } | undefined;
@@ -32,6 +33,7 @@ let cutShort: { readonly session: Player['session']; readonly saved: SavedRun } 
 
 export function saveRunBeforeReload(app: App): void {
   window.addEventListener(BEFORE_RELOAD, () => {
+    sessionStorage.setItem(EDITED, 'true');
     const { simulated: player, story, isPlaying, speed } = app;
     if (player === undefined) return;
     const { setup, session } = player;
@@ -50,10 +52,15 @@ export function saveRunBeforeReload(app: App): void {
   });
 }
 
+/** Only for a page that reloads. Any other copy may be in a frame that has no access to storage. */
 export function savedRun(): SavedRun | undefined {
-  // Any other copy of the page may be in a frame that has no access to storage.
-  const text = document.getElementById('reloader') && sessionStorage.getItem(KEY);
+  const text = sessionStorage.getItem(KEY);
   return text === null ? undefined : JSON.parse(text);
+}
+
+/** Whether a save has reloaded this tab. */
+export function wasEdited(): boolean {
+  return sessionStorage.getItem(EDITED) !== null;
 }
 
 /** If the edited code throws, the run stays saved for the next reload. */

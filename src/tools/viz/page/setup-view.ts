@@ -5,10 +5,10 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
-import { scenarioNamed } from '../../labs/catalog.js';
 import { LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { LivePlayer } from '../model/live-player.js';
-import { DEFAULT_SETUP, Player, type Setup } from '../model/player.js';
+import { initialSetup, Player, type Setup } from '../model/player.js';
+import { isOwnScenario, loadedRaft, scenarioOf } from '../model/scenarios.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
@@ -62,23 +62,26 @@ export class SetupView implements View {
   open(app: App): void {
     // The setup of a level would name its bug.
     const current = app.level === undefined ? app.simulated?.setup : undefined;
-    this.#fill(app, current ?? DEFAULT_SETUP);
+    this.#fill(app, current ?? initialSetup());
     this.#dialog.showModal();
   }
 
   #fill(app: App, setup: Setup): void {
-    const { name, description } = scenarioNamed(setup.scenario);
+    const { name, description } = scenarioOf(setup.scenario);
     const named = (it: { readonly name: string }) => choice(it.name, it.name, it.name === name);
+    const own = loadedRaft();
+    const calm = own === undefined ? LABS : [own.freeRun];
     const scenario = h(
       'select',
       {
         onchange: () => {
-          const isCalm = LABS.some((lab) => lab.name === scenario.value);
+          const isCalm = calm.some((lab) => lab.name === scenario.value);
           this.#fill(app, { scenario: scenario.value, seed: setup.seed, isCalm });
         },
       },
-      h('optgroup', { label: 'no faults, for exploring' }, ...LABS.map(named)),
-      h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
+      h('optgroup', { label: 'no faults, for exploring' }, ...calm.map(named)),
+      own === undefined &&
+        h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
       labOptions(name),
     );
     const { rows, read } = formOf(setup);
@@ -105,7 +108,7 @@ export class SetupView implements View {
 
 /** Creates the rows of the form, and a function that reads the setup that the user has entered. */
 function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: () => Setup } {
-  const { name, bugs, settings = {}, defaultNodes } = scenarioNamed(setup.scenario);
+  const { name, bugs, settings = {}, defaultNodes } = scenarioOf(setup.scenario);
   const digits = { inputmode: 'numeric', pattern: '[0-9]{1,19}', required: true };
   const whole = { type: 'number', min: 1, max: NODES_MAX, required: true };
   const known = Object.entries(bugs).map(([key, what]) => {
@@ -116,10 +119,11 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
   const faults = checkbox(!setup.isCalm);
   const bug = h('select', {}, choice('', 'none', false), ...known);
   const common = () => ({ seed: seed.value.trim(), ...(bug.value !== '' && { bug: bug.value }) });
+  const bugRows = isOwnScenario(name) ? [] : [row('injected bug', bug)];
   const test = testSelect(name);
   if (test !== undefined) {
     return {
-      rows: [row('test', test), row('seed', seed), row('injected bug', bug)],
+      rows: [row('test', test), row('seed', seed), ...bugRows],
       read: () => ({ ...common(), scenario: test.value, isCalm: true }),
     };
   }
@@ -130,7 +134,7 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
     row('seed', seed),
     row('nodes', nodes),
     row('random faults', faults),
-    row('injected bug', bug),
+    ...bugRows,
     ...own.map(({ label, input, help }) => row(label, input, help)),
   ];
   const read = (): Setup => {
@@ -175,7 +179,8 @@ function saveTrace(app: App): void {
   h('a', { href: url, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(url), 10_000);
   const command = header.host === 'sim' ? 'replay runs it again' : 'viz --replay shows it';
-  app.notify(`Saved ${name}: conclave ${command}.`);
+  const use = isOwnScenario(header.scenario) ? 'Open trace runs it again' : `conclave ${command}`;
+  app.notify(`Saved ${name}: ${use}.`);
 }
 
 async function loadTrace(app: App, file: File): Promise<void> {

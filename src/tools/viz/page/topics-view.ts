@@ -3,8 +3,9 @@
  * choice starts a scenario without random faults. For a live system or a trace, a choice selects a
  * part of that system, and the choices that the system lacks are hidden.
  */
-import { DEFAULT_SETUP, type Setup } from '../model/player.js';
+import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
 import { isRaftValue } from '../model/raft-node.js';
+import { loadedRaft } from '../model/scenarios.js';
 import { toHash } from '../model/share.js';
 import { isCoordinator } from '../model/tasks.js';
 import { leaderOf } from './actions-bar.js';
@@ -70,7 +71,9 @@ export class TopicsView implements View {
   readonly #buttons: ReadonlyMap<Topic, HTMLElement>;
 
   constructor(app: App, parent: HTMLElement) {
-    this.#buttons = new Map(TOPICS.map((it) => [it, button(it.label, () => choose(app, it))]));
+    const own = { ...(TOPICS[0] as Topic), label: 'Your Raft', setup: initialSetup() };
+    const topics = loadedRaft() === undefined ? TOPICS : [own];
+    this.#buttons = new Map(topics.map((it) => [it, button(it.label, () => choose(app, it))]));
     parent.append(...this.#buttons.values());
   }
 

@@ -18,8 +18,9 @@ export class BrokenView implements View {
     this.#element.hidden = broken === undefined;
     if (broken === undefined) return;
     const { name, rule, happened } = broken;
+    const title = broken.isCodeError ? 'Error in the code.' : `Invariant violated: ${name}.`;
     this.#element.replaceChildren(
-      h('b', {}, broken.isLabCheck ? 'The test failed.' : `Invariant violated: ${name}.`),
+      h('b', {}, broken.isLabCheck ? 'The test failed.' : title),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );

@@ -3,12 +3,15 @@
  * one seed of each, and `npm run conformance` runs many.
  */
 import { crc32 } from 'node:zlib';
-import { formatTrace } from '../../src/runtime/trace/trace-file.js';
-import type { LabTest, TestName } from '../../src/tools/labs/lab-test.js';
-import { LAB_CHECK } from '../../src/tools/labs/lab-world.js';
-import { PAGE } from '../../src/tools/live/page-file.js';
-import { type Scenario, simulate, type Violation } from '../../src/tools/sim/index.js';
-import { toHash } from '../../src/tools/viz/model/share.js';
+import { formatTrace } from '../../../runtime/trace/trace-file.js';
+import type { LabRun } from '../../labs/failures.js';
+import type { LabTest, TestName } from '../../labs/lab-test.js';
+import { LAB_CHECK } from '../../labs/lab-world.js';
+import { CODE_ERROR } from '../../labs/own/misuse.js';
+import { PAGE } from '../../live/page-file.js';
+import { type Scenario, simulate, type Violation } from '../../sim/index.js';
+import { invariantName } from '../../sim/invariants.js';
+import { toHash } from '../../viz/model/share.js';
 
 export interface RunOptions {
   readonly seed: number;
@@ -23,6 +26,8 @@ export interface RunOptions {
 export interface Outcome {
   /** The failure message, or undefined if the test passed. */
   readonly failure: string | undefined;
+  /** True if only an invariant has failed, and the test passes without the invariants. */
+  readonly passesCourse?: boolean;
   readonly millis: number;
   /** Runs on threads have no such count, and no hash. */
   readonly calls: number | undefined;
@@ -50,20 +55,27 @@ export function runnable(test: LabTest): RunnableTest {
   return { ...test, servers: scenario.defaultNodes, run: (options) => run(scenario, options) };
 }
 
-function run(scenario: Scenario, options: RunOptions): Outcome {
-  const { seed, bug = '', checksInvariants = true, isTraced = false } = options;
-  const setup = {
-    scenario: scenario.name,
+export function labRunOf(scenario: Scenario, options: RunOptions): LabRun {
+  const { seed, bug = '', checksInvariants = true } = options;
+  return {
     seed,
-    isCalm: true,
     ...(Object.hasOwn(scenario.bugs, bug) && { bug }),
     ...(!checksInvariants && { settings: { invariants: false } }),
   };
+}
+
+/** The fragment names no event, so that it stays valid after the next edit of the source. */
+export function fragmentOf({ name }: Scenario, run: LabRun): string {
+  return `#${toHash({ setup: { ...run, scenario: name, isCalm: true }, driven: undefined })}`;
+}
+
+function run(scenario: Scenario, options: RunOptions): Outcome {
+  const { isTraced = false } = options;
+  const setup = labRunOf(scenario, options);
   const result = simulate({ ...setup, scenario, isTraced, crc: crc32 });
   const { counters, trace } = result;
   const failure = failureOf(result.violations);
-  // The link names no event, so that it stays valid after the next edit of the source.
-  const start = `${PAGE}#${toHash({ setup, driven: undefined })}`;
+  const start = PAGE + fragmentOf(scenario, setup);
   return {
     failure,
     millis: result.simMicros / 1000,
@@ -78,8 +90,12 @@ function run(scenario: Scenario, options: RunOptions): Outcome {
 
 /** One event can fail both a check of the test and an invariant. */
 function failureOf(violations: readonly Violation[]): string | undefined {
-  const own = violations.find(({ invariant }) => invariant === LAB_CHECK);
+  const own = violations.find(
+    ({ invariant }) => invariant === LAB_CHECK || invariant === CODE_ERROR,
+  );
   const other = violations.find((it) => it !== own);
   if (other === undefined) return own?.detail;
-  return `${own === undefined ? '' : `${own.detail}; `}${other.invariant}: ${other.detail}`;
+  // The checks of a user's Raft have no prefix, and their ids would mean nothing to that user.
+  const name = /^S\d$/.test(other.invariant) ? invariantName(other.invariant) : other.invariant;
+  return `${own === undefined ? '' : `${own.detail}; `}${name}: ${other.detail}`;
 }

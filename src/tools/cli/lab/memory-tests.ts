@@ -11,18 +11,18 @@ import {
   encodeGet,
   encodePut,
   encodePutIf,
-} from '../../../actors/kv/commands.js';
-import { KvMachine } from '../../../actors/kv/kv-machine.js';
-import { Replicated } from '../../../actors/rsm/replicated.js';
-import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
-import { Sessions } from '../../../actors/rsm/sessions.js';
+} from '../../../../actors/kv/commands.js';
+import { KvMachine } from '../../../../actors/kv/kv-machine.js';
+import { Replicated } from '../../../../actors/rsm/replicated.js';
+import { DEFAULT_RSM_OPTIONS } from '../../../../actors/rsm/rsm.js';
+import { Sessions } from '../../../../actors/rsm/sessions.js';
 import {
   decodeAnswer,
   decodeSession,
   encodeCommands,
   encodeOpenSession,
-} from '../../../actors/rsm/wire.js';
-import type { Outcome, RunnableTest } from '../suite.js';
+} from '../../../../actors/rsm/wire.js';
+import type { Outcome, RunnableTest } from './suite.js';
 
 const MIB = 1024 * 1024;
 const LARGE = 10 * MIB;

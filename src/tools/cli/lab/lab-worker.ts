@@ -1,0 +1,98 @@
+/** The worker thread of `conclave lab`. It runs tests and searches, and explains their failures. */
+import { workerData } from 'piscina';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { raftTestsOn } from '../../labs/catalog.js';
+import {
+  type Explanation,
+  explain,
+  type LabRun,
+  shortestFailure,
+  transcript,
+  violationOf,
+} from '../../labs/failures.js';
+import { type LabTest, pathOf } from '../../labs/lab-test.js';
+import { ownRaft } from '../../labs/own/own-bed.js';
+import type { RaftCode } from '../../labs/own/raft-module.js';
+import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
+import { isSearch } from '../../labs/search/search-test.js';
+import { ALL_TESTS } from './all-tests.js';
+import { fragmentOf, labRunOf, type Outcome, type RunOptions, runnable } from './suite.js';
+
+export interface WorkerSettings extends Omit<RunOptions, 'seed'> {
+  /** The user's Raft. */
+  readonly code: RaftCode | undefined;
+}
+
+export interface LabTask {
+  readonly job: keyof Jobs;
+  /** `raft/B/Backup` */
+  readonly path: string;
+  readonly seeds: readonly number[];
+}
+
+export interface Explained extends Explanation {
+  /** Opens the failure in the playground. */
+  readonly fragment: string;
+}
+
+const { code, ...settings } = workerData as WorkerSettings;
+const raft = code === undefined ? BUILT_IN_RAFT : ownRaft(code);
+const raftTests = new Map(raftTestsOn(raft).map((test) => [pathOf(test), test]));
+// The user's line may be below several frames of XState.
+Error.stackTraceLimit = 30;
+
+const JOBS = {
+  /** Runs one seed. An exception is a failure like any other, so that its seed is reported. */
+  run(path: string, [seed = 1]: readonly number[]): Outcome {
+    const raftTest = raftTests.get(path);
+    const test = raftTest ? runnable(raftTest) : ALL_TESTS.find((it) => pathOf(it) === path);
+    if (test === undefined) throw new RangeError(`there is no test '${path}'`);
+    try {
+      const outcome = test.run({ ...settings, seed });
+      if (outcome.failure === undefined || !raftTest || !settings.checksInvariants) return outcome;
+      const { failure } = test.run({ ...settings, seed, checksInvariants: false });
+      return { ...outcome, passesCourse: failure === undefined };
+    } catch (error) {
+      const failure = `exception: ${messageOf(error)}`;
+      return {
+        failure,
+        millis: 0,
+        calls: undefined,
+        bytes: undefined,
+        operations: 0,
+        traceHash: undefined,
+      };
+    }
+  },
+
+  /** Returns the first seed that fails. */
+  search(path: string, seeds: readonly number[]): number | undefined {
+    const test = raftTests.get(path) as LabTest;
+    return seeds.find((seed) => violationOf(test, labRunOf(test.scenario, { ...settings, seed })));
+  },
+
+  /** Explains the failure of the first seed, or a shorter one among the other seeds of a search. */
+  explain(path: string, seeds: readonly number[]): Explained | undefined {
+    const test = raftTests.get(path) as LabTest;
+    const found = explain(raft, test, runToShow(test, seeds));
+    return (
+      found && { ...found, fragment: `${fragmentOf(test.scenario, found.run)}&show=violation` }
+    );
+  },
+
+  transcribe(path: string, seeds: readonly number[]): readonly string[] {
+    const test = raftTests.get(path) as LabTest;
+    return transcript(raft, test, runToShow(test, seeds));
+  },
+};
+
+export type Jobs = typeof JOBS;
+
+function runToShow(test: LabTest, [seed = 1, ...later]: readonly number[]): LabRun {
+  const run = labRunOf(test.scenario, { ...settings, seed });
+  return isSearch(test) ? shortestFailure(test, run, later) : run;
+}
+
+export default function runTask({ job, path, seeds }: LabTask): unknown {
+  return JOBS[job](path, seeds);
+}

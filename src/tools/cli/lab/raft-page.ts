@@ -1,0 +1,39 @@
+/** Makes a copy of the visualizer that contains a user's Raft. */
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { RaftCode } from '../../labs/own/raft-module.js';
+import { readPage } from '../../live/page-file.js';
+import { OWN_RAFT_ID, type OwnRaftData } from '../../viz/model/build-status.js';
+
+export function raftPage(data: OwnRaftData): string {
+  // The visualizer compiles the user's code. That code still cannot fetch from other origins.
+  const page = readPage().body.toString().replace('script-src ', "script-src 'unsafe-eval' ");
+  const end = page.lastIndexOf('</body>');
+  // In JSON, `<` occurs only within strings. Escaping it keeps users' text from ending the element.
+  const json = JSON.stringify(data).replaceAll('<', '\\u003c');
+  const element = `<script type="application/json" id="${OWN_RAFT_ID}">${json}</script>`;
+  return page.slice(0, end) + element + page.slice(end);
+}
+
+/**
+ * Writes the visualizer into `.conclave/` next to the file, and returns its address. Each failure
+ * replaces the last copy, so a browser tab only needs a reload.
+ */
+export function writeRaftPage(file: string, code: RaftCode): string {
+  const name = basename(file);
+  const page = raftPage({ name, code });
+  const write = (folder: string): string => {
+    if (mkdirSync(folder, { recursive: true })) writeFileSync(join(folder, '.gitignore'), '*\n');
+    const path = join(folder, `${name}.html`);
+    writeFileSync(path, page);
+    return pathToFileURL(path).href;
+  };
+  try {
+    return write(join(dirname(file), '.conclave'));
+  } catch {
+    // The file's folder is read-only.
+    return write(mkdtempSync(join(tmpdir(), 'conclave-lab-')));
+  }
+}

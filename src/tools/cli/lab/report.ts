@@ -1,0 +1,209 @@
+/** Prints the results of lab tests and searches, and the story of a failure. */
+import { type CourseLab, labOf } from '../../labs/course.js';
+import { pathOf, type TestName } from '../../labs/lab-test.js';
+import { isSearch } from '../../labs/search/search-test.js';
+import { hanging } from '../hanging.js';
+import type { Output } from '../output.js';
+import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
+import { quoted } from '../sim-story.js';
+import type { Explained } from './lab-worker.js';
+import type { Plan, Search } from './plan.js';
+import type { Outcome, RunnableTest } from './suite.js';
+
+export interface FailedRun {
+  readonly test: TestName;
+  readonly seed: number;
+  readonly outcome: Outcome;
+}
+
+/** The report of a user's Raft lists this many failing seeds of each test. */
+const SEEDS_SHOWN = 3;
+
+export class Report {
+  readonly failures: FailedRun[] = [];
+  readonly #plan: Plan;
+  readonly #output: Output;
+  readonly #tests: { test: string; runs: number; failedSeeds: number[] }[] = [];
+  readonly #searches: { lab: string; runs: number; failedSeed: number | undefined }[] = [];
+  #story: object | undefined;
+  #lab: CourseLab | undefined;
+  #firstLink: string | undefined;
+
+  constructor(plan: Plan, output: Output) {
+    this.#plan = plan;
+    this.#output = output;
+    for (const note of plan.notes) this.remark(note);
+  }
+
+  get hasPassed(): boolean {
+    return this.failures.length === 0 && this.#searches.every((it) => it.failedSeed === undefined);
+  }
+
+  /** Prints a test's outcomes, which are in the order of the plan's seeds. */
+  add(test: RunnableTest, outcomes: readonly Outcome[]): void {
+    const { seeds, file, showsStatistics } = this.#plan;
+    const output = this.#output;
+    const failed = outcomes
+      .map((outcome, at) => ({ test, outcome, seed: seeds[at] as number }))
+      .filter(({ outcome }) => outcome.failure !== undefined);
+    this.#tests.push({
+      test: pathOf(test),
+      runs: seeds.length,
+      failedSeeds: failed.map((it) => it.seed),
+    });
+    for (const run of failed) this.failures.push(run);
+    this.#firstLink ??= outcomes[0]?.link;
+    if (showsStatistics) output.print(statistics(test, outcomes, failed.length));
+    else {
+      this.#introduce(labOf(test));
+      const share =
+        failed.length > 0 && seeds.length > 1
+          ? `, in ${failed.length} of ${seeds.length} seeds`
+          : '';
+      output.print(`  ${this.#verdict(failed.length === 0)}  ${test.name}${share}`);
+    }
+    for (const { seed, outcome } of file === undefined ? failed : failed.slice(0, SEEDS_SHOWN)) {
+      const { failure, millis, link } = outcome;
+      if (file !== undefined) {
+        output.print(hanging(' '.repeat(10), `seed ${seed}: ${failure}`, output.columns));
+        continue;
+      }
+      output.print(`    SEED=${seed} after ${(millis / 1000).toFixed(3)} s: ${failure}`);
+      output.print(`    Repeat: ${this.#repeatCommand(pathOf(test), seed)}`);
+      if (link !== undefined) output.print(`    Watch:  ${link}`);
+    }
+  }
+
+  addSearch({ test, seeds }: Search, failedSeed: number | undefined): void {
+    const output = this.#output;
+    if (this.#searches.length === 0)
+      output.print(output.colours.bold('Search for bugs, stricter than the course'));
+    const hasPassed = failedSeed === undefined;
+    const runs = hasPassed ? seeds.length : seeds.indexOf(failedSeed) + 1;
+    const lab = labOf(test).id;
+    this.#searches.push({ lab, runs, failedSeed });
+    const result = hasPassed
+      ? `no violation in ${plural(runs, 'run')}`
+      : `a failure with seed ${failedSeed}`;
+    output.print(`  ${this.#verdict(hasPassed)}  ${lab}: ${result}`);
+  }
+
+  addStory(test: TestName, { run, lines, violation, headline }: Explained, link: string): void {
+    const output = this.#output;
+    const name = `${labOf(test).id}/${test.name}`;
+    const title = isSearch(test)
+      ? `The shortest failure: ${name}, seed ${run.seed}. ` +
+        'The search delays timers and repeats old messages.'
+      : `The story of ${name}, seed ${run.seed}:`;
+    const repeat = this.#repeatCommand(name, run.seed);
+    output.print(`\n${output.colours.bold(title)}`);
+    for (const line of lines) {
+      output.print(
+        line.startsWith(headline)
+          ? output.colours.red(headline) + line.slice(headline.length)
+          : line,
+      );
+    }
+    output.print(`Every step: ${repeat} --steps\nPlayground: ${link}`);
+    this.#story = { test: pathOf(test), seed: run.seed, ...violation, story: lines, repeat, link };
+  }
+
+  finish(elapsedMs: number): void {
+    const { seeds, searches, file, showsStatistics } = this.#plan;
+    const output = this.#output;
+    const { hasPassed, failures } = this;
+    output.report({
+      passed: hasPassed,
+      tests: this.#tests,
+      searches: this.#searches,
+      failure: this.#story,
+    });
+    const { length } = this.#tests;
+    const runs = plural(length * seeds.length, 'run');
+    const summary = `${plural(length, 'test')}, ${runs}, ${failures.length} failed`;
+    if (showsStatistics) {
+      output.print(summary);
+      return;
+    }
+    output.print('');
+    if (searches.length === 0) output.print(`${summary}, in ${formatDuration(elapsedMs)}`);
+    else {
+      if (length > 0)
+        output.print(`The course's tests:  ${this.#verdict(failures.length === 0)} (${summary})`);
+      output.print(`The stricter search: ${this.#searchVerdict()}`);
+    }
+    const stricter = failures.filter(({ outcome }) => outcome.passesCourse).length;
+    if (stricter > 0)
+      this.remark(
+        `${plural(stricter, 'run')} broke a safety property that the course's own checks miss.`,
+      );
+    if (!hasPassed || file !== undefined) return;
+    // A student who forgets the file must not take this result for their own.
+    if (this.#plan.tests.every(({ lab }) => lab === 'raft'))
+      output.print("This was Conclave's Raft. To test your own, add its file: ./raft.ts");
+    if (this.#firstLink !== undefined) output.print(`Watch: ${this.#firstLink}`);
+    if (seeds.length === 1 && searches.length === 0) {
+      const dashes = this.#plan.command.endsWith('--') ? '-- ' : '';
+      this.remark(`One seed can miss a rare bug. For more, add: ${dashes}--seeds 1..20`);
+    }
+  }
+
+  remark(text: string): void {
+    this.#output.narrate(this.#output.colours.dim(hanging('', text, this.#output.columns)));
+  }
+
+  #searchVerdict(): string {
+    const last = this.#searches.at(-1);
+    if (last === undefined) return "starts when the course's tests pass";
+    if (last.failedSeed !== undefined) return `${this.#verdict(false)} in ${last.lab}`;
+    const runs = this.#searches.reduce((sum, it) => sum + it.runs, 0);
+    const labs = this.#searches.map(({ lab }) => lab).join(', ');
+    return `${this.#verdict(true)} (no violation in ${plural(runs, 'run')} of ${labs})`;
+  }
+
+  #verdict(hasPassed: boolean): string {
+    return hasPassed ? this.#output.colours.green('passed') : this.#output.colours.red('FAILED');
+  }
+
+  #introduce(lab: CourseLab): void {
+    if (lab === this.#lab) return;
+    this.#lab = lab;
+    this.#output.print(this.#output.colours.bold(`Lab ${lab.id}: ${lab.title}`));
+    if (lab.caveat !== undefined) this.remark(lab.caveat);
+  }
+
+  #repeatCommand(test: string, seed: number): string {
+    const { command, file, threadTests, bug, checksInvariants } = this.#plan;
+    const options = [
+      threadTests && '--threads',
+      bug && `--bug ${bug}`,
+      !checksInvariants && '--no-oracle',
+    ];
+    return [command, test, file && quoted(file), `--seed ${seed}`, ...options]
+      .filter(Boolean)
+      .join(' ');
+  }
+}
+
+/** The means of what the labs print: seconds, servers, calls, bytes, commands. */
+function statistics(test: RunnableTest, outcomes: readonly Outcome[], failed: number): string {
+  const { length } = outcomes;
+  const mean = (of: (outcome: Outcome) => number | undefined): number => {
+    return outcomes.reduce((sum, outcome) => sum + (of(outcome) ?? 0), 0) / length;
+  };
+  const isCounted = outcomes[0]?.calls !== undefined;
+  const traffic = [
+    `${formatCount(Math.round(mean((it) => it.calls)))} calls`.padStart(13),
+    formatBytes(Math.round(mean((it) => it.bytes))).padStart(11),
+  ];
+  const longest = Math.max(...outcomes.map((outcome) => outcome.millis));
+  return [
+    pathOf(test).padEnd(34),
+    `${length - failed}/${length} ${failed === 0 ? 'passed' : 'FAILED'}`.padEnd(15),
+    `${test.servers} servers`,
+    `${(mean((it) => it.millis) / 1000).toFixed(1)} s`.padStart(8),
+    `(at most ${(longest / 1000).toFixed(1)})`.padStart(17),
+    ...(isCounted ? traffic : []),
+    `${formatCount(Math.round(mean((it) => it.operations)))} commands`.padStart(15),
+  ].join(' ');
+}

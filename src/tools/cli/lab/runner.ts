@@ -1,0 +1,205 @@
+/**
+ * Runs `conclave lab`: the course's tests, then the searches, and then the story of one failure.
+ */
+import { setMaxListeners } from 'node:events';
+import { TaskPool } from '../../../runtime/host/task-pool.js';
+import { usage } from '../../../runtime/support/errors.js';
+import { labOf } from '../../labs/course.js';
+import { pathOf, type TestName } from '../../labs/lab-test.js';
+import type { RaftCode } from '../../labs/own/raft-module.js';
+import { PAGE } from '../../live/page-file.js';
+import type { ExitCode } from '../command.js';
+import type { LabInvocation } from '../commands/lab.js';
+import type { Output } from '../output.js';
+import type { Jobs, LabTask, WorkerSettings } from './lab-worker.js';
+import { type Caller, type Plan, readPlan, type Search } from './plan.js';
+import { writeRaftPage } from './raft-page.js';
+import { Report } from './report.js';
+import { writeSkeleton } from './skeleton.js';
+import type { Outcome } from './suite.js';
+
+/** The runs that are queued ahead for each thread, so that a slow test leaves no thread idle. */
+const RUNS_AHEAD = 8;
+/** The seeds of a search are short, so each task runs several. */
+const BATCH_SEEDS = 10;
+/** A failure after this many commands has a long story, and the search may find a shorter one. */
+const LONG_COMMANDS = 10;
+
+/** The commands that the report prints must work in the way that this one was started. */
+function defaultCaller(): Caller {
+  const { npm_command: npm, npm_package_name: name } = process.env;
+  if (npm === 'start' && name === 'conclave') return { command: 'npm run lab --' };
+  return { command: npm === undefined ? 'conclave lab' : 'npx conclave lab' };
+}
+
+export async function runLab(
+  invocation: LabInvocation,
+  caller = defaultCaller(),
+): Promise<ExitCode> {
+  const { operands, values, output, signal } = invocation;
+  if (operands[0] === 'init') return writeSkeleton(operands.slice(1), caller, output);
+  const plan = readPlan(invocation, caller);
+  if (values.list) {
+    output.report({ tests: plan.tests.map(pathOf) });
+    output.print(plan.tests.map(pathOf).join('\n'));
+    return 0;
+  }
+  if (operands.length === 0 && !caller.showsStatistics) {
+    const { command } = caller;
+    throw usage(`name a lab, as in '${command} 3A', or start your own Raft with '${command} init'`);
+  }
+  const code =
+    plan.file === undefined
+      ? undefined
+      : await (await import('./compile-raft.js')).compileRaft(plan.file);
+  return await new LabRunner(plan, code, output, signal).run();
+}
+
+class LabRunner {
+  readonly #plan: Plan;
+  readonly #code: RaftCode | undefined;
+  readonly #output: Output;
+  readonly #signal: AbortSignal;
+  readonly #report: Report;
+  readonly #pool: TaskPool<LabTask, unknown>;
+
+  constructor(plan: Plan, code: RaftCode | undefined, output: Output, signal: AbortSignal) {
+    this.#plan = plan;
+    this.#code = code;
+    this.#output = output;
+    this.#signal = signal;
+    // Each queued run listens to the signal.
+    setMaxListeners(0, signal);
+    this.#report = new Report(plan, output);
+    const { bug, checksInvariants, trace, jobs } = plan;
+    const workerData: WorkerSettings = {
+      code,
+      bug,
+      checksInvariants,
+      isTraced: trace !== undefined,
+    };
+    this.#pool = new TaskPool({
+      what: `a thread of --jobs ${jobs}`,
+      filename: new URL('./lab-worker.js', import.meta.url).href,
+      maxThreads: jobs,
+      idleTimeout: Number.POSITIVE_INFINITY,
+      workerData,
+    });
+  }
+
+  async run(): Promise<ExitCode> {
+    const { tests, searches, seeds, steps, threadTests, showsStatistics } = this.#plan;
+    try {
+      const only = tests[0] ?? searches[0]?.test;
+      if (steps && only)
+        this.#output.print(`${(await this.#call('transcribe', only, seeds)).join('\n')}\n`);
+      await this.#runTests();
+      const first = this.#report.failures.find(({ test }) => test.lab === 'raft');
+      const failed =
+        (await this.#runSearches()) ?? (first && { test: first.test, seeds: [first.seed] });
+      if (failed && !threadTests && !showsStatistics) await this.#explain(failed);
+    } finally {
+      this.#output.close();
+      await this.#pool.destroy();
+    }
+    this.#report.finish(performance.now());
+    return this.#report.hasPassed ? 0 : 1;
+  }
+
+  /**
+   * Each part of a user's Raft builds on the one before, so the first part that fails is the last.
+   */
+  async #runTests(): Promise<void> {
+    const { tests, file } = this.#plan;
+    if (file === undefined) return await this.#runGroup(tests);
+    for (const lab of new Set(tests.map(labOf))) {
+      if (this.#report.hasPassed) await this.#runGroup(tests.filter((it) => labOf(it) === lab));
+      else this.#report.remark(`Lab ${lab.id} is skipped, because an earlier part has failed.`);
+    }
+  }
+
+  async #runGroup(tests: Plan['tests']): Promise<void> {
+    const { seeds, jobs, threadTests, trace } = this.#plan;
+    const runs = tests.flatMap((test) => {
+      return seeds.map(
+        (seed) => () => test.runOnThreads?.(seed) ?? this.#call('run', test, [seed]),
+      );
+    });
+    // A run in real time has threads of its own, and must not compete with another one.
+    const results = inOrder(runs, threadTests ? 1 : RUNS_AHEAD * jobs);
+    let done = 0;
+    for (const test of tests) {
+      const outcomes: Outcome[] = [];
+      while (outcomes.length < seeds.length) {
+        this.#progress('testing', test.name, done++, runs.length);
+        outcomes.push((await results.next()).value as Outcome);
+      }
+      this.#report.add(test, outcomes);
+      const text = outcomes[0]?.trace;
+      if (trace !== undefined && text !== undefined) this.#output.writeFile('trace', trace, text);
+    }
+  }
+
+  /** Returns the first search that fails, with its seeds from the failing one on. */
+  async #runSearches(): Promise<Search | undefined> {
+    for (const search of this.#plan.searches) {
+      const { test, seeds } = search;
+      const failure = this.#report.failures.find((it) => labOf(it.test) === labOf(test));
+      if (failure !== undefined && failure.outcome.operations < LONG_COMMANDS) break;
+      const seed = await this.#search(search);
+      this.#report.addSearch(search, seed);
+      if (seed !== undefined) return { test, seeds: seeds.slice(seeds.indexOf(seed)) };
+      if (failure !== undefined) break;
+    }
+    return undefined;
+  }
+
+  async #search({ test, seeds }: Search): Promise<number | undefined> {
+    const batches = Array.from({ length: Math.ceil(seeds.length / BATCH_SEEDS) }, (_, at) => {
+      return () =>
+        this.#call('search', test, seeds.slice(at * BATCH_SEEDS, (at + 1) * BATCH_SEEDS));
+    });
+    let done = 0;
+    for await (const failed of inOrder(batches, this.#plan.jobs + 1)) {
+      if (failed !== undefined) return failed;
+      done = Math.min(seeds.length, done + BATCH_SEEDS);
+      this.#progress('searching', labOf(test).id, done, seeds.length);
+    }
+    return undefined;
+  }
+
+  async #explain({ test, seeds }: Search): Promise<void> {
+    const { file } = this.#plan;
+    this.#progress('explaining', test.name, 0, 1);
+    const explained = await this.#call('explain', test, seeds);
+    if (explained === undefined) return;
+    const page = file && this.#code ? writeRaftPage(file, this.#code) : PAGE.href;
+    this.#report.addStory(test, explained, page + explained.fragment);
+  }
+
+  #progress(phase: string, detail: string, done: number, total: number): void {
+    this.#signal.throwIfAborted();
+    this.#output.progress().update({ phase, done, total, unit: 'runs', detail });
+  }
+
+  #call<J extends keyof Jobs>(
+    job: J,
+    test: TestName,
+    seeds: readonly number[],
+  ): Promise<ReturnType<Jobs[J]>> {
+    const result = this.#pool.run({ job, path: pathOf(test), seeds }, { signal: this.#signal });
+    return result as Promise<ReturnType<Jobs[J]>>;
+  }
+}
+
+/** Yields the results in order, with at most `ahead` tasks in flight. */
+async function* inOrder<T>(tasks: readonly (() => Promise<T>)[], ahead: number): AsyncGenerator<T> {
+  const queue: Promise<T>[] = [];
+  for (const task of tasks) {
+    const result = task();
+    // The caller may stop before it awaits this result.
+    result.catch(() => {});
+    if (queue.push(result) >= ahead) yield await (queue.shift() as Promise<T>);
+  }
+  yield* queue;
+}

@@ -1,0 +1,93 @@
+/** Finds the shortest failure of a search, and explains a failure. The playground does so too. */
+import type { Violation } from '../sim/index.js';
+import { PreparedRun } from '../sim/prepared-run.js';
+import { shrink } from '../sim/shrink.js';
+import { fitted } from '../sim/story/diagram.js';
+import { storyOf, transcriptOf } from '../sim/story/story.js';
+import type { LabTest } from './lab-test.js';
+import { CODE_ERROR } from './own/misuse.js';
+import { paperRuleOf } from './paper-rules.js';
+import type { RaftUnderTest } from './raft/raft-test.js';
+
+/** Together with a test, these options determine a run. */
+export interface LabRun {
+  readonly seed: number;
+  readonly bug?: string;
+  readonly settings?: { readonly invariants: boolean };
+  /** The faults that the shrinker has kept. */
+  readonly keep?: string;
+}
+
+export interface Explanation {
+  readonly run: LabRun;
+  readonly violation: Violation;
+  /** Such as `Violation of Election Safety`. */
+  readonly headline: string;
+  /** The story, followed by the rule of the paper. */
+  readonly lines: readonly string[];
+}
+
+/** After a failure, the search tries at most this many more seeds, for this many failures. */
+const MORE_SEEDS = 60;
+const CANDIDATES = 4;
+/** The effort for shrinking each failure, in events of the simulator. */
+const EVENTS_MAX = 120_000;
+/** Leaves room for the verdict and the links on a screen of 45 lines. */
+const LINES_MAX = 38;
+
+export function violationOf({ scenario }: LabTest, run: LabRun): Violation | undefined {
+  return new PreparedRun({ ...run, scenario, recorder: undefined, isOpen: false }).runToViolation();
+}
+
+/** Shrinks the failing run and a few failures among the later seeds. Returns the shortest. */
+export function shortestFailure(
+  test: LabTest,
+  failed: LabRun,
+  laterSeeds: readonly number[],
+): LabRun {
+  const runs = [failed];
+  // The message of an error in the code matters more than its story, and such runs can be slow.
+  const isError = violationOf(test, failed)?.invariant === CODE_ERROR;
+  for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS)) {
+    if (runs.length < CANDIDATES && violationOf(test, { ...failed, seed }))
+      runs.push({ ...failed, seed });
+  }
+  const shrunk = runs.map((whole) => {
+    const keep = shrink({ ...whole, scenario: test.scenario }, EVENTS_MAX)?.options.keep;
+    const run = keep === undefined ? whole : { ...whole, keep };
+    return { run, steps: violationOf(test, run)?.step ?? Infinity };
+  });
+  return shrunk.reduce((best, it) => (it.steps < best.steps ? it : best)).run;
+}
+
+function headlineOf({ invariant }: Pick<Violation, 'invariant'>): string {
+  const rule = paperRuleOf(invariant);
+  if (rule !== undefined) return `Violation of ${rule.name}`;
+  return invariant === CODE_ERROR ? 'Error in the code' : 'Failed check';
+}
+
+/** Returns undefined if the run passes. */
+export function explain(
+  { describer }: RaftUnderTest,
+  test: LabTest,
+  run: LabRun,
+): Explanation | undefined {
+  const rule = paperRuleOf(violationOf(test, run)?.invariant ?? '');
+  const advice = rule?.check === undefined ? '' : ` Check ${rule.check}.`;
+  const ruleLines = rule ? fitted(`The rule (${rule.source}): ${rule.says}${advice}`) : [];
+  const linesMax = LINES_MAX - ruleLines.length;
+  const style = { describer, linesMax, headline: headlineOf, isTerse: true };
+  const story = storyOf({ ...run, scenario: test.scenario }, style);
+  if (story === undefined) return undefined;
+  const { violation, lines } = story;
+  return { run, violation, headline: headlineOf(violation), lines: [...lines, ...ruleLines] };
+}
+
+/** Returns every step of a run. */
+export function transcript(
+  { describer }: RaftUnderTest,
+  { scenario }: LabTest,
+  run: LabRun,
+): string[] {
+  return transcriptOf({ ...run, scenario }, { describer, isTerse: true });
+}

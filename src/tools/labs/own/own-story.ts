@@ -1,0 +1,141 @@
+/** Describes the steps of a user's Raft for a story, with its own message types and fields. */
+import type { Observation } from '../../../../actors/actor.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { millis } from '../../sim/choices.js';
+import { type Description, described, type Facts, WEIGHT } from '../../sim/story/diagram.js';
+import { entriesText, rangeText } from '../../sim/story/raft-state.js';
+import type { NodeDescriber } from '../../sim/story/story.js';
+import type { Cause } from './own-server.js';
+import {
+  entryAt,
+  type Log,
+  lastIndexOf,
+  type OwnSnapshot,
+  type OwnState,
+  termRuns,
+} from './own-state.js';
+import { brief, fieldsOf, typeOf } from './plain-data.js';
+import type { Effect } from './server-host.js';
+
+const stateIn = (snapshot: unknown): OwnState => (snapshot as OwnSnapshot).ownRaft;
+
+export const OWN_DESCRIBER: NodeDescriber = {
+  legend: (rows) => {
+    const roles = rows.some(({ symbol }) => symbol.startsWith('N'))
+      ? 'L2, N2: leader, not leader in term 2.'
+      : 'F2, C2, L2: follower, candidate, leader in term 2.';
+    return [
+      rows.some(({ text }) => /\d@\d/.test(text)) ? `${roles} 4@2: entry 4 of term 2.` : roles,
+    ];
+  },
+  symbolOf: (snapshot) => {
+    const { role = 'not leader', term } = stateIn(snapshot);
+    return role.charAt(0).toUpperCase() + term;
+  },
+  stateText: (snapshot) => ownStateText(stateIn(snapshot)),
+  describe,
+};
+
+function describe(step: Observation, delay: string): Description {
+  const cause = step.event as unknown as Cause;
+  const after = stateIn(step.after);
+  const effects = [...effectFacts(step.effects as Effect[], cause)];
+  const facts = [...stateFacts(stateIn(step.before ?? step.after), after), ...effects];
+  switch (cause.kind) {
+    case 'boot':
+      if (!cause.isRestart) return described('starts', facts);
+      return { ...described(`restarts as ${ownStateText(after)}`, facts), weight: WEIGHT.fault };
+    case 'message': {
+      const row = described(`gets ${messageText(cause.message)}${delay}`, facts);
+      return delay === '' ? row : { ...row, weight: row.weight + 1 };
+    }
+    case 'timer':
+      return described(`times out after ${millis(cause.micros)}`, facts);
+    case 'snapshot':
+      return { ...described(`gets snapshot(${cause.index})`, facts), weight: WEIGHT.major };
+    case 'start': {
+      const { result, command } = cause;
+      if (result?.isLeader) facts.unshift([WEIGHT.major, `returns index ${result.index}`]);
+      else if (result !== undefined) facts.unshift([WEIGHT.routine, 'refuses it']);
+      return described(`gets start(${brief(command)})`, facts);
+    }
+  }
+}
+
+function messageText(message: unknown): string {
+  const fields = fieldsOf(message).map(([name, value]) => {
+    const isList = Array.isArray(value) && typeof value[0] === 'object';
+    return isList ? `${name} ×${value.length}` : `${name} ${brief(value, 2)}`;
+  });
+  return `${typeOf(message)}(${fields.join(', ')})`;
+}
+
+function* stateFacts(before: OwnState, after: OwnState): Facts {
+  const isCampaign = after.role === 'candidate' && after.term > before.term;
+  if (after.isLeader && !before.isLeader) yield [WEIGHT.fault, 'becomes leader'];
+  else if (before.isLeader && !after.isLeader) yield [WEIGHT.normal, 'steps down'];
+  else if (isCampaign) yield [WEIGHT.normal, 'campaigns'];
+  else if (after.term !== before.term) yield [WEIGHT.normal, `enters term ${after.term}`];
+  else if (after.role !== before.role) yield [WEIGHT.normal, `becomes ${after.role}`];
+  if (before.view === undefined || after.view === undefined) return;
+  const { votedFor, log, commitIndex, matchIndex } = after.view;
+  if (
+    votedFor &&
+    !isCampaign &&
+    (votedFor !== before.view.votedFor || after.term !== before.term)
+  ) {
+    yield [WEIGHT.normal, `votes for ${votedFor}`];
+  } else if (!votedFor && before.view.votedFor && after.term === before.term) {
+    yield [WEIGHT.major, 'forgets its vote'];
+  }
+  if (log !== before.view.log) {
+    const last = lastIndexOf(before.view.log);
+    const hasLost =
+      last > log.snapshotIndex && entryAt(log, last) !== entryAt(before.view.log, last);
+    yield [hasLost ? WEIGHT.fault : WEIGHT.major, logText(log)];
+  }
+  for (const [peer, index] of after.isLeader ? Object.entries(matchIndex) : []) {
+    const old = before.isLeader ? before.view.matchIndex[peer] : 0;
+    if (index !== (old ?? 0)) yield [WEIGHT.normal, `matchIndex[${peer}]=${index}`];
+  }
+  if (commitIndex !== before.view.commitIndex) {
+    yield [after.isLeader ? WEIGHT.major : WEIGHT.normal, `commitIndex ${commitIndex}`];
+  }
+}
+
+/** Keeps the order of the effects, and merges those of the same kind. */
+function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
+  const applied = effects.flatMap((it) => (it.type === 'apply' ? it.index : []));
+  const receivers = new Map<string, Set<string>>();
+  for (const it of effects) {
+    if (it.type === 'send') getOrAdd(receivers, typeOf(it.message), () => new Set()).add(it.to);
+  }
+  const caller = cause.kind === 'message' && !cause.isReply ? cause.from : undefined;
+  for (const effect of effects) {
+    if (effect.type === 'log') yield [WEIGHT.normal, `prints "${effect.text}"`];
+    else if (effect.type === 'persist') yield [WEIGHT.minor, 'persists'];
+    else if (effect.type === 'install')
+      yield [WEIGHT.major, `applies a snapshot up to ${effect.index}`];
+    else if (effect.type === 'apply') {
+      yield [WEIGHT.major, `applies ${rangeText(applied[0] ?? 0, applied.at(-1) ?? 0)}`];
+    } else {
+      const type = typeOf(effect.message);
+      const isToOne = receivers.get(type)?.size === 1;
+      if (isToOne && effect.to === caller) yield [WEIGHT.routine, 'replies'];
+      else yield [WEIGHT.routine, isToOne ? `sends ${type} to ${effect.to}` : `sends ${type}`];
+    }
+  }
+}
+
+function logText(log: Log): string {
+  const { snapshotIndex: index, snapshotTerm: term = '?' } = log;
+  const snapshot = index > 0 ? `snapshot(${index}@${term})` : '';
+  return `log [${`${snapshot} ${entriesText(index + 1, termRuns(log))}`.trim()}]`;
+}
+
+export function ownStateText({ role, term, view }: OwnState): string {
+  const parts = [`${role ?? 'non-leader'} in term ${term}`];
+  if (view?.votedFor !== undefined) parts.push(`votedFor ${view.votedFor ?? 'none'}`);
+  if (view !== undefined) parts.push(logText(view.log), `commitIndex ${view.commitIndex}`);
+  return parts.join(', ');
+}

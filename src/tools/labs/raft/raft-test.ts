@@ -1,0 +1,45 @@
+/** Joins a script of lab 3 with a Raft, which is either the built-in one or a user's. */
+import type { NodeDescriber } from '../../sim/story/story.js';
+import { type BedOptions, type LabTest, labTest } from '../lab-test.js';
+import type { SimWorld } from '../sim-world.js';
+import type { RaftLab } from './raft-lab.js';
+import type { RaftLabPlan, RaftScript } from './raft-plan.js';
+
+/** The result of the labs' `GetState`. */
+export interface ServerState {
+  readonly term: number;
+  readonly isLeader: boolean;
+}
+
+/** The running servers of one test. */
+export interface RaftBed {
+  readonly lab: RaftLab;
+  /** Answers immediately, unlike `lab.status`. Returns undefined while the server is down. */
+  stateOf(server: number): ServerState | undefined;
+}
+
+export interface RaftUnderTest {
+  /** The first part of the scenarios' names. */
+  readonly prefix: string;
+  readonly bugs: Readonly<Record<string, { readonly what: string }>>;
+  /** Stories describe the built-in Raft by themselves. */
+  readonly describer?: NodeDescriber;
+  start(world: SimWorld, plan: RaftLabPlan, options: BedOptions): RaftBed;
+}
+
+/** The plan and the script can also run on worker threads. */
+export interface RaftTest extends LabTest {
+  readonly plan: RaftLabPlan;
+  readonly script: RaftScript;
+}
+
+export function testOn(raft: RaftUnderTest, test: Omit<RaftTest, 'lab' | 'scenario'>): RaftTest {
+  const { part, name, plan, script } = test;
+  const start = (world: SimWorld, options: BedOptions) => {
+    const { lab } = raft.start(world, plan, options);
+    return { script: script(lab), operations: () => lab.committed };
+  };
+  const scenario = { name: `${raft.prefix}/${part}/${name}` };
+  const bed = { servers: plan.servers, bugs: raft.bugs, scenario, start };
+  return { ...labTest({ lab: 'raft', part, name }, bed), plan, script };
+}

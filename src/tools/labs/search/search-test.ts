@@ -1,0 +1,121 @@
+/**
+ * The search of each part of lab 3, as a scenario. One seed is a short run: a few rounds of faults,
+ * and then a calm period in which the cluster must recover.
+ */
+import { type Prng, stream } from '../../../runtime/random/prng.js';
+import type { Simulation } from '../../sim/index.js';
+import { type LabTest, labTest, type TestName } from '../lab-test.js';
+import type { RaftUnderTest } from '../raft/raft-test.js';
+import { type Script, sleep } from '../script.js';
+import { FaultInjector, type Servers } from './fault-injector.js';
+import type { Features } from './rounds.js';
+import { scheduleOf } from './schedules.js';
+
+const SEARCH = 'Search';
+
+interface PartSearch extends Features {
+  readonly hasSnapshots: boolean;
+  /** The default search runs the seeds from 1 to this one. */
+  readonly seeds: number;
+}
+
+const PARTS: Readonly<Record<string, PartSearch>> = {
+  A: { hasCommands: false, hasRestarts: false, hasSnapshots: false, seeds: 100 },
+  B: { hasCommands: true, hasRestarts: false, hasSnapshots: false, seeds: 300 },
+  C: { hasCommands: true, hasRestarts: true, hasSnapshots: false, seeds: 300 },
+  D: { hasCommands: true, hasRestarts: true, hasSnapshots: true, seeds: 300 },
+};
+
+/** No round starts after this time, so that a slow Raft stays within the limit of a test. */
+const FAULT_MILLIS = 50_000;
+/** Three times the course's limit, because among many seeds a correct Raft is sometimes unlucky. */
+const RECOVERY_MILLIS = 30_000;
+const RETRY_MILLIS = 2000;
+
+export function isSearch({ name }: TestName): boolean {
+  return name === SEARCH;
+}
+
+export function searchSeeds({ part }: TestName): number[] {
+  return Array.from({ length: PARTS[part]?.seeds ?? 0 }, (_, at) => at + 1);
+}
+
+export function searchesOf(raft: RaftUnderTest): LabTest[] {
+  return Object.entries(PARTS).map(([part, features]) =>
+    labTest(
+      { lab: 'raft', part, name: SEARCH },
+      {
+        servers: 3,
+        bugs: raft.bugs,
+        scenario: {
+          name: `${raft.prefix}/${part}/${SEARCH}`,
+          description: 'One run of the search, which is stricter than the tests of the course.',
+          drawNodes: (random) => random.pick([3, 3, 3, 3, 4, 5, 5, 5]),
+        },
+        start: (world, options, { nodes: servers }) => {
+          const random = world.sim.stream(`search.${part}`);
+          const snapshotEvery = features.hasSnapshots ? random.uniform(2, 5) : 0;
+          const bed = raft.start(world, { servers, snapshotEvery, variesOptions: true }, options);
+          const script = search(new FaultInjector(bed, world.sim), world.sim, random, features);
+          return { script, operations: () => bed.lab.committed };
+        },
+      },
+    ),
+  );
+}
+
+function* search(faults: FaultInjector, sim: Simulation, random: Prng, features: Features): Script {
+  const { lab } = faults;
+  const all = lab.all();
+  // Stories and the visualizer notice a partition only after an event.
+  yield* sleep(0);
+  for (const [at, round] of scheduleOf(random, all, features).entries()) {
+    // Each round has its own random numbers, which the removal of another round does not change.
+    const own = stream(random.uint32(), 'round');
+    if (lab.world.nowMillis() < FAULT_MILLIS && faults.beginRound(at + 1))
+      yield* round(faults, own, features);
+  }
+  // In a third of the runs, a bare majority must do without the others.
+  const minority = random.bernoulli(1, 3) ? random.shuffle(all).slice(lab.majority) : [];
+  const lost = minority.filter(() => sim.allowsFault('crash', '', ''));
+  for (const server of lost) yield* faults.crash(server);
+  faults.partition(all);
+  faults.runClocks(all);
+  const running = all.filter((it) => !lost.includes(it));
+  const isRepeated =
+    random.bernoulli(1, 3) &&
+    sim.allowsFault('repeat', '', 'requests of older terms keep arriving');
+  if (isRepeated) lab.go(faults.repeatOutdated(running));
+  const problem = yield* recover(faults, running, features);
+  const hint = isRepeated ? '. A request of an older term must not restart the election timer' : '';
+  if (problem !== undefined) sim.violate('liveness', `after 30 s, ${problem}${hint}`);
+}
+
+/** Waits for one leader, and for a new command on all servers. Returns the problem, if any. */
+function* recover(
+  faults: FaultInjector,
+  servers: Servers,
+  { hasCommands }: Features,
+): Script<string | undefined> {
+  const { lab } = faults;
+  const end = lab.world.nowMillis() + RECOVERY_MILLIS;
+  const names = (some: Servers): string => some.map((it) => lab.name(it)).join(' and ');
+  // Let the calls of the last round arrive.
+  yield* sleep(2);
+  const goal = hasCommands ? lab.committed + 1 : 0;
+  let problem: string | undefined;
+  while (lab.world.nowMillis() < end) {
+    yield* faults.until(() => faults.leaderOf(servers) !== undefined, RETRY_MILLIS);
+    const leader = faults.leaderOf(servers);
+    problem = 'the newest term has no leader, although a majority is connected';
+    if (leader === undefined) continue;
+    const term = faults.termOf(leader);
+    if (hasCommands) faults.submit(leader);
+    const isBehind = (it: number): boolean => faults.termOf(it) < term || lab.appliedBy(it) < goal;
+    if (yield* faults.until(() => !servers.some(isBehind), RETRY_MILLIS)) return undefined;
+    const lack = hasCommands ? 'no new command has been applied on' : 'that term has not reached';
+    const behind = names(servers.filter(isBehind));
+    problem = `${lab.name(leader)} leads term ${term}, but ${lack} ${behind}`;
+  }
+  return problem;
+}

@@ -1,0 +1,116 @@
+/** Searches the edited Raft for bugs in a web worker, and offers the shortest failure. */
+
+import { LAB_CHECK } from '../../labs/lab-world.js';
+import { ownRaft } from '../../labs/own/own-bed.js';
+import type { RaftCode } from '../../labs/own/raft-module.js';
+import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
+import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
+import { toHash } from '../model/share.js';
+import { sentence } from '../model/words.js';
+import type { App } from './app.js';
+import { button, byId, dialogButtons, h, set, setText } from './dom.js';
+import { showMoment } from './moment.js';
+import { startWorker } from './page-worker.js';
+
+const REPORT_MS = 250;
+
+/** The entry point of the worker. Without code, it searches the built-in Raft. */
+export function serveSearch(): void {
+  self.onmessage = ({ data: { code } }: MessageEvent<{ code: RaftCode | undefined }>) => {
+    let reportedMs = 0;
+    for (const progress of quickSearch(code === undefined ? BUILT_IN_RAFT : ownRaft(code))) {
+      if (!progress.isDone && performance.now() - reportedMs < REPORT_MS) continue;
+      reportedMs = performance.now();
+      self.postMessage(progress);
+    }
+  };
+}
+
+export class SearchBar {
+  readonly #passed = h('span', { class: 'passed' }, 'Searching for bugs …');
+  readonly #found = h('span', { class: 'found', role: 'status' });
+  readonly #offers: HTMLElement;
+  readonly #element: HTMLElement;
+  #failure: FoundFailure | undefined;
+
+  constructor(app: App, code: RaftCode | undefined) {
+    this.#offers = h(
+      'span',
+      { class: 'offers', hidden: true },
+      button('Show the failure', () => this.#failure && openFailure(app, this.#failure), {
+        class: 'primary',
+      }),
+      button('Read its story', () => this.#failure && showStory(this.#failure)),
+    );
+    const attributes = {
+      id: 'search',
+      class: 'search-bar',
+      'aria-label': 'Search for bugs',
+      'data-state': 'searching',
+    };
+    this.#element = h('section', attributes, this.#passed, this.#found, this.#offers);
+    byId('broken').before(this.#element);
+    const worker = startWorker('search');
+    worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
+      this.#draw(data);
+      if (data.isDone) worker.terminate();
+    };
+    worker.onerror = (event) => {
+      event.preventDefault();
+      set(this.#element, 'data-state', 'stopped');
+      setText(
+        this.#passed,
+        `The search has stopped: ${event.message ?? 'the browser did not start a web worker'}`,
+      );
+    };
+    worker.postMessage({ code });
+  }
+
+  #draw({ passed, failure, isDone }: SearchProgress): void {
+    const labs = Object.keys(passed).join(', ');
+    const runs = Object.values(passed).reduce((sum, it) => sum + it, 0);
+    const count = `no violation in ${runs.toLocaleString('en-US')} ${runs === 1 ? 'run' : 'runs'}`;
+    set(this.#element, 'data-state', isDone ? 'done' : 'searching');
+    setText(this.#passed, runs === 0 ? '' : `Lab ${labs}: ${count}${isDone ? '.' : ' so far …'}`);
+    this.#failure = failure;
+    this.#offers.hidden = failure === undefined;
+    if (failure === undefined) return;
+    const { invariant, detail } = failure.violation;
+    const reason = sentence(invariant === LAB_CHECK ? detail : `${failure.headline}: ${detail}`);
+    setText(this.#found, `${verdictOf(failure)} ${reason}`);
+    set(this.#found, 'title', reason);
+  }
+}
+
+function verdictOf({ lab, test }: FoundFailure): string {
+  return test === undefined
+    ? `The stricter search fails in ${lab}.`
+    : `The course’s test ${lab}/${test} fails.`;
+}
+
+function openFailure(app: App, { scenario, run }: FoundFailure): void {
+  const setup = { ...run, scenario, isCalm: true };
+  const hash = `${toHash({ setup, driven: undefined })}&show=violation`;
+  // The address also closes the election time view. An unchanged address causes no event.
+  if (location.hash !== `#${hash}`) location.hash = hash;
+  else {
+    app.open(setup);
+    showMoment(app, hash);
+  }
+}
+
+function showStory(failure: FoundFailure): void {
+  const dialog: HTMLDialogElement = h(
+    'dialog',
+    {
+      class: 'failure-story',
+      'aria-label': 'The story of the failure',
+      onclose: () => dialog.remove(),
+    },
+    h('h2', {}, verdictOf(failure)),
+    h('pre', { tabindex: 0 }, failure.lines.join('\n')),
+    dialogButtons(button('Close', () => dialog.close(), { class: 'primary' })),
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+}

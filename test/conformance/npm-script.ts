@@ -1,0 +1,74 @@
+/** `npm run lab` and `npm run conformance`: `conclave lab` with the variants on worker threads. */
+import { usage } from '../../src/runtime/support/errors.js';
+import { type CommandSpec, defineCommand } from '../../src/tools/cli/command.js';
+import { lab } from '../../src/tools/cli/commands/lab.js';
+import { runLab } from '../../src/tools/cli/lab/runner.js';
+import { text, toggle, type ValuesOf } from '../../src/tools/cli/options.js';
+import { runToExit } from '../../src/tools/cli/run.js';
+import { LAB_TESTS } from './labs.js';
+
+type NpmScript = 'lab' | 'conformance';
+
+const options = {
+  ...lab.options,
+  threads: toggle('--threads', 'run one seed in real time on worker threads, where supported'),
+  zoo: text('--zoo <name>', { text: 'the earlier name of --bug' }),
+};
+
+const NOTE =
+  "With npm, options follow '--'. 'npm run conformance' runs 20 seeds of the selected tests, or " +
+  'of all, without the search. More bugs are in src/tools/labs/raft/lab-bugs.ts.';
+
+export async function main(script: NpmScript): Promise<void> {
+  const words = process.argv.slice(2);
+  if (script === 'lab' && words.length === 0) words.push('--help');
+  await runToExit(['lab', ...words], [commandOf(script)]);
+}
+
+export function commandOf(script: NpmScript): CommandSpec {
+  return defineCommand({
+    ...lab,
+    options,
+    notes: [...lab.notes, NOTE],
+    run: (invocation) => {
+      refuseNpmOptions(script);
+      const { values, caller } = settingsOf(script, invocation.values);
+      return runLab({ ...invocation, values }, caller);
+    },
+  });
+}
+
+export function settingsOf(script: NpmScript, given: ValuesOf<typeof options>) {
+  const showsStatistics = script === 'conformance';
+  const threadTests = given.threads ? LAB_TESTS.filter((it) => it.runOnThreads) : undefined;
+  const values = {
+    ...given,
+    bug: given.bug ?? given.zoo,
+    seeds: given.seeds ?? given.seed ?? (showsStatistics && !given.threads ? '1..20' : undefined),
+    searches: given.searches && !showsStatistics,
+  };
+  return { values, caller: { command: `npm run ${script} --`, showsStatistics, threadTests } };
+}
+
+/**
+ * Throws if npm has consumed an option because no `--` came before it. The tests would otherwise
+ * pass without the requested seeds or bug. npm passes such options on as environment variables.
+ */
+function refuseNpmOptions(script: NpmScript): void {
+  for (const name of [
+    'seeds',
+    'seed',
+    'threads',
+    'bug',
+    'zoo',
+    'no-oracle',
+    'no-search',
+    'steps',
+    'trace',
+    'list',
+  ]) {
+    if (process.env[`npm_config_${name.replace('no-', '')}`] === undefined) continue;
+    const advice = `Options follow '--'. See: npm run ${script} -- --help`;
+    throw usage(`npm has taken --${name} as one of its own options\n${advice}`);
+  }
+}
