@@ -16,7 +16,7 @@ file.setTimeout(0);
 const options = { ...inChromium, timeout: 0 };
 
 const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
-const section = /^## Break Raft\n(.*?)^## /ms.exec(readme)?.[1] as string;
+const section = /^### Break Raft\n(.*?)^## /ms.exec(readme)?.[1] as string;
 const [chart, right, wrong] = [/`(machines\/\S+\.ts)`/, /^- (.*)$/m, /^\+ (.*)$/m].map(
   (pattern) => pattern.exec(section)?.[1],
 ) as [string, string, string];

@@ -7,7 +7,10 @@ import { anchorsOf, ROOT } from './documents.js';
 const RELEASED: Readonly<Record<string, readonly string[]>> = {
   'docs/errors.md': [],
   'docs/guides/frameworks.md': ['sharing-a-data-directory', 'servers-workers-and-callers'],
-  'docs/guides/simulator.md': ['linearizability-checker'],
+  'docs/guides/simulator.md': ['linearizability-checker', 'mutation-testing'],
+  'docs/guides/durable.md': ['api', 'history', 'stored-values', 'limits'],
+  'docs/guides/store.md': ['replicas', 'lease-reads', 'idle-groups', 'administration'],
+  'docs/inside/store.md': ['epochs'],
   'docs/inside/mapreduce.md': ['data', 'tasks-and-attempts'],
   'docs/inside/rules.md': ['known-faults'],
   'docs/inside/shards.md': ['the-move-of-a-shard', 'driving-a-move'],
