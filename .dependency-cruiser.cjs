@@ -85,7 +85,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '/(msgpackr|gallery-page)[.](cjs|d[.]cts)$' },
+    exclude: { path: '/(msgpackr|gallery-page|history-script)[.](cjs|d[.]cts)$' },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     enhancedResolveOptions: {

@@ -1,4 +1,4 @@
-/** Builds the visualizer and the chart gallery, each as one self-contained HTML page. */
+/** Builds the self-contained pages: the visualizer, the chart gallery and the checker's report. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { contentPolicy } from '../dist/src/tools/bundling/content-policy.js';
@@ -19,11 +19,11 @@ const copiedMsgpackr = {
   },
 };
 
-async function bundle(entry) {
+async function bundle(entry, format = 'esm') {
   const [{ text }] = await bundleWithNotices({
     entryPoints: [fileURLToPath(new URL(entry, PAGE))],
     minify: true,
-    format: 'esm',
+    format,
     platform: 'browser',
     target: 'es2022',
     plugins: [copiedMsgpackr],
@@ -67,12 +67,17 @@ function fill(template, parts) {
   );
 }
 
+function writeTextModule(path, text) {
+  const file = new URL(`dist/src/tools/${path}`, ROOT);
+  mkdirSync(new URL('.', file), { recursive: true });
+  writeFileSync(file, `module.exports = ${JSON.stringify(text)};\n`);
+}
+
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   mkdirSync(OUT, { recursive: true });
   writeFileSync(new URL('index.html', OUT), await makePage());
   const STYLE = styles(/^(base|gallery|view-charts)/);
   const gallery = fill('gallery.html', { STYLE, SCRIPT: await bundle('gallery.ts') });
-  const file = new URL('dist/src/tools/charts/gallery-page.cjs', ROOT);
-  mkdirSync(new URL('.', file), { recursive: true });
-  writeFileSync(file, `module.exports = ${JSON.stringify(gallery)};\n`);
+  writeTextModule('charts/gallery-page.cjs', gallery);
+  writeTextModule('checker/page/history-script.cjs', await bundle('history/main.ts', 'iife'));
 }

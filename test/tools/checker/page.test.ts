@@ -62,7 +62,7 @@ test('history page: the failing key comes first, with its failing operation mark
   t.match(failing?.attributes.get('aria-label'), 'c2: get -> "1", 4 µs to 5 µs, no order');
   t.ok(byId('plot').querySelector('.instant'), 'the instant is drawn');
   t.match(byId('steps').textContent, /put "2" ⇒ "2" .*✗ then get -> "1" of c2 cannot return$/);
-  t.match(byId('plot').textContent, /c2 c3 c10/, 'a row a client, in the order of their numbers');
+  t.match(byId('plot').textContent, /c2 +c3 +c10/, 'the rows are in the order of the clients');
   t.end();
 });
 
@@ -103,6 +103,11 @@ test('history page: linearized operations are not dimmed, and failures are menti
   );
   // The order ends with a line about the operation that fails.
   t.ok(bright.length >= steps, `${bright.length} of ${steps} are as they were`);
+  const isDimmed = () => document.getElementById('plot').querySelector('.outside') !== null;
+  t.ok(isDimmed());
+  document.getElementById('dim').checked = false;
+  document.getElementById('dim').onchange?.({});
+  t.notOk(isDimmed(), 'the checkbox takes effect at once');
   const page = pageOf([put('c1', '1', [0, 10])]);
   t.match(page, '[hidden][hidden] { display: none; }');
   for (const words of ['dim the rest', 'no order explains it</span>', 'failing point ·']) {

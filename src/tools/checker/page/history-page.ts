@@ -3,8 +3,10 @@
  * to the right. It highlights the failing operation and shows the state before and after each
  * operation of the longest linearizable prefix. The report needs no network access.
  */
+
+// biome-ignore lint/correctness/useImportExtensions: the build creates this file
+import script from './history-script.cjs';
 import { type PageData, type PageSource, pageData } from './page-data.js';
-import { PAGE_SCRIPT } from './page-script.js';
 import { PAGE_STYLE } from './page-style.js';
 
 export function historyPage<State>(source: PageSource<State>): string {
@@ -27,7 +29,7 @@ export function historyPage<State>(source: PageSource<State>): string {
 </header>
 ${data.keys.length === 0 ? '<main><p>The history is empty.</p></main>' : body(data)}
 <script type="application/json" id="data">${escapeJson(data)}</script>
-<script>${PAGE_SCRIPT}</script>
+<script>${script}</script>
 </body>
 </html>
 `;

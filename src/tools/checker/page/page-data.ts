@@ -32,7 +32,7 @@ interface PageOrder {
   readonly steps: readonly (readonly [op: number, state: string])[];
 }
 
-interface PageKey {
+export interface PageKey {
   readonly name: string;
   readonly outcome: SearchOutcome;
   readonly clients: readonly string[];
