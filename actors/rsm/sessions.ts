@@ -152,8 +152,8 @@ export class Sessions {
   }
 
   /**
-   * A copy for a backup, because a cached reply can have a value that was deleted since. As after an
-   * eviction, the retry of an executed command fails, and never executes twice.
+   * A copy for a backup, because a cached reply can have a value that was deleted since. As after
+   * an eviction, the retry of an executed command fails, and never executes twice.
    */
   withoutReplies(): Sessions {
     const copy = new Sessions(this.#ttlMicros);

@@ -62,6 +62,8 @@ export interface EntryOptions<Bytes extends boolean = false>
   extends RequestOptions,
     ValueOptions<Bytes> {}
 
+const NOT_A_CHECK =
+  'is not an entry, a held lock or a leadership; for a missing key, use { key, revision: null }';
 const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: 0 };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
@@ -81,8 +83,9 @@ export function atomicOperation(
     locks: checks.filter(isLockCheck).map(({ lock, token }) => {
       return { name: checkedKey(lock), token: checkedToken(token) };
     }),
-    checks: keyChecks.map((it) => {
-      return { key: checkedKey(it?.key), revision: checkedRevision(it.revision) };
+    checks: keyChecks.map((check) => {
+      if (check?.key === undefined) throw usage(`checks[${checks.indexOf(check)}] ${NOT_A_CHECK}`);
+      return { key: checkedKey(check.key), revision: checkedRevision(check.revision) };
     }),
     puts: checkedList('puts', puts).map((it) => {
       const expiry = expiryOf(it?.ttlMs, it?.keepTtl);

@@ -217,6 +217,7 @@ test('a single server has all operations, and invalid arguments are refused', as
   ]) {
     await t.rejects(call() as Promise<unknown>, { code: 'USAGE' }, String(call));
   }
+  await t.rejects(clerk.atomic({ checks: [null as never] }), /checks\[0\] .* revision: null/);
   await t.rejects(clerk.getEntries(Array(1001).fill('k')), { code: 'LIMIT' });
   // Releases ignore these arguments, which come from `map`, `Set.forEach` and `flag && options`.
   for (const rest of [[0, ['k']], ['k', new Set('k')], [false]]) {
