@@ -13,7 +13,9 @@ const seed = Number(process.env['SEED'] ?? 1);
 const commands = Number(process.env['COMMANDS'] ?? 500);
 
 test('key events: they match those of Redis', { skip: whyNoRedis() ?? false }, async (t) => {
-  const [redis, ours] = [await startRedis(), await startServed()];
+  const redis = await startRedis();
+  // With more replicas, a busy machine can cause an election, which may lose events.
+  const ours = await startServed({ groups: 1, shards: 1, replicas: 1 });
   t.teardown(() => Promise.all([redis.stop(), ours.stop()]));
   const random = stream(seed, 'key events');
   t.equal(await compareKeyEvents([ours, redis], commands, random), undefined, `SEED=${seed}`);

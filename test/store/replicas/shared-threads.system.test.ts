@@ -1,6 +1,7 @@
 /** Replicas of different groups share threads, and must not harm each other. */
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Worker } from 'node:worker_threads';
 import { t as file, test } from 'tap';
 import type { SystemEvent } from '../../../src/index.js';
 import { startStore } from '../../../src/services/kv/index.js';
@@ -27,6 +28,13 @@ test('shared threads: a replica is killed, crashes and restarts alone, and leaks
     exits.push(`${event.actor} ${event.death.cause}`);
     onExit();
   };
+  let actorThreads = 0;
+  // The workers for file operations have a tiny heap. Their number depends on the disk's latency.
+  const onWorker = ({ resourceLimits }: Worker): void => {
+    if (resourceLimits?.maxYoungGenerationSizeMb !== 1) actorThreads++;
+  };
+  process.on('worker', onWorker);
+  t.teardown(() => void process.off('worker', onWorker));
   const store = await startStore({ groups: 2, shards: 2, threads: 3, dataDir, onEvent });
   t.teardown(() => store.close());
   const clerk = store.clerk();
@@ -36,12 +44,13 @@ test('shared threads: a replica is killed, crashes and restarts alone, and leaks
     await store.restart('g1n2');
   };
   await restartOnce('a');
-  const [threads, files] = [countOf('task'), countOf('fd')];
+  const [threads, files] = [actorThreads, countOf('fd')];
+  t.ok(threads >= 3);
   for (const value of 'bcdefghijk') await restartOnce(value);
   // The journal keeps a descriptor for each log until its next checkpoint.
   await until(async () => countOf('fd') < files + 5);
   await store.admin().join(3);
-  t.ok(countOf('task') < threads + 3, 'a new group starts no threads');
+  t.equal(actorThreads, threads, 'restarts and a new group start no threads');
 
   await store.kill('g1n3');
   t.equal(await clerk.get(KEY_OF_1), 'abcdefghijk', 'the restarted replica is in the majority');

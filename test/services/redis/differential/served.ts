@@ -7,7 +7,7 @@ import { connectionOn, type RedisServer } from './servers.js';
 
 /** In memory: what is compared are replies. */
 export async function startServed(
-  layout: Pick<RedisServerOptions, 'groups' | 'shards'> = { groups: 1, shards: 1 },
+  layout: Pick<RedisServerOptions, 'groups' | 'shards' | 'replicas'> = { groups: 1, shards: 1 },
 ): Promise<RedisServer & SocketServer> {
   const server = await startServer({ ...layout, memory: true, port: 0 });
   const sockets: Socket[] = [];
