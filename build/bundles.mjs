@@ -1,36 +1,16 @@
 /**
- * Builds the bundles: for the main thread of a server or of a MapReduce job, for each built-in
- * actor that has its own thread, for shared threads, for the attempts of built-in MapReduce apps,
- * and for the live visualizer. `bundle.ts` explains when they are used. `npm run build` runs this
- * script after the compiler.
+ * Builds the bundles: for the main thread of a server or of a MapReduce job, for the threads of
+ * built-in actors, for the attempts of built-in MapReduce apps, and for the live visualizer.
+ * `bundle.ts` explains when they are used. `npm run build` runs this script after the compiler.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { ACTOR_BUNDLES } from '../dist/src/runtime/platform/bundle.js';
 import { bundleWithNotices } from './bundler.mjs';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
-
-/** Modules that export an actor and never load user code. */
-const ACTORS = [
-  'services/durable/durable-replica',
-  'services/kv/kv-replica',
-  'services/raft/plain-node',
-  'services/redis/port-thread',
-  'store/replicas/thread/controller-replica',
-];
-/** The modules whose actors can be tenants of a shared thread, and MapReduce's actors. */
-const TENANTS = [
-  'runtime/gateway/gateway-entry',
-  'services/durable/durable-replica',
-  'services/kv/kv-replica',
-  'services/mapreduce/job/coordinator',
-  'services/mapreduce/job/mr-worker',
-  'services/redis/port-thread',
-  'services/redis/redis-replica',
-  'store/replicas/thread/controller-replica',
-];
 
 /** Matches `import.meta.url`, except inside a string such as an error message. */
 const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
@@ -81,28 +61,17 @@ function make(name, contents, plugins = []) {
   });
 }
 
-const actors = ACTORS.map((module) => {
-  const entry = `
-    import runThread from './runtime/host/worker-entry.js';
-    import { UserModule } from './runtime/support/user-module.js';
-    import * as actors from './${module}.js';
-    export default (boot) => runThread(boot, async () => UserModule.of(actors));
-  `;
-  return make(module.replaceAll('/', '-'), entry);
-});
-
-/** A module is initialized when its first tenant arrives. */
-const shared = `
+/** Returns the entry point of a thread. A module is initialized when its first actor arrives. */
+const threadEntry = (modules) => `
   import runThread from './runtime/host/worker-entry.js';
   import { UserModule } from './runtime/support/user-module.js';
-  const modules = { ${TENANTS.map((it) => `'/${it}.js': () => import('./${it}.js')`)} };
+  const modules = { ${modules.map((it) => `'/${it}': () => import('./${it}')`)} };
   const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
   export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
 `;
 
 const bundles = await Promise.all([
-  ...actors,
-  make('shared', shared),
+  ...Object.entries(ACTOR_BUNDLES).map(([name, modules]) => make(name, threadEntry(modules))),
   make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
   ]),

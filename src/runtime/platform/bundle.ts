@@ -9,8 +9,31 @@ import { existsSync } from 'node:fs';
 const HERE = new URL(import.meta.url);
 const SOURCES = new URL('../../', HERE);
 const BUNDLES = new URL('../../../bundles/', HERE);
-/** These actors have their own threads, but use the shared bundle to keep the package small. */
-const IN_SHARED_BUNDLE = /\/mapreduce\/job\/(coordinator|mr-worker)\.js$/;
+const STORE_REPLICAS = [
+  'services/durable/durable-replica.js',
+  'services/kv/kv-replica.js',
+  'store/replicas/thread/controller-replica.js',
+];
+
+/**
+ * The actor modules in each bundle. None of them loads user code. A thread parses its whole bundle,
+ * so it uses the first and smallest one that has its modules.
+ */
+export const ACTOR_BUNDLES: Readonly<Record<string, readonly string[]>> = {
+  actors: [
+    ...STORE_REPLICAS,
+    'services/mapreduce/job/coordinator.js',
+    'services/mapreduce/job/mr-worker.js',
+    'services/raft/plain-node.js',
+  ],
+  // Every actor that can be a tenant of a shared thread.
+  shared: [
+    ...STORE_REPLICAS,
+    'runtime/gateway/gateway-entry.js',
+    'services/redis/port-thread.js',
+    'services/redis/redis-replica.js',
+  ],
+};
 
 /** Returns the URL of a bundle, or undefined if the build has no bundle with this name. */
 export function bundle(name: string): string | undefined {
@@ -24,14 +47,15 @@ export function isBuiltIn(module: URL | string): boolean {
 }
 
 /**
- * Returns the URL of the bundle with a built-in module's actors and the code that runs them.
- * Returns undefined if there is none, or if the actors come from several modules. A thread
- * that starts without actors is a shared one.
+ * Returns the URL of a bundle with the actors of all these modules and the code that runs them, or
+ * undefined if there is none. A thread that starts without actors is a shared one.
  */
 export function bundleOfActors(modules: readonly string[]): string | undefined {
-  const [module, ...others] = new Set(modules);
-  if (module === undefined) return bundle('shared');
-  if (others.length > 0 || !isBuiltIn(module)) return undefined;
-  if (IN_SHARED_BUNDLE.test(module)) return bundle('shared');
-  return bundle(module.slice(SOURCES.href.length).replace('.js', '').replaceAll('/', '-'));
+  if (modules.length === 0) return bundle('shared');
+  if (!modules.every(isBuiltIn)) return undefined;
+  const paths = modules.map((module) => module.slice(SOURCES.href.length));
+  const found = Object.entries(ACTOR_BUNDLES).find(([, own]) =>
+    paths.every((it) => own.includes(it)),
+  );
+  return found && bundle(found[0]);
 }
