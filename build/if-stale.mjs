@@ -17,7 +17,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-// The package has no sources and only this file of `build/`. A deployed clone may lack them too.
+// The package has no sources and no build steps. A deployed clone may lack them too.
 if (existsSync(new URL('../src/', import.meta.url))) {
   const shell = process.ppid;
   const { buildIfStale } = await import('./steps.mjs');

@@ -102,7 +102,7 @@ async function runStaleSteps() {
       remove(INCREMENTAL_STATE);
       await runCompiler();
     }
-    await runScripts(['msgpackr', 'thread-modules']);
+    await runScripts(['msgpackr', 'thread-modules', 'package-files']);
   }
   await runScripts(steps.filter((it) => it !== COMPILER).map(({ name }) => name));
   // After a save during the build, it is unknown which version each step has read.

@@ -30,7 +30,7 @@ const OUTPUTS = {
   lua: 'dist/lua/lua5.1.wasm',
   tap: 'dist/test/node_modules/tap/package.json',
 };
-for (const path of ['build', 'package.json']) {
+for (const path of ['build', 'lint/check.mjs', 'package.json']) {
   fs.cpSync(join(ROOT, path), at(path), { recursive: true });
 }
 fs.mkdirSync(at('node_modules'));
@@ -84,7 +84,7 @@ test('npm start works in a deployment without sources or build scripts', UNTIMED
 test('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
   save('"text"');
   const stderr = /^machines\/value\.ts\(1,14\): error TS2322.*\nThe build failed\.\n$/m;
-  const names = Object.keys(scripts).filter((it) => !['clean', 'fix'].includes(it));
+  const names = Object.keys(scripts).filter((it) => !['clean', 'fix', 'postpack'].includes(it));
   for (const name of names) t.match(scripts[name], /^node (-e \S*)?build\/if-stale\.mjs/, name);
   for (const name of HAS_REPEATS ? names : ['start']) {
     await t.rejects(shell(scripts[name]), { code: 1, stdout: /^$/, stderr }, name);
@@ -99,6 +99,15 @@ test('npm pack builds first, and leaves package.json unchanged', UNTIMED, async 
   t.same(JSON.parse(fs.readFileSync(at('package.json'), 'utf8')), jsonOf('package.json'));
   save('2');
   await start();
+});
+
+test('the package has no links to source maps, and the clone keeps them', UNTIMED, async (t) => {
+  const built = () => fs.readFileSync(at('dist/machines/value.js'), 'utf8');
+  const before = built();
+  t.match(before, 'sourceMappingURL');
+  const { stdout } = await shell('tar xzOf "$(npm pack --silent)" package/dist/machines');
+  t.equal(stdout, 'export const value = 2;\n', 'no map, link or unreachable declaration');
+  t.equal(built(), before);
 });
 
 test('the build follows added, renamed and deleted files', UNTIMED, async (t) => {

@@ -63,7 +63,7 @@ export async function installTarball(clone: string, project: string): Promise<In
 export function copyBuild(folder: string): void {
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const built = manifest.files.filter((it: string) => it.startsWith('dist/'));
-  for (const path of ['package.json', ...built]) {
+  for (const path of ['package.json', 'dist/.npmignore', ...built]) {
     cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   }
 }
