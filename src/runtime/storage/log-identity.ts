@@ -18,6 +18,8 @@ const CRC_AT = 20;
 const COPY_BYTES = 24;
 /** The record of release 0.4.0: the log's id and its newest segment. */
 const TEXT_RECORD = /^([0-9a-f]{16}) (\d{10})\n$/;
+/** The longest backoff after failed writes of the record, counted in batches of the log. */
+const BACKOFF_BATCHES_MAX = 1024;
 
 export interface LogIdentity {
   readonly logId: Uint8Array;
@@ -90,8 +92,11 @@ export class LogIdentityRecorder {
   #stored: LogIdentity | undefined;
   /** Both copies are valid, so an interrupted write in place cannot destroy the record. */
   #hasBothCopies: boolean;
-  /** The segment during which the file could not be replaced. The next segment tries again. */
-  #failedSegment = 0;
+  /** The latest durable state of the log. It is ahead of the record after a failed write. */
+  #latest: Parameters<LogIdentityRecorder['record']> | undefined;
+  /** Replacing the file costs several syncs, so repeated failures skip more and more batches. */
+  #backoffBatches = 0;
+  #batchesToSkip = 0;
 
   /**
    * `isAllowed` returns false while a release without these records may still open the directory.
@@ -118,25 +123,35 @@ export class LogIdentityRecorder {
    * again. So must the removal of the end when fsync is switched off, or the holes that a power
    * failure leaves would count as corruption.
    */
-  record({ logId, number: segment }: SegmentHeader, syncedEnd: number): void {
+  record(header: SegmentHeader, syncedEnd: number): void {
+    this.#latest = [header, syncedEnd];
+    const { logId, number: segment } = header;
     const next = this.#isAllowed() ? { logId, segment, syncedEnd } : ANY_LOG;
     const stored = this.#stored;
     const isSame = next.segment === stored?.segment && next.syncedEnd === stored.syncedEnd;
-    if ((isSame && this.#hasBothCopies) || segment === this.#failedSegment) return;
+    if (isSame && this.#hasBothCopies) return;
     const bytes = this.#buffer.encode(next, this.#crc);
     const mustBeDurable = stored === undefined || next.syncedEnd < stored.syncedEnd;
+    if (!mustBeDurable && this.#batchesToSkip > 0) {
+      this.#batchesToSkip--;
+      return;
+    }
     try {
       if (mustBeDurable || !this.#tryOverwrite(bytes)) this.#file.replace(bytes);
       this.#stored = next;
       this.#hasBothCopies = true;
+      this.#backoffBatches = 0;
     } catch (error) {
       if (mustBeDurable) throw error;
-      this.#failedSegment = segment;
+      this.#batchesToSkip = this.#backoffBatches;
+      this.#backoffBatches = Math.min(2 * this.#backoffBatches + 1, BACKOFF_BATCHES_MAX);
     }
   }
 
-  /** Call at a clean stop. */
+  /** Call at a clean stop. Also writes a record that has failed, or was not allowed earlier. */
   sync(): void {
+    this.#batchesToSkip = 0;
+    if (this.#latest !== undefined) this.record(...this.#latest);
     this.#file.sync();
   }
 

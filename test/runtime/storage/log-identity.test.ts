@@ -111,3 +111,32 @@ test('synced end: a record of 0.4.0 is read, and a full disk does not stop its r
   file.replace = failReplace;
   t.throws(() => recorder.record({ ...header, number: 4 }, 0), /ENOSPC/, 'fsync cannot go off');
 });
+
+test('synced end: the record catches up after failed writes, and after an upgrade', async (t) => {
+  const file = new SimulatedIdentityFile();
+  const header = { logId: new Uint8Array(8), number: 1, firstSequence: 1, capacityBytes: 1024 };
+  let isUpgraded = false;
+  const recorder = new LogIdentityRecorder(file, crc, () => isUpgraded);
+  const recordedEnd = () => decodeLogIdentity(file.read(), crc)?.syncedEnd;
+  let end = 0;
+  const writeBatches = (count: number): void => {
+    for (let left = count; left > 0; left--) recorder.record(header, ++end);
+  };
+  const writeWithoutDescriptors = (count: number): void => {
+    const { replace, overwrite } = file;
+    const fail = (): never => assert.fail('EMFILE');
+    Object.assign(file, { replace: fail, overwrite: fail });
+    writeBatches(count);
+    Object.assign(file, { replace, overwrite });
+  };
+  writeBatches(1);
+  isUpgraded = true;
+  recorder.sync();
+  t.equal(recordedEnd(), end, 'at the clean stop of a replica that was idle since the upgrade');
+  writeWithoutDescriptors(10);
+  writeBatches(10);
+  t.equal(recordedEnd(), end, 'within the same segment');
+  writeWithoutDescriptors(10);
+  recorder.sync();
+  t.equal(recordedEnd(), end, 'at a clean stop during the backoff');
+});
