@@ -68,6 +68,15 @@ export function mayHaveHoles(directory: string, fsync: FsyncPolicy): boolean {
   return (readLogIdentity(directory)?.syncedEnd ?? 0) === 0 && isInDoubt(directory, fsync);
 }
 
+/** Whether a stopped replica's directory exists and fails the check. False if it is unreadable. */
+export function hasCorruptFiles(directory: string): boolean {
+  try {
+    return exists(directory) && checkReplica(directory).error !== undefined;
+  } catch {
+    return false;
+  }
+}
+
 /** Whether any replica of a data directory has lost its log, or the end of its log. */
 export function hasIncompleteLog(actors: string): boolean {
   return recordedLogsIn(actors).some((directory) => {

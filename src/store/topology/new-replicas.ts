@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { allowNewLogs } from '../../runtime/storage/disk-log-identity.js';
+import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
+import { allowNewLogs, recordedLogsIn } from '../../runtime/storage/disk-log-identity.js';
 import { LAYOUT_FILES, type LayoutKind } from '../../runtime/storage/layout-file.js';
 import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { SESSIONS_FILE } from '../replicas/session-ttl.js';
@@ -22,10 +22,15 @@ export function admitNewReplicas(
   kind: LayoutKind,
   { before, after }: LayoutChange,
 ): void {
-  // The first start writes this file after the layout, and before any replica runs.
-  if (before === undefined && existsSync(join(dataDir, SESSIONS_FILE))) {
+  if (before === undefined && hasStoreRun(dataDir)) {
     throw metadataMissing(join(dataDir, LAYOUT_FILES[kind]));
   }
   const added = after.filter((node) => before?.includes(node) !== true);
   allowNewLogs(added.map((node) => actorPath(dataDir, node)));
+}
+
+/** The first start writes these files after the layout. An interrupted copy may lack some. */
+function hasStoreRun(dataDir: string): boolean {
+  if (existsSync(join(dataDir, SESSIONS_FILE))) return true;
+  return recordedLogsIn(join(dataDir, ACTORS)).length > 0;
 }

@@ -26,6 +26,8 @@ import type {
   SystemEvent,
 } from '../../runtime/host/system-options.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
+import { actorPath } from '../../runtime/storage/data-directory.js';
+import { hasCorruptFiles } from '../../runtime/storage/replica-check.js';
 import {
   deleteRetired,
   retireActorDirectory,
@@ -361,8 +363,8 @@ export class ShardedTopology implements Topology {
     const { member } = this;
     // A crash may have left the files of retired replicas in place.
     for (const name of retiredNames(this.#layout.current)) {
-      this.#moveAside(name);
-      if (member !== undefined) this.#moveAside(name + serverAddress(member.name));
+      this.#moveLeftoverAside(name);
+      if (member !== undefined) this.#moveLeftoverAside(name + serverAddress(member.name));
     }
     this.placement.start();
     void this.upgrade?.watch();
@@ -451,6 +453,13 @@ export class ShardedTopology implements Topology {
     } catch (error) {
       this.#warn(`cannot delete the files of retired replicas: ${messageOf(error)}`);
     }
+  }
+
+  /** The previous run may have replaced the replica because its files were corrupt. */
+  #moveLeftoverAside(node: string): void {
+    const { dataDir } = this.#given;
+    if (dataDir !== undefined && hasCorruptFiles(actorPath(dataDir, node))) this.#corrupt.add(node);
+    this.#moveAside(node);
   }
 
   #moveAside(node: string): void {

@@ -136,6 +136,14 @@ for (const options of [{}, { groups: 2 }]) {
     const dataDir = join(t.testdir(), 'data');
     const open = () => startStore({ dataDir, ...options }).then((store) => store.close());
     await open();
+    // An interrupted copy in alphabetical order lacks the layout and the session TTL.
+    const copy = `${dataDir}-copy`;
+    cpSync(dataDir, copy, {
+      recursive: true,
+      filter: (it) => !/(raft|shards|sessions)\.json$/.test(it),
+    });
+    const started = startStore({ dataDir: copy }).then((store) => store.close());
+    await t.rejects(started, { code: 'DATA_MISSING', message: /\.json is missing/ });
     rmSync(join(dataDir, 'actors'), { recursive: true });
     await t.rejects(open(), { code: 'DATA_MISSING', message: /log files .* are missing/ });
     for (const name of ['log-ids', 'raft.json', 'shards.json']) {
@@ -144,6 +152,26 @@ for (const options of [{}, { groups: 2 }]) {
     await t.rejects(open(), { code: 'DATA_MISSING', message: /\.json is missing/ });
   });
 }
+
+test('missing logs: corrupt files are kept if a crash comes before their move', async (t) => {
+  const root = t.testdir();
+  const dataDir = join(root, 'data');
+  const store = await startStore({ dataDir, groups: 1, threads: 1 });
+  t.teardown(() => store.close());
+  const paths = ['g1n2', 'g1n3'].flatMap((it) => [join('log-ids', it), join('actors', it)]);
+  const filter = (path: string): boolean => !path.endsWith('.tmp');
+  const copy = (from: string, to: string): void => {
+    for (const it of paths) cpSync(join(from, it), join(to, it), { recursive: true, filter });
+  };
+  copy(dataDir, root);
+  for (const node of ['g1n2', 'g1n3']) await store.admin().removeReplica(1, node);
+  await store.close();
+  rmSync(join(dataDir, 'retired'), { recursive: true, force: true });
+  copy(root, dataDir);
+  truncateSync(segmentsIn(join(dataDir, 'actors', 'g1n3'))[0] as string);
+  await (await startStore({ dataDir, threads: 1 })).close();
+  t.match(readdirSync(join(dataDir, 'retired')).sort(), [/^g1n2\.\d+$/, /^g1n3\.\d+\.corrupt$/]);
+});
 
 test('missing logs: a node does not restart without its log, unless it is added anew', async (t) => {
   const dataDir = join(t.testdir(), 'data');
