@@ -2,11 +2,13 @@
  * Copies a pending restore between bootstrapping servers. All initial members must have the same
  * backup before they agree to create the cluster, so the operator may restore on any of them.
  */
+import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   BACKUP_FILE,
   type PendingRestore,
+  removeLeftovers,
   writePendingRestore,
 } from '../backup/pending-restore.js';
 import { saveToFile } from '../backup/save-backup.js';
@@ -50,11 +52,18 @@ export async function copyRestore(
       yield bytes;
     }
   }
-  await saveToFile(pieces(), join(dataDir, BACKUP_FILE), {
-    signal,
-    beforeRename: ({ info }) => {
-      if (info.checksum !== restore.checksum) throw new Error('it now has another backup');
-      writePendingRestore(dataDir, restore);
-    },
-  });
+  const path = join(dataDir, BACKUP_FILE);
+  try {
+    await saveToFile(pieces(), path, {
+      signal,
+      beforeRename: ({ info }) => {
+        if (info.checksum !== restore.checksum) throw new Error('it now has another backup');
+        writePendingRestore(dataDir, restore);
+      },
+    });
+  } catch (error) {
+    // The next start would refuse a description without its backup.
+    if (!existsSync(path)) removeLeftovers(dataDir);
+    throw error;
+  }
 }

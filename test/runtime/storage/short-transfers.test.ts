@@ -17,7 +17,7 @@ import { ByteBlock, textOf } from '../../../src/services/mapreduce/sort/byte-blo
 import { SectionReader } from '../../../src/services/mapreduce/sort/run-reader.js';
 import { RunWriter } from '../../../src/services/mapreduce/sort/run-writer.js';
 import { BackupEncoder, verifyFile } from '../../../src/store/backup/backup-file.js';
-import { BACKUP_FILE } from '../../../src/store/backup/pending-restore.js';
+import { BACKUP_FILE, readPendingRestore } from '../../../src/store/backup/pending-restore.js';
 import {
   answerRestoreQuestion,
   copyRestore,
@@ -117,6 +117,11 @@ test('short transfers: a backup is verified, and copied to another server', asyn
   const ask = async (question: object) => ({
     ...(await answerRestoreQuestion(disk.root, { ...question })),
   });
-  await copyRestore(other, { version: 1, ...header, ...info }, ask, undefined);
+  const copy = () => copyRestore(other, { version: 1, ...header, ...info }, ask, undefined);
+  let renameCount = 0;
+  disk.fault = (call) => (call.startsWith('rename') && ++renameCount === 2 ? 'ENOSPC' : undefined);
+  await t.rejects(copy(), { code: 'ENOSPC' });
+  t.equal(readPendingRestore(other), undefined, 'the server can start after a failed copy');
+  await copy();
   t.ok(readFileSync(join(other, BACKUP_FILE)).equals(bytes));
 });
