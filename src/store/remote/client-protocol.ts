@@ -37,6 +37,7 @@ export const CALL_BYTES_MAX = (): number => 2 * WINDOW_BYTES();
 export const WINDOW_BYTES = limit('remote.windowBytes', REQUEST_BYTES_MAX, [1, 300]);
 /** The space for `members` and `unservedNodes` in a `welcome`; see `welcomeStatus`. */
 const WELCOME_MEMBERS_BYTES_MAX = limit('remote.welcomeMembersBytes', 1_536, [16, 40]);
+const WELCOME_FULL_SHARDS_MAX = 64;
 const WELCOME_UNSERVED_BYTES_MAX = limit('remote.welcomeUnservedBytes', 512, [8, 24]);
 /** The usual size of a frame apart from its payload. */
 const FRAME_HEAD_BYTES = 96;
@@ -97,6 +98,8 @@ const STATUS = struct({
   elections: appended(count, 0),
   /** The server sends its next status to this client within this time. */
   heartbeatMs: appended(count, HEARTBEAT_MS),
+  /** See `CapacityMonitor.fullShards`. Empty while `shortages` has an item. */
+  fullShards: appended(list(struct({ message: text, shards: list(u32) })), []),
 });
 
 export const TO_CLIENT = union('a server message', {
@@ -132,7 +135,10 @@ export const PROBE: RelayedCall = {
 export function welcomeStatus(status: ServerStatus): ServerStatus {
   const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX());
   const unservedNodes = leadingNames(status.unservedNodes, WELCOME_UNSERVED_BYTES_MAX());
-  return { ...status, members, unservedNodes };
+  const fullShards = status.fullShards.slice(0, 1).map(({ message, shards }) => {
+    return { message, shards: shards.slice(0, WELCOME_FULL_SHARDS_MAX) };
+  });
+  return { ...status, members, unservedNodes, fullShards };
 }
 
 function leadingNames(names: readonly string[], bytesMax: number): readonly string[] {

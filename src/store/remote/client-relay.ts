@@ -154,6 +154,7 @@ export class ClientRelay {
       member: peers?.address ?? '',
       elections: this.#elections,
       heartbeatMs: HEARTBEAT_MS,
+      fullShards: capacity?.shortage ? [] : (capacity?.fullShards ?? []),
     };
   }
 

@@ -29,7 +29,9 @@ export interface RelayStore {
     readonly layout: Pick<Replicas['layout'], 'nodes' | 'voters' | 'controllers' | 'addressOf'>;
     readonly health: Pick<Replicas['health'], 'collectors' | 'callFailed'>;
     readonly lifecycle: Pick<Replicas['lifecycle'], 'isStopping' | 'conflict' | 'onStateChange'>;
-    readonly capacity: Pick<NonNullable<Replicas['capacity']>, 'shortage'> | undefined;
+    readonly capacity:
+      | Partial<Pick<NonNullable<Replicas['capacity']>, 'shortage' | 'fullShards'>>
+      | undefined;
     readonly events: {
       on(event: 'cutOff' | 'memory' | 'disk' | 'fullDisks', listener: () => void): void;
     };

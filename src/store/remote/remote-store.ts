@@ -7,6 +7,7 @@ import { onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { type CallingEndpoint, RsmEndpoint } from '../clients/rsm-endpoint.js';
 import type { ReplicaHealth } from '../replicas/replica-health.js';
+import type { CapacityCheck } from '../replicas/shortage.js';
 import type { ShutdownSteps, Store } from '../store.js';
 import type { StoreAccess } from '../store-access.js';
 import type { StoreClient } from '../topology/topology.js';
@@ -101,8 +102,12 @@ export class RemoteStore implements StoreAccess {
     return this.#status.clusterVersion;
   }
 
-  readonly assertCapacity = (): void => {
+  readonly assertCapacity: CapacityCheck = (shardOf): void => {
     for (const { code, message } of this.#status.shortages) throw new ConclaveError(code, message);
+    if (shardOf === undefined) return;
+    for (const { message, shards } of this.#status.fullShards) {
+      if (shards.includes(shardOf(this.shards))) throw new ConclaveError('DISK_FULL', message);
+    }
   };
 
   readonly lastShortage = (): ConclaveError | undefined =>

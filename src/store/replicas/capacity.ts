@@ -118,6 +118,17 @@ export class CapacityMonitor {
     return this.#refusal(this.#commonFullDisk);
   }
 
+  /** For each other server with a full disk, the shards that refuse writes, and their error. */
+  get fullShards(): readonly { readonly message: string; readonly shards: readonly number[] }[] {
+    const disks = this.#fullDisks;
+    return [...new Set(disks)]
+      .filter((disk) => disk !== undefined)
+      .map((disk) => ({
+        message: peerAdviceOn(disk, this.remedy),
+        shards: [...disks.keys()].filter((shard) => disks[shard] === disk),
+      }));
+  }
+
   setFullDisks(disks: FullDisks): void {
     this.#fullDisks = disks;
     this.#commonFullDisk = disks.includes(undefined) ? undefined : disks[0];

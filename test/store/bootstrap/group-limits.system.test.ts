@@ -106,6 +106,27 @@ test('limits: refused Redis writes stay off the full disk, and other groups acce
   t.same(filesWithRefused(folder), []);
 });
 
+test('limits: clerks keep refused writes off a full disk that has only some groups', async (t) => {
+  const start = (options: object) => startStore({ ...options, groups: 3, replicas: 1 });
+  const { a, c, addresses, disk, folder } = await cluster(t, start);
+  const putAll = (store: Pick<typeof a, 'clerk'>, value: string) => {
+    const clerk = store.clerk();
+    const puts = Array.from({ length: 32 }, (_, at) => clerk.put(`k${at}`, value));
+    return Promise.all(puts.map((it) => it.then(() => 'accepted', String)));
+  };
+  await putAll(a, 'v');
+  disk.freeBytes = 99;
+  await until(async () => /server 'c'/.test((await putAll(a, 'v')).join()));
+  const outcomes = await putAll(a, REFUSED);
+  t.ok(outcomes.includes('accepted'));
+  await using remote = await connectStore({ servers: addresses.slice(0, 1) });
+  t.same(await putAll(remote, REFUSED), outcomes);
+  disk.freeBytes = 1e12;
+  await until(async () => (await putAll(remote, 'v')).every((it) => it === 'accepted'));
+  await c.close();
+  t.same(filesWithRefused(folder), []);
+});
+
 test('limits: the other servers log which voter is full', async (t) => {
   const warnings: string[] = [];
   const { disk } = await cluster(t, (options) => {

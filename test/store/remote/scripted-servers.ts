@@ -31,6 +31,7 @@ export const STATUS: ServerStatus = {
   member: '',
   elections: 0,
   heartbeatMs: 500,
+  fullShards: [],
 };
 const WELCOME: Welcome = {
   address: 'me',

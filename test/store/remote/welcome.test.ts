@@ -63,6 +63,7 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
     member: `${'h'.repeat(253)}:65535`,
     elections: 1,
     heartbeatMs: 500,
+    fullShards: [],
   };
 }
 
@@ -76,4 +77,11 @@ test('welcome: a client can connect to a large cluster with many unserved groups
 test('welcome: the status of a small cluster is complete', async (t) => {
   const status = statusOf({ members: 9, unserved: 6 });
   t.same(await welcomeFrom(status), status);
+});
+
+test('welcome: a client can connect while many shards are on full disks', async (t) => {
+  const full = { message: 'm'.repeat(300), shards: [...Array(4096).keys()] };
+  const large = statusOf({ members: 100, unserved: 90 });
+  const status = await welcomeFrom({ ...large, shortages: [], fullShards: [full, full, full] });
+  t.equal(status.fullShards.length, 1);
 });
