@@ -6,8 +6,8 @@
  *   lists the replica.
  * - Before the replica's first turn, the file is replaced by a record of the log
  *   (`log-identity.ts`). From then on, the replica starts only with that log.
- * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to cluster
- *   version 4, a missing file means the same. From version 5 on, the file must exist.
+ * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to
+ *   cluster version 4, a missing file means the same. From version 5 on, the file must exist.
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -78,6 +78,9 @@ export function readLayoutFile<T extends Versioned>(
   }
 }
 
+/** The store checks the version of its layout later, when it opens the layout. */
+const ANY_VERSION = Number.MAX_SAFE_INTEGER;
+
 /** The fields of both kinds of layout that name replicas. */
 interface ReplicaNames extends Versioned {
   readonly nodes?: readonly string[];
@@ -88,7 +91,7 @@ interface ReplicaNames extends Versioned {
 /** The replicas in a directory's layout. Throws the errors of `readLayoutFile`. */
 export function listedReplicas(dataDir: string): readonly string[] {
   return Object.values(LAYOUT_FILES).flatMap((name) => {
-    const found = readLayoutFile<ReplicaNames>(join(dataDir, name), Infinity, (layout) => {
+    const found = readLayoutFile<ReplicaNames>(join(dataDir, name), ANY_VERSION, (layout) => {
       const { version = 1, nodes = [], controllers = [], groups = [] } = layout;
       return {
         version,

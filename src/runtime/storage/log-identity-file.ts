@@ -1,4 +1,4 @@
-/** A replica's file in the folder `log-ids`, on a real disk. `log-identity.ts` defines its bytes. */
+/** A replica's file in `log-ids`, on a real disk. `log-identity.ts` defines its bytes. */
 import { fdatasync, openSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { codeOf, storageError } from '../support/errors.js';

@@ -1,3 +1,4 @@
+/** Rebuilds the state of a stopped replica from its snapshot and its log. No file is changed. */
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { LogCache } from '../../../actors/log-cache.js';
@@ -14,6 +15,8 @@ import { replayJournal } from '../../runtime/storage/journal.js';
 import type { SegmentFile } from '../../runtime/storage/log-files.js';
 import {
   CorruptLogError,
+  type Disk,
+  type OpenSegment,
   openSegments,
   recoverRecords,
 } from '../../runtime/storage/log-recovery.js';
@@ -24,7 +27,6 @@ import {
   readOnlySnapshots,
 } from '../../runtime/storage/read-only-files.js';
 import { codeOf } from '../../runtime/support/errors.js';
-import { type Disk, type OpenSegment } from '../../runtime/storage/log-recovery.js';
 
 const PIECE_BYTES = 1024 * 1024;
 

@@ -7,7 +7,7 @@ import { ShortageReporter } from '../replicas/shortage-reporter.js';
 import { FullPeers } from './full-peers.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
-/** Runs until the store stops. Pass incoming reports to the result. Earlier releases ignore them. */
+/** Runs until the store stops. The result handles incoming reports. Older releases ignore them. */
 export function exchangeDiskReports(
   replicas: Replicas<ShardedLayout>,
   owners: () => readonly GroupId[],

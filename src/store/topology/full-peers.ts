@@ -26,7 +26,7 @@ export class FullPeers {
     this.#host = host;
   }
 
-  /** Handles a report of a `ShortageReporter`. Reports repeat, so the result follows shard moves. */
+  /** Handles a `ShortageReporter`'s report. Reports repeat, so the result follows shard moves. */
   receive({ from, payload: [index = -1] }: Pick<Envelope, 'from' | 'payload'>): void {
     const [, server] = from.split('@');
     if (server === undefined || this.#isClosed) return;

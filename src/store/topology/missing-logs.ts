@@ -1,6 +1,6 @@
 /**
  * Ends the start of a server whose replica has corrupt or missing files and cannot be rebuilt. A
- * rebuild needs a majority of the group's other replicas. Without one, the start would wait forever.
+ * rebuild needs a majority of the group's other replicas. Without one, the start would never end.
  */
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { committedVoters, groupOf, groupTitle } from '../../../machines/topology/layout.js';
