@@ -219,7 +219,7 @@ export interface Progress {
   readonly bytes: number;
   /** Records (map) or keys (reduce) that the app has finished. */
   readonly records: number;
-  /** Pairs emitted. */
+  /** Pairs emitted, plus the steps of sorting, merging and combining them. */
   readonly pairs: number;
   /**
    * The current record, if the app is called once per record (`skipBadRecords`). The last report

@@ -14,7 +14,10 @@ import {
   ProgressWriter,
 } from '../../../src/services/mapreduce/attempt/attempt-progress.js';
 import { BackgroundWork } from '../../../src/services/mapreduce/attempt/background-work.js';
-import { runMapAttempt } from '../../../src/services/mapreduce/attempt/map-attempt.js';
+import {
+  type AttemptContext,
+  runMapAttempt,
+} from '../../../src/services/mapreduce/attempt/map-attempt.js';
 import { runReduceAttempt } from '../../../src/services/mapreduce/attempt/reduce-attempt.js';
 import { findInputs } from '../../../src/services/mapreduce/input/inputs.js';
 import { sampleBounds } from '../../../src/services/mapreduce/input/sample.js';
@@ -75,6 +78,7 @@ export interface EngineOptions {
   readonly directory: string;
   readonly job?: Partial<JobSpec>;
   readonly splitSizeBytes?: number;
+  readonly mapContext?: Partial<AttemptContext>;
 }
 
 export async function runEngine(options: EngineOptions): Promise<EngineRun> {
@@ -93,7 +97,7 @@ export async function runEngine(options: EngineOptions): Promise<EngineRun> {
   const maps: ResultFile[][] = [];
   let spills = 0;
   for (const task of tasks) {
-    const result = await runMap(app, job, task);
+    const result = await runMap(app, job, task, options.mapContext);
     maps.push([...result.files]);
     spills += result.spills;
   }
@@ -106,9 +110,12 @@ export async function runEngine(options: EngineOptions): Promise<EngineRun> {
   return { outputs, bytes: Buffer.concat(contents), lines, spills, tasks: tasks.length };
 }
 
-function runMap(app: App, job: JobSpec, task: MapTask) {
+function runMap(app: App, job: JobSpec, task: MapTask, changes?: Partial<AttemptContext>) {
   const id = `m${task.index}.1`;
-  return runMapAttempt({ id, attempt: 1, task, skip: [] }, contextOf(app, job, id));
+  return runMapAttempt(
+    { id, attempt: 1, task, skip: [] },
+    { ...contextOf(app, job, id), ...changes },
+  );
 }
 
 async function runReduce(

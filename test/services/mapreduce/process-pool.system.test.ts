@@ -65,7 +65,7 @@ test('process pool: each attempt gets its own reply and progress, and no output 
     const reader = new ProgressReader(buffer);
     t.equal(reader.read().isStarting, true, 'nothing runs before this turn is over');
     if (name === 'endless') {
-      while (reader.read().pairs < lines.length) await new Promise(setImmediate);
+      while (reader.emittedPairs < lines.length) await new Promise(setImmediate);
       kill();
     }
     const reply = await ended;
@@ -73,7 +73,7 @@ test('process pool: each attempt gets its own reply and progress, and no output 
     else {
       const { pairsOut } = reply.type === 'finished' ? reply.counters : { pairsOut: reply };
       t.same(pairsOut, lines.length, `attempt ${number}`);
-      t.match(reader.read(), { pairs: lines.length, isStarting: undefined });
+      t.same([reader.emittedPairs, reader.read().isStarting], [lines.length, undefined]);
     }
     if (name === 'plain') printed.push(...lines);
   }

@@ -23,13 +23,15 @@ const OFFSET = 4;
 const HAS_RECORD = 5;
 /** 1 once the attempt's thread is running. */
 const HAS_BEGUN = 6;
+/** The steps of sorting, merging and combining a map's output. */
+const STEPS = 7;
 /**
  * The cells that describe the current frequent key: the number of its values read so far (0 if
  * there is no such key), its length, and its UTF-16 code units.
  */
-const KEY_VALUES = 7;
-const KEY_LENGTH = 8;
-const KEY = 9;
+const KEY_VALUES = 8;
+const KEY_LENGTH = 9;
+const KEY = 10;
 const KEY_UNITS_MAX = 48;
 const LENGTH = KEY + KEY_UNITS_MAX;
 
@@ -81,6 +83,11 @@ export class ProgressWriter {
     this.#cells[PAIRS] = ++this.#pairs;
   }
 
+  /** Reports work that neither reads input nor emits pairs. It restarts the task timeout. */
+  addStep(): void {
+    this.#cells[STEPS] = (this.#cells[STEPS] as number) + 1;
+  }
+
   get pairs(): number {
     return this.#pairs;
   }
@@ -103,6 +110,19 @@ export class ProgressWriter {
     this.#cells[OFFSET] = offset;
     this.#cells[HAS_RECORD] = 1;
     this.#keepPosition();
+  }
+
+  /** Runs work that belongs to no single record. If it fails or stalls, no record is skipped. */
+  withoutRecord(work: () => void): void {
+    const hasRecord = this.#cells[HAS_RECORD] === 1;
+    if (hasRecord) {
+      this.#cells[HAS_RECORD] = 0;
+      // The coordinator forgets the current record only when a counter advances.
+      this.addStep();
+      this.#keepPosition();
+    }
+    work();
+    if (hasRecord) this.beginRecord(this.#cells[OFFSET] as number);
   }
 
   endInput(): void {
@@ -151,12 +171,16 @@ export class ProgressReader {
     return { key: String.fromCharCode(...units), values };
   }
 
+  get emittedPairs(): number {
+    return this.#cells[PAIRS] as number;
+  }
+
   read(): Progress {
     const { record } = this.position;
     return {
       bytes: this.#cells[BYTES] as number,
       records: this.#cells[RECORDS] as number,
-      pairs: this.#cells[PAIRS] as number,
+      pairs: this.emittedPairs + (this.#cells[STEPS] as number),
       ...(record === undefined ? {} : { record }),
       ...(this.#cells[HAS_BEGUN] === 0 && { isStarting: true }),
     };

@@ -61,7 +61,7 @@ export async function runMapAttempt(
   context: AttemptContext,
 ): Promise<AttemptResult> {
   const { app, job, scratch, path, progress } = context;
-  const output = new MapOutput({ app, job, id: attempt.id, scratch, path });
+  const output = new MapOutput({ app, job, id: attempt.id, scratch, path, progress });
   const skipper = new RecordSkipper(output, job, attempt.task.index);
   const skipsRecords = job.skipBadRecords && app.granularity !== 'files';
   const runner = new MapRunner(context, skipsRecords ? skipper : output, attempt.skip);

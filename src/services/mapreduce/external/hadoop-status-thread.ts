@@ -10,14 +10,15 @@ const STANDARD_ERROR = 2;
 
 const { progress, prefix, intervalMs, stalledMs } = workerData as StatusThreadData;
 const reader = new ProgressReader(progress);
-let lastStatus = '';
+let lastTotal = -1;
 let progressedAtMs = 0;
 
 setInterval(() => {
   const { bytes, records, pairs } = reader.read();
-  const status = `${bytes} bytes, ${records} records, ${pairs} pairs`;
-  if (status !== lastStatus) progressedAtMs = performance.now();
-  lastStatus = status;
+  const status = `${bytes} bytes, ${records} records, ${reader.emittedPairs} pairs`;
+  const total = bytes + records + pairs;
+  if (total !== lastTotal) progressedAtMs = performance.now();
+  lastTotal = total;
   if (performance.now() - progressedAtMs > stalledMs) return;
   try {
     // A worker's `process.stderr` goes through the main thread, which may be blocked.

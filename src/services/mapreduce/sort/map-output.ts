@@ -3,10 +3,10 @@
  * as a sorted run whenever it is full. At the end all runs are merged into one file with a sorted
  * section per partition (MapReduce §3.1, §4.2, §4.3).
  */
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { type App, type ReduceFunction, valueKind } from '../app.js';
+import type { ProgressWriter } from '../attempt/attempt-progress.js';
 import {
   describeType,
   quoted,
@@ -23,7 +23,7 @@ import { mergeSections, type Section } from './merge-sections.js';
 import { PairBuffer, type SortedBuffer } from './pair-buffer.js';
 import { makePartitioner } from './partition.js';
 import { COUNT_MAX, REPEATS_MAX, type RecordStream, writeText } from './record-stream.js';
-import { RunWriter } from './run-writer.js';
+import { makeScratch, RunWriter } from './run-writer.js';
 
 const LINE_FEED = 10;
 /** The shares of the memory limit for the hash table, and for reading spills. */
@@ -57,6 +57,7 @@ export interface MapOutputOptions {
   readonly scratch: string;
   /** Where the result is written. */
   readonly path: string;
+  readonly progress: ProgressWriter;
 }
 
 /**
@@ -91,6 +92,9 @@ export class MapOutput {
   #keyBytes = Buffer.allocUnsafeSlow(256);
   /** The sections of each spill, one per partition. */
   readonly #spills: ResultFile[][] = [];
+  /** The first error of `#movePairs`. */
+  #failure: { readonly error: unknown } | undefined;
+  readonly #onStep = (): void => this.#options.progress.addStep();
 
   constructor(options: MapOutputOptions) {
     const { app, job } = options;
@@ -107,7 +111,7 @@ export class MapOutput {
       partitions: job.reduces,
       partitionOf: makePartitioner(job, app),
       hasRanges: job.partitioning.type === 'ranges',
-      onFull: () => this.#spill(),
+      onFull: () => this.#movePairs(() => this.#spill()),
       spare: spare?.block,
     });
     spare = undefined;
@@ -168,11 +172,11 @@ export class MapOutput {
     const { app, job, path } = this.#options;
     this.#drainTable();
     const last = this.#pairs.sorted();
-    const writer = new RunWriter(path);
+    const writer = new RunWriter(path, this.#onStep);
     for (let partition = 0; partition < job.reduces; partition++) {
       const stream = this.#merged(partition, last);
       if (typeof app.combine === 'function' && job.combine) {
-        await writeCombined(new Groups(stream, this.#kind), writer, app.combine);
+        await writeCombined(new Groups(stream, this.#kind), writer, app.combine, this.#onStep);
       } else if (this.#isSumming) {
         writer.writeSums(stream);
       } else {
@@ -194,6 +198,7 @@ export class MapOutput {
     const merged = mergeSections(runs, {
       memoryBytes,
       scratch: join(scratch, `partition-${partition}`),
+      onBytes: this.#onStep,
     });
     return new Merge([merged, last(partition)]);
   }
@@ -220,8 +225,32 @@ export class MapOutput {
     if (usedBytes >= this.#tableBytesMax || size === TABLE_KEYS_MAX) this.#drainTable();
   }
 
-  /** Moves any sums or repeats to `#pairs`, and empties the table. */
+  /**
+   * Moves earlier pairs from the table to the buffer, or from the buffer to disk. A failed move
+   * loses or duplicates pairs, and `map` may catch the error that `emit` then throws. Every later
+   * move therefore throws that error again, including the one in `finish`.
+   */
+  #movePairs(move: () => void): void {
+    const { progress } = this.#options;
+    progress.withoutRecord(() => {
+      try {
+        if (this.#failure !== undefined) throw this.#failure.error;
+        move();
+      } catch (error) {
+        this.#failure = { error };
+        this.#table.clear();
+        this.#pairs.clear();
+        throw error;
+      }
+    });
+  }
+
   #drainTable(): void {
+    this.#movePairs(() => this.#emptyTable());
+  }
+
+  /** Adds any sums or repeats to `#pairs`, and clears the table. */
+  #emptyTable(): void {
     if (this.#tableUse === 'sums' || this.#tableUse === 'repeats') {
       const { arena, offsets, lengths, counts } = this.#table.list();
       const block = new ByteBlock(Buffer.from(arena.buffer));
@@ -253,8 +282,8 @@ export class MapOutput {
    */
   #spill(): void {
     const { job, scratch } = this.#options;
-    mkdirSync(scratch, { recursive: true });
-    const writer = new RunWriter(join(scratch, `spill-${this.#spills.length}.run`));
+    makeScratch(scratch);
+    const writer = new RunWriter(join(scratch, `spill-${this.#spills.length}.run`), this.#onStep);
     const sorted = this.#pairs.sorted();
     for (let partition = 0; partition < job.reduces; partition++) {
       if (this.#isSumming) writer.writeSums(sorted(partition));
@@ -318,8 +347,10 @@ async function writeCombined(
   groups: Groups,
   writer: RunWriter,
   combine: ReduceFunction,
+  onKey: () => void,
 ): Promise<void> {
   while (groups.next()) {
+    onKey();
     const key = groups.keyText;
     const result = combine(key, groups.values());
     const combined = typeof result === 'string' ? result : await result;

@@ -1,11 +1,10 @@
 /** Merges any number of sections on disk with bounded memory and bounded open files. */
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AttemptId, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { Merge } from './merge.js';
 import type { RecordStream } from './record-stream.js';
 import { SectionReader } from './run-reader.js';
-import { RunWriter } from './run-writer.js';
+import { makeScratch, RunWriter } from './run-writer.js';
 
 /** The maximum number of sections that are open at once. */
 const FAN_IN_MAX = 64;
@@ -46,7 +45,7 @@ function mergePass(
   options: MergeOptions & { readonly pass: number },
 ): Section[] {
   const merged: Section[] = [];
-  mkdirSync(options.scratch, { recursive: true });
+  makeScratch(options.scratch);
   for (let from = 0; from < runs.length; ) {
     // Merge only as many runs as necessary: 65 runs need a merge of two, not a copy of all.
     const excess = merged.length + runs.length - from - fanIn;

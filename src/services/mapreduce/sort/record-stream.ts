@@ -32,9 +32,9 @@ export function repeatsKey(stream: RecordStream): boolean {
 
 /** Five varint bytes hold a length below 2^35, and no key or value is longer than 2^32. */
 export const VARINT_BYTES_MAX = 5;
-/** A count takes up to 53 bits and a sign. */
-export const COUNT_BYTES_MAX = 8;
-/** A larger count would lose precision when it is doubled to encode the sign. */
+/** Enough for the sign and the sum of 2^53 counts. */
+export const COUNT_BYTES_MAX = 16;
+/** The largest count that `map` may emit. A sum of counts may be larger. */
 export const COUNT_MAX = 2 ** 52 - 1;
 
 /**
@@ -46,7 +46,7 @@ export const REPEATED = 0xff;
 export const REPEATED_HEADER_BYTES = 3;
 export const REPEATS_MAX = 0xffff;
 
-/** Writes an unsigned integer below 2^53 as a varint (LEB128). Returns the end offset. */
+/** Writes an unsigned integer as a varint (LEB128). Returns the end offset. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value;
   let to = at;
@@ -71,16 +71,19 @@ function readVarint(bytes: Uint8Array, at: number, end: number): number {
   return value;
 }
 
-/** Writes a count as a zigzag varint, with the sign in the lowest bit. Returns the end offset. */
+/** Writes a count as a varint, with the sign in the lowest bit. Returns the end offset. */
 export function writeCount(bytes: Uint8Array, at: number, count: number): number {
-  return writeVarint(bytes, at, count < 0 ? -count * 2 - 1 : count * 2);
+  const end = writeVarint(bytes, at, Math.abs(count) * 2);
+  // Set the sign in the byte, because a number above 2^53 cannot hold its lowest bit.
+  if (count < 0) bytes[at] = (bytes[at] as number) | 1;
+  return end;
 }
 
 export function readCount(bytes: Uint8Array, at: number, end: number): number {
   const first = bytes[at] as number;
-  if (first < 0x80) return (first >> 1) ^ -(first & 1);
-  const coded = readVarint(bytes, at, end);
-  return coded % 2 === 1 ? -(coded + 1) / 2 : coded / 2;
+  const low = (first & 0x7f) >> 1;
+  const magnitude = first < 0x80 ? low : low + 64 * readVarint(bytes, at + 1, end);
+  return (first & 1) === 0 ? magnitude : -magnitude;
 }
 
 /** Writes UTF-8 and returns the end offset. For short ASCII, a loop beats a native call. */

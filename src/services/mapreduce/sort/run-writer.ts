@@ -4,7 +4,7 @@
  * task reads one section of each map's output. The coordinator stores the length and CRC-32 of
  * every section. Only the version of Conclave that planned a job reads its runs.
  */
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { writeFully } from '../../../runtime/storage/full-transfers.js';
@@ -29,13 +29,15 @@ export class SectionFile {
   readonly #path: string;
   readonly #temporary: string;
   readonly #fd: number;
+  readonly #onWrite: (() => void) | undefined;
   #buffer = allocateBlock(BUFFER_BYTES);
   #used = 0;
   readonly #sections: ResultFile[] = [];
   /** The open section. `bytes` and `checksum` cover only the part that has been flushed. */
   #section = { offset: 0, bytes: 0, records: 0, checksum: 0 };
 
-  constructor(path: string) {
+  constructor(path: string, onWrite?: () => void) {
+    this.#onWrite = onWrite;
     this.#path = path;
     this.#temporary = `${path}.tmp`;
     this.#fd = attempt(this.#temporary, () => openSync(this.#temporary, 'w'));
@@ -86,7 +88,13 @@ export class SectionFile {
     attempt(this.#temporary, () => writeFully(this.#fd, bytes));
     this.#section.bytes += this.#used;
     this.#used = 0;
+    this.#onWrite?.();
   }
+}
+
+/** Creates the directory for temporary runs. */
+export function makeScratch(path: string): void {
+  attempt(path, () => mkdirSync(path, { recursive: true }));
 }
 
 function attempt<T>(path: string, work: () => T): T {
