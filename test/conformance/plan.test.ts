@@ -45,6 +45,7 @@ test('a search follows each whole part of Raft, and --seeds applies to it only b
 
 test("options that cannot apply to a user's Raft are refused", async (t) => {
   t.throws(() => planOf(['4B', 'raft.ts']), /only lab 3 runs on your own Raft/);
+  t.throws(() => planOf(['3A/ReElection', '--trace', './raft.ts']), /would overwrite/);
   t.throws(() => planOf(['3A', 'a.ts', 'b.js']), /give one Raft/);
   t.throws(
     () => planOf(['3A', 'raft.ts', '--bug', 'elected-by-itself']),

@@ -93,6 +93,13 @@ function checkPlan(plan: Omit<Plan, 'notes'>): void {
   const { file, tests, seeds, searches, bug, trace, threadTests } = plan;
   const runs = searches.reduce((sum, it) => sum + it.seeds.length, tests.length * seeds.length);
   const isRaft = tests.every(({ lab }) => lab === 'raft');
+  // A user who takes --trace for a switch writes `--trace ./raft.ts`.
+  if (trace !== undefined && MODULE_FILE.test(trace)) {
+    throw usage(
+      `--trace would overwrite the source file ${trace}; give it a name such as run.jsonl, or ` +
+        'use --steps to see a run of your own Raft',
+    );
+  }
   if (threadTests !== undefined) {
     if (tests.length === 0) throw usage('none of these tests supports --threads');
     if ((bug ?? trace ?? file) !== undefined || !plan.checksInvariants || plan.steps) {
