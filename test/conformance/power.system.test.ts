@@ -15,7 +15,7 @@ const CATCHES: Readonly<Record<string, readonly [bug: string, message: RegExp]>>
   ConcurrentStarts: ['S11-applies-twice', /out of order/],
   Rejoin: ['B3-commits-unverified', /applied 10\d at 2, but s\d applied 10\d/],
   Backup: ['B3-commits-unverified', /applied \d+ at 2, but s\d applied \d+/],
-  Count: ['heartbeats-too-often', /calls (to elect the first leader|in a second of rest)/],
+  Count: ['heartbeats-too-often', /requests (to elect the first leader|in an idle second)/],
   Persist1: ['A9-blank-restart', /only 0 of 3 servers have committed 4/],
   Persist2: ['A9-blank-restart', /applied 1\d at 1, but s\d applied 1\d/],
   Persist3: ['A9-blank-restart', /applied 10\d at 2, but s\d applied 10\d/],

@@ -83,11 +83,11 @@ export function explain(
   return { run, violation, headline: headlineOf(violation), lines: [...lines, ...ruleLines] };
 }
 
-/** Returns every step of a run. */
+/** Returns every step of a run, with all of its output. */
 export function transcript(
   { describer }: RaftUnderTest,
   { scenario }: LabTest,
   run: LabRun,
 ): string[] {
-  return transcriptOf({ ...run, scenario }, { describer, isTerse: true });
+  return transcriptOf({ ...run, scenario }, { describer, isTerse: true, rowCharsMax: Infinity });
 }

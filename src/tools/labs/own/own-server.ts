@@ -44,7 +44,7 @@ export interface ServerContext extends HostContext {
 }
 
 /** The network recognizes a reply by its kind. A new kind would change the servers' wire format. */
-const KINDS = { request: 'custom', reply: 'appendResult' } as const;
+export const KINDS = { request: 'custom', reply: 'appendResult' } as const;
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
 /** A timer up to this length is a periodic tick, and not an election timeout. */
@@ -130,7 +130,10 @@ export class OwnServer implements Program {
   #call(call: Call): void {
     this.#step(call, () => {
       if (typeof this.#raft[call.kind] !== 'function') {
-        this.#host.refuse(`has no method ${call.kind}(), which this part of the lab needs`);
+        const advice = call.kind in this.#raft ? '. A field has that name: rename the field' : '';
+        this.#host.refuse(
+          `has no method ${call.kind}(), which this part of the lab needs${advice}`,
+        );
       }
       if (call.kind === 'snapshot') this.#raft.snapshot?.(call.index, call.snapshot);
       else call.result = this.#checked(this.#raft.start(call.command));
@@ -162,7 +165,7 @@ export class OwnServer implements Program {
     } catch (error) {
       host.fail(error);
     }
-    const effects = host.effects.splice(0);
+    const effects = host.takeEffects();
     this.#observe(cause, before, effects);
     if (host.failure !== undefined) {
       const { error } = host.failure;

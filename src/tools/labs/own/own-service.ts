@@ -36,14 +36,24 @@ export class OwnService {
 
   /** Returns the problem with an effect that no correct Raft has, whatever the others applied. */
   problemWith(server: number, effect: ApplyEffect): string | undefined {
-    if (effect.type === 'install') return undefined;
-    const { index, command } = effect;
-    const expected = this.#lab.appliedAt(server) + 1;
-    if (index !== expected) {
+    const last = this.#lab.appliedAt(server);
+    if (effect.type === 'install') {
+      if (effect.index >= last) return undefined;
       return (
-        `applied index ${index} out of order: the service expects index ${expected}. Apply each ` +
-        'entry once. After a restart, the service has only the snapshot of the last host.persist'
+        `applied a snapshot up to index ${effect.index}, but its service is already at index ` +
+        `${last}. Do not apply a snapshot that ends before lastApplied (Raft §7)`
       );
+    }
+    const { index, command } = effect;
+    if (index !== last + 1) {
+      const advice =
+        last === 0 && this.#snapshots.size > 0
+          ? 'The service has no snapshot. Apply a snapshot from the leader, and pass the latest ' +
+            'snapshot to every host.persist, also after a restart'
+          : 'Apply each entry once (Figure 2, All Servers). After a restart, the service has ' +
+            'only the snapshot of the last host.persist';
+      const expected = `the service expects index ${last + 1}`;
+      return `applied index ${index} out of order: ${expected}. ${advice}`;
     }
     if (command === null || this.#indexes.get(command)?.includes(index)) return undefined;
     const given = this.#indexes.get(command)?.at(-1);

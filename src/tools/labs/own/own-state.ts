@@ -70,6 +70,13 @@ export function entryAt({ snapshotIndex, entries }: Log, index: number): Entry |
   return index > snapshotIndex ? entries[index - snapshotIndex - 1] : undefined;
 }
 
+/** Returns the first index after the snapshot at which the logs differ, or one of them ends. */
+export function firstChange(before: Log, after: Log): number {
+  let index = after.snapshotIndex + 1;
+  while (index <= lastIndexOf(after) && entryAt(after, index) === entryAt(before, index)) index++;
+  return index;
+}
+
 /** Returns the lengths of the runs of entries that have the same term. */
 export function termRuns({ entries }: Log): [term: number, count: number][] {
   const runs: [term: number, count: number][] = [];

@@ -5,9 +5,9 @@ import { millis } from '../../sim/choices.js';
 import { type Description, described, type Facts, WEIGHT } from '../../sim/story/diagram.js';
 import { entriesText, rangeText } from '../../sim/story/raft-state.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
-import type { Cause } from './own-server.js';
+import { type Cause, KINDS } from './own-server.js';
 import {
-  entryAt,
+  firstChange,
   type Log,
   lastIndexOf,
   type OwnSnapshot,
@@ -33,6 +33,8 @@ export const OWN_DESCRIBER: NodeDescriber = {
     return role.charAt(0).toUpperCase() + term;
   },
   stateText: (snapshot) => ownStateText(stateIn(snapshot)),
+  faultText: (text) =>
+    text.replace(`${KINDS.request} message`, 'request').replace(`${KINDS.reply} message`, 'reply'),
   describe,
 };
 
@@ -90,9 +92,13 @@ function* stateFacts(before: OwnState, after: OwnState): Facts {
   }
   if (log !== before.view.log) {
     const last = lastIndexOf(before.view.log);
-    const hasLost =
-      last > log.snapshotIndex && entryAt(log, last) !== entryAt(before.view.log, last);
-    yield [hasLost ? WEIGHT.fault : WEIGHT.major, logText(log)];
+    const first = firstChange(before.view.log, log);
+    if (first <= last)
+      yield [
+        WEIGHT.fault,
+        `removes ${first < last ? 'entries' : 'entry'} ${rangeText(first, last)}`,
+      ];
+    yield [WEIGHT.major, logText(log)];
   }
   for (const [peer, index] of after.isLeader ? Object.entries(matchIndex) : []) {
     const old = before.isLeader ? before.view.matchIndex[peer] : 0;
@@ -113,6 +119,8 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
   const caller = cause.kind === 'message' && !cause.isReply ? cause.from : undefined;
   for (const effect of effects) {
     if (effect.type === 'log') yield [WEIGHT.normal, `prints "${effect.text}"`];
+    else if (effect.type === 'persist' && effect.erasesSnapshot)
+      yield [WEIGHT.fault, 'erases its snapshot by persisting without it'];
     else if (effect.type === 'persist') yield [WEIGHT.minor, 'persists'];
     else if (effect.type === 'install')
       yield [WEIGHT.major, `applies a snapshot up to ${effect.index}`];
@@ -121,10 +129,16 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
     } else {
       const type = typeOf(effect.message);
       const isToOne = receivers.get(type)?.size === 1;
-      if (isToOne && effect.to === caller) yield [WEIGHT.routine, 'replies'];
+      if (isToOne && effect.to === caller) yield [WEIGHT.routine, replyText(effect.message)];
       else yield [WEIGHT.routine, isToOne ? `sends ${type} to ${effect.to}` : `sends ${type}`];
     }
   }
+}
+
+/** A story often omits the arrival of a refusal, because that step changes nothing. */
+function replyText(message: unknown): string {
+  const [name] = fieldsOf(message).find(([, value]) => value === false) ?? [];
+  return name === undefined ? 'replies' : `replies with ${name} false`;
 }
 
 function logText(log: Log): string {

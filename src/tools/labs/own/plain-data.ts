@@ -8,6 +8,8 @@ const DEPTH_MAX = 50;
 const ITEMS_SHOWN = 3;
 const FIELDS_SHOWN = 20;
 const CHARS_SHOWN = 24;
+/** Also matches a snapshot, which starts with the name of its server. */
+const SERVER_NAME = /^s\d+\b/;
 
 /** Collects the path to the value while the recursion unwinds. */
 class NotPlain extends Error {
@@ -39,6 +41,7 @@ function copy(value: unknown, depth: number): unknown {
   }
   if (value === null) return null;
   if (depth > DEPTH_MAX) throw new NotPlain('a circular reference');
+  if (hasToJson(value)) return copy(value.toJSON(), depth + 1);
   const isArray = Array.isArray(value);
   if (!isArray && value.constructor !== Object) {
     // An instance of the user's own class is copied without its methods.
@@ -64,8 +67,14 @@ function copy(value: unknown, depth: number): unknown {
   }
 }
 
+/** A class with private fields can be sent or persisted only through this method. */
+function hasToJson(value: unknown): value is { toJSON(): unknown } {
+  return typeof (value as Fields | null | undefined)?.['toJSON'] === 'function';
+}
+
 /** Whether a value still equals its result of `copyPlain`. */
 export function isUnchanged(value: unknown, copied: unknown): boolean {
+  if (hasToJson(value)) return isUnchanged(value.toJSON(), copied);
   if (typeof copied !== 'object' || copied === null) return (value ?? null) === (copied ?? null);
   if (typeof value !== 'object' || value === null) return false;
   if (Array.isArray(copied)) {
@@ -91,9 +100,13 @@ export function encodedSize(value: unknown): number {
 /** Returns the message's own name for its type. */
 export function typeOf(message: unknown): string {
   const fields: Fields = Object(message);
-  const named = [fields['type'], fields['kind'], ...Object.values(fields)];
+  const declared = fields['type'] ?? fields['kind'];
+  if (typeof declared === 'string') return declared;
+  // The value of a numeric enum has no name, and appears among the fields.
+  if (declared !== undefined) return 'message';
+  const texts = Object.values(fields).filter((it) => typeof it === 'string');
   const keys = Object.keys(fields);
-  return named.find((it) => typeof it === 'string') ?? (keys.length === 1 ? `${keys}` : 'message');
+  return texts.find((it) => !SERVER_NAME.test(it)) ?? (keys.length === 1 ? `${keys}` : 'message');
 }
 
 /** Returns the message's fields, apart from its type. */

@@ -5,11 +5,12 @@
  */
 import type { Command } from './interface.js';
 import { CODE_ERROR } from './misuse.js';
-import type { Cause } from './own-server.js';
+import type { Cause, StartResult } from './own-server.js';
 import {
   EMPTY_LOG,
   type Entry,
   entryAt,
+  firstChange,
   type Log,
   lastIndexOf,
   type OwnState,
@@ -63,8 +64,7 @@ export class SafetyChecker {
       if (view.log !== oldLog || view.commitIndex > oldCommit || cause.kind === 'boot')
         this.#checkElectable();
     }
-    if (cause.kind === 'start' && cause.result?.isLeader)
-      this.#started(name, cause.result.index, after);
+    if (cause.kind === 'start' && cause.result?.isLeader) this.#started(name, cause.result, after);
   }
 
   applied(name: string, index: number, command: Command | null): void {
@@ -83,7 +83,8 @@ export class SafetyChecker {
   }
 
   /** The index of a new command shows the length of the leader's log. */
-  #started(name: string, index: number, { term, isLeader }: OwnState): void {
+  #started(name: string, result: StartResult, { term, isLeader }: OwnState): void {
+    const { index } = result;
     const leader = this.#leaders.get(term);
     if (!isLeader || leader === undefined) {
       this.#fail(
@@ -91,6 +92,12 @@ export class SafetyChecker {
         `${name} returned isLeader: true from start(), but false from getState()`,
       );
       return;
+    }
+    if (result.term !== term) {
+      this.#fail(
+        CODE_ERROR,
+        `${name} returned term ${result.term} from start(), but term ${term} from getState()`,
+      );
     }
     const gave = `${name} leads term ${term} and gave index ${index} to a new command`;
     const applied = this.#applied[index];
@@ -199,13 +206,6 @@ export class SafetyChecker {
     const { by, term, inTerm } = this.#committed[index] as Entry & Origin;
     return `${by} committed entry ${index}@${term} in term ${inTerm}`;
   }
-}
-
-/** Returns the first index after the snapshot at which the logs differ, or one of them ends. */
-function firstChange(before: Log, after: Log): number {
-  let index = after.snapshotIndex + 1;
-  while (index <= lastIndexOf(after) && entryAt(after, index) === entryAt(before, index)) index++;
-  return index;
 }
 
 function commandText(command: Command | null): string {

@@ -17,7 +17,7 @@ export interface Disk {
 
 export type Effect =
   | { readonly type: 'send'; readonly to: string; readonly message: unknown }
-  | { readonly type: 'persist'; readonly disk: Disk }
+  | { readonly type: 'persist'; readonly disk: Disk; readonly erasesSnapshot: boolean }
   | { readonly type: 'apply'; readonly index: number; readonly command: Command | null }
   | { readonly type: 'install'; readonly index: number; readonly snapshot: string }
   | { readonly type: 'log'; readonly text: string };
@@ -42,8 +42,22 @@ const MILLI = 1000;
 const SECOND = 1_000_000;
 const TIMERS_MAX = 2000;
 const EFFECTS_MAX = 30_000;
+/**
+ * Each `persist` of a step keeps a copy of the log, so a loop that appends and persists would run
+ * out of memory before `EFFECTS_MAX`. The longest log in a test has about 1,000 entries.
+ */
+const PERSISTS_MAX = 3000;
 /** As in Node.js, a delay is at least 1 ms and fits into 31 bits. */
 const DELAY_MS = { min: 1, max: 2 ** 31 - 1 };
+
+/**
+ * Rounds the fraction to 32 binary digits, so that sums and differences of times are exact. With a
+ * plain division, `now() - start` can be 99.99999999999994 in the callback of a timer of 100 ms.
+ */
+function toMillis(micros: Micros): number {
+  const fraction = (micros % MILLI) / MILLI;
+  return Math.trunc(micros / MILLI) + Math.round(fraction * 2 ** 32) / 2 ** 32;
+}
 
 export class ServerHost {
   /** The object that the user's code gets. Its methods also work without `this`. */
@@ -60,6 +74,8 @@ export class ServerHost {
   readonly #sent = new Map<unknown, { readonly copy: unknown; readonly call: Error | undefined }>();
   /** The disk after the effects so far. */
   #disk: Disk;
+  /** The calls of `persist` in the current step. */
+  #persists = 0;
   #lastTimer = 0;
   #window = { startedAt: 0, messages: 0 };
 
@@ -77,7 +93,7 @@ export class ServerHost {
       apply: (message) => this.#apply(message),
       setTimeout: (callback, ms) => this.#setTimeout(callback, ms),
       clearTimeout: (timer) => void this.timers.delete(timer as number),
-      now: () => sim.clock.now() / MILLI,
+      now: () => toMillis(sim.clock.now()),
       random: () => sim.random.uint32() / 2 ** 32,
     };
   }
@@ -106,6 +122,12 @@ export class ServerHost {
       this.fail(Object.assign(error, { stack: call?.stack }));
     }
     if (this.#sent.size > 0) this.#sent.clear();
+  }
+
+  /** Ends the step, and returns its effects. */
+  takeEffects(): Effect[] {
+    this.#persists = 0;
+    return this.effects.splice(0);
   }
 
   #add(effect: Effect): void {
@@ -139,8 +161,11 @@ export class ServerHost {
     if (snapshot !== undefined && typeof snapshot !== 'string') {
       this.refuse(`persisted ${brief(snapshot)} as its snapshot. Pass the string from snapshot()`);
     }
+    if (++this.#persists > PERSISTS_MAX)
+      this.refuse('is in an endless loop, which was stopped after 3,000 calls of host.persist');
+    const erasesSnapshot = !snapshot && this.#disk.snapshot !== undefined;
     this.#disk = { state: copyPlain(state, 'persisted', 'state'), snapshot: snapshot || undefined };
-    this.#add({ type: 'persist', disk: this.#disk });
+    this.#add({ type: 'persist', disk: this.#disk, erasesSnapshot });
   }
 
   #apply(message: unknown): void {
@@ -149,7 +174,7 @@ export class ServerHost {
     if (!isCount(index) || index === 0 || !(isCommand || typeof snapshot === 'string')) {
       this.refuse(
         `called host.apply(${brief(message)}). Pass { index, command } or { index, snapshot }. ` +
-          'The first index is 1, and the command of a no-op is null',
+          'The first index is 1. The command is the argument of start(), or null for a no-op',
       );
     }
     this.#add(

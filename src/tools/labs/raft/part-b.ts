@@ -180,18 +180,24 @@ function* agreeOften(lab: RaftLab, count: number, servers: number): Script {
   for (let n = 0; n < count; n++) yield* lab.one(lab.command(), { servers, retry: true });
 }
 
-/** How many calls an election, ten agreements and a second of rest may take. */
+/** Limits the requests for an election, for twelve commands, and for an idle second. */
 function* count(lab: RaftLab): Script {
   const calls = () => lab.traffic.callsInto();
   yield* lab.checkOneLeader();
   const election = calls();
-  lab.expect(election >= 1 && election <= 30, `${election} calls to elect the first leader`);
+  lab.expect(
+    election >= 1 && election <= 30,
+    `the servers sent ${election} requests to elect the first leader; the limit is 30`,
+  );
   const isDone = yield* countAgreements(lab, calls);
   if (!isDone) lab.fail('the term changed too often');
   const before = calls();
   yield* lab.sleep(ELECTION_MILLIS);
   const idle = calls() - before;
-  lab.expect(idle <= 3 * 20, `${idle} calls in a second of rest, more than 60`);
+  lab.expect(
+    idle <= 3 * 20,
+    `the servers sent ${idle} requests in an idle second; the limit is 60`,
+  );
 }
 
 const AGREEMENTS = 10;
@@ -215,7 +221,10 @@ function* countAgreements(lab: RaftLab, calls: () => number): Script<boolean> {
     lab.equal(found.join(), commands.slice(0, AGREEMENTS).join(), 'the commands agreed on');
     const used = calls() - before;
     const limit = (AGREEMENTS + 1 + 3) * 3;
-    lab.expect(used <= limit, `${used} calls for ${AGREEMENTS} agreements, more than ${limit}`);
+    lab.expect(
+      used <= limit,
+      `the servers sent ${used} requests for ${AGREEMENTS + 2} commands; the limit is ${limit}`,
+    );
     return true;
   }
   return false;

@@ -187,16 +187,21 @@ export class RaftLab extends LabCluster {
   ): Script<number> {
     const end = this.world.nowMillis() + AGREE_MILLIS;
     let problem = 'no connected server accepted it within 10 s';
+    let lastAttempt: string | undefined;
     while (this.world.nowMillis() < end) {
       const started = yield* this.#proposeAnywhere(command);
       if (started === undefined) {
+        if (lastAttempt) problem = `no connected server is the leader. Earlier, ${lastAttempt}`;
         yield* sleep(50);
         continue;
       }
       const index = yield* this.#committedBy(started.at, command, servers);
       if (index !== undefined) return index;
-      const { length } = this.#applied.filter(({ commands }) => commands.includes(command));
-      problem = `a leader gave it index ${started.at}, and ${length} had applied it 2 s later`;
+      const names = this.names.filter((_, server) => this.#of(server).commands.includes(command));
+      lastAttempt =
+        `the leader of term ${started.term} gave it index ${started.at}, and ` +
+        `${names.join(' and ') || 'no server'} had applied it 2 s later`;
+      problem = lastAttempt;
       if (!retry) break;
     }
     return this.fail(`no agreement on ${shown(command)} by ${servers} servers: ${problem}`);

@@ -50,6 +50,8 @@ export interface NodeDescriber {
   /** Returns the symbol in the node's column. */
   symbolOf(state: unknown): string;
   stateText(state: unknown): string;
+  /** Rewords the simulator's description of a fault. */
+  faultText(text: string): string;
   /** `delay` is empty, or says when a late message was sent. */
   describe(step: Observation, delay: string): Description;
 }
@@ -60,6 +62,8 @@ export interface StoryStyle {
   readonly isTerse?: boolean;
   /** Default: `LINES_MAX`. */
   readonly linesMax?: number;
+  /** Default: `ROW_CHARS`. */
+  readonly rowCharsMax?: number;
   /** Replaces the words that introduce the violation in the last sentence. */
   readonly headline?: (violation: Violation) => string;
 }
@@ -312,13 +316,15 @@ class StoryRecorder implements Recorder, Narrator {
 
   #chosen({ kind, actor, text }: Choice): void {
     if (text === '') return;
-    if (kind === 'fault') this.#add(actor, '!', text, WEIGHT.fault);
+    if (kind === 'fault')
+      this.#add(actor, '!', this.#style.describer?.faultText(text) ?? text, WEIGHT.fault);
     else this.#add(actor, '*', text, WEIGHT.major);
   }
 
   #add(actor: Address, symbol: string, what: string, weight: number, from?: Address): void {
     if (this.#isOver) return;
-    const once = (symbol === '!' ? 'FAULT: ' : '') + oneLine(`${actor} ${what}`, ROW_CHARS);
+    const { rowCharsMax = ROW_CHARS } = this.#style;
+    const once = (symbol === '!' ? 'FAULT: ' : '') + oneLine(`${actor} ${what}`, rowCharsMax);
     const last = this.#rows.at(-1);
     const isRepeat =
       once === this.#repeated.text && last?.atMicros === this.#sim.now && last.from === from;

@@ -33,6 +33,7 @@ const ACCIDENTS: Readonly<Record<string, string>> = {
   'for (;;) try { do {} while (true); } catch {}': 'is in an endless loop',
   'receive(from, message);': 'threw RangeError: Maximum call stack',
   'for (;;) host.send(from, message);': 'floods the network',
+  'for (;;) host.persist([]);': 'is in an endless loop, which was stopped after 3,000',
   'for (;;) host.setTimeout(() => {}, 5);': 'has 2000 pending timers',
   'host.send(from, message); message.term = 2;': 'changed its Ping after sending it',
   "const log = [1]; host.send(from, { type: 'A', log }); log.pop();": 'changed its A after',
@@ -100,6 +101,44 @@ test('code that cannot run in the simulator is refused before the tests', async 
   await t.rejects(load({ 'raft.ts': pinged('const a = ;') }), /raft.ts:8: Unexpected token/);
   await t.rejects(load({ 'raft.ts': pinged('(async () => {})();') }), /raft.ts:8 uses async/);
   await t.rejects(load({ 'raft.ts': "import 'node:fs';" }), /imports node:fs; .* in a browser/);
+});
+
+/** Returns all steps of a run as one line. */
+async function stepsOf(code: string): Promise<string> {
+  const raft = await load({ 'raft.ts': pinged(`if (host.me === 's1') { ${code} }`) });
+  const lines = transcript(raft, testOf(raft, 'A/InitialElection'), { seed: 1 });
+  return lines.join(' ').replace(/[ |]+/g, ' ');
+}
+
+test('a class with toJSON keeps its data, and a server name is not a message type', async (t) => {
+  const steps = await stepsOf(`
+    const log = new (class { #terms = [1, 2]; toJSON() { return this.#terms; } })();
+    host.send(from, { type: 0, leader: host.me, log });
+    host.send(from, { leader: host.me, op: 'Pong' });`);
+  t.match(steps, 'gets message(type 0, leader s1, log [1, 2])');
+  t.match(steps, 'gets Pong(leader s1)');
+});
+
+test('a timer is never early according to now()', async (t) => {
+  const steps = await stepsOf(`
+    for (let n = 0; n < 20; n++) host.setTimeout(() => {
+      const start = host.now();
+      host.setTimeout(() => console.log(host.now() - start), 300);
+    }, 401 + n / 7);`);
+  t.same([...new Set(steps.match(/prints \S+/g))], ['prints "300"']);
+});
+
+test("a lost message does not get the name of one of Conclave's messages", async (t) => {
+  const echo = "if (host.me === 's1') for (let n = 0; n < 50; n++) host.send(from, message);";
+  const raft = await load({ 'raft.ts': pinged(echo, 'start: () => ({ isLeader: false })') });
+  const steps = transcript(raft, testOf(raft, 'C/UnreliableAgree'), { seed: 1 }).join('\n');
+  t.match(steps, /a (request|reply) from s\d to s\d is lost/);
+  t.notMatch(steps, /custom|appendResult/);
+});
+
+test('--steps prints all output of a long step', async (t) => {
+  const steps = await stepsOf('for (let n = 0; n < 100; n++) console.log(n);');
+  t.equal(steps.match(/prints/g)?.length, 100);
 });
 
 test('servers and runs share no variables, and logs have their server and time', async (t) => {

@@ -53,11 +53,46 @@ test('each check that the twenty mistakes do not need can fail too', async (t) =
       'D/SnapshotBasic',
       /a log of \d+ bytes/,
     ],
-    [['heartbeat: 100', 'heartbeat: 20'], 'B/Count', /calls/],
+    [['heartbeat: 100', 'heartbeat: 20'], 'B/Count', /sent \d+ requests .* the limit is/],
+    [
+      ['lastIndex(server()), ...getState()', 'lastIndex(server()), ...getState(), term: 99'],
+      'B/BasicAgree',
+      /returned term 99 from start/,
+    ],
+    [
+      ['snapshot: (index, data) =>', "snapshot: '', hidden: (index, data) =>"],
+      'D/SnapshotBasic',
+      /A field has that name/,
+    ],
   ];
   for (const [edit, name, detail] of cases) {
     const raft = await load({ 'raft.ts': edited(EXAMPLE, [edit]) });
     t.match(violationOf(testOf(raft, name), { seed: 1 })?.detail, detail);
+  }
+});
+
+test('a story shows the step that causes the failure', async (t) => {
+  const cases: readonly (readonly [Edit, name: string, RegExp])[] = [
+    [
+      ['return server.log;', 'return server.log.slice(0, prevLogIndex + entries.length);'],
+      'B/Search',
+      /removes entr(y|ies) \d/,
+    ],
+    [
+      ['lastLogTerm > ownTerm', 'lastLogTerm > ownTerm && lastLogIndex >= lastIndex(server)'],
+      'B/Rejoin',
+      /replies with voteGranted false.* no connected server is the leader/,
+    ],
+    [
+      ["host.readSnapshot() ?? ''", "''"],
+      'D/SnapshotInit',
+      /erases its snapshot.* The service has no snapshot/,
+    ],
+  ];
+  for (const [edit, name, cause] of cases) {
+    const raft = await load({ 'raft.ts': edited(EXAMPLE, [edit]) });
+    const lines = explain(raft, testOf(raft, name), { seed: 1 })?.lines;
+    t.match(lines?.join(' ').replace(/[ |]+/g, ' '), cause);
   }
 });
 
