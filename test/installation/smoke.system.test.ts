@@ -118,6 +118,11 @@ test('every subpath of the package has types', async (t) => {
 import type { Emit, MapFunction, MapReduceReport } from 'conclave/mapreduce';
 import { ActorSystem, ConclaveError, type ErrorCode } from 'conclave';
 import { DEFAULT_OPTIONS, type RaftOptions } from 'conclave/raft';
+import type { RetryOptions } from 'conclave/durable';
+import type { Transaction } from 'conclave/kv';
+// Programs of 0.4.0 read these fields, whose options now accept more types.
+export const keys = ({ checks = [] }: Transaction): string[] => checks.map((it) => it.key);
+export const delay = ({ backoff }: RetryOptions): number => backoff?.initialMs ?? 0;
 export const tuned = (mine: RaftOptions): typeof DEFAULT_OPTIONS => mine;
 const code: ErrorCode = new ConclaveError('INPUT', 'none').code;
 // @ts-expect-error the types are not any

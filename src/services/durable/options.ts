@@ -43,8 +43,14 @@ export interface RetryOptions {
    */
   readonly backoff?:
     | { readonly initialMs?: number; readonly factor?: number; readonly maxMs?: number }
-    // biome-ignore lint/suspicious/noExplicitAny: a promise may reject with any value.
-    | ((attempt: number, error: any) => number | undefined);
+    | {
+        // biome-ignore lint/suspicious/noExplicitAny: a promise may reject with any value.
+        (attempt: number, error: any): number | undefined;
+        // A program may read these fields without first checking for a function.
+        readonly initialMs?: never;
+        readonly factor?: never;
+        readonly maxMs?: never;
+      };
   /** An attempt that runs this long is aborted with a `TimeoutError`; default: no limit. */
   readonly timeoutMs?: number;
   /** If it returns false, the machine receives the error at once; default: retry all errors. */

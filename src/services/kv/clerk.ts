@@ -62,6 +62,8 @@ import {
   type AtomicOptions,
   atomicOperation,
   type EntryOptions,
+  type KeyCheck,
+  type LockCheck,
   type RevisionResult,
   readEntries,
   revisionResult,
@@ -313,11 +315,17 @@ export class Clerk {
    * });
    */
   atomic(
-    transaction: Transaction,
+    transaction: Transaction<KeyCheck | LockCheck>,
     options: AtomicOptions & { readonly returnRevision: true },
   ): Promise<RevisionResult>;
-  atomic(transaction: Transaction, options?: AtomicOptions): Promise<{ ok: boolean }>;
-  atomic(transaction: Transaction, options?: AtomicOptions): Promise<{ ok: boolean }> {
+  atomic(
+    transaction: Transaction<KeyCheck | LockCheck>,
+    options?: AtomicOptions,
+  ): Promise<{ ok: boolean }>;
+  atomic(
+    transaction: Transaction<KeyCheck | LockCheck>,
+    options?: AtomicOptions,
+  ): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('atomic');
       refuseMisplaced('atomic', options);

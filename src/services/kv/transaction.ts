@@ -27,9 +27,12 @@ export interface LockCheck {
   readonly token: number;
 }
 
-/** The argument of `Clerk.atomic`. Each list has at most 1,000 elements. */
-export interface Transaction {
-  readonly checks?: readonly (KeyCheck | LockCheck)[];
+/**
+ * The argument of `Clerk.atomic`. Each list has at most 1,000 elements. A transaction that also
+ * checks locks has the type `Transaction<KeyCheck | LockCheck>`.
+ */
+export interface Transaction<Check extends KeyCheck | LockCheck = KeyCheck> {
+  readonly checks?: readonly Check[];
   /** `ttlMs` and `keepTtl` work as in `Clerk.put`. */
   readonly puts?: readonly {
     readonly key: string;
@@ -69,7 +72,7 @@ const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
 /** Returns the older command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
 export function atomicOperation(
-  transaction: Transaction,
+  transaction: Transaction<KeyCheck | LockCheck>,
   { returnRevision }: AtomicOptions,
 ): AtomicOperation {
   checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
