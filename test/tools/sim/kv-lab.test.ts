@@ -24,3 +24,24 @@ test('kv-lab: manual and automatic requests form one linearizable history', (t) 
   t.same(session.violations, []);
   t.end();
 });
+
+test('kv-lab: the user may put the same value many times', async (t) => {
+  const session = new SimulationSession({ scenario: 'kv-lab', seed: 7, isCalm: true });
+  const put = (key: unknown, value: unknown) =>
+    session.act({ type: 'ask', request: { type: 'put', key, value } });
+  for (const key of ['a', 'größe', 'a', 'k0']) put(key, 'blue');
+  session.runUntil(2 * SECOND);
+  session.act({ type: 'ask', request: { type: 'get', key: 'größe' } });
+  session.runUntil(3 * SECOND);
+  const mine = session.run.histories?.()['kv']?.filter(({ client }) => client === 'you');
+  t.same(mine?.[4]?.result, { ok: true, value: 'blue' });
+  t.same(session.violations, []);
+  t.equal(session.run.check?.(), undefined);
+
+  t.throws(() => put('', 'blue'), /Enter a key/);
+  t.throws(() => put('a', 7), /Enter a value/);
+  t.throws(() => put('a', 'x'.repeat(41)), /1 to 40 characters/);
+  t.throws(() => put('a', '\ud800'), /invalid character/);
+  t.throws(() => put('v0', 'blue'), /reserved/);
+  t.throws(() => put('a', 'c1.1;'), /reserved/);
+});

@@ -121,6 +121,12 @@ export class KvSimClient {
     this.#call(this.name, this.#operations[op](key), 0, done);
   }
 
+  /** Puts a value that the user has chosen, and may have written before. */
+  put(key: string, value: string, done: (result: Result) => void): void {
+    this.#world.checker.expectWrite(value);
+    this.#call(this.name, this.#operations.put(key, value), 0, done);
+  }
+
   /** Reports whether the lock was granted. */
   tryLock(name: string, ttlMicros: number, done: (isGranted: boolean) => void): void {
     const { next: _, ...call } = this.#operations.acquire(ttlMicros, name);

@@ -72,6 +72,11 @@ const END_MICROS = 8000;
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
+/** Matches the keys of versioned puts, whose history is checked with a separate model. */
+export const VERSIONED_KEY = /^v\d+$/;
+/** Matches the unique values that the simulated clients write. */
+export const GENERATED_VALUE = /^\w+\.\d+;$/;
+
 export class Operations {
   readonly #name: string;
   readonly #world: OperationsWorld;
@@ -142,8 +147,7 @@ export class Operations {
     };
   }
 
-  put(key = this.#key('k')): Call {
-    const value = this.#value();
+  put(key = this.#key('k'), value = this.#value()): Call {
     return this.#write('put', key, value, encodePut(key, text(value)));
   }
 

@@ -34,16 +34,23 @@ export class ReplicaChecker {
 /** Compares each reply that a client receives with the reference model of its key. */
 export abstract class StoreChecker extends ReplicaChecker {
   readonly #refused: (readonly [client: string, value: string])[] = [];
+  /** How often the user has written each value. All other values are written once. */
+  readonly #writeCounts = new Map<string, number>();
 
   /** The number of entries that the models have executed. `calledAt` is an earlier value of it. */
   abstract get length(): number;
   protected abstract get models(): readonly KvReference[];
   protected abstract modelOfKey(key: string): KvReference;
 
+  /** Counts a write of a value that need not be unique. Each such write may take effect once. */
+  expectWrite(value: string): void {
+    this.#writeCounts.set(value, (this.#writeCounts.get(value) ?? 0) + 1);
+  }
+
   /** An acknowledged write must have taken effect exactly once. */
   acknowledged(client: string, value: string): void {
     const count = this.#effectsOf(value);
-    if (count === 1) return;
+    if (count >= 1 && count <= this.#writesOf(value)) return;
     const write = `the acknowledged write of '${value}' by ${client}`;
     this.fail(count === 0 ? 'S13' : 'S15', `${write} took effect ${count} times instead of once`);
   }
@@ -82,13 +89,19 @@ export abstract class StoreChecker extends ReplicaChecker {
   /** Returns a violation if a refused write took effect, or if any write took effect twice. */
   checkEffects(): string | undefined {
     for (const [client, value] of this.#refused) {
-      if (this.#effectsOf(value) === 0) continue;
+      if (this.#effectsOf(value) < this.#writesOf(value)) continue;
       return `S14: the write of '${value}' took effect, but ${client} was told that it had failed`;
     }
-    const [value] = this.models.flatMap((model) => model.repeatedEffects());
+    const value = this.models
+      .flatMap((model) => model.repeatedEffects())
+      .find((it) => this.#effectsOf(it) > this.#writesOf(it));
     if (value === undefined) return undefined;
     const count = this.#effectsOf(value);
     return `S15: the write of '${value}' took effect ${count} times instead of once`;
+  }
+
+  #writesOf(value: string): number {
+    return this.#writeCounts.get(value) ?? 1;
   }
 
   #effectsOf(value: string): number {
