@@ -11,6 +11,7 @@ import { commandLinesOf } from '../docs/examples.js';
 import { copyInstallation, copyWorkingTree, ROOT, run } from '../installation/forms.js';
 import { HAS_REPEATS } from '../repeats.js';
 import { inChromium, openBrowser, openPage } from '../tools/viz/chromium.js';
+import { jumpTo } from '../tools/viz/controls.js';
 
 file.setTimeout(0);
 const options = { ...inChromium, timeout: 0 };
@@ -62,7 +63,7 @@ test('the edit violates election safety, and undo restores the run', options, as
   t.equal(original.split(right).length, 2, "the README's line is in the chart once");
   page = await openPage(file, await openBrowser(file), address);
   await page.keyboard.press('e');
-  await page.locator('#next-commit').click();
+  await jumpTo(page, 'commit');
   await page.getByRole('button', { name: 'kill the leader' }).click();
   const before = await currentRun();
 

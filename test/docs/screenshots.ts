@@ -62,6 +62,13 @@ screenshot('shards', async (t) => {
   return page;
 });
 
+screenshot('lesson', async (t) => {
+  const page = await open(t, `${PAGE}#story=basics&part=7`);
+  await page.locator('.node.leader', { hasText: 'x = 2' }).waitFor();
+  await page.locator('.legend [data-family="heartbeat"]').waitFor();
+  return page;
+});
+
 screenshot('story', async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`, 900);
   for (let part = 1; part < 5; part++) {

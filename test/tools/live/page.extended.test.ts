@@ -6,6 +6,7 @@ import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { until } from '../../until.js';
 import { served } from '../cli/served.js';
 import { inChromium, openBrowser, openPage, PAGE } from '../viz/chromium.js';
+import { clickInMenu } from '../viz/controls.js';
 
 async function watched(t: Test, ...more: readonly string[]) {
   const words = ['--port', '0', '--allow-faults', '--data', join(t.testdir(), 'data')];
@@ -43,7 +44,7 @@ test('live page: see a leader, kill it, see the next one', inChromium, async (t)
   await page.locator(`.node.down${named}`).waitFor();
 
   const saving = page.waitForEvent('download');
-  await page.getByRole('button', { name: 'Save trace' }).click();
+  await clickInMenu(page, 'Save trace');
   const file = await (await saving).path();
   const { header, events } = readTrace(readFileSync(file, 'utf8').split('\n'));
   t.equal(header.host, 'threads');

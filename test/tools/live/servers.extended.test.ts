@@ -4,6 +4,7 @@ import { t as file, test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { Fleet, freePorts, ServerProcess } from '../../store/bootstrap/fleet.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
+import { clickInMenu } from '../viz/controls.js';
 
 file.setTimeout(0);
 
@@ -45,7 +46,7 @@ test(
     await page.getByText('server b is down or cut off').waitFor();
     await page.locator('.node.leader[data-actor^="g1"]').first().waitFor();
     const saving = page.waitForEvent('download');
-    await page.getByRole('button', { name: 'Save trace' }).click();
+    await clickInMenu(page, 'Save trace');
     const { events } = readTrace(readFileSync(await (await saving).path(), 'utf8').split('\n'));
     const ways = events.flatMap((it) => (it.type === 'deliver' ? [`${it.from} ${it.to}`] : []));
     t.ok(

@@ -7,7 +7,7 @@ import { type ChartModel, chartModel } from '../../../src/tools/charts/index.js'
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
-import { advance, advanceUntil, caption, click, isInView } from './controls.js';
+import { advance, advanceUntil, caption, click, clickInMenu, isInView } from './controls.js';
 
 const TEXT_PIXELS_MIN = 11;
 
@@ -132,7 +132,7 @@ test('the full view opens on the active state, and follows it', inChromium, asyn
   t.ok(await isShown('leader.serving'));
   await page.evaluate('conclave.seek(1000)');
   t.ok(await isShown('follower'));
-  await click(page, 'find, zoom');
+  await clickInMenu(page, 'Find and zoom');
   await click(page, 'follow');
   await page.keyboard.press('e');
   t.notOk(await isShown('leader.serving'));
@@ -153,7 +153,7 @@ test('another run closes the code, and a story hides empty logs', inChromium, as
 test('the overviews are readable on a phone and next to a story', inChromium, async (t) => {
   const page = await open(t);
   await click(page, 'Stories');
-  await page.locator('.story-choice').first().click();
+  await page.locator('.story-choice', { hasText: 'Leader election' }).click();
   await page.locator('#story').waitFor();
   await waitUntilReadable(page);
   await page.setViewportSize({ width: 390, height: 844 });
@@ -166,6 +166,16 @@ test('the overviews are readable on a phone and next to a story', inChromium, as
     await page.locator(`g.state[data-state="${state}"]`).waitFor();
     await waitUntilReadable(page);
   }
+});
+
+test("a violation's banner takes no space from the chart", inChromium, async (t) => {
+  const page = await open(t, `${PAGE}#story=figure-8-without&part=3`);
+  await waitUntilReadable(page);
+  const before = await page.locator('.chart-sheet').boundingBox();
+  await page.click('#story-next');
+  await page.locator('#broken').waitFor();
+  t.same(await page.locator('.chart-sheet').boundingBox(), before);
+  t.same(await covered(page, '#broken', '.chart-sheet, .node, .logs'), []);
 });
 
 test('a version 1 trace opens, with markup as text and any chart', inChromium, async (t) => {

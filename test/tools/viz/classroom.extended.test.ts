@@ -2,6 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { clickInMenu } from './controls.js';
 
 let browser: Promise<Browser> | undefined;
 
@@ -130,7 +131,7 @@ test('share: a link opens at the same moment, with the same selection', inChromi
   await page.locator('#tab-state').click();
   await page.keyboard.press('ArrowLeft');
   const shown = () => page.locator('.time').textContent();
-  await page.getByRole('button', { name: 'Share' }).click();
+  await clickInMenu(page, 'Share');
   await page.locator('#status.shown', { hasText: 'send that file too' }).waitFor();
   const other = await open(t, page.url());
   t.equal(await other.locator('.time').textContent(), await shown());
@@ -142,7 +143,7 @@ test('share: a link opens at the same moment, with the same selection', inChromi
   await page.reload();
   await page.locator('#story-next').click();
   await page.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
-  await page.getByRole('button', { name: 'Share' }).click();
+  await clickInMenu(page, 'Share');
   await waitUntil(page, "location.hash.includes('part=1')");
   const told = await open(t, page.url());
   await told.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
@@ -194,10 +195,10 @@ test('fits: all text and controls are visible at a violation', inChromium, async
   await page.locator('.log-cells .broken[data-actor="n1"]').click();
   await page.locator('.logs-pane .why', { hasText: 'n5 has a different entry 2' }).waitFor();
   const hidden = await page.evaluate(`
-    [...document.querySelectorAll('.actions > *, .logs-pane .why, .beat.now, .claims li')]
+    [...document.querySelectorAll('#broken > *, .logs-pane .why, .beat.now, .claims li')]
       .filter((it) => {
         const { top, bottom } = it.getBoundingClientRect();
-        const frame = it.closest('.actions, .beats, .answer').getBoundingClientRect();
+        const frame = it.closest('#broken, .beats, .answer').getBoundingClientRect();
         const isCut = it.scrollHeight > it.clientHeight + 1 && it.matches('.why');
         return isCut || top < frame.top - 1 || bottom > frame.bottom + 1;
       })

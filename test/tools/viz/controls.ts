@@ -32,3 +32,14 @@ export async function isInView(page: Page, selector: string): Promise<boolean> {
   const [x, y] = [part.x - pane.x, part.y - pane.y];
   return x > -1 && y > -1 && x + part.width < pane.width + 1 && y + part.height < pane.height + 1;
 }
+
+/** Clicks a button in the header's menu. */
+export async function clickInMenu(page: Page, name: string): Promise<void> {
+  await click(page, 'Menu');
+  await click(page, name);
+}
+
+/** Jumps to the next election or commit with the mouse, and closes the menu of jumps. */
+export async function jumpTo(page: Page, kind: 'election' | 'commit'): Promise<void> {
+  for (const name of ['Jump', `To the next ${kind}`, 'Jump']) await click(page, name);
+}

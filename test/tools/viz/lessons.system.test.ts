@@ -23,7 +23,7 @@ const CLICKS: Readonly<Record<string, string>> = {
   'two-leaders': 'split in two, n1, propose, 1000, reconnect',
   'late-message': 'propose, next message, next message, next message, delay 1 s, propose',
   blackout:
-    'n1, kill, n2, kill, n3, kill, 100, restart, n2, restart, To the next election, leader, read',
+    'n1, kill, n2, kill, n3, kill, 100, restart, n2, restart, Jump, To the next election, Jump, leader, read',
 };
 
 async function perform(page: Page, step: string): Promise<void> {
@@ -33,14 +33,79 @@ async function perform(page: Page, step: string): Promise<void> {
   else await click(page, step);
 }
 
+const CONTROLS = ':is(button, a[href], input, select, summary, [role="button"]):visible';
+
+/** For each part of the lesson, x on the three nodes, and the elements that first appear in it. */
+const LESSON: readonly (readonly [x: string, ...added: string[]])[] = [
+  ['000'],
+  ['000', '.node :text("follower")'],
+  ['000', '.countdown', '.legend :text("vote request")'],
+  ['000', '.node :text("term")'],
+  ['000', '#logs', '.legend :text("entries")'],
+  ['111', '#logs .key'],
+  ['?11'],
+  ['?22'],
+  ['222'],
+];
+
+async function checkLessonPart(t: Test, page: Page, at: number): Promise<void> {
+  const [x, ...added] = LESSON[at] ?? [];
+  for (const it of added) await page.locator(`${it}:visible`).first().waitFor();
+  const values = await page.locator('.node :text("x = ")').allTextContents();
+  t.equal(values.join('').replaceAll('x = ', ''), x, `x in part ${at + 1}`);
+  const later = LESSON.slice(at + 1).flatMap((it) => it.slice(1));
+  const hidden = [...later, '.chart', 'canvas', '.actions'].map((it) => `${it}:visible`);
+  t.same(await page.locator(hidden.join()).allTextContents(), []);
+  t.ok((await page.locator(CONTROLS).count()) <= 20);
+}
+
+test('the first screen has at most 30 controls around its statechart', inChromium, async (t) => {
+  const page = await open(t);
+  await page.getByText('New to Raft?').waitFor();
+  await advance(page, 1000);
+  await page.locator('.log-cells .entry').first().waitFor();
+  // The states and arrows in the drawing are buttons too, so that the keyboard can inspect them.
+  const controls = await page.locator(`${CONTROLS}:not(svg.chart *)`).allTextContents();
+  t.ok(controls.length <= 30, `${controls.length} controls: ${controls}`);
+
+  await page.press('#menu-button', 'Enter');
+  await page.keyboard.press('Tab');
+  t.equal(await page.textContent(':focus'), 'Share');
+  await page.keyboard.press('Escape');
+  t.ok(await page.isHidden('#menu'));
+});
+
+test('the key/value tab puts and gets, and marks an outdated copy', inChromium, async (t) => {
+  const page = await open(t);
+  const request = async (name: string, reply: string): Promise<void> => {
+    await click(page, name);
+    await advance(page, 200);
+    await page.locator('.replies', { hasText: reply }).waitFor();
+  };
+  await click(page, 'Key/value');
+  await page.locator('.node.follower').first().click();
+  await click(page, 'isolate');
+  await page.getByLabel('value', { exact: true }).fill('<b>red');
+  await request('put', 'put color=<b>red: done');
+  await request('get', 'get color: "<b>red"');
+  await page.keyboard.press('s');
+  await page.reload();
+  await page.locator('.store .differs', { hasText: 'blue' }).waitFor();
+  t.equal(await page.locator('.store td', { hasText: '<b>red' }).count(), 2);
+  await click(page, 'Raft roles');
+  await page.locator('svg.chart').waitFor();
+});
+
 test('a first visit offers the first story, which leads to the next', inChromium, async (t) => {
   const page = await open(t);
   await click(page, 'Take the first lesson');
   for (let part = 1; part <= basics.parts.length; part++) {
     await page.getByText(`part ${part} of`).waitFor();
+    await checkLessonPart(t, page, part - 1);
     await page.click('#story-next');
   }
   await page.locator('.story h2', { hasText: 'Leader election' }).waitFor();
+  await page.locator('svg.chart').waitFor();
   await page.goto(PAGE);
   await page.locator('.node').first().waitFor();
   t.equal(await page.getByText('New to Raft?').count(), 0, 'a second visit has no offer');

@@ -6,6 +6,7 @@ import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { electionViewLink } from '../../../src/tools/live/page-file.js';
 import { replayTrace } from '../../../src/tools/sim/index.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { clickInMenu, jumpTo } from './controls.js';
 
 const nodeNamed = (actor: string) => `.node[data-actor="${actor}"]`;
 
@@ -39,12 +40,12 @@ test("page: the playground's views and actions work from a file", inChromium, as
   t.ok(await page.locator('g.state.active[data-state="role.leader"]').count(), 'it is lit');
   await page.locator('.arrow.taken[data-to="role.leader"]').waitFor({ state: 'attached' });
 
-  await page.getByRole('button', { name: 'compare' }).click();
+  await clickInMenu(page, 'Compare');
   await page.locator('.chart-one').nth(1).waitFor();
   await page.getByRole('button', { name: 'Close this chart' }).click();
 
-  await page.locator('#next-commit').click();
-  await page.locator('#next-commit').click();
+  await jumpTo(page, 'commit');
+  await jumpTo(page, 'commit');
   await page.locator('.log-cells .entry.committed').first().waitFor();
   t.equal(await page.locator('.log-name').count(), 5, 'a log for each');
 
@@ -110,7 +111,7 @@ test("page: the playground's views and actions work from a file", inChromium, as
   await page.locator('.inspector th', { hasText: 'messages sent' }).waitFor();
 
   t.same(await page.evaluate('Object.keys(localStorage)'), ['conclave-visited']);
-  await page.locator('#theme').click();
+  await clickInMenu(page, 'Theme: auto');
   t.equal(await page.locator('html').getAttribute('data-theme'), 'light');
   await page.locator('#help').click();
   await page.locator('dialog.help[open] kbd').first().waitFor();
@@ -130,7 +131,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   await page.keyboard.press('e');
   await page.keyboard.press('End');
 
-  await page.getByRole('button', { name: 'Share' }).click();
+  await clickInMenu(page, 'Share');
   await waitUntil(page, "location.hash.includes('run=')");
   const before = await labels(page);
   const other = await open(t, page.url());
@@ -138,7 +139,7 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   t.same(after, before, 'the link shows the same moment');
 
   const saving = page.waitForEvent('download');
-  await page.getByRole('button', { name: 'Save trace' }).click();
+  await clickInMenu(page, 'Save trace');
   const file = await (await saving).path();
   const trace = readTrace(readFileSync(file, 'utf8').split('\n'));
   t.equal(replayTrace(trace).type, 'same', 'conclave replay runs it');
@@ -146,7 +147,10 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
   await other.locator('#status.shown', { hasText: 'events match' }).waitFor();
 
   await other.locator('.run-title').click();
-  const scenario = other.locator('dialog.setup select').first();
+  const scenario = other.getByLabel('internal scenario');
+  const offered = await other.locator('dialog.setup select:visible').allTextContents();
+  t.notMatch(offered.join(), /pipeline|B1-/, 'internal scenarios and bug codes are folded away');
+  await other.click('dialog.setup summary');
   await scenario.selectOption('mapreduce');
   await other.locator('dialog.setup button.primary').click();
   await other.locator(nodeNamed('coordinator')).waitFor();
@@ -241,7 +245,7 @@ test('page: a group joins, and shards move to it', inChromium, async (t) => {
   await page.locator('#tab-shards').click();
   // All six are where they belong.
   await page.locator('.shards .shard-state.serving').nth(5).waitFor();
-  await page.getByRole('button', { name: 'Enlarge space–time diagram' }).click();
+  await clickInMenu(page, 'Enlarge space–time diagram');
   await page.locator('.space-pane.large').waitFor();
   t.end();
 });

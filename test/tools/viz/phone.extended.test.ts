@@ -6,7 +6,7 @@ import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const PORTRAIT = { width: 375, height: 667 };
 const LANDSCAPE = { width: 844, height: 390 };
-const CONTROLS = 'svg.cluster, .node .disk, .transport .main button, .scrub, .speed';
+const CONTROLS = 'svg.cluster, .node .disk, .transport .main button:not([hidden]), .scrub, .speed';
 
 let browser: Promise<Browser> | undefined;
 
@@ -36,7 +36,11 @@ for (const size of [PORTRAIT, LANDSCAPE]) {
   const name = `phone, ${size.width}×${size.height}`;
   test(`${name}: every part of a story fits with its cluster`, inChromium, async (t) => {
     const page = await open(t, '', size);
-    t.same(await obscured(page, `${CONTROLS}, .jump button`), [], 'without a story');
+    t.same(
+      await obscured(page, `${CONTROLS}, .jumps > button, #menu-button, .topics button`),
+      [],
+      'without a story',
+    );
     for (const { id, title, parts } of STORIES) {
       await page.goto(`${PAGE}#story=${id}`);
       for (let part = 1; part <= parts.length; part++) {

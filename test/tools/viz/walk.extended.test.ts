@@ -5,6 +5,7 @@
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { clickInMenu, jumpTo } from './controls.js';
 
 let browser: Promise<Browser> | undefined;
 
@@ -36,7 +37,7 @@ async function isSeenByOthers(t: Test, page: Page): Promise<void> {
 
 test('walkthrough: by mouse', inChromium, async (t) => {
   const page = await open(t);
-  await page.locator('#next-election').click();
+  await jumpTo(page, 'election');
   const leader = page.locator('.node.leader');
   await leader.click();
   await page.locator('.actions [data-do="isolate"]').click();
@@ -52,7 +53,7 @@ test('walkthrough: by mouse', inChromium, async (t) => {
     await page.locator('#story-next').click();
   }
   await page.locator('.log-cells .broken[data-actor="n1"]').click();
-  await page.getByRole('button', { name: 'Share' }).click();
+  await clickInMenu(page, 'Share');
   await isSeenByOthers(t, page);
 });
 

@@ -60,6 +60,7 @@ export function batchText(
     shortage: () => {},
     begin: () => {},
     clock: () => words.push('clock'),
+    wallRelation: () => words.push('clock'),
     open: () => words.push('new session'),
     batch: () => true,
     command: (_, command) => words.push(commandOf(command, executor, detail)),

@@ -57,6 +57,11 @@ export function familyOf(flight: Flight): Family {
   return textOf(flight).family;
 }
 
+/** Like `familyOf`, for one pass over all messages of a run, whose texts would fill the cache. */
+export function uncachedFamilyOf(flight: Flight): Family {
+  return flight.isProbe === true ? 'probe' : read(flight).family;
+}
+
 /** A cache, because the views ask for the same messages in every frame. */
 const KNOWN = new WeakMap<Uint8Array, MessageText>();
 
@@ -191,6 +196,8 @@ export function entryText(entry: Uint8Array, node = '', detail?: CommandDetail):
 }
 
 const ID_BYTES = 8;
+/** The first byte of a batch is its kind. The kinds up to the clock entries are described. */
+const ENTRY_KIND_MAX = 4;
 
 /**
  * Describes a command. Printable text is shown as it is. A batch for a replicated state machine is
@@ -211,7 +218,7 @@ export function commandText(command: Uint8Array, node: string, detail?: CommandD
 /** Returns undefined if the command is not a batch for one of our replicated state machines. */
 function batchWords(command: Uint8Array, node: string, detail?: CommandDetail): string | undefined {
   // Length and first byte rule out most other commands without the cost of an exception.
-  if (command.length <= ID_BYTES || (command[0] ?? 0) > 2) return undefined;
+  if (command.length <= ID_BYTES || (command[0] ?? 0) > ENTRY_KIND_MAX) return undefined;
   try {
     return batchText(command, executorOf(node), detail);
   } catch {

@@ -87,7 +87,7 @@ export class Player extends Playback {
   override get title(): string {
     const { scenario, seed, isCalm, bug, keep } = this.setup;
     const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
-    const extra = bug === undefined ? '' : ` · bug ${bug}`;
+    const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
     return `${name} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;

@@ -11,7 +11,7 @@ import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { h, set } from './dom.js';
-import { focusedGroup, isAboutJob } from './focus.js';
+import { focusedGroup, isAboutJob, isKeyValueLab } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
@@ -163,16 +163,18 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   const action = (label: string, key: string, run: typeof timeOut): HTMLElement =>
     actionButton(label, key, () => run(app, actor));
   const gid = gidOf(app, actor);
+  // The key/value tab has its own buttons for requests.
+  const hasRequests = canPropose(app) && !isKeyValueLab(app);
   return [
     h('b', { class: 'subject' }, actor),
     action(status === 'down' ? 'restart' : 'kill', 'K', toggleKilled),
     action(status === 'paused' ? 'resume' : 'pause', 'P', togglePause),
     action(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
     action('time out', 'T', timeOut),
-    ...(canPropose(app) ? [action('propose', 'C', propose)] : []),
+    ...(hasRequests ? [action('propose', 'C', propose)] : []),
     ...(canPropose(app) && !isOwnScenario(app.simulated?.setup.scenario)
       ? [
-          action('read', 'R', read),
+          ...(hasRequests ? [action('read', 'R', read)] : []),
           action('make leader', 'L', makeLeader),
           action(isVoter(app, actor) ? 'remove' : 'add', 'A', toggleMember),
         ]
@@ -199,7 +201,9 @@ function systemActions(app: App): (HTMLElement | string)[] {
     ...(isStore ? groupActions(app, shards) : []),
     ...(shards === undefined ? [actionButton('split in two', undefined, () => split(app))] : []),
     lossOfAll(app),
-    ...(canPropose(app) ? [actionButton('propose', 'C', () => propose(app))] : []),
+    ...(canPropose(app) && !isKeyValueLab(app)
+      ? [actionButton('propose', 'C', () => propose(app))]
+      : []),
     ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
     actionButton('heal all', 'H', () => healAll(app)),
     ...(app.level === undefined ? [] : [nextMessageButton(app)]),

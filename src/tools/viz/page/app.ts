@@ -90,6 +90,11 @@ export class App {
     return this.player instanceof Player ? this.player : undefined;
   }
 
+  /** True while a lesson is open, which hides everything that it has not introduced. */
+  get isLesson(): boolean {
+    return this.story?.story.isLesson === true;
+  }
+
   /** The open "find the bug" level, if any. */
   get level(): Level | undefined {
     return this.player instanceof LevelPlayer ? this.player.level : undefined;

@@ -13,7 +13,7 @@ import { layoutOptionsOf } from './badge-layout.js';
 import { placeBadges } from './badges.js';
 import type { Chart } from './chart-drawings.js';
 import { ChartViewer } from './chart-viewer.js';
-import { button, h, set, setText } from './dom.js';
+import { button, h, setText } from './dom.js';
 
 const NO_CHART =
   'This trace has no statechart for the actor. Record the trace again to add it. If the machine ' +
@@ -38,17 +38,15 @@ export class ChartSheet {
   #drawn = '';
 
   /** `extra` is an additional button to show next to the caption. */
-  constructor(app: App, extra: HTMLElement) {
+  constructor(app: App, extra?: HTMLElement) {
     this.#app = app;
     const viewer = this.#viewer;
-    const showTools = (isShown: boolean): void => {
-      viewer.tools.hidden = !isShown;
-      set(more, 'aria-expanded', String(isShown));
+    const hideTools = (): void => {
+      viewer.tools.hidden = true;
     };
-    const more = button('find, zoom', () => showTools(viewer.tools.hidden === true));
-    showTools(false);
-    viewer.tools.addEventListener('focusin', () => showTools(true));
-    const tools = h('span', { class: 'tools' }, viewer.fullButton, more, extra);
+    hideTools();
+    viewer.tools.append(button('×', hideTools, { 'aria-label': 'Close the chart tools' }));
+    const tools = h('span', { class: 'tools' }, viewer.fullButton, extra);
     const words = h('span', { class: 'words' }, this.#title, this.#down, this.#last);
     this.element = h(
       'div',
@@ -58,6 +56,10 @@ export class ChartSheet {
       viewer.element,
     );
     viewer.element.addEventListener('click', ({ target }) => this.#selectBadge(target as Element));
+  }
+
+  showTools(): void {
+    this.#viewer.tools.hidden = false;
   }
 
   reset(): void {

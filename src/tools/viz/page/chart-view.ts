@@ -3,7 +3,7 @@ import type { Subject } from '../model/chart-scene.js';
 import type { App, View } from './app.js';
 import { ChartSheet } from './chart-sheet.js';
 import { subjectOf } from './chart-subject.js';
-import { button, h } from './dom.js';
+import { button, byId, h } from './dom.js';
 
 /** The pane has no space for more pinned charts. */
 const PINNED_MAX = 3;
@@ -14,10 +14,16 @@ export class ChartView implements View {
   readonly #pinned = new Map<ChartSheet, Subject>();
 
   constructor(app: App, parent: HTMLElement) {
-    const keep = button('compare', () => this.#pin(app), {
-      title: 'Pin this chart, then select another actor or shard',
-    });
-    this.#sheet = new ChartSheet(app, keep);
+    this.#sheet = new ChartSheet(app);
+    const find = (): void => {
+      byId('tab-chart').click();
+      for (const sheet of [this.#sheet, ...this.#pinned.keys()]) sheet.showTools();
+    };
+    const title = 'Pin this chart, then select another actor or shard';
+    byId('menu-chart').append(
+      button('Find and zoom', find),
+      button('Compare', () => this.#pin(app), { title }),
+    );
     this.#element.append(this.#sheet.element);
     parent.append(this.#element);
   }
@@ -35,6 +41,7 @@ export class ChartView implements View {
   }
 
   #pin(app: App): void {
+    byId('tab-chart').click();
     if (this.#pinned.size >= PINNED_MAX) {
       app.notify(`At most ${PINNED_MAX + 1} charts fit. Close one first.`);
       return;

@@ -1,14 +1,16 @@
 /** Draws the cluster: nodes and their roles, links and their faults, and messages in flight. */
+
+import type { Size } from '../../charts/geometry.js';
 import type { Flight } from '../model/flights.js';
 import { isLostAtOnce, isRare } from '../model/flights.js';
-import { isJobActor, shortName } from '../model/groups.js';
+import { shortName } from '../model/groups.js';
 import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
 import type { Traffic } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { layoutCluster, type Place } from './cluster-layout.js';
-import { FAMILIES, familyColour, HOLLOW, LOST_SHAPE, SHAPES } from './colours.js';
-import { h, s, set, setText } from './dom.js';
+import { familyColour, HOLLOW, LOST_SHAPE, SHAPES } from './colours.js';
+import { s, set, setText } from './dom.js';
 import { Islands } from './islands.js';
 import { NodeFigure } from './node-figure.js';
 import { ServerBands } from './server-bands.js';
@@ -22,6 +24,8 @@ const MESSAGES_MAX = 250;
 const LANE = 6;
 /** The summary of the traffic is renewed at this interval. */
 const TRAFFIC_MICROS = 250_000;
+/** In a larger pane, a lesson magnifies its few nodes. */
+const LESSON_SIZE: Size = { width: 480, height: 330 };
 
 export class ClusterView implements View {
   readonly #root: SVGSVGElement;
@@ -34,7 +38,6 @@ export class ClusterView implements View {
   readonly #islands = new Islands();
   readonly #bands = new ServerBands();
   readonly #clients = new Map<string, SVGGElement>();
-  readonly #legend = legend();
   #places: ReadonlyMap<string, Place> = new Map();
   readonly #figures = new Map<string, NodeFigure>();
   readonly #lines = new Map<string, SVGGElement>();
@@ -63,7 +66,7 @@ export class ClusterView implements View {
       this.#nodes,
       this.#islands.titles,
     );
-    parent.append(this.#root, this.#legend);
+    parent.append(this.#root);
     new ResizeObserver(([entry]) => {
       const { width, height } = entry?.contentRect ?? this.#size;
       if (width === 0 || height === 0) return;
@@ -117,15 +120,13 @@ export class ClusterView implements View {
     const layout =
       servers.names.length > 1
         ? layoutServers({ actors, endpoints }, servers, this.#size)
-        : layoutCluster(actors, endpoints, this.#size);
+        : layoutCluster(actors, endpoints, app.isLesson ? lessonSize(this.#size) : this.#size);
     this.#places = layout.places;
     this.#trafficKey = '';
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
     this.#islands.arrange(layout);
     this.#bands.arrange(layout);
-    this.#legend.classList.toggle('plain', layout.islands.length === 0);
-    const isLedger = app.player.header.scenario === 'exactly-once';
-    this.#legend.classList.toggle('raftless', isLedger || actors.every(isJobActor));
+    this.#root.classList.toggle('one-group', layout.islands.length === 0);
     this.#figures.clear();
     this.#nodes.replaceChildren();
     for (const [at, name] of actors.entries()) {
@@ -287,14 +288,8 @@ function placeOf(element: Element | null): string | undefined {
   return isShard ? `.shard[data-shard="${shard}"][data-gid="${gid}"]` : undefined;
 }
 
-function legend(): HTMLElement {
-  const box = { viewBox: '-9 -9 18 18', width: 13, height: 13, 'aria-hidden': 'true' };
-  const items = FAMILIES.map(([family, words]) => {
-    const shape = s('path', { d: SHAPES[family], style: `--c: ${familyColour(family)}` });
-    const message = s('g', { class: `message ${HOLLOW.has(family) ? 'hollow' : ''}` }, shape);
-    return h('span', { class: 'item', 'data-family': family }, s('svg', box, message), words);
-  });
-  const cross = s('g', { class: 'message lost' }, s('path', { d: LOST_SHAPE }));
-  const lost = h('span', { class: 'item', 'data-family': 'lost' }, s('svg', box, cross), 'lost');
-  return h('p', { class: 'legend', 'aria-label': 'Kinds of messages' }, ...items, lost);
+/** Returns a smaller size for the layout, which the browser then scales up to the pane. */
+function lessonSize({ width, height }: Size): Size {
+  const scale = Math.max(1, Math.min(width / LESSON_SIZE.width, height / LESSON_SIZE.height));
+  return { width: width / scale, height: height / scale };
 }

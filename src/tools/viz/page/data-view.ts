@@ -7,7 +7,7 @@ import { groupTitle } from '../model/groups.js';
 import { isWorker } from '../model/tasks.js';
 import type { App, View } from './app.js';
 import { button, h, setText } from './dom.js';
-import { focusedGroup } from './focus.js';
+import { focusedGroup, isKeyValueLab } from './focus.js';
 
 /** A longer value is cut at its start, because an append changes its end. */
 const VALUE_CHARS_MAX = 16;
@@ -45,15 +45,16 @@ export class DataTableView implements View {
     pane.append(this.#box);
   }
 
-  reset({ player }: App): void {
-    const hasData = player.recording.dataAt(player.position) !== undefined;
+  reset(app: App): void {
+    const { player } = app;
+    const hasData = !isKeyValueLab(app) && player.recording.dataAt(player.position) !== undefined;
     this.#toggle.hidden = !hasData;
     this.#show({ isShown: hasData });
   }
 
   drawThrottled(app: App): void {
     if (!this.#isShown) return;
-    const table = tableOf(app);
+    const table = dataTableOf(app);
     const key = JSON.stringify(table);
     if (key === this.#drawn) return;
     this.#drawn = key;
@@ -68,7 +69,7 @@ export class DataTableView implements View {
   }
 }
 
-function tableOf(app: App): DataTable {
+export function dataTableOf(app: App): DataTable {
   const { selection, player } = app;
   const { recording, position } = player;
   const all = recording.dataAt(position) ?? [];

@@ -114,7 +114,8 @@ export class DurableView {
   constructor(token: string) {
     this.#connection = new DurableConnection(token);
     document.title = 'Conclave: durable statecharts';
-    for (const id of ['stories', 'help', 'transport']) byId(id).remove();
+    byId('transport').remove();
+    document.querySelector('.corner')?.replaceChildren(byId('theme'));
     installTheme(byId('theme'), () => {});
     set(byId('topics'), 'aria-label', 'Machines');
     const onsubmit = (event: Event): void => {

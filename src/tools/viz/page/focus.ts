@@ -39,3 +39,8 @@ function chosenPrefix({ selection, player }: App): string {
   const owner = player.recording.shardsAt(player.position)?.shards[selection.shard]?.owner;
   return `g${owner}n`;
 }
+
+/** True for the scenario in which the user puts and gets keys. */
+export function isKeyValueLab({ simulated }: App): boolean {
+  return simulated?.setup.scenario === 'kv-lab';
+}

@@ -91,7 +91,7 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['U', 'undo the last action taken in the past'],
   ['S', 'copy a link to this moment'],
   ['/ + − 0 F', 'in the focused chart: find, zoom in, zoom out, fit, follow'],
-  ['Esc', 'clear the selection'],
+  ['Esc', 'close the menu, or clear the selection'],
   ['?', 'show this list'],
 ];
 
@@ -100,6 +100,8 @@ export function listen(app: App, showHelp: () => void): void {
     const target = event.target as HTMLElement;
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(target, event.key)) return;
     if (document.body.classList.contains('in-elections')) return;
+    // The browser closes an open menu.
+    if (event.key === 'Escape' && document.querySelector(':popover-open') !== null) return;
     // Space activates a focused button. Clicked buttons lose the focus (see pointer-focus.ts).
     if (event.key === ' ' && target.closest('button, a, summary') !== null) return;
     if (event.key === '?') showHelp();

@@ -36,10 +36,6 @@ export class LogsView implements View {
       if (actor !== undefined) app.select({ type: 'actor', actor, index: Number(index) });
     };
     this.#drawing = s('svg', { class: 'log-cells', role: 'img', onclick }, ...this.#parts.layers);
-    this.#names.addEventListener('click', ({ target }) => {
-      const { actor } = (target as HTMLElement).dataset;
-      if (actor !== undefined) app.select({ type: 'actor', actor });
-    });
     this.#space.append(this.#drawing);
     this.#scroller = h(
       'div',
@@ -132,15 +128,13 @@ export class LogsView implements View {
 
   #drawNames(rows: readonly LogRow[], selected: string): void {
     if (this.#names.childElementCount !== rows.length) {
-      const buttons = rows.map(() => h('button', { type: 'button' }));
-      this.#names.replaceChildren(...buttons);
+      this.#names.replaceChildren(...rows.map(() => h('span')));
     }
     for (const [at, { actor, node, isDown }] of rows.entries()) {
       const label = this.#names.children[at] as HTMLElement;
       setText(label, shortName(actor));
       const isLeader = node?.role === 'leader';
       const mood = `${isLeader ? ' leader' : ''}${isDown ? ' down' : ''}`;
-      set(label, 'data-actor', actor);
       set(label, 'class', `log-name${mood}${actor === selected ? ' selected' : ''}`);
       set(label, 'style', `--c: ${termColour(node?.term ?? 0)}; height: ${this.#sizes.row}px`);
     }

@@ -21,14 +21,17 @@ import { serveElections } from './election-workers.js';
 import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
+import { KeyValueView } from './key-value-view.js';
 import { KEY_HELP, listen } from './keyboard.js';
+import { legendView } from './legend-view.js';
 import { LevelView } from './level-view.js';
 import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
+import { installMenu } from './menu.js';
 import { showMoment } from './moment.js';
 import { nowView } from './now-view.js';
 import { chartTabView, installOwnRaft } from './own-raft-page.js';
-import { installEnlarging } from './panes.js';
+import { enlargingView } from './panes.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
@@ -101,10 +104,11 @@ function start(saved: SavedRun | undefined): App {
     new LevelView(byId('story')),
     new TopicsView(app, byId('topics')),
     setup,
-    new BrokenView(byId('broken')),
     new ClusterView(app, byId('cluster')),
+    legendView(byId('cluster')),
     whyView(byId('cluster'), byId('logs')),
     nowView(byId('cluster')),
+    new BrokenView(byId('cluster')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
     new LogsView(app, byId('logs')),
@@ -119,10 +123,11 @@ function start(saved: SavedRun | undefined): App {
     new Transport(app, byId('transport')),
     runEndView(byId('transport'), () => setup.open(app)),
     new Answers(),
+    new KeyValueView(app),
     chartTabView,
+    enlargingView(app, byId('menu-enlarge')),
   );
-  const panes = document.querySelectorAll<HTMLElement>('main > .pane:not(.story)');
-  installEnlarging(panes, () => app.changed());
+  installMenu(byId('menu-button'), byId('menu'));
   installPointerFocus();
   listen(app, showHelp);
   window.addEventListener('hashchange', () => {
@@ -134,6 +139,13 @@ function start(saved: SavedRun | undefined): App {
       showMoment(app, location.hash.slice(1));
     });
   });
+  openAddress(app, stories, saved);
+  elections.followAddress();
+  saveRunBeforeReload(app);
+  return app;
+}
+
+function openAddress(app: App, stories: StoryView, saved: SavedRun | undefined): void {
   const isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
   // The fragment names a live system, a served trace, a story or a moment of a run.
   const token = /^#trace=([0-9a-f]{32})$/.exec(location.hash)?.[1];
@@ -147,9 +159,6 @@ function start(saved: SavedRun | undefined): App {
     app.play(!isMotionReduced && !location.hash.includes('run='));
     if (location.hash === '' && loadedRaft() === undefined) stories.offerFirst(app);
   }
-  elections.followAddress();
-  saveRunBeforeReload(app);
-  return app;
 }
 
 function openPage(): void {

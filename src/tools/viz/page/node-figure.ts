@@ -15,6 +15,7 @@ import {
 import { configurationAround, type Moment } from '../model/reach.js';
 import { isWorker } from '../model/tasks.js';
 import { countText } from '../model/words.js';
+import { valueOfX } from '../stories/lesson-value.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
@@ -48,7 +49,7 @@ export class NodeFigure {
     this.#log = s('text', { y: lines === 2 ? below + 14 : below, class: 'log' });
     this.#badge = s('text', { x: radius - 6, y: -radius + 12, class: 'badge' });
     const name = nameOn(actor, radius);
-    const isLarge = radius >= TERM_RADIUS && lines > 0;
+    const isLarge = app.isLesson || (radius >= TERM_RADIUS && lines > 0);
     this.element = s(
       'g',
       {
@@ -91,22 +92,39 @@ export class NodeFigure {
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(node?.term ?? 0)}`);
     const roleText = this.#roleText(player, state, node, role);
+    if (app.isLesson) this.#labelForLesson(app, node, roleText);
+    else this.#label(node, roleText, inflow);
+    const isLost = state.status === 'down' && !state.hasStopped;
+    const fault = state.status === 'paused' ? '❚❚' : isLost ? '✕' : '';
+    setText(this.#badge, isAsleep ? 'zZ' : fault);
+    const now = player.time + state.clockAheadMicros;
+    const isRunning = node !== undefined && state.status === 'up';
+    set(this.#arc, 'd', isRunning ? countdown(node, now, this.#place.radius + GAP.arc) : '');
+  }
+
+  #label(node: RaftNode | undefined, role: string, inflow: string | undefined): void {
+    const { radius, lines } = this.#place;
     const term = node === undefined ? '' : `term ${node.term}`;
     const log =
       node === undefined || !showsLog(node)
         ? ''
         : `${node.commitIndex} of ${node.lastIndex} committed`;
-    setText(this.#role, roleText);
+    setText(this.#role, role);
     setText(this.#term, term);
-    const hasTerm = this.#place.radius >= TERM_RADIUS;
-    setText(this.#log, inflow ?? (isSmall ? shortLog(node, roleText, hasTerm) : log));
-    const isLost = state.status === 'down' && !state.hasStopped;
-    const fault = state.status === 'paused' ? '❚❚' : isLost ? '✕' : '';
-    setText(this.#badge, isAsleep ? 'zZ' : fault);
-    set(this.element, 'aria-label', `${this.#actor}: ${roleText}, ${term} ${log}`);
-    const now = player.time + state.clockAheadMicros;
-    const isRunning = node !== undefined && state.status === 'up';
-    set(this.#arc, 'd', isRunning ? countdown(node, now, this.#place.radius + GAP.arc) : '');
+    setText(this.#log, inflow ?? (lines < 2 ? shortLog(node, role, radius >= TERM_RADIUS) : log));
+    set(this.element, 'aria-label', `${this.#actor}: ${role}, ${term} ${log}`);
+  }
+
+  /** Shows x inside the circle. The role and the term appear below it, once they are introduced. */
+  #labelForLesson({ player, story }: App, node: RaftNode | undefined, roleText: string): void {
+    const x = `x = ${valueOfX(player, this.#actor) ?? '?'}`;
+    const role = story?.hides('roles') ? '' : roleText;
+    const term = node === undefined || story?.hides('terms') ? '' : `term ${node.term}`;
+    const known = [role, term].filter(Boolean);
+    setText(this.#term, x);
+    setText(this.#role, role);
+    setText(this.#log, this.#place.lines < 2 ? known.join(', ') : term);
+    set(this.element, 'aria-label', `${this.#actor}: ${[x, ...known].join(', ')}`);
   }
 
   #roleText(moment: Moment, state: ActorState, node?: RaftNode, role?: Role): string {

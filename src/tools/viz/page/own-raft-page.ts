@@ -17,7 +17,7 @@ export function installOwnRaft(): OwnRaftData | undefined {
   if (code !== undefined) loadOwnRaft(name, code);
   if (version !== undefined) {
     const title = 'The playground has stopped, so this page does not show new edits.';
-    byId('broken').before(reloadOnSave(version, { title, text: `Start it again with ${name}.` }));
+    byId('panes').before(reloadOnSave(version, { title, text: `Start it again with ${name}.` }));
   }
   return data;
 }
@@ -29,6 +29,7 @@ export const chartTabView: View = {
     const snapshot = state.snapshot ?? state.remains;
     const tab = byId('tab-chart');
     tab.hidden = isOwnSnapshot(snapshot) && snapshot.machine === undefined;
+    byId('menu-chart').hidden = tab.hidden;
     if (tab.hidden && tab.getAttribute('aria-selected') === 'true') byId('tab-events').click();
   },
 };

@@ -1,23 +1,26 @@
-/** Adds a button to each pane that enlarges it to fill the window. */
+/** Lets the user enlarge one pane to fill the window. */
+import type { App, View } from './app.js';
 import { button } from './dom.js';
 
-export function installEnlarging(panes: Iterable<HTMLElement>, changed: () => void): void {
+/** Adds a button for each pane to the menu. An enlarged pane has a button that restores it. */
+export function enlargingView(app: App, menu: HTMLElement): View {
+  const panes = document.querySelectorAll<HTMLElement>('main > .pane:not(.story)');
+  const enlarge = (chosen?: HTMLElement): void => {
+    for (const pane of panes) pane.classList.toggle('large', pane === chosen);
+    app.changed();
+  };
   for (const pane of panes) {
-    const name = pane.getAttribute('aria-label')?.toLowerCase() ?? '';
-    const toggle = button(
-      '⤢',
-      () => {
-        const isLarge = pane.classList.toggle('large');
-        toggle.setAttribute('aria-pressed', String(isLarge));
-        changed();
-      },
-      {
-        class: 'enlarge',
-        'aria-label': `Enlarge ${name}`,
-        'aria-pressed': 'false',
-        title: 'Enlarge',
-      },
+    const name = pane.getAttribute('aria-label') ?? '';
+    menu.append(
+      button(name, () => enlarge(pane), { 'aria-label': `Enlarge ${name.toLowerCase()}` }),
     );
-    pane.append(toggle);
+    const title = 'Show all panes';
+    pane.append(button('×', () => enlarge(), { class: 'restore', title, 'aria-label': title }));
   }
+  return {
+    reset(): void {
+      // An enlarged pane would cover the story's text.
+      if (app.story !== undefined) enlarge();
+    },
+  };
 }

@@ -9,4 +9,4 @@ const banner = reloadOnSave(byId('reloader').dataset['version'], {
   title: 'The playground has stopped, so this page does not show new edits.',
   text: 'To start it again: npm run playground',
 });
-byId('broken').before(banner);
+byId('panes').before(banner);

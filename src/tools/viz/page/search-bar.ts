@@ -49,7 +49,7 @@ export class SearchBar {
       'data-state': 'searching',
     };
     this.#element = h('section', attributes, this.#passed, this.#found, this.#offers);
-    byId('broken').before(this.#element);
+    byId('panes').before(this.#element);
     const worker = startWorker('search');
     worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
       this.#draw(data);

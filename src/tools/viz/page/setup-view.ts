@@ -5,15 +5,15 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
-import { LABS, readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
+import { readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { LivePlayer } from '../model/live-player.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';
-import { isOwnScenario, loadedRaft, scenarioOf } from '../model/scenarios.js';
+import { isOwnScenario, scenarioOf } from '../model/scenarios.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
-import { labOptions, testSelect } from './lab-choices.js';
 import { share } from './moment.js';
+import { scenarioSelects, testSelect } from './scenario-choices.js';
 import { wordsOf } from './setting-labels.js';
 
 const NODES_MAX = 9;
@@ -38,12 +38,11 @@ export class SetupView implements View {
       },
     });
     this.#title.addEventListener('click', () => this.open(app));
-    parent.append(
-      this.#title,
+    parent.append(this.#title, file);
+    byId('menu-run').append(
       this.#share,
       button('Save trace', () => saveTrace(app), { title: 'Same format as conclave sim --trace' }),
       button('Open trace', () => file.click()),
-      file,
     );
     document.body.append(this.#dialog);
   }
@@ -68,23 +67,18 @@ export class SetupView implements View {
 
   #fill(app: App, setup: Setup): void {
     const { name, description } = scenarioOf(setup.scenario);
-    const named = (it: { readonly name: string }) => choice(it.name, it.name, it.name === name);
-    const own = loadedRaft();
-    const calm = own === undefined ? LABS : [own.freeRun];
-    const scenario = h(
-      'select',
-      {
-        onchange: () => {
-          const isCalm = calm.some((lab) => lab.name === scenario.value);
-          this.#fill(app, { scenario: scenario.value, seed: setup.seed, isCalm });
-        },
-      },
-      h('optgroup', { label: 'no faults, for exploring' }, ...calm.map(named)),
-      own === undefined &&
-        h('optgroup', { label: 'with faults, for finding bugs' }, ...SCENARIOS.map(named)),
-      labOptions(name),
+    const { common, internal } = scenarioSelects(name, (scenario) => {
+      const isCalm = !SCENARIOS.some((it) => it.name === scenario);
+      this.#fill(app, { scenario, seed: setup.seed, isCalm });
+    });
+    const { rows, bug, read } = formOf(setup);
+    const advanced = h(
+      'details',
+      { open: internal.value !== '' || setup.bug !== undefined },
+      h('summary', {}, 'Internal scenarios and injected bugs'),
+      row('internal scenario', internal),
+      row('injected bug', bug),
     );
-    const { rows, read } = formOf(setup);
     const onsubmit = () => {
       app.open(read());
       app.play(true);
@@ -95,8 +89,9 @@ export class SetupView implements View {
         { method: 'dialog', onsubmit },
         h('h2', {}, 'New run'),
         h('p', { class: 'about' }, description),
-        row('scenario', scenario),
+        row('scenario', common),
         ...rows,
+        !isOwnScenario(name) && advanced,
         dialogButtons(
           button('Cancel', () => this.#dialog.close()),
           h('button', { type: 'submit', class: 'primary' }, 'Start'),
@@ -106,24 +101,30 @@ export class SetupView implements View {
   }
 }
 
-/** Creates the rows of the form, and a function that reads the setup that the user has entered. */
-function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: () => Setup } {
+interface SetupForm {
+  readonly rows: HTMLElement[];
+  readonly bug: HTMLElement;
+  /** Returns the setup that the user has entered. */
+  readonly read: () => Setup;
+}
+
+function formOf(setup: Setup): SetupForm {
   const { name, bugs, settings = {}, defaultNodes } = scenarioOf(setup.scenario);
   const digits = { inputmode: 'numeric', pattern: '[0-9]{1,19}', required: true };
   const whole = { type: 'number', min: 1, max: NODES_MAX, required: true };
   const known = Object.entries(bugs).map(([key, what]) => {
-    return choice(key, `${key}: ${what}`, key === setup.bug);
+    return choice(key, `${what} (${key})`, key === setup.bug);
   });
   const seed = h('input', { value: String(setup.seed), ...digits });
   const nodes = h('input', { value: setup.nodes ?? defaultNodes, ...whole });
   const faults = checkbox(!setup.isCalm);
   const bug = h('select', {}, choice('', 'none', false), ...known);
   const common = () => ({ seed: seed.value.trim(), ...(bug.value !== '' && { bug: bug.value }) });
-  const bugRows = isOwnScenario(name) ? [] : [row('injected bug', bug)];
   const test = testSelect(name);
   if (test !== undefined) {
     return {
-      rows: [row('test', test), row('seed', seed), ...bugRows],
+      rows: [row('test', test), row('seed', seed)],
+      bug,
       read: () => ({ ...common(), scenario: test.value, isCalm: true }),
     };
   }
@@ -134,7 +135,6 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
     row('seed', seed),
     row('nodes', nodes),
     row('random faults', faults),
-    ...bugRows,
     ...own.map(({ label, input, help }) => row(label, input, help)),
   ];
   const read = (): Setup => {
@@ -150,7 +150,7 @@ function formOf(setup: Setup): { readonly rows: HTMLElement[]; readonly read: ()
       ...(changed.length > 0 && { settings: Object.fromEntries(changed) }),
     };
   };
-  return { rows, read };
+  return { rows, bug, read };
 }
 
 function choice(value: string, text: string, selected: boolean): HTMLOptionElement {

@@ -12,7 +12,7 @@ import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { areAlike, distanceTo, type Ends, Pen } from './canvas.js';
-import { button, h, setText } from './dom.js';
+import { button, byId, h, setText } from './dom.js';
 import { OperationsLayer, operationText } from './operations-layer.js';
 import { GUTTER, lostAfter, niceStep, TimeAxis } from './time-axis.js';
 
@@ -60,15 +60,13 @@ export class SpaceTimeView implements View {
     });
     const redraw = () => app.changed();
     this.#heartbeats = h('input', { type: 'checkbox', checked: true, onchange: redraw });
-    const bar = h(
-      'div',
-      { class: 'pane-tools' },
+    byId('menu-space-time').append(
       this.#actorFilter,
-      h('label', {}, this.#heartbeats, 'heartbeats'),
+      h('label', {}, this.#heartbeats, 'Heartbeats'),
       button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
       button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
-      this.#follow,
     );
+    const bar = h('div', { class: 'pane-tools' }, this.#follow);
     parent.querySelector('.pane-head')?.append(bar);
     parent.append(h('div', { class: 'canvas-box' }, this.#canvas, this.#tip));
     this.#actorFilter.addEventListener('change', redraw);

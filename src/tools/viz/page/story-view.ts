@@ -3,7 +3,7 @@ import { momentFrom, storyFrom } from '../model/shared-moment.js';
 import { basics } from '../stories/basics.js';
 import { STORIES } from '../stories/index.js';
 import { LEVELS } from '../stories/levels.js';
-import type { Story } from '../stories/story.js';
+import { CONCEPTS, type Story } from '../stories/story.js';
 import { StoryRun } from '../stories/story-run.js';
 import type { App, View } from './app.js';
 import { button, dialogButtons, h } from './dom.js';
@@ -108,6 +108,13 @@ export class StoryView implements View {
     const isTelling = app.story !== undefined || app.level !== undefined;
     this.#pane.hidden = !isTelling;
     document.body.classList.toggle('telling', isTelling);
+    document.body.classList.toggle('in-lesson', app.isLesson);
+  }
+
+  draw({ story }: App): void {
+    for (const concept of CONCEPTS) {
+      document.body.classList.toggle(`before-${concept}`, story?.hides(concept) === true);
+    }
   }
 
   drawThrottled(app: App): void {

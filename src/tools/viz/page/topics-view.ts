@@ -1,7 +1,7 @@
 /**
- * The header's three choices: Raft roles, task lifecycle and shard migration. In the playground, a
- * choice starts a scenario without random faults. For a live system or a trace, a choice selects a
- * part of that system, and the choices that the system lacks are hidden.
+ * The header's tabs: Raft roles, key/value, task lifecycle and shard migration. In the playground,
+ * a tab starts a scenario without random faults. For a live system or a trace, a tab selects a part
+ * of that system, and the tabs that the system lacks are hidden.
  */
 import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
 import { isRaftValue } from '../model/raft-node.js';
@@ -23,9 +23,14 @@ interface Topic {
   readonly speed: number;
   /** The simulated time that is skipped at the start, while the system bootstraps. */
   readonly skipMicros: number;
+  /** The keys and values that are put at the start. */
+  readonly data?: Readonly<Record<string, string>>;
   /** Returns the selection that shows the chart, or undefined if the system has no such part. */
   readonly find: (app: App) => Selection | undefined;
 }
+
+/** Enough time for a new client to find the leader and finish a put. */
+const PUT_MICROS = 400_000;
 
 const TOPICS: readonly Topic[] = [
   {
@@ -42,6 +47,22 @@ const TOPICS: readonly Topic[] = [
       const actor = leaderOf(app, names) ?? names[0];
       return actor === undefined ? undefined : { type: 'actor', actor };
     },
+  },
+  {
+    label: 'Key/value',
+    subject: 'actor',
+    setup: {
+      scenario: 'kv-lab',
+      seed: '7',
+      nodes: 3,
+      isCalm: true,
+      settings: { operationsPerMinute: 0 },
+    },
+    speed: SPEEDS.usual,
+    skipMicros: 1_000_000,
+    data: { color: 'blue', fruit: 'apple' },
+    // A live store has a command line instead.
+    find: () => undefined,
   },
   {
     label: 'Task lifecycle',
@@ -97,14 +118,21 @@ export class TopicsView implements View {
   }
 }
 
-function choose(app: App, { setup, skipMicros, find }: Topic): void {
+function choose(app: App, { setup, skipMicros, data, find }: Topic): void {
   byId('tab-chart').click();
   if (app.simulated === undefined) {
     app.select(find(app) ?? app.selection);
     return;
   }
   app.open(setup);
-  app.player.advance(skipMicros);
-  history.replaceState(null, '', `#${toHash({ setup, driven: undefined })}`);
+  const player = app.simulated;
+  player.advance(skipMicros);
+  for (const [key, value] of Object.entries(data ?? {})) {
+    player.act({ type: 'ask', request: { type: 'put', key, value } });
+    player.advance(PUT_MICROS);
+  }
+  // Reset the views again, so that they do not announce the replies to those puts.
+  if (data !== undefined) app.show(player);
+  history.replaceState(null, '', `#${toHash({ setup, driven: data && player.session.driven })}`);
   app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
 }

@@ -4,6 +4,7 @@ import type { MarkKind } from '../model/marks.js';
 import { timeText } from '../model/words.js';
 import { type App, SPEEDS, type View } from './app.js';
 import { button, h, s, set, setText } from './dom.js';
+import { installMenu } from './menu.js';
 
 const SCRUB_STEPS = 2000;
 const STRIP_WIDTH = 1000;
@@ -11,6 +12,8 @@ const JUMPS: readonly MarkKind[] = ['election', 'commit', 'violation'];
 
 export class Transport implements View {
   readonly #play: HTMLButtonElement;
+  /** Returns to the present of a live system, or to the end of a trace. */
+  readonly #latest: HTMLButtonElement;
   readonly #scrub: HTMLInputElement;
   readonly #speed: HTMLInputElement;
   readonly #speedText = h('output', { class: 'speed-text' });
@@ -51,15 +54,15 @@ export class Transport implements View {
     });
     const control = (sign: string, label: string, key: string, run: () => void, id?: string) =>
       button(sign, run, { 'aria-label': label, title: `${label} (${key})`, id });
+    this.#latest = control('▶|', 'To the latest event', 'End', () => app.toEnd());
     parent.append(
       h(
         'div',
         { class: 'group main' },
-        control('|◀', 'To the beginning', 'Home', () => app.seek(0)),
         control('‹', 'One event back', '←', () => app.step(-1), 'step-back'),
         this.#play,
         control('›', 'One event forward', '→', () => app.step(1), 'step'),
-        control('▶|', 'To the end', 'End', () => app.toEnd()),
+        this.#latest,
       ),
       h('div', { class: 'scrubber' }, this.#strip, this.#scrub),
       this.#time,
@@ -70,11 +73,12 @@ export class Transport implements View {
         this.#speed,
         this.#speedText,
       ),
-      h('div', { class: 'group jumps' }, ...JUMPS.map((kind) => jumpButtons(app, kind))),
+      jumpMenu(app),
     );
   }
 
-  reset(): void {
+  reset(app: App): void {
+    this.#latest.hidden = app.simulated !== undefined;
     this.#marks = '-';
   }
 
@@ -110,12 +114,31 @@ export class Transport implements View {
   }
 }
 
+/** The menu stays open, so that the user can jump several times. */
+function jumpMenu(app: App): HTMLElement {
+  const opener = h('button', { type: 'button', popovertarget: 'jump-menu' }, 'Jump');
+  const menu = h(
+    'div',
+    { id: 'jump-menu', class: 'menu', popover: true, 'data-stays-open': true },
+    ...JUMPS.map((kind) => jumpButtons(app, kind)),
+    h(
+      'span',
+      { class: 'jump' },
+      button('|◀', () => app.seek(0), { 'aria-label': 'To the beginning' }),
+      h('span', {}, 'start, end'),
+      button('▶|', () => app.toEnd(), { 'aria-label': 'To the end' }),
+    ),
+  );
+  installMenu(opener, menu);
+  return h('div', { class: 'jumps' }, opener, menu);
+}
+
 function jumpButtons(app: App, kind: MarkKind): HTMLElement {
   return h(
     'span',
     { class: `jump ${kind}` },
     button('‹', () => app.jump(kind, -1), { 'aria-label': `To the previous ${kind}` }),
-    h('span', { class: 'word' }, kind),
+    h('span', {}, kind),
     button('›', () => app.jump(kind, 1), {
       'aria-label': `To the next ${kind}`,
       id: `next-${kind}`,

@@ -4,15 +4,22 @@ import type { App, View } from './app.js';
 import { h } from './dom.js';
 
 export class BrokenView implements View {
-  readonly #element: HTMLElement;
+  readonly #element = h('section', {
+    id: 'broken',
+    class: 'broken',
+    role: 'alert',
+    tabindex: 0,
+    hidden: true,
+  });
   #drawn: Broken | undefined;
 
-  constructor(element: HTMLElement) {
-    this.#element = element;
+  constructor(parent: HTMLElement) {
+    parent.append(this.#element);
   }
 
   draw(app: App): void {
     const { broken } = app;
+    this.#element.classList.toggle('ends-run', broken !== undefined && app.player.isOver);
     if (broken === this.#drawn) return;
     this.#drawn = broken;
     this.#element.hidden = broken === undefined;

@@ -131,7 +131,7 @@ export const LEVELS: readonly [Level, ...Level[]] = [
     steps: [
       'Kill all three nodes, and play until no message is in flight.',
       'Pause the run, and restart the nodes.',
-      'Press › next to “election”.',
+      'Open “Jump”, and press › next to “election”.',
       'Click the new leader, press “read”, and play.',
     ],
     answer: {

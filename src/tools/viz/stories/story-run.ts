@@ -6,7 +6,14 @@ import type { Micros } from '../../../../actors/ports.js';
 import type { SimAction } from '../../sim/index.js';
 import { Player } from '../model/player.js';
 import type { Claim } from './claims.js';
-import { claimsOf, STEP_MICROS_MAX, type Step, type Story, type StoryPart } from './story.js';
+import {
+  type Concept,
+  claimsOf,
+  STEP_MICROS_MAX,
+  type Step,
+  type Story,
+  type StoryPart,
+} from './story.js';
 
 export type Going = 'going' | 'there' | 'lost';
 
@@ -64,6 +71,11 @@ export class StoryRun {
     const { actions } = this.player.session;
     if (actions.length !== this.#acted.length) return false;
     return actions.every(({ action }, at) => action === this.#acted[at]);
+  }
+
+  /** True if the concept appears only in a later part. */
+  hides(concept: Concept): boolean {
+    return this.story.parts.some(({ introduces }, at) => introduces === concept && at > this.#at);
   }
 
   /** Plays all parts up to the given one without animation. */

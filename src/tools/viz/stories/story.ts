@@ -15,10 +15,16 @@ export interface Step {
   readonly forMicros?: Micros;
 }
 
+/** The concepts that the visualizer can hide until a lesson has introduced them. */
+export const CONCEPTS = ['roles', 'elections', 'terms', 'logs', 'commits'] as const;
+export type Concept = (typeof CONCEPTS)[number];
+
 /** One part of a story. It is a single step, unless it lists several in `steps`. */
 export interface StoryPart extends Step {
   /** The text shown to the user. */
   readonly say: string;
+  /** In a lesson, the concept that is visible from this part on. */
+  readonly introduces?: Concept;
   readonly steps?: readonly Step[];
   /** The playback speed as a multiple of real time. Default 0.1. */
   readonly speed?: number;
@@ -36,6 +42,8 @@ export interface Story {
   readonly setup: Setup;
   /** The shard that is selected when the story opens. */
   readonly shard?: number;
+  /** A lesson shows only the nodes, their values of x, and the concepts of its parts so far. */
+  readonly isLesson?: boolean;
   readonly parts: readonly StoryPart[];
 }
 
