@@ -109,3 +109,14 @@ test('modules: an endless loop also times out with stand-ins', async (t) => {
   });
   t.match(ended, { code: 1, stderr: /did not finish loading within 1 s/ });
 });
+
+test("modules: the player's imports resolve without the resolver's binary", async (t) => {
+  const cwd = projectWith(t, {
+    'Lamp.vue': `<script>import { createMachine } from 'xstate'; import { id } from './names';
+      import 'gone'; createMachine({ id })</script>`,
+    'names.ts': "export const id = 'imported';",
+  });
+  const env = { NODE_OPTIONS: '--no-addons' };
+  const ended = await conclave(['charts', 'Lamp.vue', '--list'], { cwd, env });
+  t.match(ended, { code: 0, stdout: /^imported/, stderr: /gone \(not found\)/ });
+});
