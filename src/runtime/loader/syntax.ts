@@ -2,6 +2,7 @@
 
 type ChildKey =
   | ('source' | 'meta' | 'callee' | 'expression' | 'argument' | 'object' | 'property' | 'left')
+  | ('right' | 'test')
   | ('id' | 'key' | 'init' | 'imported' | 'declaration' | 'parameter' | 'consequent' | 'alternate');
 
 export interface SyntaxNode extends Readonly<Partial<Record<ChildKey, SyntaxNode>>> {
@@ -19,6 +20,8 @@ export interface SyntaxNode extends Readonly<Partial<Record<ChildKey, SyntaxNode
   readonly computed?: boolean;
   readonly optional?: boolean;
   readonly params?: readonly SyntaxNode[];
+  readonly shorthand?: boolean;
+  readonly cases?: readonly SyntaxNode[];
   decorators?: unknown;
   readonly loc: { readonly start: { readonly line: number } };
   body?: unknown;
@@ -30,12 +33,26 @@ export interface SyntaxPath {
   readonly parentPath: SyntaxPath;
   /** The field of the parent that has the node, or the node's position in a list. */
   readonly key: string | number;
-  readonly scope: { getBinding(name: string | undefined): { path: SyntaxPath } | undefined };
-  get(key: 'body' | 'properties'): SyntaxPath[];
+  readonly scope: { getBinding(name: string | undefined): Binding | undefined };
+  get(key: 'body' | 'properties' | 'arguments'): SyntaxPath[];
   get(key: ChildKey): SyntaxPath;
+  isReferenced(): boolean;
+  isReferencedIdentifier(): boolean;
+  findParent(test: (path: SyntaxPath) => boolean): SyntaxPath | null;
   replaceWith(node: object): void;
   getFunctionParent(): SyntaxPath | null;
   traverse(visitor: { enter(path: SyntaxPath): void; exit?(path: SyntaxPath): void }): void;
+}
+
+/** A declared name. */
+interface Binding {
+  readonly kind: string;
+  /** The declaration. */
+  readonly path: SyntaxPath;
+  readonly scope: { readonly block: SyntaxNode };
+  readonly referencePaths: readonly SyntaxPath[];
+  /** The assignments. */
+  readonly constantViolations: readonly SyntaxPath[];
 }
 
 /** The argument of a plugin. */

@@ -6,14 +6,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { CHARTS } from '../../../machines/charts.js';
 import { ANONYMOUS_ID, chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
-import { COMPONENT_FILE } from '../../runtime/loader/assets.js';
+import { ASSET, COMPONENT_FILE } from '../../runtime/loader/assets.js';
 import { inspectModule } from '../../runtime/loader/inspect.js';
 import { TIMEOUT_VARIABLE } from '../../runtime/loader/protocol.js';
 import { ConclaveError, codeOf, messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { browserGlobals } from '../viz/play/browser-globals.js';
 import type { FoundChart } from '../viz/play/exports.js';
-import { incompleteText, replacementLines } from '../viz/play/stand-in-report.js';
+import { gapsText, replacementLines } from '../viz/play/stand-in-report.js';
 import { machineFromJson } from './chart-json.js';
 import { readInputText } from './input-text.js';
 import type { Output } from './output.js';
@@ -31,6 +31,8 @@ export interface LoadOptions {
 
 /** After this time, the command says that a file is still loading. */
 const SLOW_MS = 2000;
+/** These failures of the first load say no more than the list of stand-ins does. */
+const EXPECTED_FAILURE = /Cannot find (module|package)|exports no XState machine/;
 
 /** The name of a built-in chart has no dot or slash. */
 export function isPath(operand: string): boolean {
@@ -90,16 +92,19 @@ async function chartsIn(file: string, { signal, output }: LoadOptions): Promise<
     if (!COMPONENT_FILE.test(file)) return await exportedCharts(file, signal);
   } catch (error) {
     if (!(await mayLoadWithStandIns(file, error))) throw error;
-    // An unknown global may be a typing mistake, so the warning keeps its line.
-    cause = /\S+ is not defined\n.*/.exec(messageOf(error))?.[0] ?? '';
+    // Stand-ins can hide a mistake, such as a wrong call of `node:fs`, so the user gets this error.
+    if (!EXPECTED_FAILURE.test(messageOf(error))) {
+      cause = messageOf(error).replace(`cannot draw '${file}':`, 'without stand-ins,');
+    }
   }
   const { chartsWithStandIns } = await import('./player/stand-in-charts.js');
   const charts = await chartsWithStandIns(file, signal);
   const lines = replacementLines(charts[0]?.standIns?.replaced ?? []);
   if (cause !== '') output.warn(cause);
   if (lines.length > 0) output.warn([`'${file}' runs with stand-ins for:`, ...lines].join('\n  '));
-  for (const { model, unknown = [] } of charts) {
-    if (unknown.length > 0) output.warn(`the chart '${model.name}' ${incompleteText(unknown)}`);
+  for (const chart of charts) {
+    const gaps = gapsText(chart);
+    if (gaps !== undefined) output.warn(`the chart '${chart.model.name}' ${gaps}`);
   }
   return charts;
 }
@@ -110,6 +115,9 @@ async function mayLoadWithStandIns(file: string, error: unknown): Promise<boolea
   const { firstUserFrame } = await import('../../runtime/loader/diagnosis.js');
   const { sourceText } = await import('../../runtime/loader/sources.js');
   const { message, stack = '' } = (error as Error).cause as Error;
+  // In a bundle, a misspelled import is undefined, and a transition would lose its guard.
+  const exporter = /module '(\..*|xstate)' does not provide an export/.exec(message)?.[1];
+  if (exporter && !ASSET.test(exporter) && !/\?|\.json$/.test(exporter)) return false;
   const isLoop = message.includes(TIMEOUT_VARIABLE) && firstUserFrame(stack) !== undefined;
   return !isLoop && /machine|xstate|export .* from/i.test(sourceText(file));
 }

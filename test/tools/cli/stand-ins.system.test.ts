@@ -21,13 +21,16 @@ test('charts: names the stand-ins, and blocks the network, writes and processes'
       writeFileSync('written', ''); window.open('/');
       const { process, fetch } = Function('return this')();
       const allowed = ['fs.write', 'child'].map((it) => process.permission.has(it));
+      setTimeout(() => { throw new Error('in the background'); });
+      await new Promise((end) => setTimeout(end));
+      allowed.push('PATH' in process.env);
       const url = 'http://127.0.0.1:${(server.address() as AddressInfo).port}';
       const description = [...allowed, await fetch(url).catch((it) => it.cause.message)].join();
       const makeLamp = (api) => createMachine({ description, on: { [Events.FLIP]: {} } });`,
     'client.ts': "throw new Error('SHOP_URL is not set');",
   });
   const { stdout, stderr } = await conclave(['charts', 'lamp.ts', '--list'], { cwd });
-  t.match(stdout, /^makeLamp +false,false,the network is blocked/);
+  t.match(stdout, /^makeLamp +false,false,false,the network is blocked/);
   t.notOk(existsSync(join(cwd, 'written')));
   const lines = [
     "'lamp.ts' runs with stand-ins for:",
@@ -46,17 +49,30 @@ test('charts: with stand-ins, a mistake still has its line', async (t) => {
   const cwd = projectWith(t, {
     'Target.vue': component("const make = () => createMachine({ on: { go: '.gone' } });"),
     'Syntax.vue': component('const = 1;'),
+    'import.mjs': `${HEAD} import { isRedy } from './guards.mjs'; createMachine({});`,
+    'guards.mjs': 'export const isReady = () => true;',
     'old/Lamp.vue': component('createMachine({});'),
     'old/package.json': '{ "dependencies": { "xstate": "^4.38.0" } }',
   });
   const messages = {
     'Target.vue': /'gone' does not exist.*Target\.vue:3: const make/s,
     'Syntax.vue': /Unexpected token.*Syntax\.vue:3: const = 1/s,
+    'import.mjs': /export named 'isRedy'.*import\.mjs:1/s,
     'old/Lamp.vue': /asks for XState 4/,
   };
   for (const [file, message] of Object.entries(messages)) {
     await t.rejects(runHere(['charts', join(cwd, file), '--list']), { code: 'INPUT', message });
   }
+});
+
+test('charts: reports the error that a stand-in hides, and its effect on the chart', async (t) => {
+  const cwd = projectWith(t, {
+    'lamp.mjs': `${HEAD} import fs from 'node:fs';
+      export default createMachine({ on: fs.existSync('a') ? {} : { go: {} } });`,
+  });
+  const { stderr } = await conclave(['charts', 'lamp.mjs', '--list'], { cwd });
+  t.match(stderr, /without stand-ins, .*existSync is not a function\n {2}at lamp\.mjs:2/);
+  t.match(stderr, /'lamp' may differ from the real machine, .* in line 2\./);
 });
 
 test('viz FOLDER: runs only the chosen file, and says that it is still loading', async (t) => {

@@ -3,12 +3,14 @@
  * a call of `createMachine`, and a factory is a function or class member that contains a site.
  */
 import type { SyntaxNode, SyntaxPath } from '../../../runtime/loader/syntax.js';
+import { ShapeInputs } from './shape-inputs.js';
 
 /** The texts to insert before and after a node. */
 type Wrapper = readonly [before: string, after: string];
 
 const MEMBER = /^Class(Private)?(Method|Property)$/;
 const RECOVERABLE_STATEMENT = /^(Expression|If|While|For|ForOf|ForIn)Statement$/;
+const TYPE = /^TS(Type(?!Assertion)|Interface|Declare|ExpressionWith|Index|FunctionType|Tuple)/;
 const json = JSON.stringify;
 
 export function markFactories(source: string, program: SyntaxPath): string {
@@ -30,28 +32,79 @@ export function markFactories(source: string, program: SyntaxPath): string {
   const parts = inserts.map(
     ([start, text], at) => text + source.slice(start, inserts[at + 1]?.[0]),
   );
-  return `__watch.start();${source.slice(0, inserts[0]?.[0])}${parts.join('')}`;
+  return `${marks.prologue()}${source.slice(0, inserts[0]?.[0])}${parts.join('')}`;
 }
 
 class Marks {
   readonly #source: string;
   readonly #sites: SyntaxNode[] = [];
+  /** By site. */
+  readonly #inputs: ShapeInputs[] = [];
+  /** The first line of each name that the file uses without a declaration. */
+  readonly #globals = new Map<string, number>();
+  /** The uses of variables that are initialized from the environment. */
+  readonly #settings: SyntaxNode[] = [];
 
   constructor(source: string, program: SyntaxPath) {
     this.#source = source;
     const enter = (path: SyntaxPath): void => {
+      if (path.node.type === 'Identifier' && path.isReferenced()) this.#noteName(path);
       if (!isSite(path)) return;
+      this.#inputs.push(new ShapeInputs(path.get('arguments')[0] as SyntaxPath));
       const { parent, parentPath } = path;
       this.#sites.push(parent.property?.name === 'provide' ? parentPath.parent : path.node);
     };
     program.traverse({ enter });
   }
 
+  #noteName(path: SyntaxPath): void {
+    const { name = '', loc } = path.node;
+    const declaration = path.scope.getBinding(name)?.path.node;
+    if (declaration !== undefined) {
+      const { init } = declaration;
+      if (init && /^[\w.(]*\.env\b/.test(this.#textOf(init))) this.#settings.push(path.node);
+    } else if (!this.#globals.has(name) && !path.findParent((it) => TYPE.test(it.node.type))) {
+      const isValue = path.key === 'expression' || !/^(TS|Export|Private)/.test(path.parent.type);
+      if (isValue) this.#globals.set(name, loc.start.line);
+    }
+  }
+
+  #textOf({ start, end }: SyntaxNode): string {
+    return this.#source.slice(start, end);
+  }
+
+  prologue(): string {
+    const lines = this.#sites.map(({ callee, loc }) => (callee?.property?.loc ?? loc).start.line);
+    const globals = [...this.#globals].map(([name, line]) => {
+      return `[${json(name)}, ${line}, () => ${name}]`;
+    });
+    return `__watch.start(${json(lines)}, [${globals}]);`;
+  }
+
   /** The outermost wrapper comes first. */
   wrappersOf(path: SyntaxPath): (Wrapper | undefined)[] {
     const site = this.#sites.indexOf(path.node);
     if (site >= 0) return [[` __watch.created(${site}, ${json(nameAround(path))}, `, ')']];
-    return [...this.#factories(path), this.#branch(path), this.#recovery(path)];
+    return [
+      ...this.#factories(path),
+      this.#branch(path),
+      ...this.#operands(path),
+      this.#recovery(path),
+      this.#shapeInput(path),
+    ];
+  }
+
+  #sitesWith(kind: keyof ShapeInputs, node: SyntaxNode): number[] {
+    return this.#inputs.flatMap((it, site) => (it[kind].has(node) ? site : []));
+  }
+
+  #shapeInput({ node }: SyntaxPath): Wrapper | undefined {
+    if (this.#sitesWith('delays', node).length > 0) {
+      return [`__watch.delay(${json(this.#textOf(node))}, `, ')'];
+    }
+    const sites = this.#sitesWith('decisions', node);
+    if (sites.length === 0) return undefined;
+    return [` __watch.decision(${json(sites)}, ${node.loc.start.line}, __watch.uses.count, `, ')'];
   }
 
   #sitesIn(range: Pick<SyntaxNode, 'start' | 'end'> | null | undefined): number[] {
@@ -109,6 +162,25 @@ class Marks {
     return lists.flat().length > 0 ? [` __watch.branch(...${json(lists)}) ?? (`, ')'] : undefined;
   }
 
+  /** Steers a factory into a `case`, or to the right side of `&&`, `||`, `??` or `??=`. */
+  #operands({ node, key, parent }: SyntaxPath): Wrapper[] {
+    const steer = (to: SyntaxNode | undefined, code: string, [before, after] = [', (', '))']) => {
+      const sites = this.#sitesIn(to);
+      const wrapper: Wrapper = [` __watch.steer(${json(sites)}, () => ${code}${before}`, after];
+      return sites.length === 0 || code.includes('\n') ? [] : [wrapper];
+    };
+    if (key === 'discriminant') {
+      return (
+        parent.cases?.flatMap((it) => steer(it, it.test ? this.#textOf(it.test) : 'NaN')) ?? []
+      );
+    }
+    if (key === 'left' && parent.type === 'LogicalExpression') {
+      return steer(parent.right, parent.operator === '&&' ? 'true' : 'null');
+    }
+    if (!node.left || (node.operator !== '??=' && node.operator !== '||=')) return [];
+    return steer(node.right, `${this.#textOf(node.left)} = null`, [') ?? (', ')']);
+  }
+
   /** Lets the top level and the factories continue after code that a stand-in has broken. */
   #recovery(path: SyntaxPath): Wrapper | undefined {
     const { node, parent, key } = path;
@@ -116,18 +188,21 @@ class Marks {
     if (!isValue && !RECOVERABLE_STATEMENT.test(node.type)) return undefined;
     const owner = path.getFunctionParent();
     if (owner !== null && this.#sitesIn(owner.node).length === 0) return undefined;
-    const text = this.#source.slice(node.start, node.end);
+    const text = this.#textOf(node);
     if (this.#sitesIn(node).length > 0 || /\bsuper\(/.test(text)) return undefined;
     const { line } = node.loc.start;
+    const hasSetting = this.#settings.some((it) => node.start <= it.start && it.end <= node.end);
+    const use = hasSetting ? '__watch.uses.count++' : '0';
     if (isValue) {
       // A wrapped function or class would lose its name.
       if (/Function|Class|Identifier|Pattern/.test(node.type)) return undefined;
       if (/\b(await|yield)\b/.test(text)) return undefined;
-      return [`__watch.value(${line}, ${json(nameAround(path))}, () => (`, '))'];
+      return [`__watch.value(${line}, ${json(nameAround(path))}, () => (${use}, `, '))'];
     }
     if (parent !== owner?.node.body && parent.type !== 'Program') return undefined;
-    const recover = `catch (error) { __watch.recover(${line}, __uses, error); }`;
-    return [';try { var __uses = __watch.uses.count; ', `} ${recover}`];
+    const sites = json(this.#sitesWith('changes', node));
+    const recover = `catch (error) { __watch.recover(${line}, __uses, error, ${sites}); }`;
+    return [`;try { var __uses = __watch.uses.count; ${use}; `, `} ${recover}`];
   }
 }
 

@@ -4,7 +4,7 @@ import { contentPolicy } from '../../bundling/content-policy.js';
 import { drawnModel } from '../../charts/drawn-model.js';
 import { extendGallery, galleryWith } from '../../charts/gallery.js';
 import { PLAYER_DATA_ID, type PlayerData } from '../../viz/play/player-data.js';
-import { replacementLines } from '../../viz/play/stand-in-report.js';
+import { gapsText, replacementLines } from '../../viz/play/stand-in-report.js';
 import type { NamedChart } from '../chart-sources.js';
 import type { Output } from '../output.js';
 import { bundleModule } from './bundle-module.js';
@@ -32,9 +32,10 @@ export async function playerPage(
       return reason;
     }
   });
-  const places = charts.map(({ isBuiltIn, exported, operand, unknown, standIns }) => {
+  const places = charts.map(({ isBuiltIn, exported, operand, standIns, ...chart }) => {
     const replaced = standIns && replacementLines(standIns.replaced, Infinity);
-    return isBuiltIn ? null : { exported, unknown, replaced, module: files.indexOf(operand) };
+    const gaps = gapsText(chart);
+    return isBuiltIn ? null : { exported, gaps, replaced, module: files.indexOf(operand) };
   });
   const data: PlayerData = { charts: places, modules: await Promise.all(bundles), version };
   // In JSON, `<` occurs only within strings. Escaping it keeps users' text from ending the element.

@@ -18,19 +18,22 @@ export interface StandInCharts {
 
 export async function inspect(url: string, bundle: Bundle): Promise<StandInCharts> {
   blockNetwork();
+  // A library that finds the real `process` must not find credentials in it.
+  process.env = {};
   // Background work of the application often fails with stand-ins, and does not affect the chart.
   process.on('unhandledRejection', () => {});
+  process.removeAllListeners('uncaughtException').on('uncaughtException', () => {});
   const files = bundle.map((it, at) => {
     return at === 0 ? { ...it, code: `${it.code}\n//# sourceURL=${url}` } : it;
   });
   const { machines, replaced } = await MachineWatch.run(files).catch((cause) => {
     throw new Error(`the module failed to load: ${messageOf(cause)}`, { cause });
   });
-  const charts = machines.map(({ key, name, machine, unknown }) => {
+  const charts = machines.map(({ key, name, machine, ...gaps }) => {
     const hasId = machine.id !== ANONYMOUS_ID && !STAND_IN_TEXT.test(machine.id);
     const fallback = name === 'default' ? parse(fileURLToPath(url)).name : name;
     const model = chartModel({ name: hasId ? machine.id : fallback, machine });
-    return { model, exported: { key, index: 0 }, unknown };
+    return { model, exported: { key, index: 0 }, ...gaps };
   });
   return { charts, replaced };
 }

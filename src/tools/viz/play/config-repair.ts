@@ -1,4 +1,5 @@
 /** Makes a machine's configuration valid where it has stand-ins instead of names or states. */
+import { and, not, or, stateIn } from 'xstate';
 import { isStandIn, STAND_IN_TEXT } from './stand-in.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the configuration has not been checked yet
@@ -7,6 +8,14 @@ type Config = Record<string, any>;
 const TRANSITION_KEYS = ['always', 'onDone', 'onError', 'onSnapshot'];
 /** These fields hold the user's data, in which a stand-in can stay. */
 const DATA_KEYS = /^(context|input|output|meta|params|types|schemas)$/;
+
+/** XState's guard creators. They turn a stand-in into a named guard, which gets a checkbox. */
+export const GUARD_CREATORS: object = {
+  and: (guards: never[]) => and([guards].flat().map(named)),
+  or: (guards: never[]) => or([guards].flat().map(named)),
+  not: (guard: never) => not(named(guard)),
+  stateIn: (state: string) => (isStandIn(state) ? `in ${state}` : stateIn(state)),
+};
 
 export class ConfigRepair {
   readonly config: Config;
@@ -39,7 +48,9 @@ export class ConfigRepair {
 
   #state(given: Config, parent: Config | undefined): Config {
     const state = withNames(given);
-    const { id, initial, states, on, after, invoke } = given;
+    const { id, states, on, after, invoke, target } = given;
+    if (isStandIn(state['initial']?.target)) state['initial'] = String(state['initial'].target);
+    const { initial } = state;
     const hidden = Object.keys(state).filter((it) => this.#isUnknown(it));
     const keys = isStandIn(given) ? [] : Object.keys(states ?? {});
     if (hidden.length + keys.filter((it) => this.#isUnknown(it)).length > 0) {
@@ -48,6 +59,8 @@ export class ConfigRepair {
     if (isStandIn(given)) return {};
     if (id !== undefined) this.#ids.set(String(id), state);
     if (isStandIn(given['type']) && this.#isUnknown(given['type'])) delete state['type'];
+    // Only a history state has a target.
+    if (target) this.#targets.push({ target: String(target), state, parent });
     const transitions = (list: unknown) => this.#transitions(list, state, parent);
     const withTransitions = (copy: Config): Config => {
       for (const key of TRANSITION_KEYS) if (copy[key]) copy[key] = transitions(copy[key]);
@@ -94,11 +107,14 @@ export class ConfigRepair {
 
 /** Returns a copy in which the text of each stand-in names a target, guard, action or actor. */
 function withNames(config: Config): Config {
-  const named = (it: unknown): unknown => (isStandIn(it) ? String(it) : it);
   return mapValues(config, (value, key) => {
     if (DATA_KEYS.test(key)) return value;
     return Array.isArray(value) ? value.map(named) : named(value);
   });
+}
+
+function named<T>(value: T): T | string {
+  return isStandIn(value) ? String(value) : value;
 }
 
 function childOf(state: Config, key: string): Config {

@@ -5,6 +5,7 @@ import type { ChartModel } from '../../../runtime/chart-model/model.js';
 import { unsupportedVersionOf } from '../../../runtime/chart-model/xstate-version.js';
 import type { Bundle } from './bundle.js';
 import type { Replacement } from './stand-in-host.js';
+import type { ChartGaps } from './stand-in-report.js';
 
 /** The name of an export, and the machine's position if the export is a list. */
 interface ExportPlace {
@@ -12,14 +13,12 @@ interface ExportPlace {
   readonly index: number;
 }
 
-export interface FoundChart {
+export interface FoundChart extends ChartGaps {
   readonly model: ChartModel;
   /** Absent for a built-in chart and for JSON. */
   readonly exported?: ExportPlace | undefined;
   /** Present if the file loads only with stand-ins. `exported` is then a `MachineWatch` key. */
   readonly standIns?: { readonly bundle: Bundle; readonly replaced: readonly Replacement[] };
-  /** The stand-ins that make the chart incomplete. */
-  readonly unknown?: readonly string[] | undefined;
 }
 
 /** An export can be a machine, an actor or actor definition with a machine, or a list of these. */

@@ -3,14 +3,16 @@
  * player. `markFactories` has added the calls of this class's public methods to the file.
  */
 import { type AnyStateMachine, createMachine, setup } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { isMachine } from '../../../runtime/chart-model/extract.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { type Bundle, runBundle } from './bundle.js';
-import { ConfigRepair } from './config-repair.js';
+import { ConfigRepair, GUARD_CREATORS } from './config-repair.js';
 import { candidatesIn } from './exports.js';
 import { repeatably } from './repeatably.js';
 import { isStandIn, standIn, standInUses, used } from './stand-in.js';
 import { type Replacement, StandInHost } from './stand-in-host.js';
+import type { ChartGaps } from './stand-in-report.js';
 
 /** How long an asynchronous function may take to create its machine. */
 const FACTORY_MS = 1000;
@@ -24,8 +26,7 @@ interface WatchedMachine {
 }
 
 export interface WatchResult {
-  /** `unknown` has the stand-ins that make the chart incomplete. */
-  readonly machines: readonly (WatchedMachine & { readonly unknown: readonly string[] })[];
+  readonly machines: readonly (WatchedMachine & ChartGaps)[];
   readonly replaced: readonly Replacement[];
 }
 
@@ -38,6 +39,9 @@ export class MachineWatch {
   readonly #indirect: WatchedMachine[] = [];
   readonly #factories: { readonly sites: Set<number>; call(): unknown }[] = [];
   readonly #unknown = new Map<unknown, string[]>();
+  /** The lines in which a stand-in has decided a part of the configuration, by site. */
+  readonly #uncertainLines = new Map<number, Set<number>>();
+  #siteLines: readonly number[] = [];
   /** The errors that XState has thrown for an invalid configuration. */
   readonly #mistakes = new Set<unknown>();
   /** The site whose function is being called with stand-ins. */
@@ -49,8 +53,12 @@ export class MachineWatch {
 
   private constructor(bundle: Bundle) {
     const xstate = {
+      ...GUARD_CREATORS,
       createMachine: this.#watched(createMachine),
       setup: (given: object) => this.#watchedSetup(setup(given)),
+      // An actor never ends here, because its promises and delays do not run.
+      toPromise: standIn('toPromise'),
+      waitFor: standIn('waitFor'),
     };
     this.#host = new StandInHost(bundle[0], { xstate, globals: { __watch: this } });
   }
@@ -72,18 +80,55 @@ export class MachineWatch {
     const sizeOf = (it: WatchedMachine): number => Reflect.get(it.machine, 'idMap').size;
     const created = [...watch.#sites.values()].flat().sort((a, b) => sizeOf(b) - sizeOf(a));
     const own = [...exported, ...created];
+    // The file may have caught XState's error itself.
+    if (watch.#siteLines.length > 0) errors.push(...watch.#mistakes);
     if (own.length === 0 && errors.length > 0) throw errors[0];
     const machines = (own.length > 0 ? own : watch.#indirect)
       .filter(({ machine }, at, all) => {
         return all.findIndex((it) => it.machine.config === machine.config) === at;
       })
-      .map((it) => ({ ...it, unknown: watch.#unknown.get(it.machine.config) ?? [] }));
+      .map((it) => ({ ...it, ...watch.#gapsOf(it.machine) }));
     return { machines, replaced: [...watch.#host.replaced.values()] };
   }
 
-  /** The file's imports have run, and its own code starts. */
-  start(): void {
+  #gapsOf({ config }: AnyStateMachine): ChartGaps {
+    const lines = [...this.#uncertainLines]
+      .filter(([site]) => this.#sites.get(site)?.some((it) => it.machine.config === config))
+      .flatMap(([, all]) => [...all]);
+    return { unknown: this.#unknown.get(config) ?? [], uncertainLines: lines };
+  }
+
+  /**
+   * The file's imports have run, and its own code starts. Reading each of its globals lists even a
+   * misspelled name that only a guard or an action uses.
+   */
+  start(siteLines: number[], globals: [name: string, line: number, read: () => unknown][]): void {
     this.#indirect.length = 0;
+    this.#mistakes.clear();
+    this.#siteLines = siteLines;
+    for (const [name, line, read] of globals) {
+      this.#host.globalLines.set(name, line);
+      try {
+        read();
+      } catch {
+        // A forgotten import from XState throws again in the line that uses it.
+      }
+    }
+  }
+
+  /** Checks a value that decides the states or transitions of these sites. */
+  decision<T>(sites: readonly number[], line: number, usesBefore: number, value: T): T {
+    if (isStandIn(value) || usesBefore !== standInUses.count) this.#noteUncertain(sites, line);
+    return value;
+  }
+
+  #noteUncertain(sites: readonly number[], line: number): void {
+    for (const site of sites) getOrAdd(this.#uncertainLines, site, () => new Set()).add(line);
+  }
+
+  /** Names an unknown delay after its code. Two keys that are NaN would overwrite each other. */
+  delay(code: string, value: unknown): unknown {
+    return value === undefined || Number.isNaN(value) ? standIn(code) : value;
   }
 
   created<T>(site: number, name: string, machine: T): T {
@@ -124,6 +169,11 @@ export class MachineWatch {
     return ifFalse.includes(this.#wanted) ? false : undefined;
   }
 
+  /** Replaces a value that lies between the start of a function and the wanted site. */
+  steer(sites: readonly number[], replacement: () => unknown, value?: unknown): unknown {
+    return sites.includes(this.#wanted) ? replacement() : value;
+  }
+
   value(line: number, name: string, compute: () => unknown): unknown {
     const { count } = standInUses;
     try {
@@ -134,10 +184,14 @@ export class MachineWatch {
     }
   }
 
-  /** Ignores the error of a statement only if the statement has used a stand-in since `count`. */
-  recover(line: number, count: number, error: unknown): void {
+  /**
+   * Ignores the error of a statement only if the statement has used a stand-in since `count`. The
+   * statement would have changed the configuration of `sites`.
+   */
+  recover(line: number, count: number, error: unknown, sites: readonly number[] = []): void {
     if (this.#isMistake(error, this.#wanted < 0 ? count : this.#usesBeforeCall)) throw error;
     this.#host.note(`line ${line}`, messageOf(error));
+    this.#noteUncertain(sites, line);
   }
 
   #isMistake(error: unknown, usesBefore: number): boolean {
@@ -166,9 +220,12 @@ export class MachineWatch {
       }
     }
     this.#wanted = -1;
-    const failed = [...errors].filter(([site]) => !this.#sites.has(site));
-    for (const [site, error] of failed) this.#host.note(`machine ${site + 1}`, messageOf(error));
-    return failed.map(([, error]) => error);
+    for (const [site, line] of this.#siteLines.entries()) {
+      const reason = errors.has(site) ? `: ${messageOf(errors.get(site))}` : '';
+      if (this.#sites.has(site)) errors.delete(site);
+      else this.#host.note(`the machine in line ${line}`, `not created${reason}`);
+    }
+    return [...errors.values()];
   }
 
   #watched(create: (config: never, implementations: never) => AnyStateMachine): unknown {

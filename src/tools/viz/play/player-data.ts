@@ -4,7 +4,9 @@ import type { FoundChart } from './exports.js';
 
 export const PLAYER_DATA_ID = 'gallery:player';
 
-export interface PlayedChart extends Pick<FoundChart, 'exported' | 'unknown'> {
+export interface PlayedChart extends Pick<FoundChart, 'exported'> {
+  /** The result of `gapsText`. */
+  readonly gaps: string | undefined;
   /** An index into `modules`, or -1 for JSON. */
   readonly module: number;
   /** The lines that list the stand-ins, if the file needs `MachineWatch`. */

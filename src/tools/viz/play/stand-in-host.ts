@@ -16,6 +16,9 @@ const REAL_GLOBALS = new RegExp(
     performance`.replaceAll(/\s+/g, '|')})$`,
 );
 
+/** The reason for a global that may be a typing mistake. */
+export const UNDECLARED = 'not declared';
+
 export interface Replacement {
   readonly name: string;
   readonly reason: string;
@@ -25,32 +28,22 @@ export interface Replacement {
 
 export class StandInHost implements BundleHost {
   readonly replaced = new Map<string, Replacement>();
+  /** The first line of the machine's file that uses each global. */
+  readonly globalLines = new Map<string, number>();
   /** Timers run only while the file loads, so that an `await` of a delay can end. */
   isLoading = true;
   readonly #entry: BundledFile | undefined;
   readonly #xstate: object;
   readonly #browser = browserGlobals();
   readonly #globals: Record<string, unknown>;
+  readonly #env = { NODE_ENV: 'production' };
   readonly #standIns = new Map<string, unknown>();
 
   /** `xstate` and `globals` are added to the usual ones. */
   constructor(entry: BundledFile | undefined, given: Record<'xstate' | 'globals', object>) {
     this.#entry = entry;
     this.#xstate = { ...XSTATE_WITHOUT_EFFECTS, ...given.xstate };
-    // The real variables are left out, because a secret could become part of a stand-in's name.
-    // Reading an unset variable counts as the use of a stand-in.
-    const env = new Proxy(
-      { NODE_ENV: 'production' },
-      { get: (known, name) => Reflect.get(known, name) ?? used(undefined) },
-    );
     this.#globals = Object.assign(Object.create(null), given.globals, {
-      process: this.#partial('process', { env, argv: [], versions: {} }),
-      __meta: this.#partial('import.meta', {
-        env,
-        url: 'file:///module.js',
-        main: false,
-        vitest: false,
-      }),
       JSON: { stringify: JSON.stringify, parse: passingStandIns(JSON.parse) },
       structuredClone: passingStandIns(structuredClone),
       setTimeout: (run: () => void) => setTimeout(() => this.isLoading && run()),
@@ -65,15 +58,30 @@ export class StandInHost implements BundleHost {
   }
 
   globalsOf(file: BundledFile): object {
+    // The real variables are left out, because a secret could become part of a stand-in's name.
+    // Reading an unset variable counts as the use of a stand-in.
+    const env = new Proxy(this.#env, {
+      get: (known, name) => {
+        if (typeof name === 'symbol' || name in known) return Reflect.get(known, name);
+        if (file.isOwn) this.note(name, 'environment variable, left unset', file);
+        return used(undefined);
+      },
+    });
+    const meta = { env, url: 'file:///module.js', main: false, vitest: false };
     const read = (name: string | symbol): unknown => {
       if (typeof name === 'symbol') return undefined;
       if (name in this.#globals) return this.#globals[name];
+      if (name === 'process') return this.#partial(name, { env, argv: [], versions: {} }, file);
+      if (name === '__meta') return this.#partial('import.meta', meta, file);
       if (/^(window|self|global|globalThis)$/.test(name)) return scope;
       if (REAL_GLOBALS.test(name) && name in globalThis) return realGlobal(name);
       // Code that tests for a global can do without it.
       const isOptional = !file.isOwn || file.code.includes(`typeof ${name} `);
       if (isOptional) return this.#browser[name];
-      this.note(name, 'global', file);
+      const isKnown = name in this.#browser || name in globalThis;
+      const line = file === this.#entry && !isKnown && this.globalLines.get(name);
+      if (line) this.note(`${name} in line ${line}`, UNDECLARED);
+      else this.note(name, 'global', file);
       return used(this.#browser[name] ?? getOrAdd(this.#standIns, name, () => standIn(name)));
     };
     const scope: object = new Proxy(this.#globals, {
@@ -104,10 +112,10 @@ export class StandInHost implements BundleHost {
     if (key) Reflect.setPrototypeOf(Object(exports), standIn('default', {}, { isModule: true }));
   }
 
-  #partial(name: string, known: object): object {
+  #partial(name: string, known: object, file: BundledFile): object {
     const get = (_: object, key: string | symbol): unknown => {
       if (typeof key === 'symbol' || key in known) return Reflect.get(known, key);
-      this.note(`${name}.${key}`, 'global');
+      this.note(`${name}.${key}`, 'global', file);
       return used(standIn(`${name}.${key}`));
     };
     return new Proxy(known, { get });

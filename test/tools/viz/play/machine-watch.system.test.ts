@@ -36,6 +36,14 @@ const FILES_WITH_LAMP: Readonly<Record<string, string | Files>> = {
     if (typeof url !== 'string') throw new Error('no'); const { host } = new URL(url)
     if (cache.has(host)) { return cache.get(host) }
     if (!cache.current) cache.current = ${LAMP} }`,
+  'a case of a switch': `function make(kind) { switch (kind) { case 'lamp': return ${LAMP} } }`,
+  'a lazy reference': `function use() { const ref = useRef()
+    ref.current ??= ${LAMP} }`,
+  'a factory with a cache': `const make = (kind) => cache.get(kind) ?? (kind === 1 && ${LAMP})`,
+  'a script that awaits its actor': `import { toPromise } from 'xstate'; const lamp = ${LAMP};
+    const { total } = await toPromise(createActor(lamp).start());`,
+  'a file that checks its environment': `const { HOST } = process.env;
+    if (!HOST) throw new Error('no'); const url = new URL(HOST); ${LAMP}`,
   'an imported factory': {
     'main.ts': "import { make } from './make'; const lamp = make('lit');",
     'make.ts': `${HEAD} createMachine({}); export const make = (it) => ${lampIn('it')}`,
@@ -109,6 +117,8 @@ test('a state or an event from a stand-in makes the chart incomplete', async (t)
     '{ on: { ...x.on } }': ['‹x·on›'],
     '{ on: Object.freeze(x) }': ['‹x›'],
     '{ on: JSON.parse(x.read(process.env.PATH)) }': ['‹x·read()›'],
+    '{ initial: { target: x.A }, states: { a: {} } }': ['‹x·A›'],
+    "{ initial: 'a', states: { a: {}, last: { type: 'history', target: x.A } } }": ['‹x·A›'],
     'x.config': ['‹x·config›'],
     '{ id: x.id, entry: x.log, invoke: { src: x.job }, after: { [2 * x.ms]: { guard: x } } }': [],
   };
@@ -117,6 +127,63 @@ test('a state or an event from a stand-in makes the chart incomplete', async (t)
     t.same(found?.unknown, unknown, config);
     t.doesNotThrow(() => structuredClone(found && chartModel(found.machine)));
   }
+});
+
+test('a stand-in that decides the states or transitions is reported with its line', async (t) => {
+  const linesOf = async (code: string): Promise<unknown> => {
+    const source = `import { x } from 'x'; function make({ kind }) { let on = {};
+      ${code}
+      return createMachine({ on }) }`;
+    return (await watch(t, source)).machines[0]?.uncertainLines;
+  };
+  const deciding = [
+    "on = kind === 'a' ? { go: {} } : {};",
+    'on = { ...(process.env.BETA && { go: {} }) };',
+    'on = { [import.meta.env.EVENT]: {} };',
+    'const isOld = x?.a.b < 2; if (isOld) on.go = {};',
+    "switch (kind as string) { case 'a': Object.assign(on, { go: {} }) }",
+    'for (let at = 0; at < x.count; at++) on[at] = {};',
+    'x.events.map((name) => (on[name] = {}));',
+    'x.merge(on, { go: {} });',
+    'const events = (has) => (has ? { input: {} } : {}); on = events(!kind);',
+    'on[new URL(kind).host] = {};',
+  ];
+  for (const code of deciding) t.same(await linesOf(code), [2], code);
+  const others = [
+    'if (kind) x.log(); on.go = { guard: () => x.a > 1, actions: kind ? x.a : [] };',
+    "['go'].forEach((name) => { on[name] = { actions: x.log } });",
+    "const a = {}; if (!a.b?.c.d() && new Intl.Locale('en').toString()) on.go = {};",
+  ];
+  for (const code of others) t.same(await linesOf(code), [], code);
+});
+
+test('a guard keeps its code or the name of its stand-in as its label', async (t) => {
+  const source = `import { x } from 'x'; import { and, not, stateIn } from 'xstate';
+    const when = (guard) => ({ guard });
+    const b = when(and([x.a, not(x.b), stateIn(x.C)]));
+    createMachine({ on: { a: when((it) => it.context.size > 1), b } })`;
+  const [found] = (await watch(t, source)).machines;
+  const [a] = found?.machine.root.transitions.values() ?? [];
+  t.match(String(a?.[0]?.guard), /=> it\.context\.size > 1$/);
+  const label = found && chartModel(found.machine).root.transitions[1]?.guard;
+  t.equal(label, '‹x·a› and not ‹x·b› and in ‹x·C›');
+});
+
+test('two delays from stand-ins stay two transitions', async (t) => {
+  const { machines } = await watch(t, 'createMachine({ after: { [2 * MS]: {}, [3 * MS]: {} } })');
+  t.same(Object.keys(machines[0]?.machine.config.after ?? {}), ['‹2 * MS›', '‹3 * MS›']);
+});
+
+test('undeclared names, environment variables and missing machines are listed', async (t) => {
+  const source = `enum Size { Big } type Read = (a: Other) => void; const url = process.env.SHOP;
+    createMachine({ on: { go: { guard: () => (context as Counter).size === Size.Big } } });
+    for (const name of []) createMachine({});`;
+  const names = (await watch(t, source)).replaced.map((it) => it.name);
+  t.same(names, ['context in line 2', 'SHOP', 'the machine in line 3']);
+});
+
+test('an invalid machine is an error even if the file catches it', async (t) => {
+  await t.rejects(watch(t, "try { createMachine({ on: { go: '.gone' } }) } catch {}"), /'gone'/);
 });
 
 test('a mistake in the file is not replaced', async (t) => {

@@ -6,7 +6,6 @@ import { machineWithoutCode } from '../../play/guard-choices.js';
 import { MachineWatch } from '../../play/machine-watch.js';
 import { PLAYER_DATA_ID, type PlayedChart, type PlayerData } from '../../play/player-data.js';
 import type { LoadMachine } from '../../play/session.js';
-import { incompleteText } from '../../play/stand-in-report.js';
 import { errorText } from '../../play/value-text.js';
 import type { ChartViewer } from '../chart-viewer.js';
 import { button, h } from '../dom.js';
@@ -52,12 +51,12 @@ export async function mountPlayer(
 
 /** Returns the function that loads the machine, and notices about any code that does not run. */
 async function codeOf(
-  { exported, module, replaced, unknown = [] }: PlayedChart,
+  { exported, module, replaced, gaps }: PlayedChart,
   model: ChartModel,
 ): Promise<{ readonly load: LoadMachine; readonly notices: readonly HTMLElement[] }> {
   let load: LoadMachine = async () => machineWithoutCode(model);
   const lines = replaced ?? [];
-  const texts = unknown.length === 0 ? [] : [`The chart ${incompleteText(unknown)}`];
+  const texts = gaps === undefined ? [] : [`The chart ${gaps}`];
   const bundle = data?.modules[module];
   try {
     if (typeof bundle === 'string') throw new Error(bundle);
