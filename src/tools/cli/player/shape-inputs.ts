@@ -100,6 +100,7 @@ function isWrappable(path: SyntaxPath): boolean {
   const { node, key, parent, parentPath } = path;
   if (!READ.test(node.type) || !WRAPPABLE_PARENT.test(parent.type)) return false;
   if (parent.shorthand || parent.operator === 'delete' || !path.isReferenced()) return false;
+  if (parentPath.parent.type === 'ObjectPattern') return false;
   if (parent.type === 'TSAsExpression' && !parentPath.isReferenced()) return false;
   // A method needs its object, and the bundler must still recognize `require`.
   if (key === 'callee') return node.type === 'Identifier' && node.name !== 'require';

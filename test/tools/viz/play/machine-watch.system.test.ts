@@ -144,6 +144,7 @@ test('a stand-in that decides the states or transitions is reported with its lin
     "switch (kind as string) { case 'a': Object.assign(on, { go: {} }) }",
     'for (let at = 0; at < x.count; at++) on[at] = {};',
     'x.events.map((name) => (on[name] = {}));',
+    'const { a: renamed, b: [first = 1], ...rest } = x; if (renamed) on.go = {};',
     'x.merge(on, { go: {} });',
     'const events = (has) => (has ? { input: {} } : {}); on = events(!kind);',
     'on[new URL(kind).host] = {};',
