@@ -83,7 +83,10 @@ export interface LogIdentityFile {
   sync(): void;
 }
 
-/** Keeps the record up to date while a log is open. */
+/**
+ * Keeps the record up to date while a log is open.
+ * @internal
+ */
 export class LogIdentityRecorder {
   readonly #file: LogIdentityFile;
   readonly #crc: Crc32;

@@ -4,6 +4,7 @@ import { decodeFound, encodeQuery, NEWEST } from '../../../actors/shards/control
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import type { BaseClient } from '../clients/base-client.js';
 
+/** @internal */
 export class ConfigurationCache {
   /** The controller's latest reply, encoded as a message. Undefined until the first one. */
   reply: Uint8Array | undefined;

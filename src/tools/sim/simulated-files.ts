@@ -73,7 +73,10 @@ function apply(
   else names.set(change.name, change.image);
 }
 
-/** The record of a log (`log-identity.ts`). A power failure keeps any prefix of its last write. */
+/**
+ * The record of a log (`log-identity.ts`). A power failure keeps any prefix of its last write.
+ * @internal
+ */
 export class SimulatedIdentityFile implements LogIdentityFile {
   #cache = new Uint8Array(0);
   #platter = new Uint8Array(0);
