@@ -107,7 +107,9 @@ function appOf(name: string, module: UserModule): App {
     throw new WrongExportsError(`${name} exports no function map (or mapBytes)`);
   }
   if (typeof reduce !== 'function')
-    throw new WrongExportsError(`${name} exports no function reduce`);
+    throw new WrongExportsError(
+      `${name} exports no function reduce; to keep all pairs, export (key, values) => values`,
+    );
   if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {
     throw new WrongExportsError(`${name}: combine must be a function or 'sum'`);
   }

@@ -207,7 +207,9 @@ function replayBest(
     });
     for (const { node, disk } of newestFirst) {
       if (disk.corruptAt !== undefined) {
-        warnings.push(`The log of ${node} is corrupt at ${disk.corruptAt}; the rest is lost.`);
+        warnings.push(
+          `The log of ${node} is corrupt at ${disk.corruptAt}, and was read up to there.`,
+        );
       }
       for (const path of disk.corruptJournals) {
         const warning = `${path} is corrupt, so the last writes before the crash may be lost.`;

@@ -44,7 +44,7 @@ export interface RebuildOptions {
 }
 
 const REMEDY =
-  'Too few replicas are intact to rebuild it, so nothing was changed. Put the files back (never ' +
+  'Too few replicas are intact for a rebuild, so nothing was changed. Put the files back (never ' +
   "an older copy), or restore a backup; 'conclave recover' continues with the remaining data, " +
   'which may lack acknowledged writes';
 
@@ -89,7 +89,11 @@ function rebuildsOf(
   const [best] = intact.sort((a, b) => {
     return lastTerm(b.log) - lastTerm(a.log) || b.log.lastIndex - a.log.lastIndex;
   });
-  const refusal = withAdvice(lost[0].error, REMEDY);
+  const names = lost.map(({ node }) => node).join(', ');
+  const refusal = withAdvice(
+    lost[0].error,
+    `Replicas with corrupt or missing files: ${names}. ${REMEDY}`,
+  );
   if (best === undefined) throw refusal;
   const { voters, outgoing } = effectiveConfiguration(best.log);
   const lacksMajority = (members: readonly string[]): boolean =>

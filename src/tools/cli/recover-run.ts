@@ -9,8 +9,8 @@ import type { ExitCode } from './command.js';
 import type { RecoverInvocation } from './commands/recover.js';
 
 const OLD_CLUSTER =
-  'Make sure that the other servers never start with their old data. A majority of them that ' +
-  'cannot reach this server would still form the old cluster, and accept writes.';
+  'If the store had other servers, they must never start with their old data. A majority of them ' +
+  'that cannot reach this server would still form the old cluster, and accept writes.';
 
 export async function runRecover({ values, output, signal }: RecoverInvocation): Promise<ExitCode> {
   const { data: dataDir, yes, output: file, stateMachine, certs } = values;
