@@ -6,7 +6,6 @@
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { type App, type ReduceFunction, valueKind } from '../app.js';
-import type { ProgressWriter } from '../attempt/attempt-progress.js';
 import {
   describeType,
   quoted,
@@ -57,7 +56,8 @@ export interface MapOutputOptions {
   readonly scratch: string;
   /** Where the result is written. */
   readonly path: string;
-  readonly progress: ProgressWriter;
+  /** The attempt's `ProgressWriter`. */
+  readonly progress: { addStep(): void; withoutRecord(run: () => void): void };
 }
 
 /**
