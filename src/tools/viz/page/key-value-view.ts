@@ -1,5 +1,6 @@
 /** The key/value tab: each replica's data, a form for puts and gets, and the latest replies. */
 import type { DataRow } from '../../sim/scenario.js';
+import { checkedKeyRequest } from '../../sim/scenarios/kv/manual-client.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { dataTableOf } from './data-view.js';
@@ -70,8 +71,12 @@ function requestForm(app: App): HTMLElement {
   const key = h('input', { value: 'color', ...plain });
   const value = h('input', { value: 'green', ...plain });
   const send = (request: { readonly type: string; readonly value?: string }): void => {
-    app.act({ type: 'ask', request: { ...request, key: key.value.trim() } });
-    app.play(true);
+    app.attempt(() => {
+      // An action discards the rest of a rewound run, so the input is validated first.
+      const fields = checkedKeyRequest({ ...request, key: key.value.trim() });
+      app.act({ type: 'ask', request: { ...request, ...fields } });
+      app.play(true);
+    });
   };
   const onsubmit = (event: Event): void => {
     event.preventDefault();

@@ -17,7 +17,8 @@ export function installOwnRaft(): OwnRaftData | undefined {
   if (code !== undefined) loadOwnRaft(name, code);
   if (version !== undefined) {
     const title = 'The playground has stopped, so this page does not show new edits.';
-    byId('panes').before(reloadOnSave(version, { title, text: `Start it again with ${name}.` }));
+    const advice = `Start it again with ${name}, and open the new URL that it prints.`;
+    byId('panes').before(reloadOnSave(version, { title, text: advice }));
   }
   return data;
 }

@@ -38,12 +38,8 @@ export class ManualKvClient {
     if (type === 'propose') this.#operate('append', KEY);
     else if (type === 'read') this.#operate('get', KEY);
     else if (type === 'get' || type === 'put') {
-      const key = fieldOf(request, 'key', VERSIONED_KEY);
-      this.#operate(
-        type,
-        key,
-        type === 'put' ? fieldOf(request, 'value', GENERATED_VALUE) : undefined,
-      );
+      const { key, value } = checkedKeyRequest(request);
+      this.#operate(type, key, value);
     } else if (type === 'transfer' || type === 'change') {
       const { sim, raft } = this.#world;
       this.#operator ??= new RaftVisitor(sim, raft, OPERATOR);
@@ -67,6 +63,13 @@ export class ManualKvClient {
     if (written === undefined) this.#client.perform(op, key, done);
     else this.#client.put(key, written, done);
   }
+}
+
+/** Returns the key of a get or a put, and a put's value. Throws a `RangeError` for the user. */
+export function checkedKeyRequest(request: ScenarioRequest): { key: string; value?: string } {
+  const key = fieldOf(request, 'key', VERSIONED_KEY);
+  if (request.type !== 'put') return { key };
+  return { key, value: fieldOf(request, 'value', GENERATED_VALUE) };
 }
 
 /** Validates the user's key or value. A `reserved` text would cause a false violation. */

@@ -35,7 +35,10 @@ export class ReplicaChecker {
 export abstract class StoreChecker extends ReplicaChecker {
   readonly #refused: (readonly [client: string, value: string])[] = [];
   /** How often the user has written each value. All other values are written once. */
-  readonly #writeCounts = new Map<string, number>();
+  readonly #writeCounts = new Map<
+    string,
+    { sent: number; acknowledged: number; refused: number }
+  >();
 
   /** The number of entries that the models have executed. `calledAt` is an earlier value of it. */
   abstract get length(): number;
@@ -44,20 +47,24 @@ export abstract class StoreChecker extends ReplicaChecker {
 
   /** Counts a write of a value that need not be unique. Each such write may take effect once. */
   expectWrite(value: string): void {
-    this.#writeCounts.set(value, (this.#writeCounts.get(value) ?? 0) + 1);
+    getOrAdd(this.#writeCounts, value, () => ({ sent: 0, acknowledged: 0, refused: 0 })).sent++;
   }
 
   /** An acknowledged write must have taken effect exactly once. */
   acknowledged(client: string, value: string): void {
     const count = this.#effectsOf(value);
-    if (count >= 1 && count <= this.#writesOf(value)) return;
+    const writes = this.#writeCounts.get(value);
+    const expected = writes === undefined ? 1 : ++writes.acknowledged;
+    if (count >= expected && count <= this.#writesOf(value)) return;
     const write = `the acknowledged write of '${value}' by ${client}`;
-    this.fail(count === 0 ? 'S13' : 'S15', `${write} took effect ${count} times instead of once`);
+    this.fail(count < expected ? 'S13' : 'S15', `${write} ${wrongEffects(count, expected)}`);
   }
 
   /** A refused write must never take effect. `checkEffects` verifies that at the end of the run. */
   refused(client: string, value: string): void {
     this.#refused.push([client, value]);
+    const writes = this.#writeCounts.get(value);
+    if (writes !== undefined) writes.refused++;
   }
 
   /** A read must return a state that the key had between the call and the reply. */
@@ -89,7 +96,8 @@ export abstract class StoreChecker extends ReplicaChecker {
   /** Returns a violation if a refused write took effect, or if any write took effect twice. */
   checkEffects(): string | undefined {
     for (const [client, value] of this.#refused) {
-      if (this.#effectsOf(value) < this.#writesOf(value)) continue;
+      const refusals = this.#writeCounts.get(value)?.refused ?? 1;
+      if (this.#effectsOf(value) <= this.#writesOf(value) - refusals) continue;
       return `S14: the write of '${value}' took effect, but ${client} was told that it had failed`;
     }
     const value = this.models
@@ -97,16 +105,20 @@ export abstract class StoreChecker extends ReplicaChecker {
       .find((it) => this.#effectsOf(it) > this.#writesOf(it));
     if (value === undefined) return undefined;
     const count = this.#effectsOf(value);
-    return `S15: the write of '${value}' took effect ${count} times instead of once`;
+    return `S15: the write of '${value}' ${wrongEffects(count, this.#writesOf(value))}`;
   }
 
   #writesOf(value: string): number {
-    return this.#writeCounts.get(value) ?? 1;
+    return this.#writeCounts.get(value)?.sent ?? 1;
   }
 
   #effectsOf(value: string): number {
     return this.models.reduce((sum, model) => sum + model.effectsOf(value), 0);
   }
+}
+
+function wrongEffects(count: number, expected: number): string {
+  return `took effect ${count} times instead of ${expected === 1 ? 'once' : expected}`;
 }
 
 /** Summarizes bytes for comparisons and messages. */
