@@ -67,6 +67,8 @@ class Snapshot {
   staleSteps() {
     return [COMPILER, ...SCRIPTS].filter((step) => {
       if (!exists(step.output) || (step === COMPILER && !this.isCompiled)) return true;
+      // A copy of a build may lack hidden files. A deployment without the compiler needs none.
+      if (step === COMPILER && exists(TSC) && !exists('dist/.npmignore')) return true;
       return !String(contentOf(STAMPS + step.name)).startsWith(this.stampOf(step));
     });
   }

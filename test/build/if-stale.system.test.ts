@@ -104,10 +104,16 @@ test('npm pack builds first, and leaves package.json unchanged', UNTIMED, async 
 test('the package has no links to source maps, and the clone keeps them', UNTIMED, async (t) => {
   const built = () => fs.readFileSync(at('dist/machines/value.js'), 'utf8');
   const before = built();
+  fs.chmodSync(at('dist/src/cli/start.js'), 0o755);
   t.match(before, 'sourceMappingURL');
   const { stdout } = await shell('tar xzOf "$(npm pack --silent)" package/dist/machines');
-  t.equal(stdout, 'export const value = 2;\n', 'no map, link or unreachable declaration');
+  t.equal(stdout.trim(), 'export const value = 2;\n//', 'no map, link or unreachable declaration');
   t.equal(built(), before);
+  t.equal(
+    fs.statSync(at('dist/src/cli/start.js')).mode & 0o777,
+    0o755,
+    'a command stays executable',
+  );
 });
 
 test('the build follows added, renamed and deleted files', UNTIMED, async (t) => {
