@@ -61,17 +61,29 @@ function make(name, contents, plugins = []) {
   });
 }
 
-/** Returns the entry point of a thread. A module is initialized when its first actor arrives. */
-const threadEntry = (modules) => `
-  import runThread from './runtime/host/worker-entry.js';
-  import { UserModule } from './runtime/support/user-module.js';
-  const modules = { ${modules.map((it) => `'/${it}': () => import('./${it}')`)} };
-  const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
-  export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
-`;
+/**
+ * Builds the bundle of a thread. The shared bundle initializes a module when its first actor
+ * arrives. The others need nearly all of their code, which V8 would then parse twice.
+ */
+function makeActorBundle([name, modules]) {
+  const isLazy = name === 'shared';
+  const imports = isLazy ? [] : modules.map((it, at) => `import * as module${at} from './${it}';`);
+  const loaders = modules.map((path, at) => {
+    return `'/${path}': () => ${isLazy ? `import('./${path}')` : `module${at}`}`;
+  });
+  const entry = `
+    import runThread from './runtime/host/worker-entry.js';
+    import { UserModule } from './runtime/support/user-module.js';
+    ${imports.join('')}
+    const modules = { ${loaders} };
+    const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
+    export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
+  `;
+  return make(name, entry);
+}
 
 const bundles = await Promise.all([
-  ...Object.entries(ACTOR_BUNDLES).map(([name, modules]) => make(name, threadEntry(modules))),
+  ...Object.entries(ACTOR_BUNDLES).map(makeActorBundle),
   make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
   ]),

@@ -72,7 +72,7 @@ test('every form has the bundles of the tested build, and the package has no src
   const paths = readdirSync(installed, { recursive: true }) as string[];
   const files = paths.filter((path) => statSync(join(installed, path)).isFile());
   const bytes = files.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);
-  t.ok(bytes < 18.5e6, `${bytes} bytes`);
+  t.ok(bytes < 20e6, `${bytes} bytes`);
   t.ok(files.includes('dist/lua/LICENSE'));
   t.same(
     files.filter((path) => /^(src|test|dist\/test)\//.test(path)),

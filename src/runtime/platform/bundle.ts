@@ -20,16 +20,15 @@ const STORE_REPLICAS = [
  * so it uses the first and smallest one that has its modules.
  */
 export const ACTOR_BUNDLES: Readonly<Record<string, readonly string[]>> = {
-  actors: [
-    ...STORE_REPLICAS,
-    'services/mapreduce/job/coordinator.js',
-    'services/mapreduce/job/mr-worker.js',
-    'services/raft/plain-node.js',
-  ],
-  // Every actor that can be a tenant of a shared thread.
+  raft: ['services/raft/plain-node.js'],
+  'redis-port': ['services/redis/port-thread.js'],
+  replicas: STORE_REPLICAS,
+  // Every actor that can be a tenant of a shared thread, and MapReduce's actors.
   shared: [
     ...STORE_REPLICAS,
     'runtime/gateway/gateway-entry.js',
+    'services/mapreduce/job/coordinator.js',
+    'services/mapreduce/job/mr-worker.js',
     'services/redis/port-thread.js',
     'services/redis/redis-replica.js',
   ],
