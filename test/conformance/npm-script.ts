@@ -44,7 +44,10 @@ export function settingsOf(script: NpmScript, given: ValuesOf<typeof options>) {
   const values = {
     ...given,
     bug: given.bug ?? given.zoo,
-    seeds: given.seeds ?? given.seed ?? (showsStatistics && !given.threads ? '1..20' : undefined),
+    seeds:
+      given.seeds ??
+      given.seed?.toString() ??
+      (showsStatistics && !given.threads ? '1..20' : undefined),
     searches: given.searches && !showsStatistics,
   };
   return { values, caller: { command: `npm run ${script} --`, showsStatistics, threadTests } };

@@ -5,7 +5,12 @@ import { integer, text, toggle, type ValuesOf } from '../options.js';
 
 const options = {
   seeds: text('--seeds <a..b>', { text: 'the seeds of each selected test', shown: '1' }),
-  seed: text('--seed <n>', { text: 'run this one seed', shown: '1' }),
+  seed: integer('--seed <n>', {
+    text: 'run this one seed',
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+    shown: '1',
+  }),
   jobs: integer('--jobs <n>', {
     text: 'number of threads',
     min: 0,

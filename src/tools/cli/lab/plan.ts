@@ -56,7 +56,7 @@ export function readPlan(
   const named = new Set((names.length === 0 ? ALL_TESTS : names.flatMap(testsNamed)).map(pathOf));
   const selected = (caller.threadTests ?? ALL_TESTS).filter((it) => named.has(pathOf(it)));
   const tests = COURSE.flatMap((lab) => selected.filter((test) => labOf(test) === lab));
-  const range = values.seeds ?? values.seed;
+  const range = values.seeds ?? values.seed?.toString();
   const seeds = seedsOf(range ?? '1');
   const searches = SEARCHES.flatMap((test) => {
     if (named.has(pathOf(test)))
