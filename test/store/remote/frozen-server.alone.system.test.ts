@@ -1,4 +1,7 @@
-/** One of three servers freezes, as if it had lost power, and later resumes. */
+/**
+ * One of three servers freezes, as if it had lost power, and later resumes. The file runs alone,
+ * because a lease leaves 2.3 s of real time for an election and the clients' TLS handshakes.
+ */
 import { t as file, test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
 import { connectDurable, connectStore, type KvStore } from '../../../src/entry/lazy.js';
