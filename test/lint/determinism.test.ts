@@ -23,7 +23,8 @@ const IMPURE = 'export const value = Date.now() + Math.random();';
 
 test('determinism: npm run check runs this linter', async (t) => {
   const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  t.ok(scripts.check.split(' && ').includes('node lint/determinism.mjs'));
+  t.match(scripts.check, / lint\/check\.mjs$/);
+  t.match(readFileSync(join(ROOT, 'lint/check.mjs'), 'utf8'), "'node lint/determinism.mjs'");
 });
 
 test('determinism: the rules apply to each file that the simulator loads', async (t) => {

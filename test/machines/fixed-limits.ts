@@ -64,6 +64,7 @@ const ENDS_OF_GUARANTEES = `
 const LOOP_BOUNDS = `
   machines/mapreduce/mr-worker.ts TRIES_MAX
   machines/reducer.ts maxIterations
+  src/runtime/storage/log-identity.ts BACKOFF_BATCHES_MAX
   src/services/durable/xstate/isolated-system.ts MICROSTEPS_MAX
   machines/durable/header.ts DOUBLINGS_MAX
   src/services/durable/xstate/invoke-usage.ts DEPTH_MAX
@@ -100,11 +101,12 @@ const DIAGNOSTICS = `
   src/services/durable/record/values.ts WARNINGS_MAX
   src/services/durable/jobs/attempt.ts maxStringLength
   src/services/durable/xstate/jobs.ts RETRY_ERROR_CHARS_MAX
+  src/services/mapreduce/output-line.ts QUOTED_UNITS_MAX
   src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
 `;
 
-/** They belong to preallocation, Lua, tracking and slow subscribers, which `conclave sim` omits. */
+/** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and peers' disk reports. */
 const NOT_SIMULATED = `
   src/runtime/storage/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
   src/services/redis/clients/output-limit.ts hardBytes softBytes
@@ -117,6 +119,7 @@ const NOT_SIMULATED = `
   src/services/redis/store/scripts/evaluate.ts COPIED_BYTES_MIN
   src/services/redis/store/scripts/libraries.ts LIBRARY_BYTES_MAX
   src/services/redis/store/work.ts STEPS_OF_FLUSH STEPS_OF_PART
+  src/store/remote/client-protocol.ts WELCOME_FULL_SHARDS_MAX
 `;
 
 /** Units, ranges of identifiers, and constants of formats and of arithmetic. */
