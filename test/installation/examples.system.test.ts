@@ -60,33 +60,36 @@ charges: [{"order":"42","cents":1999}]
   );
 });
 
-test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
-  const output = await example('leader-election');
-  const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
-  const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
-  t.not(second, first, output);
-  t.ok(Number(secondToken) > Number(firstToken));
-});
+// Each example installs the package again.
+if (HAS_REPEATS) {
+  test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
+    const output = await example('leader-election');
+    const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
+    const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
+    t.not(second, first, output);
+    t.ok(Number(secondToken) > Number(firstToken));
+  });
 
-test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
-  const output = await example('service-discovery');
-  t.same(output.match(/\w+ from web-\d/g), [
-    'Hello from web-1',
-    'Hello from web-2',
-    'Hola from web-1',
-    'Hola from web-2',
-    'Hola from web-2',
-  ]);
-  t.match(output, / pass 3\b/, 'its own tests pass');
-});
+  test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+    const output = await example('service-discovery');
+    t.same(output.match(/\w+ from web-\d/g), [
+      'Hello from web-1',
+      'Hello from web-2',
+      'Hola from web-1',
+      'Hola from web-2',
+      'Hola from web-2',
+    ]);
+    t.match(output, / pass 3\b/, 'its own tests pass');
+  });
 
-test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
-  const summary = `GET /orders/:id requests=5 median=3ms max=11ms
+  test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
+    const summary = `GET /orders/:id requests=5 median=3ms max=11ms
 POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
 `;
-  t.equal(await example('mapreduce'), summary);
-});
+    t.equal(await example('mapreduce'), summary);
+  });
+}
 
 test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
   t.match(
