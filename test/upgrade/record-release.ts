@@ -3,9 +3,12 @@
  * `released-stores.system.test.ts` and `public-api.system.test.ts` check every recorded release.
  */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { idempotencyKeyOf } from '../../src/entry/durable.js';
@@ -20,6 +23,7 @@ import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
 import { COMMITS } from './previous-release.js';
 import { currentApi, formatApi } from './public-api.js';
+import { recordSharedDurable } from './record-shared-durable.js';
 
 /** With this small log limit, a store has both a snapshot and a log tail. */
 const maxRaftState = 8192;
@@ -99,6 +103,13 @@ async function recordEntries(): Promise<void> {
   writeFileSync('entries.json', JSON.stringify(entries));
 }
 
+async function recordChanges(): Promise<void> {
+  const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
+  const NODE_OPTIONS = `--require ${JSON.stringify(pathOf('../fixtures/machine-clocks.cjs'))}`;
+  const env = { ...process.env, NODE_OPTIONS };
+  await promisify(execFile)(process.execPath, [pathOf('record-changes.js')], { env });
+}
+
 async function recordStateMachine(): Promise<void> {
   writeFileSync('tally.mjs', TALLY);
   await using tally = await startReplicated({ stateMachine: 'tally.mjs', dataDir: 'tally-data' });
@@ -147,9 +158,11 @@ try {
   await recordStore('store-data', {});
   await recordStore('shard-data', { groups: 2 });
   await recordEntries();
+  await recordChanges();
   await recordStateMachine();
   await recordDurable();
   await recordRetry();
+  await recordSharedDurable();
   packReleased(root, `released-${release}`);
   writeFileSync(apiFixture(release), formatApi(await currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);

@@ -1,5 +1,5 @@
-/** The values and the machine that the recorded stores of every release contain. */
-import { assign, createMachine, fromPromise, setup } from 'xstate';
+/** The values and the machines that the recorded stores of the releases contain. */
+import { assign, createMachine, fromPromise, raise, setup } from 'xstate';
 
 export const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
 
@@ -25,3 +25,46 @@ export const order = setup({
     cancelled: { type: 'final' },
   },
 });
+
+/** A store has each kind of data twice: in a snapshot, and in the log after that snapshot. */
+export const PLACES = ['snapshot', 'log'] as const;
+
+/** The change log does not copy a value of this size, but refers to it. */
+export const SHARED_VALUE = 'v'.repeat(20_000);
+
+/** The ids of the videos in the order of their creation, which is not the order of their keys. */
+export const videoIdsOf = (place: string): string[] => range(10).map((at) => `${place}-${9 - at}`);
+
+/** Its backlog has the names of two promises. */
+export const video = setup({
+  types: { input: {} as string, context: {} as { id: string; notes: number } },
+  actors: {
+    encode: fromPromise<void, string>(async () => {}),
+    scan: fromPromise(async () => {}),
+  },
+}).createMachine({
+  context: ({ input }) => ({ id: input, notes: 0 }),
+  on: { note: { actions: assign({ notes: ({ context }) => context.notes + 1 }) } },
+  initial: 'encoding',
+  states: {
+    encoding: {
+      invoke: [
+        { id: 'encode', src: 'encode', input: ({ context }) => context.id, onDone: 'done' },
+        { id: 'scan', src: 'scan' },
+      ],
+    },
+    done: { type: 'final' },
+  },
+});
+
+/** The deploy that is rolled back. The deploy before it handles neither event. */
+export const reminder = createMachine({
+  context: { reminders: 0 },
+  on: {
+    plan: { actions: raise({ type: 'remind' }, { delay: 100 }) },
+    remind: { actions: assign({ reminders: ({ context }) => context.reminders + 1 }) },
+  },
+});
+
+/** Its creation runs a plain action, and therefore takes a lock. */
+export const signupWith = (action: () => void) => createMachine({ entry: action });

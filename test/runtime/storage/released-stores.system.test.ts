@@ -2,9 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { fromPromise } from 'xstate';
+import { createMachine, fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
-import { idempotencyKeyOf } from '../../../src/entry/durable.js';
+import { backlogOf, LIST_DEPLOYS, READ_WAITING } from '../../../actors/durable/protocol.js';
+import { connectDurable, idempotencyKeyOf } from '../../../src/entry/durable.js';
 import {
   type Entry,
   restore,
@@ -12,11 +13,25 @@ import {
   startReplicated,
   startStore,
 } from '../../../src/entry/lazy.js';
+import { askAllShards, shardReaderOf } from '../../../src/services/durable/api/shard-reader.js';
 import { startServer } from '../../../src/services/redis/index.js';
+import { connectToServers } from '../../../src/store/remote/connect.js';
+import { pathsBelow } from '../../paths-below.js';
 import { WireClient } from '../../services/redis/wire-client.js';
+import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
-import { LONG, order, range } from './released-contents.js';
+import {
+  LONG,
+  order,
+  PLACES,
+  range,
+  reminder,
+  SHARED_VALUE,
+  signupWith,
+  video,
+  videoIdsOf,
+} from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';
 
 file.setTimeout(0);
@@ -187,3 +202,106 @@ for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 4)) {
     t.strictSame(keys, [key, key], 'the first of three attempts was recorded');
   });
 }
+
+const VIDEO_IDS = PLACES.flatMap(videoIdsOf);
+
+/** Reads the shards without a worker, which would change the backlogs and the deploys. */
+async function checkBacklogsAndDeploys(t: Test, servers: string[]): Promise<void> {
+  const access = await connectToServers('durable', 'caller', { servers });
+  try {
+    const reader = shardReaderOf(access, 60_000);
+    const query = { machines: ['video', backlogOf(['encode', 'scan'])], limit: VIDEO_IDS.length };
+    const backlogs = await askAllShards(reader, READ_WAITING, query);
+    t.equal(backlogs.flatMap((it) => it.unixMicros).length, VIDEO_IDS.length, 'every job waits');
+    const deploys = await reader.ask(0, LIST_DEPLOYS, { sinceMicros: 0 });
+    for (const place of PLACES) {
+      const own = deploys.filter(({ machine }) => machine === `reminder-${place}`);
+      t.match(own, [{ isRolledBack: false }, { isRolledBack: true }]);
+    }
+    t.equal(deploys.find(({ machine }) => machine === 'reminder-log')?.hosts.length, 1);
+  } finally {
+    await access.close();
+  }
+}
+
+async function checkWaitingWork(t: Test, servers: string[]): Promise<void> {
+  const encoded: string[] = [];
+  const encode = fromPromise<void, string>(async ({ input }) => void encoded.push(input));
+  await using worker = await connectDurable({
+    servers,
+    machines: {
+      video: video.provide({ actors: { encode } }),
+      signup: signupWith(() => t.fail('the action of an interrupted create ran again')),
+      'reminder-snapshot': reminder,
+      'reminder-log': reminder,
+    },
+    concurrency: { encode: 1, scan: 1 },
+    repeatActions: false,
+    onError: () => {},
+  });
+  await until(async () => (await worker.count('video')).states.done === VIDEO_IDS.length);
+  t.same(encoded, VIDEO_IDS, 'each job of the backlog runs once, oldest first');
+  for (const place of PLACES) {
+    const ref = worker.get(`reminder-${place}`, '1');
+    t.same((await ref.getSnapshot()).context, { reminders: 0 });
+    t.same((await ref.retry()).context, { reminders: 1 }, 'retry delivers the event');
+    const repeated = worker.create('signup', place, { idempotencyKey: 'once' });
+    await t.rejects(repeated, { code: 'STEP_FAILED', cause: { code: 'INTERRUPTED' } });
+  }
+}
+
+for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 5)) {
+  const pathOf = (name: string): string => join(root, release, name);
+
+  test(`${release}: backlogs, rollbacks and retries continue, also from a backup`, async (t) => {
+    await restore({ from: pathOf('shared.backup'), dataDir: pathOf('shared-restored') });
+    for (const name of ['shared-data', 'shared-restored']) {
+      const [peerPort = 0] = await freePorts(1);
+      const servers = [`127.0.0.1:${peerPort}`];
+      await using _server = await startDurable({
+        machines: { other: createMachine({}) },
+        dataDir: pathOf(name),
+        join: servers,
+        peerPort,
+      });
+      await checkBacklogsAndDeploys(t, servers);
+      await checkWaitingWork(t, servers);
+      // A worker would run the next attempt, and so replace the recorded error.
+      await using caller = await connectDurable({ servers, machines: { order }, worker: false });
+      t.equal((await caller.count('order')).retryingPromise, PLACES.length);
+      for (const place of PLACES) {
+        t.match(await caller.get('order', place).promiseRetries(), [{ error: /unavailable/ }]);
+      }
+    }
+  });
+
+  test(`${release}: a cursor resumes with every value and the ends of transactions`, async (t) => {
+    await using store = await startStore({ dataDir: pathOf('changes-data') });
+    const clerk = store.clerk();
+    const cursor = readFileSync(pathOf('changes-cursor'), 'utf8');
+    const changes = [];
+    for await (const change of clerk.watch({ prefix: '{a}watched/', cursor, transactions: true })) {
+      if (change.type === 'synced') break;
+      const value = change.value?.replace(SHARED_VALUE, 'shared');
+      changes.push([change.key, value, change.endsTransaction]);
+    }
+    const keys = PLACES.map((place) => `{a}watched/${place}`);
+    const expected = keys.flatMap((key) => [
+      [key, 'shared', true],
+      [key, 'shared!', true],
+      [key, 'small', false],
+      [`${key}-copy`, 'shared', true],
+    ]);
+    t.same(changes, expected);
+    for (const key of keys) t.ok(Number.isFinite(await clerk.getTtl(key)), 'the put kept the TTL');
+    for (const place of PLACES) t.ok((await clerk.get(`{a}unwatched/${place}`)) === SHARED_VALUE);
+  });
+}
+
+// A rebuild from the other replicas would hide a misread log id or checksum from the tests above.
+test('no recorded replica was rebuilt as corrupt', async (t) => {
+  t.same(
+    pathsBelow(root).filter((path) => path.includes('.corrupt')),
+    [],
+  );
+});
