@@ -21,8 +21,12 @@ interface Layout extends Versioned, ServerIdentity {
 
 /** Throws `DATA_MISSING`. Without its file, a cluster member would start with a new disk id. */
 export function assertHasIdentityFile(dataDir: string): void {
-  const path = join(dataDir, FILE);
-  if (readLayoutFile<Layout>(path, VERSION, checked) === undefined) throw metadataMissing(path);
+  if (readServerFile(dataDir) === undefined) throw metadataMissing(join(dataDir, FILE));
+}
+
+/** Returns undefined if the file does not exist. Throws the errors of `readLayoutFile`. */
+export function readServerFile(dataDir: string): Layout | undefined {
+  return readLayoutFile<Layout>(join(dataDir, FILE), VERSION, checked);
 }
 
 export class IdentityFile {
@@ -36,7 +40,7 @@ export class IdentityFile {
    */
   constructor(dataDir: string, server: string) {
     this.#path = join(dataDir, FILE);
-    const found = readLayoutFile<Layout>(this.#path, VERSION, checked);
+    const found = readServerFile(dataDir);
     if (found !== undefined && found.server !== server) {
       const message = `${dataDir} belongs to server '${found.server}', not '${server}'`;
       throw new ConclaveError('USAGE', `${message}: use that name, or another directory`);

@@ -12,14 +12,13 @@ import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import type { ActorLog } from '../storage/actor-log.js';
 import { openDiskLog } from '../storage/disk-log.js';
-import { logMissing, whyLogMissing } from '../storage/disk-log-identity.js';
 import { repairIfInDoubt } from '../storage/disk-repair.js';
 import { LogIdentityRecorder } from '../storage/log-identity.js';
 import { DiskIdentityFile } from '../storage/log-identity-file.js';
 import { CUT_LOG } from '../storage/log-repair.js';
 import { MemoryLog } from '../storage/memory-log.js';
 import { NodeFiles } from '../storage/node-files.js';
-import { checkReplica, mayHaveHoles } from '../storage/replica-check.js';
+import { checkPresence, mayHaveHoles, verifyContents } from '../storage/replica-check.js';
 import type { ThreadJournal } from '../storage/thread-journal.js';
 import type { UserModule } from '../support/user-module.js';
 import {
@@ -262,8 +261,8 @@ export class Hosted {
   #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
-    const problem = isReplica ? whyLogMissing(storageDir) : undefined;
-    if (problem !== undefined) throw logMissing(problem);
+    const error = isReplica ? checkPresence(storageDir) : undefined;
+    if (error !== undefined) throw error;
     const { boot, now, onLog } = this.#parts;
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
@@ -277,8 +276,7 @@ export class Hosted {
     const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
     const options = { directory: storageDir, fsync, files: this.#files, journal } as const;
     if (!isReplica) return openDiskLog(options);
-    const error = isVerified && incarnation === 1 ? undefined : checkReplica(storageDir).error;
-    if (error !== undefined) throw error;
+    if (!isVerified || incarnation > 1) verifyContents(storageDir);
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
     this.#identityFile = new DiskIdentityFile(storageDir);
     const identity = new LogIdentityRecorder(this.#identityFile, crc32, isUpgraded);

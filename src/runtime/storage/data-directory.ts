@@ -12,14 +12,14 @@ import type { Address } from '../../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
-import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
 import { adoptUnrecordedLogs } from './disk-log-identity.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
-import { hasStore, listedReplicas } from './layout-file.js';
+import { recoverJournals } from './journal-recovery.js';
+import { hasStore, listedReplicas, listsServers } from './layout-file.js';
+import { LOG_IDS } from './log-identity-file.js';
 import { makeDirectories } from './make-directories.js';
 import { metadataMissing } from './metadata-errors.js';
 import { holdDirectory, isLockName } from './process-lock.js';
-import { hasIncompleteLog } from './replica-check.js';
 import { isNewerThan, supportedVersionOf, VERSION_FILE } from './version-file.js';
 
 /** The file that makes a directory the member of a cluster; see `cluster-file.ts`. */
@@ -50,7 +50,7 @@ export class DataDirectory {
    * Opens a data directory, and initializes it if the path is empty or missing. Rejects with
    * `DATA_LOCKED` if a running process uses it, with `DATA_VERSION` if it has an unsupported format
    * version or holds unrelated files, and with `STORAGE` if it cannot be created or written.
-   * Replays the journals that a crash has left, and rejects with `DATA_CORRUPT` if one is corrupt.
+   * Replays the journals that a crash has left; see `recoverJournals`.
    */
   static async open(path: string): Promise<DataDirectory> {
     const absolute = resolve(path);
@@ -60,7 +60,7 @@ export class DataDirectory {
       try {
         const version = checkVersion(absolute);
         makeDirectory(join(absolute, ACTORS));
-        replayJournals(join(absolute, ACTORS));
+        recoverJournals(join(absolute, ACTORS));
         return new DataDirectory(absolute, version, release);
       } catch (error) {
         release();
@@ -109,13 +109,6 @@ export class DataDirectory {
   }
 }
 
-function replayJournals(actors: string): void {
-  const obsolete = journalsIn(actors).filter((journal) => replayDiskJournal(journal));
-  // A missing or corrupt segment may be put back, and a journal may have its last batches.
-  if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
-  for (const journal of obsolete) removeJournal(journal);
-}
-
 /** The path of an actor's directory, which exists once the actor has been started. */
 export function actorPath(dataDir: string, name: Address): string {
   const plain = join(dataDir, ACTORS, name);
@@ -151,10 +144,12 @@ function checkVersion(directory: string): number {
   const names = readdirSync(directory).filter((name) => !OF_SYSTEM.includes(name));
   if (names.includes(VERSION_FILE)) {
     const version = supportedVersionOf(directory);
-    const isKept = version === CLUSTER_VERSION || names.includes(CLUSTER_FILE);
+    const isKept =
+      version === CLUSTER_VERSION || names.includes(CLUSTER_FILE) || listsServers(directory);
     return isKept ? version : writeVersion(path);
   }
-  if (names.includes(ACTORS) && hasStore(directory)) throw metadataMissing(path);
+  const isOfStore = hasStore(directory) || names.includes(LOG_IDS);
+  if (names.includes(ACTORS) && isOfStore) throw metadataMissing(path);
   if (names.some((name) => !isLockName(name) && !name.endsWith(TEMPORARY_SUFFIX))) {
     throw new ConclaveError(
       'DATA_VERSION',

@@ -2,9 +2,11 @@
  * The journals of a data directory on a real disk: one for each shared thread that hosts several
  * groups. A journal exists only while its thread runs, and after a crash.
  */
-import { existsSync, lstatSync, readdirSync } from 'node:fs';
+
+import { existsSync, lstatSync, readdirSync, truncateSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
 import { syncDirectory, TEMPORARY_SUFFIX } from './atomic-file.js';
@@ -12,11 +14,19 @@ import { openDiskLog } from './disk-log.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { removeTree, renameDirectory } from './held-files.js';
 import { Journal, replayJournal } from './journal.js';
+import {
+  hasJournalRecord,
+  readJournalRecord,
+  removeJournalRecord,
+  writeJournalRecord,
+} from './journal-record.js';
+import { hasStore } from './layout-file.js';
 import type { SegmentFile } from './log-files.js';
 import { CorruptLogError } from './log-recovery.js';
 import { makeDirectories } from './make-directories.js';
 import { NodeFiles } from './node-files.js';
 import { type OpenJournal, ThreadJournal } from './thread-journal.js';
+import { isNewerThan } from './version-file.js';
 
 /**
  * The journals are next to the actors' directories, and are moved and copied with them. No actor's
@@ -35,6 +45,9 @@ export function journalsIn(actors: string): string[] {
 
 /** See `replayJournal`. Throws `DATA_CORRUPT` or `STORAGE`. */
 export function replayDiskJournal(path: string, actor?: string): boolean {
+  const record = readJournalRecord(path);
+  // The journal may be corrupt, which must not stop a replica that never used it.
+  if (actor !== undefined && record?.members.includes(actor) === false) return false;
   const actors = new NodeFiles(dirname(path));
   const open = (segment: string): SegmentFile => {
     const directory = join(actors.path, dirname(segment));
@@ -45,8 +58,9 @@ export function replayDiskJournal(path: string, actor?: string): boolean {
     return actors.open(segment);
   };
   const filesOf = (name: string): NodeFiles => new NodeFiles(join(actors.path, name));
+  const segments = { open, filesOf, skipped: record?.rebuilt };
   try {
-    return replayJournal({ files: new NodeFiles(path), crc: crc32 }, { open, filesOf }, actor);
+    return replayJournal({ files: new NodeFiles(path), crc: crc32 }, segments, actor);
   } catch (cause) {
     if (!(cause instanceof CorruptLogError)) throw storageError(`cannot replay ${path}`, cause);
     throw new ConclaveError(
@@ -60,6 +74,7 @@ export function replayDiskJournal(path: string, actor?: string): boolean {
 
 /** Renames the journal first, because a partly deleted journal would look corrupt. */
 export function removeJournal(path: string): void {
+  removeJournalRecord(path);
   const renamed = path + TEMPORARY_SUFFIX;
   removeTree(renamed);
   renameDirectory(path, renamed);
@@ -77,7 +92,8 @@ export function diskJournal(
   return new ThreadJournal({
     path,
     isAllowed,
-    exists: () => existsSync(path),
+    exists: () => existsSync(path) || hasJournalRecord(path),
+    recordMembers: (members) => recordMembers(path, members),
     create: () => createJournal(path),
     replay: (actor) => replayDiskJournal(path, actor),
     remove: () => removeJournal(path),
@@ -88,8 +104,30 @@ export function diskJournal(
   });
 }
 
+function recordMembers(journal: string, members: readonly string[]): boolean {
+  const dataDir = dirname(dirname(journal));
+  try {
+    // After a rollback, an earlier release would delete the journal and leave its record.
+    if (hasStore(dataDir) && isNewerThan(dataDir, CLUSTER_VERSION_4)) {
+      writeJournalRecord(journal, { members, rebuilt: [], hasFixedSizes: true });
+    }
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Gives each segment its full size at once, so that a truncated file does not look torn. */
+class FixedSizeFiles extends NodeFiles {
+  override create(sizeBytes: number): SegmentFile {
+    const file = super.create(sizeBytes);
+    if (file.sizeBytes() < sizeBytes) truncateSync(file.path, sizeBytes);
+    return file;
+  }
+}
+
 function createJournal(directory: string): OpenJournal | undefined {
-  const files = new NodeFiles(directory);
+  const files = new FixedSizeFiles(directory);
   const segments = new NodeFiles(dirname(directory));
   const close = (): void => {
     files.close();

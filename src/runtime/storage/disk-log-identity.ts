@@ -3,13 +3,13 @@
  * new one may vote. The folder `log-ids` of a data directory has a small file for each replica:
  *
  * - An empty file allows the replica to create a log. It is durable before the layout that first
- *   lists the replica.
+ *   lists the replica. From cluster version 5 on, it counts only together with a file `NAME.new`.
  * - Before the replica's first turn, the file is replaced by a record of the log
  *   (`log-identity.ts`). From then on, the replica starts only with that log.
  * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to
  *   cluster version 4, a missing file means the same. From version 5 on, the file must exist.
  */
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
@@ -24,7 +24,9 @@ import {
   identityPath,
   LOG_IDS,
   makeFolderFor,
+  newMarkPath,
   readIdentityFile,
+  removeNewMark,
 } from './log-identity-file.js';
 import { segmentName } from './log-recovery.js';
 import { NodeFiles, SEGMENT_NAME } from './node-files.js';
@@ -32,12 +34,15 @@ import { isNewerThan } from './version-file.js';
 
 /** Allows the replicas with these directories to create a log, unless they have run before. */
 export function allowNewLogs(directories: readonly string[]): void {
-  const paths = directories.map(identityPath).filter((path) => !existsSync(path));
+  const paths = directories
+    .filter((it) => !readIdentityFile(it)?.length)
+    .flatMap((it) => [newMarkPath(it), identityPath(it)]);
   const [first] = paths;
   if (first === undefined) return;
   try {
     makeFolderFor(first);
-    for (const path of paths) writeFileSync(path, '', { mode: PRIVATE_FILE });
+    // During an upgrade a replica may be writing its record, which appending leaves intact.
+    for (const path of paths) writeFileSync(path, '', { flag: 'a', mode: PRIVATE_FILE });
     syncDirectory(dirname(first));
   } catch (cause) {
     throw storageError(`${dirname(first)} cannot be written`, cause);
@@ -56,10 +61,13 @@ export function adoptUnrecordedLogs(actors: string, listed: readonly string[]): 
   for (const directory of new Set([...listed, ...present])) {
     if (lacksRecord(directory)) acceptAnyLog(directory);
   }
+  // The records that are still empty are those of new replicas.
+  allowNewLogs(directoriesWithRecords(actors));
 }
 
 /** Call this when a replica is retired. */
 export function forgetLogIdentity(directory: string): void {
+  removeNewMark(directory);
   const path = identityPath(directory);
   if (!existsSync(path)) return;
   removeFile(path);
@@ -77,8 +85,13 @@ export function readLogIdentity(directory: string): LogIdentity | undefined {
 
 /** The directories of the replicas that have recorded a log. */
 export function recordedLogsIn(actors: string): readonly string[] {
-  const directories = actorNamesIn(join(dirname(actors), LOG_IDS)).map((it) => join(actors, it));
-  return directories.filter((it) => (readLogIdentity(it)?.segment ?? 0) > 0);
+  return directoriesWithRecords(actors).filter((it) => (readLogIdentity(it)?.segment ?? 0) > 0);
+}
+
+/** The directories of the actors that have a log, or have recorded one that may be put back. */
+export function logsIn(actors: string): readonly string[] {
+  const present = actorNamesIn(actors).map((name) => join(actors, name));
+  return [...new Set([...present.filter(newestSegmentIn), ...recordedLogsIn(actors)])];
 }
 
 /**
@@ -88,8 +101,8 @@ export function recordedLogsIn(actors: string): readonly string[] {
 export function assertLogRecorded(directory: string): void {
   if (readLogIdentity(directory) !== undefined) return;
   const bytes = readIdentityFile(directory);
-  const isRequired = isNewerThan(dirname(dirname(directory)), CLUSTER_VERSION_4);
-  if (!bytes?.length && !(isRequired && lacksRecord(directory))) return;
+  const isLost = needsRecord(directory) && (!mayCreateLog(directory) || lacksRecord(directory));
+  if (!bytes?.length && !isLost) return;
   const problem = `${identityPath(directory)} is ${bytes === undefined ? 'missing' : 'corrupt'}`;
   throw new ConclaveError(
     bytes === undefined ? 'DATA_MISSING' : 'DATA_CORRUPT',
@@ -100,7 +113,7 @@ export function assertLogRecorded(directory: string): void {
 /** Returns the reason why the replica in this directory must not start, if there is one. */
 export function whyLogMissing(directory: string): string | undefined {
   try {
-    if (readIdentityFile(directory)?.length === 0) return undefined;
+    if (mayCreateLog(directory)) return undefined;
     const newest = newestSegmentIn(directory);
     if (newest === undefined) return `the log files (*.log) in ${directory} are missing`;
     const { logId, segment } = readLogIdentity(directory) ?? ANY_LOG;
@@ -121,6 +134,21 @@ export function whyLogMissing(directory: string): string | undefined {
 export function logMissing(problem: string): ConclaveError {
   const message = `${problem}, and a replica that has run before must not vote without its log`;
   return new ConclaveError('DATA_MISSING', message);
+}
+
+function needsRecord(directory: string): boolean {
+  return isNewerThan(dirname(dirname(directory)), CLUSTER_VERSION_4);
+}
+
+function mayCreateLog(directory: string): boolean {
+  if (readIdentityFile(directory)?.length !== 0) return false;
+  // The version is read first, because an upgrade creates the mark before it raises the version.
+  if (!needsRecord(directory)) return true;
+  return unlessAbsent(() => statSync(newMarkPath(directory))) !== undefined;
+}
+
+function directoriesWithRecords(actors: string): readonly string[] {
+  return actorNamesIn(join(dirname(actors), LOG_IDS)).map((name) => join(actors, name));
 }
 
 /** Whether the file is missing, or is empty although the replica has written to its log. */
@@ -151,7 +179,7 @@ function readSector(directory: string, segment: string, offset: number): Uint8Ar
   }
 }
 
-function unlessAbsent<T>(read: () => T): T | undefined {
+export function unlessAbsent<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {

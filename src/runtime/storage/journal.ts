@@ -36,6 +36,8 @@ export interface Segments {
   open(path: string): SegmentFile;
   /** The files of one log. A replay needs them if the journal is deleted afterward. */
   readonly filesOf?: (actor: string) => LogFiles;
+  /** The actors whose copies a replay leaves out. */
+  readonly skipped?: readonly string[] | undefined;
 }
 
 type Done = (isDurable: boolean) => void;
@@ -243,13 +245,14 @@ export function replayJournal(journal: Disk, segments: Segments, actor?: string)
       const view = new DataView(record.buffer, record.byteOffset, record.byteLength);
       const batchAt = PATH_AT + view.getUint16(PATH_LENGTH_AT, true);
       const path = decoder.decode(record.subarray(PATH_AT, batchAt));
-      if (actor !== undefined && !path.startsWith(`${actor}/`)) continue;
+      const owner = path.slice(0, path.indexOf('/'));
+      if ((actor !== undefined && owner !== actor) || segments.skipped?.includes(owner)) continue;
       if (!targets.has(path)) open(path);
       const target = targets.get(path);
       // The segment may have been deleted, or belong to a new log of an actor with the same name.
       if (target?.seed === view.getUint32(0, true)) {
         target.file.write(view.getUint32(OFFSET_AT, true), record.subarray(batchAt));
-      } else actorsWithDeletions.add(path.slice(0, path.indexOf('/')));
+      } else actorsWithDeletions.add(owner);
     }
     for (const target of targets.values()) target?.file.sync();
   } finally {

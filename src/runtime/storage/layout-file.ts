@@ -102,6 +102,12 @@ export function listedReplicas(dataDir: string): readonly string[] {
   });
 }
 
+/** Whether the layout is that of a cluster. Throws the errors of `readLayoutFile`. */
+export function listsServers(dataDir: string): boolean {
+  const path = join(dataDir, LAYOUT_FILES.shards);
+  return 'servers' in (readLayoutFile(path, ANY_VERSION, (it) => it as Versioned) ?? {});
+}
+
 /** It covers the values and not the text, so other indentation or line endings do not matter. */
 function checksumOf(layout: object): number {
   return crc32(JSON.stringify(layout));

@@ -1,11 +1,13 @@
 /** A replica's file in `log-ids`, on a real disk. `log-identity.ts` defines its bytes. */
-import { fdatasync, openSync, readFileSync } from 'node:fs';
+
+import { existsSync, fdatasync, openSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { codeOf, storageError } from '../support/errors.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 import { closeAfterUse, syncDirectory, syncFile, writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
 import { writeFully } from './full-transfers.js';
+import { removeFile } from './held-files.js';
 import type { LogIdentityFile } from './log-identity.js';
 import { makeDirectories } from './make-directories.js';
 
@@ -22,6 +24,16 @@ let lastSync: Promise<unknown> = Promise.resolve();
 /** The path of the file for the replica in this directory. */
 export function identityPath(directory: string): string {
   return join(dirname(dirname(directory)), LOG_IDS, basename(directory));
+}
+
+/** The empty file that marks a replica as new. Without it, an empty record was emptied later. */
+export function newMarkPath(directory: string): string {
+  return `${identityPath(directory)}.new`;
+}
+
+export function removeNewMark(directory: string): void {
+  const path = newMarkPath(directory);
+  if (existsSync(path)) syncDirectory(dirname(path), () => removeFile(path));
 }
 
 export function makeFolderFor(path: string): void {
@@ -56,7 +68,10 @@ export class DiskIdentityFile implements LogIdentityFile {
     const bytes = readIdentityFile(this.#directory) ?? new Uint8Array();
     try {
       // The previous incarnation may have died within `replace`, before the rename was durable.
-      if (bytes.length > 0) syncDirectory(dirname(this.#path));
+      if (bytes.length > 0) {
+        syncDirectory(dirname(this.#path));
+        removeNewMark(this.#directory);
+      }
     } catch (cause) {
       throw storageError(`${dirname(this.#path)} cannot be synced`, cause);
     }
@@ -70,6 +85,7 @@ export class DiskIdentityFile implements LogIdentityFile {
       syncDirectory(dirname(this.#directory));
       makeFolderFor(this.#path);
       writeFileAtomic(this.#path, [bytes], PRIVATE_FILE);
+      removeNewMark(this.#directory);
     } catch (cause) {
       throw storageError(`${this.#path} cannot be written`, cause);
     }

@@ -3,6 +3,7 @@
  * replica that fails this check must not vote, and its group rebuilds it. An error of the system,
  * such as `EACCES` or `EIO`, says nothing about the data, and is thrown as `STORAGE`.
  */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -21,6 +22,7 @@ import {
   recordedLogsIn,
   whyLogMissing,
 } from './disk-log-identity.js';
+import { checkJournal, journalsOf } from './journal-record.js';
 import {
   CORRUPTION_ADVICE,
   CorruptLogError,
@@ -30,6 +32,7 @@ import {
   recoverRecords,
   segmentName,
 } from './log-recovery.js';
+import { METADATA_ADVICE } from './metadata-errors.js';
 import { SEGMENT_NAME } from './node-files.js';
 import { NO_REPAIR, ReadOnlyFiles, readOnlySnapshots } from './read-only-files.js';
 import { BLOCK_BYTES } from './snapshot-files.js';
@@ -51,10 +54,8 @@ export type ReplicaCheck =
 /** The journals must have been replayed. Throws `STORAGE` or `DATA_VERSION`. */
 export function checkReplica(directory: string): ReplicaCheck {
   try {
-    const problem = whyLogMissing(directory);
-    if (problem !== undefined) return { error: logMissing(problem) };
-    assertLogRecorded(directory);
-    return { log: verifiedLog(directory) };
+    const error = checkPresence(directory);
+    return error === undefined ? { log: verifyContents(directory) } : { error };
   } catch (cause) {
     const error = storageError(`${directory} cannot be read`, cause);
     if (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING') return { error };
@@ -62,9 +63,30 @@ export function checkReplica(directory: string): ReplicaCheck {
   }
 }
 
-/** Whether the log last ran without fsync, and needs a repair instead of a check. */
+/** The first part of `checkReplica`: returns an error if the log or one of its journals is lost. */
+export function checkPresence(directory: string): ConclaveError | undefined {
+  const problem = whyLogMissing(directory);
+  if (problem !== undefined) return logMissing(problem);
+  try {
+    return journalsOf(directory).map(checkJournal).find(Boolean);
+  } catch (cause) {
+    throw storageError(`the journals of ${directory} cannot be read`, cause);
+  }
+}
+
+/** The second part of `checkReplica`: reads the log and the snapshot, and throws any error. */
+export function verifyContents(directory: string): LogMetadata {
+  try {
+    assertLogRecorded(directory);
+    return verifiedLog(directory);
+  } catch (cause) {
+    throw storageError(`${directory} cannot be read`, cause);
+  }
+}
+
+/** Whether the log last ran without fsync, and needs a repair instead of `verifyContents`. */
 export function mayHaveHoles(directory: string, fsync: FsyncPolicy): boolean {
-  if (!exists(directory) || whyLogMissing(directory) !== undefined) return false;
+  if (!exists(directory)) return false;
   return (readLogIdentity(directory)?.syncedEnd ?? 0) === 0 && isInDoubt(directory, fsync);
 }
 
@@ -104,7 +126,7 @@ export function verifySnapshot(snapshot: StoredSnapshot | undefined): void {
 /** Copies a `DATA_CORRUPT` or `DATA_MISSING` error, and ends its message with `advice`. */
 export function withAdvice(cause: unknown, advice: string): ConclaveError {
   const code = hasCode(cause, 'DATA_MISSING') ? 'DATA_MISSING' : 'DATA_CORRUPT';
-  const problem = messageOf(cause).replace(CORRUPTION_ADVICE, '');
+  const problem = messageOf(cause).replace(CORRUPTION_ADVICE, '').replace(METADATA_ADVICE, '');
   return new ConclaveError(code, `${problem}. ${advice}`, { cause });
 }
 

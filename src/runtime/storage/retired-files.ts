@@ -3,23 +3,24 @@
  * moved there first and deleted later, so that a mistake can still be recovered from by hand.
  */
 
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
-import { syncDirectory } from './atomic-file.js';
+import { writeFileAtomic } from './atomic-file.js';
 import { actorPath, directoryNameOf } from './data-directory.js';
 import { forgetLogIdentity } from './disk-log-identity.js';
-import { removeTree, renameDirectory } from './held-files.js';
+import { PRIVATE_FILE } from './file-modes.js';
+import { removeTree } from './held-files.js';
 import { makeDirectories } from './make-directories.js';
+import { corruptPath, moveTo, RETIRED, retiredPath } from './retired-folder.js';
 
-const RETIRED = 'retired';
 /** The actor's directory name, followed by the Unix time in milliseconds of the move. */
 const ENTRY = /^(.+)\.(\d+)$/;
 
 /** Does nothing if the actor has no files. The actor must not be running. */
 export function retireActorDirectory(dataDir: string, name: Address, nowMs: number): void {
   const path = actorPath(dataDir, name);
-  if (existsSync(path)) moveTo(path, retiredPath(dataDir, name, nowMs));
+  if (existsSync(path)) moveTo(path, retiredPath(dataDir, directoryNameOf(name), nowMs));
   forgetLogIdentity(path);
 }
 
@@ -29,21 +30,21 @@ export function retireActorDirectory(dataDir: string, name: Address, nowMs: numb
  */
 export function retireCorruptReplica(dataDir: string, name: Address, nowMs: number): string {
   const path = actorPath(dataDir, name);
-  const kept = `${retiredPath(dataDir, name, nowMs)}.corrupt`;
+  const kept = corruptPath(dataDir, directoryNameOf(name), nowMs);
   const hasFiles = existsSync(path);
   if (hasFiles) moveTo(path, kept);
   forgetLogIdentity(path);
   return hasFiles ? `The old files stay in ${kept} until you delete them.` : 'No files were left.';
 }
 
-function retiredPath(dataDir: string, name: Address, nowMs: number): string {
-  return join(dataDir, RETIRED, `${directoryNameOf(name)}.${nowMs}`);
-}
-
-function moveTo(path: string, target: string): void {
-  makeDirectories(dirname(target));
-  renameDirectory(path, target);
-  syncDirectory(dirname(path));
+/** Copies a JSON file that is about to be rebuilt. Returns the copy's path if the file exists. */
+export function keepCorruptFile(dataDir: string, name: string, nowMs: number): string | undefined {
+  const path = join(dataDir, name);
+  if (!existsSync(path)) return undefined;
+  const kept = corruptPath(dataDir, name, nowMs);
+  makeDirectories(dirname(kept));
+  writeFileAtomic(kept, [readFileSync(path)], PRIVATE_FILE);
+  return kept;
 }
 
 /** Deletes the files that were moved aside up to that time, except those of the `kept` actors. */

@@ -25,6 +25,8 @@ export interface JournalHost {
   exists(): boolean;
   /** Returns undefined after a disk error. The logs then sync, and report errors, themselves. */
   create(): OpenJournal | undefined;
+  /** Durably lists the logs that may have copies (`journal-record.ts`). False if it fails. */
+  recordMembers(actors: readonly string[]): boolean;
   /** See `replayJournal`. Throws `DATA_CORRUPT` or `STORAGE`. */
   replay(actor: string): void;
   /** Deletes the whole journal, atomically and durably. */
@@ -38,6 +40,8 @@ export class ThreadJournal {
   /** The open logs by directory name. The value is false for an actor that rarely writes. */
   readonly #logs = new Map<string, boolean>();
   #open: OpenJournal | undefined;
+  /** The logs that may use the open journal. A log that has left may still have copies in it. */
+  #members: ReadonlySet<string> = new Set();
   #hasWarned = false;
   /** Set from the first copy until the start of the checkpoint that covers it. */
   #cancelTimer: (() => void) | undefined;
@@ -56,10 +60,14 @@ export class ThreadJournal {
     if (isLeftOver) host.replay(actor);
     else if (isBusy && [...this.#logs.values()].includes(true)) this.#open ??= host.create();
     this.#logs.set(actor, isBusy);
+    if (this.#open !== undefined && !this.#members.has(actor)) {
+      const members = new Set([...this.#members, ...this.#logs.keys()]);
+      if (host.recordMembers([...members])) this.#members = members;
+    }
     return {
       commit: (batch, done) => {
         const isWanted = batch.bytes.length <= COPY_BYTES_MAX() && host.isAllowed();
-        if (this.#open === undefined || !isWanted) return done(false);
+        if (this.#open === undefined || !isWanted || !this.#members.has(actor)) return done(false);
         if (this.#open.journal.hasStopped && !this.#hasWarned) {
           this.#hasWarned = true;
           warn(`${host.path} is off after a disk error; writes are slower until the next start`);
@@ -94,6 +102,7 @@ export class ThreadJournal {
 
   #close(open: OpenJournal): void {
     this.#open = undefined;
+    this.#members = new Set();
     try {
       open.close();
       if (!open.journal.mustKeep) this.#host.remove();

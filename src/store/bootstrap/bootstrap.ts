@@ -50,6 +50,7 @@ import {
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
 import { assertSameName } from './own-address.js';
+import { rebuildMemberFiles } from './rebuild-member-files.js';
 import { restartMember } from './restart-member.js';
 import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
 
@@ -62,7 +63,7 @@ export interface BootstrapOptions extends JoinOptions {
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */
-  readonly warn: (message: string) => void;
+  readonly warn: (message: string, event?: 'file_rebuilt') => void;
   readonly lifecycle?: Lifecycle;
 }
 
@@ -96,6 +97,7 @@ export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> 
   const places = placesOf(given);
   const data = await DataDirectory.open(given.dataDir);
   try {
+    await rebuildMemberFiles(given, [...places.keys()]);
     assertUsable(given);
     const known = readClusterFile(given.dataDir);
     if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);

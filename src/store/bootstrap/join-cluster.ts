@@ -71,9 +71,9 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
     signal,
     workload: { ...workload, stateSettings },
     wishes: sizeOf(options, CLUSTER_SIZE),
-    warn: (message) => {
+    warn: (message, event) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;
-      handleEarlyEvent(options, { ...line, fields: undefined });
+      handleEarlyEvent(options, { ...line, fields: undefined }, event);
     },
   });
   const { cluster, whereabouts } = found;

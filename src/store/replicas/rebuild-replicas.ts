@@ -17,11 +17,19 @@ import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js
 import { acceptAnyLog } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';
-import { checkReplica, mayHaveHoles, withAdvice } from '../../runtime/storage/replica-check.js';
+import { checkJournal, leaveJournals } from '../../runtime/storage/journal-record.js';
+import { recoverJournals } from '../../runtime/storage/journal-recovery.js';
+import {
+  checkPresence,
+  checkReplica,
+  mayHaveHoles,
+  withAdvice,
+} from '../../runtime/storage/replica-check.js';
 import { retireCorruptReplica } from '../../runtime/storage/retired-files.js';
 import { SYNC_MARK } from '../../runtime/storage/sync-mark.js';
 import { type ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
+import type { EventName } from '../telemetry/events.js';
 
 export interface LocalGroup {
   readonly nodes: readonly string[];
@@ -40,7 +48,7 @@ export interface RebuildOptions {
   /** A data directory that this process has opened. */
   readonly dataDir: string;
   readonly fsync: FsyncPolicy;
-  readonly warn: (node: string, message: string) => void;
+  readonly warn: (node: string, message: string, event?: EventName) => void;
 }
 
 const REMEDY =
@@ -59,8 +67,9 @@ export function rebuildReplicas(
   const { dataDir, warn } = options;
   const rebuilds = groups.flatMap((group) => rebuildsOf(group, options));
   if (rebuilds.length === 0) return [];
-  // The journals were kept only for the lost logs, and must not be applied to the copies.
-  for (const journal of journalsIn(join(dataDir, ACTORS))) removeJournal(journal);
+  const actors = join(dataDir, ACTORS);
+  // An intact journal was kept only for the lost logs, and must not be applied to the copies.
+  for (const journal of journalsIn(actors)) if (!checkJournal(journal)) removeJournal(journal);
   const failed: string[] = [];
   for (const { node, error, source } of rebuilds) {
     let outcome: string;
@@ -70,8 +79,11 @@ export function rebuildReplicas(
       failed.push(node);
       outcome = `The next start tries again to rebuild it: ${messageWithRemedy(failure)}`;
     }
-    warn(node, `${error.code}: ${withAdvice(error, outcome).message}`);
+    const event = failed.includes(node) ? 'replica_corrupt' : 'replica_rebuilt';
+    warn(node, `${error.code}: ${withAdvice(error, outcome).message}`, event);
   }
+  // This retires a lost journal whose members have all been rebuilt.
+  recoverJournals(actors);
   return failed;
 }
 
@@ -80,7 +92,10 @@ function rebuildsOf(
   { dataDir, fsync }: RebuildOptions,
 ): readonly Rebuild[] {
   const check = (node: string) => ({ node, ...checkReplica(actorPath(dataDir, node)) });
-  const inDoubt = nodes.filter((node) => mayHaveHoles(actorPath(dataDir, node), fsync));
+  const inDoubt = nodes.filter((node) => {
+    const directory = actorPath(dataDir, node);
+    return mayHaveHoles(directory, fsync) && checkPresence(directory) === undefined;
+  });
   const checked = nodes.filter((node) => !inDoubt.includes(node)).map(check);
   const lost = checked.filter((it) => it.error !== undefined);
   if (lost[0] === undefined) return [];
@@ -116,6 +131,7 @@ function replaceWithCopy(dataDir: string, node: string, source: string): string 
     mkdirSync(copy, PRIVATE_DIRECTORY);
     copyReplicaFiles(actorPath(dataDir, source), copy);
     const notice = retireCorruptReplica(dataDir, node, unixMs());
+    leaveJournals(directory);
     renameDirectory(copy, directory);
     syncDirectory(dirname(directory));
     acceptAnyLog(directory);

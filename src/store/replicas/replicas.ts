@@ -54,7 +54,7 @@ import {
 } from '../../runtime/support/timers.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { RsmEndpoint } from '../clients/rsm-endpoint.js';
-import type { LogEvent } from '../telemetry/events.js';
+import type { EventName, LogEvent } from '../telemetry/events.js';
 import { CapacityMonitor, type CapacityMonitorOptions } from './capacity.js';
 import { diskSpaceReader } from './disk-space.js';
 import { takeLastSnapshots } from './last-snapshots.js';
@@ -255,8 +255,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     try {
       made = new Replicas(system, await openLayout(), given);
       if (dataDir !== undefined) {
-        pinSessionTtl(dataDir, made.rsm.sessionTtlMicros);
-        const options = { dataDir, fsync: fsync ? 'always' : 'never', warn: made.warn } as const;
+        const { warn: log, layout, lifecycle, rsm } = made;
+        const warn = (actor: string, message: string, event: EventName = 'notice'): void =>
+          log(actor, message, 'warn', { event });
+        const options = { dataDir, fsync: fsync ? 'always' : 'never', warn } as const;
+        pinSessionTtl({ dataDir, layout, lifecycle, warn }, rsm.sessionTtlMicros);
         made.#verified = repairLocalGroups(made.layout, options);
       }
       return made;
@@ -676,8 +679,13 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
 }
 
 /** Passes on an event that occurs before the `Replicas` exist, such as during bootstrap. */
-export function handleEarlyEvent(given: ReplicasOptions, event: SystemEvent): void {
-  if (event.type === 'log') given.telemetry?.record(noticeOf(event));
+export function handleEarlyEvent(
+  given: ReplicasOptions,
+  event: SystemEvent,
+  name?: EventName,
+): void {
+  if (event.type === 'log')
+    given.telemetry?.record({ ...noticeOf(event), ...(name && { event: name }) });
   given.onEvent?.(event);
 }
 
@@ -691,5 +699,7 @@ export function checkReplicasOptions(given: ReplicasOptions): void {
 /** Gives a boot failure the error code of its cause, if the cause has one. */
 export function withCodeOfCause(error: unknown): unknown {
   if (!(error instanceof ConclaveError) || !(error.cause instanceof ConclaveError)) return error;
+  // This error already has the right code, and its cause may be the boot failure itself.
+  if (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING') return error;
   return new ConclaveError(error.cause.code, error.message, { cause: error.cause });
 }

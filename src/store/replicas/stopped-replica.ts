@@ -1,4 +1,5 @@
 /** Rebuilds the state of a stopped replica from its snapshot and its log. No file is changed. */
+
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { LogCache } from '../../../actors/log-cache.js';
@@ -12,6 +13,11 @@ import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
 import { journalsIn } from '../../runtime/storage/disk-journal.js';
 import { readLogIdentity } from '../../runtime/storage/disk-log-identity.js';
 import { replayJournal } from '../../runtime/storage/journal.js';
+import {
+  checkJournal,
+  journalsOf,
+  readJournalRecord,
+} from '../../runtime/storage/journal-record.js';
 import type { SegmentFile } from '../../runtime/storage/log-files.js';
 import {
   CorruptLogError,
@@ -74,7 +80,7 @@ export class StoppedReplica {
   readonly state: Recovered;
   /** The position of corruption in the log. The entries after it are not read. */
   corruptAt: string | undefined;
-  /** The journals that could not be read to their end. */
+  /** The journals that are missing, or could not be read to their end. */
   readonly corruptJournals: string[] = [];
   readonly #cache = new LogCache();
   readonly #snapshots: SnapshotStore;
@@ -114,11 +120,14 @@ export class StoppedReplica {
 
   #withJournals(directory: string): PatchedFiles {
     const files = new PatchedFiles(directory, SEGMENT_NAME);
-    const segments = { open: (path: string) => files.open(basename(path)) };
-    for (const path of journalsIn(dirname(directory))) {
+    const open = (path: string) => files.open(basename(path));
+    const present = journalsIn(dirname(directory));
+    for (const path of new Set([...present, ...journalsOf(directory)])) {
       try {
         const journal = { files: new ReadOnlyFiles(path, SEGMENT_NAME), crc: crc32 };
-        replayJournal(journal, segments, basename(directory));
+        const segments = { open, skipped: readJournalRecord(path)?.rebuilt };
+        if (present.includes(path)) replayJournal(journal, segments, basename(directory));
+        if (checkJournal(path) !== undefined) this.corruptJournals.push(path);
       } catch (error) {
         if (!(error instanceof CorruptLogError) && codeOf(error) !== 'EIO') throw error;
         this.corruptJournals.push(path);

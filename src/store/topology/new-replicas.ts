@@ -3,12 +3,15 @@
  * listed. Every other replica may have voted; see `disk-log-identity.ts`.
  */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
-import { allowNewLogs, recordedLogsIn } from '../../runtime/storage/disk-log-identity.js';
+import { allowNewLogs, logsIn, recordedLogsIn } from '../../runtime/storage/disk-log-identity.js';
 import { LAYOUT_FILES, type LayoutKind } from '../../runtime/storage/layout-file.js';
 import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { SESSIONS_FILE } from '../replicas/session-ttl.js';
+
+/** The directories of the replicas that a store names itself, such as `n1`, `c1` and `g1n2@b`. */
+const REPLICA_DIRECTORY = /^(c|n|g\d+n)\d+(%40|$)/;
 
 /** The local replicas of the stored layout, if there is one, and of the layout that replaces it. */
 interface LayoutChange {
@@ -22,7 +25,7 @@ export function admitNewReplicas(
   kind: LayoutKind,
   { before, after }: LayoutChange,
 ): void {
-  if (before === undefined && hasStoreRun(dataDir)) {
+  if (before === undefined && hasStoreRun(dataDir, after)) {
     throw metadataMissing(join(dataDir, LAYOUT_FILES[kind]));
   }
   const added = after.filter((node) => before?.includes(node) !== true);
@@ -30,7 +33,11 @@ export function admitNewReplicas(
 }
 
 /** The first start writes these files after the layout. An interrupted copy may lack some. */
-function hasStoreRun(dataDir: string): boolean {
+export function hasStoreRun(dataDir: string, nodes: readonly string[] = []): boolean {
   if (existsSync(join(dataDir, SESSIONS_FILE))) return true;
-  return recordedLogsIn(join(dataDir, ACTORS)).length > 0;
+  const actors = join(dataDir, ACTORS);
+  if (recordedLogsIn(actors).length > 0) return true;
+  // Other logs may belong to a user's own actor system.
+  const named = nodes.map((node) => actorPath(dataDir, node));
+  return logsIn(actors).some((it) => named.includes(it) || REPLICA_DIRECTORY.test(basename(it)));
 }

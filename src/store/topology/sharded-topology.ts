@@ -289,11 +289,10 @@ export class ShardedTopology implements Topology {
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
     if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
     this.#corrupt.add(actor);
+    const report = (message: string): void =>
+      this.replicas.warn(actor, message, 'warn', { event: 'replica_corrupt' });
     if (this.member !== undefined) {
-      this.replicas.warn(
-        actor,
-        `a new replica will replace ${actor} once its group has a majority`,
-      );
+      report(`a new replica will replace ${actor} once its group has a majority`);
       this.placement.logMissing(actor);
       return;
     }
@@ -302,7 +301,7 @@ export class ShardedTopology implements Topology {
     const remedy = this.#content.isIndivisible
       ? `admin().removeReplica(${gid}, '${actor}'), then admin().addReplica(${gid})`
       : `conclave admin remove-replica ${gid} ${actor}, then add-replica ${gid}`;
-    this.replicas.warn(actor, `the next start rebuilds ${actor}; to replace it now: ${remedy}`);
+    report(`the next start rebuilds ${actor}; to replace it now: ${remedy}`);
   }
 
   nodesOf(gid: GroupId = this.groups[0]?.gid ?? 1): readonly string[] {
@@ -467,7 +466,8 @@ export class ShardedTopology implements Topology {
     if (dataDir === undefined) return;
     try {
       if (this.#corrupt.delete(node)) {
-        this.#warn(`${node} was replaced. ${retireCorruptReplica(dataDir, node, unixMs())}`);
+        const message = `${node} was replaced. ${retireCorruptReplica(dataDir, node, unixMs())}`;
+        this.replicas.warn(node, message, 'warn', { event: 'replica_rebuilt' });
       } else retireActorDirectory(dataDir, node, unixMs());
     } catch (error) {
       this.#warn(

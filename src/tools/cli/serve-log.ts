@@ -1,4 +1,5 @@
 /** The log of `conclave serve`: its level and format, and the command's own messages in it. */
+import { isDataLost } from '../../runtime/host/supervision.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { describeForLog, framesOf } from '../../store/telemetry/events.js';
 import { formatRecord } from '../../store/telemetry/log.js';
@@ -39,9 +40,12 @@ export function openLog(
     failure: (error) => {
       const safe = describeForLog(error);
       // A text log has not begun if the server refuses to start, so print a plain error then.
-      if (logFormat === 'text' && !hasLogged && safe === messageOf(error)) return false;
+      // Lost data is always logged, because the manual lists its remedies by the error's code.
+      const isPlain = !hasLogged && safe === messageOf(error) && !isDataLost(error);
+      if (logFormat === 'text' && isPlain) return false;
       const { code, message: whole } = describeFailure(error);
-      const message = whole.replace(messageOf(error), () => safe);
+      const prefix = logFormat === 'text' ? `${code}: ` : '';
+      const message = prefix + whole.replace(messageOf(error), () => safe);
       telemetry.record({ event: 'fatal', level: 'error', source, message, fields: { code } });
       const trace = (error instanceof Error ? framesOf(error) : []).join(', ');
       telemetry.record({ event: 'notice', level: 'debug', source, message: `thrown at ${trace}` });

@@ -50,6 +50,8 @@ export class SharedThread implements DiskThread {
   #journal: ThreadJournal | undefined;
   /** Undefined while the journal's directory does not exist. */
   #journalDisk: SimulatedDisk | undefined;
+  /** The logs that the journal's record lists. */
+  #members: readonly string[] = [];
   #journalFaults: Partial<DiskFaults> = {};
   /** The process has crashed, and its next start must replay the journal. */
   #isProcessDown = false;
@@ -106,7 +108,9 @@ export class SharedThread implements DiskThread {
     try {
       const files = this.#journalDisk?.copy().files();
       const { open } = this.#segments((actor) => copies.get(actor));
-      if (files !== undefined) replayJournal({ files, crc: crc32 }, { open });
+      // The loss of a journal rebuilds only its members, so no other log may depend on it.
+      const skipped = [...copies.keys()].filter((name) => !this.#members.includes(name));
+      if (files !== undefined) replayJournal({ files, crc: crc32 }, { open, skipped });
       for (const [name, copy] of copies) {
         const disk = { files: copy.files(), crc: copy.crc };
         const found = openSegments(disk);
@@ -133,6 +137,10 @@ export class SharedThread implements DiskThread {
       isAllowed,
       exists: () => this.#journalDisk !== undefined,
       create: () => this.#create(),
+      recordMembers: (members) => {
+        this.#members = members;
+        return true;
+      },
       replay: (actor) => this.#replay(actor),
       remove: () => this.#remove(),
       setCheckpointTimer: (run) => this.#background(this.#random.below(2 * checkpointMicros), run),
@@ -185,6 +193,7 @@ export class SharedThread implements DiskThread {
 
   #remove(): void {
     this.#journalDisk = undefined;
+    this.#members = [];
     this.#copiesDeleted('with the journal');
   }
 

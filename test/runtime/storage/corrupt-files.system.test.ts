@@ -2,6 +2,7 @@
  * Corrupts each kind of file of a data directory in each way. The store must keep every
  * acknowledged write, or refuse to start and change nothing. The system suite runs a sample.
  */
+
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
@@ -10,6 +11,7 @@ import { directoryNameOf } from '../../../src/runtime/storage/data-directory.js'
 import { KvStore } from '../../../src/services/kv/start-store.js';
 import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
+import { Telemetry } from '../../../src/store/telemetry/telemetry.js';
 import { HAS_REPEATS } from '../../repeats.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
@@ -24,6 +26,7 @@ const KV = {
 /** Two groups make the threads use journals. Group 1 has the only shard. */
 const SIZE = { groups: 2, shards: 1, threads: 1, maxRaftState: -1 };
 const REFUSAL = { code: /^DATA_(CORRUPT|MISSING)$/, message: /restore a backup/ };
+const REBUILT_FILES = ['shards.json', 'cluster.json', 'sessions.json'];
 const SAMPLE = [
   'one server, clean stop: last segment is cut at a boundary',
   'one server, kill: first segment is missing',
@@ -31,6 +34,8 @@ const SAMPLE = [
   'one server, kill: conclave-data.json is missing',
   'cluster, kill: snapshot is changed in one bit',
   'cluster, kill: server.json is missing',
+  'cluster, kill: journal is changed in one bit',
+  'cluster: three JSON files are garbage',
 ];
 /** `CASES` selects cases by a regular expression. */
 const SELECTED = new RegExp(process.env['CASES'] ?? (HAS_REPEATS ? '' : SAMPLE.join('|')));
@@ -65,9 +70,11 @@ class Deployment {
     return open({
       dataDir: join(this.root, 'live', name),
       ...(peerPort !== undefined && { name, peerPort, join: addresses }),
-      onEvent: (it) => {
-        if (it.type === 'log') this.warnings += `${it.message}\n`;
-      },
+      telemetry: new Telemetry({
+        onLog: ({ event, message }) => {
+          this.warnings += `[${event}] ${message}\n`;
+        },
+      }),
     });
   }
 
@@ -133,6 +140,7 @@ class Deployment {
 }
 
 interface Case {
+  readonly mode: string;
   readonly stop: string;
   readonly kind: string;
   readonly path: string;
@@ -140,7 +148,12 @@ interface Case {
 }
 
 /** `either`: the file may still be valid, or the store may not need it. */
-function expectation({ stop, kind, fault }: Case): 'rebuild' | 'refusal' | 'either' {
+function expectation({
+  mode,
+  stop,
+  kind,
+  fault,
+}: Case): 'rebuild' | 'new file' | 'start' | 'refusal' | 'either' {
   if (kind === 'log id') {
     // One copy of the record is enough, and an older record still holds.
     return /at a boundary|one bit|older/.test(fault) ? 'either' : 'rebuild';
@@ -150,8 +163,11 @@ function expectation({ stop, kind, fault }: Case): 'rebuild' | 'refusal' | 'eith
   if (/segment|snapshot/.test(kind)) return 'rebuild';
   // In this short file, the bit is in the name of the checksum's field. No value changes.
   if (kind === 'sessions.json' && fault === 'changed in one bit') return 'either';
-  const isWrittenAgain = fault === 'missing' && /sessions|cluster/.test(kind);
-  return kind === 'journal' || isWrittenAgain || fault === 'an older copy' ? 'either' : 'refusal';
+  if (kind === 'journal record') return 'start';
+  // After a kill the logs are complete, and these journals look like a torn write.
+  if (kind === 'journal') return /zeroed|older/.test(fault) ? 'either' : 'rebuild';
+  if (fault === 'an older copy') return 'either';
+  return mode === 'cluster' && REBUILT_FILES.includes(kind) ? 'new file' : 'refusal';
 }
 
 async function checkCase(t: Test, deployment: Deployment, given: Case): Promise<void> {
@@ -159,9 +175,7 @@ async function checkCase(t: Test, deployment: Deployment, given: Case): Promise<
   const [victim = '', intact = ''] = deployment.nodes;
   const expected = expectation(given);
   // The replay of a journal completes the logs, and then deletes the journal.
-  // A cluster member counts its start in `server.json` before it needs these two files.
-  const changing = /sessions|shards/.test(given.kind) ? /journal\.|server\.json/ : /journal\./;
-  const files = () => fingerprint(dataDir).filter((it) => !changing.test(it));
+  const files = () => fingerprint(dataDir).filter((it) => !/journal\./.test(it));
   const before = files();
   const victimFiles = fingerprint(join(dataDir, 'actors', directoryNameOf(victim)));
   try {
@@ -169,10 +183,14 @@ async function checkCase(t: Test, deployment: Deployment, given: Case): Promise<
     else {
       await deployment.run(async ([a, b = a]) => {
         const isRebuilt = /was rebuilt from|a new replica will replace/.test(deployment.warnings);
-        t.ok(isRebuilt || expected === 'either');
+        if (expected !== 'either') t.equal(isRebuilt, expected === 'rebuild');
+        if (expected === 'new file') t.match(deployment.warnings, /\[file_rebuilt\]/);
         if (isRebuilt) {
-          await until(async () => /old files stay in/.test(deployment.warnings));
-          const [, kept = ''] = /old files stay in (.*) until/.exec(deployment.warnings) ?? [];
+          const notice = new RegExp(
+            `replica_rebuilt.* stay in (.*${directoryNameOf(victim)}.*) until`,
+          );
+          await until(async () => notice.test(deployment.warnings));
+          const [, kept = ''] = notice.exec(deployment.warnings) ?? [];
           if (given.stop === 'kill') t.ok(existsSync(kept));
           else t.same(fingerprint(kept), victimFiles, 'the corrupt files are kept');
         }
@@ -182,7 +200,7 @@ async function checkCase(t: Test, deployment: Deployment, given: Case): Promise<
     }
     t.not(expected, 'refusal');
   } catch (error) {
-    t.not(expected, 'rebuild', String(error));
+    t.match(expected, /refusal|either/, String(error));
     t.match(error, REFUSAL);
     t.match(String(error), basename(given.path));
     t.same(files(), before, 'nothing has changed');
@@ -221,20 +239,88 @@ async function checkLostDescriptions(t: Test, deployment: Deployment): Promise<v
   await t.rejects(start(), { code: 'DATA_MISSING', message: /restore\.backup/ });
 }
 
+/** In a cluster, `checkCase` stops before the last of the journal's three members is replaced. */
+async function checkRestartsAfterRebuild(
+  t: Test,
+  deployment: Deployment,
+  given: Case,
+): Promise<void> {
+  if (expectation(given) !== 'rebuild') return;
+  const retired = () =>
+    readdirSync(join(deployment.dataDir, 'retired')).filter((it) => /corrupt$/.test(it));
+  await deployment.run(async () => void (await until(async () => retired().length >= 3)));
+  deployment.warnings = '';
+  await deployment.run(([a]) => assertPaid(t, a));
+  t.notMatch(deployment.warnings, /replica_(corrupt|rebuilt)/);
+  t.match(retired().sort(), [/^c/, /^g1/, /^g2/, /^journal/]);
+}
+
+async function assertPaid(t: Test, { store }: Server): Promise<void> {
+  t.equal((await store.clerk().get('paid'))?.length, 60_000);
+}
+
+const CLUSTER_CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> = {
+  'three JSON files are garbage': async (t, deployment) => {
+    deployment.prepare('kill', REBUILT_FILES, 'garbage');
+    await deployment.run(([a]) => assertPaid(t, a));
+    t.equal(deployment.warnings.match(/\[file_rebuilt\]/g)?.length, 3);
+    t.equal(readdirSync(join(deployment.dataDir, 'retired')).length, 3);
+  },
+  'only the version and the identity are left': async (t, deployment) => {
+    deployment.prepare('kill', ['shards.json', 'sessions.json'], 'missing');
+    for (const it of ['actors', 'log-ids'])
+      rmSync(join(deployment.dataDir, it), { recursive: true });
+    await deployment.run(async ([a]) => {
+      await until(async () => deployment.warnings.match(/replica_rebuilt/g)?.length === 3);
+      await assertPaid(t, a);
+    });
+  },
+  'without a majority, nothing is rebuilt': async (t, deployment) => {
+    const [journal = ''] = deployment.list('kill', join('actors', 'journal.0'), /\.log$/);
+    // A member counts each start in `server.json`.
+    const files = () => fingerprint(deployment.dataDir).filter((it) => !it.startsWith('server'));
+    for (const [stop, path] of [
+      ['kill', journal],
+      ['clean stop', 'shards.json'],
+    ] as const) {
+      deployment.prepare(stop, [path], 'garbage');
+      const before = files();
+      await t.rejects(deployment.start('a'), { code: 'DATA_CORRUPT', message: /no majority/i });
+      t.same(files(), before);
+    }
+  },
+  "the error's steps replace a server without its identity": async (t, deployment) => {
+    deployment.prepare('kill', ['server.json'], 'garbage');
+    await t.rejects(deployment.start('a'), { message: /aside, start .* admin replace NAME NAME/ });
+    rmSync(deployment.dataDir, { recursive: true });
+    const [b, c] = await Promise.all([deployment.start('b'), deployment.start('c')]);
+    t.teardown(() => Promise.all([b.store.close(), c.store.close()]));
+    const [a] = await Promise.all([deployment.start('a'), b.store.admin().replace('a', 'a')]);
+    t.teardown(() => a.store.close());
+    await until(async () => !b.store.nodes.some((it) => /[123]@a$/.test(it)));
+    await b.store.close();
+    await assertPaid(t, a);
+  },
+};
+
 for (const mode of ['one server', 'cluster']) {
   test(`corrupt files: ${mode}`, async (t) => {
     const deployment = new Deployment(t.testdir(), await freePorts(mode === 'cluster' ? 3 : 0));
     await deployment.fill();
     if (mode === 'cluster') await checkLostDescriptions(t, deployment);
+    for (const [title, check] of Object.entries(mode === 'cluster' ? CLUSTER_CASES : {})) {
+      if (SELECTED.test(`cluster: ${title}`)) await t.test(title, (t) => check(t, deployment));
+    }
     for (const stop of ['clean stop', 'kill']) {
       const files = deployment.filesOf(stop, deployment.nodes[0] as string);
       for (const name of deployment.list(stop, '.', /\.json$/)) files[name] = name;
       if (stop === 'kill') {
         const [journal] = deployment.list(stop, 'actors', /^journal/);
+        files['journal record'] = join('log-ids', 'journal.0.members');
         files['journal'] = deployment.list(stop, journal as string, /\.log$/).at(-1) as string;
       }
       const cases = Object.entries(files).flatMap(([kind, path]) => {
-        return ALL_FAULTS.map((fault) => ({ stop, kind, path, fault }));
+        return ALL_FAULTS.map((fault) => ({ mode, stop, kind, path, fault }));
       });
       for (const given of cases) {
         const name = `${mode}, ${stop}: ${given.kind} is ${given.fault}`;
@@ -242,7 +328,8 @@ for (const mode of ['one server', 'cluster']) {
         await t.test(name, async (t) => {
           await checkCase(t, deployment, given);
           const hasSecond = mode === 'one server' && expectation(given) === 'rebuild';
-          if (hasSecond) await checkWithoutMajority(t, deployment, given);
+          if (given.kind === 'journal') await checkRestartsAfterRebuild(t, deployment, given);
+          else if (hasSecond) await checkWithoutMajority(t, deployment, given);
         });
       }
     }

@@ -43,15 +43,26 @@ test('journal: the logs get back the writes that they had not synced', async (t)
 
   const bare = copy('bare');
   for (const name of journalsOf(bare)) rmSync(join(bare, 'actors', name), { recursive: true });
+  await t.rejects(countKeys(bare), /\[fatal\] server: DATA_MISSING: .*journal\.0 are missing/);
+  for (const name of journalsOf(data)) rmSync(join(bare, 'log-ids', `${name}.members`));
   await t.rejects(countKeys(bare), /were synced, but are missing/, 'the logs alone lack them');
 
   const corrupt = copy('corrupt');
-  const segment = join(corrupt, 'actors', 'journal.0', '00000001.log');
-  writeFileSync(segment, readFileSync(segment).fill(7, 550, 560));
+  const corruptJournal = (dataDir: string, name: string): void => {
+    const segment = join(dataDir, 'actors', name, '00000001.log');
+    writeFileSync(segment, readFileSync(segment).fill(7, 550, 560));
+  };
+  corruptJournal(corrupt, 'journal.0');
+  // Without its record, as in release 0.4.0, the journal may cover every replica.
+  rmSync(join(corrupt, 'log-ids', 'journal.0.members'));
   await t.rejects(serve(corrupt), /journal\.0.* is corrupt at byte 512.*conclave recover/);
   const { report } = await recover({ dataDir: corrupt, confirm: () => true });
   t.match(report?.warnings.join(), /journal\.0 is corrupt/);
   t.equal(await countKeys(corrupt), KEYS.length, 'recovery uses the other journals');
+
+  const rebuilt = copy('rebuilt');
+  corruptJournal(rebuilt, 'journal.0');
+  t.equal(await countKeys(rebuilt), KEYS.length, 'the replicas of one journal are rebuilt');
 
   await recover({ dataDir: data, output: join(root, 'backup') });
   for (const { path, bytes } of logs)

@@ -190,7 +190,8 @@ test('missing logs: a node does not restart without its log, unless it is added 
 const CLUSTER_LOSSES = firstOrAll([
   {
     name: 'a log that was cut short',
-    message: /were synced, but are missing.*group 1 has no majority.*start them first/,
+    message:
+      /DATA_CORRUPT: .*were synced, but are missing.*group 1 has no majority.*start them first/,
     lose: (folder: string): void => {
       const path = segmentsIn(folder).at(-1) as string;
       truncateSync(path, readFileSync(path).indexOf('paid'));

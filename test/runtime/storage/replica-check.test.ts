@@ -1,4 +1,5 @@
 /** Which findings start the rebuild of a replica, and which do not. */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,10 +10,12 @@ import { firstSnapshotRecord, hardStateRecord } from '../../../actors/raft/recor
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
 import { VERSION_FILE, writeVersion } from '../../../src/runtime/storage/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
+import { allowNewLogs } from '../../../src/runtime/storage/disk-log-identity.js';
 import { checkReplica } from '../../../src/runtime/storage/replica-check.js';
 import { deleteRetired } from '../../../src/runtime/storage/retired-files.js';
 import { environmentCodeOf } from '../../../src/runtime/support/errors.js';
 import { rebuildReplicas } from '../../../src/store/replicas/rebuild-replicas.js';
+import { admitNewReplicas } from '../../../src/store/topology/new-replicas.js';
 import { diskRecorder } from './disk-recorder.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
 import { fingerprint, injectFault } from './file-faults.js';
@@ -111,4 +114,28 @@ test('replica check: only the logs of earlier releases may lack their record', a
   t.same(codes(), [undefined, undefined]);
   writeVersion(join(root, VERSION_FILE));
   t.same(codes(), [undefined, undefined], 'the upgrade adds the records');
+});
+
+test('replica check: an emptied record does not make a replica new again', async (t) => {
+  const { root } = new FaultyFs(t.testdir());
+  const added = join(root, 'actors', 'c');
+  allowNewLogs([join(root, 'actors', 'a'), added]);
+  const [a] = createReplicas(root);
+  truncateSync(join(root, 'log-ids', 'a'));
+  rmSync(a, { recursive: true });
+  t.equal(checkReplica(a).error?.code, 'DATA_MISSING');
+  t.equal(checkReplica(added).error, undefined);
+  writeVersion(join(root, VERSION_FILE), 4);
+  writeFileSync(join(root, 'raft.json'), '{}');
+  rmSync(join(root, 'log-ids', 'c.new'));
+  writeVersion(join(root, VERSION_FILE));
+  t.equal(checkReplica(added).error, undefined, 'a new replica of release 0.4.0 stays new');
+});
+
+test('replica check: logs alone show that the layout is missing', async (t) => {
+  for (const name of ['own', 'n1', 'g1n2%40b']) {
+    const root = t.testdir({ actors: { [name]: { '00000001.log': '' } } });
+    const admit = () => admitNewReplicas(root, 'group', { before: undefined, after: ['own'] });
+    t.throws(admit, { code: 'DATA_MISSING' }, name);
+  }
 });

@@ -1,3 +1,5 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { startStore } from '../../../src/entry/lazy.js';
 
@@ -19,6 +21,11 @@ for (const layout of [{}, { groups: 1 }]) {
     for (const other of [60_000, 900_000]) {
       await t.rejects(append(other), { code: 'USAGE', message: /sessionTtlMs: 600000/ });
     }
+    const path = join(dataDir, 'sessions.json');
+    rmSync(path);
+    await t.rejects(append(60_000), { code: 'DATA_MISSING' });
+    const advice = await append(600_000).catch(String);
+    writeFileSync(path, /write (\S+) into the file/.exec(advice ?? '')?.[1] ?? '');
     t.equal(await append(600_000), 'xx');
   });
 }

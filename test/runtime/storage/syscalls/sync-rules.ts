@@ -69,7 +69,7 @@ export class SyncRules implements DiskObserver {
     if (to !== undefined && isScratch(from) && !isScratch(to)) {
       this.#require(disk.unsynced(from), `the rename to ${to}`);
       if (basename(dirname(to)) === 'log-ids') {
-        this.#requirePath(join(to, '../../actors', basename(to)), `${to} names it`);
+        this.#requirePath(join(to, '../../actors', basename(to, '.members')), `${to} names it`);
       }
     }
     // A JSON file describes the others, so it changes after the earlier steps of its thread.

@@ -1,0 +1,114 @@
+/**
+ * The record of a journal lists the replicas that may have copies in it. If the journal is corrupt
+ * or missing, any of them may have forgotten a vote or an entry, and must be rebuilt. Their synced
+ * ends cannot rule that out, because a power failure sets those back.
+ *
+ * The record is `log-ids/journal.N.members`: a checksum, a space and JSON. It is written after the
+ * journal is created, lists a replica before that replica's first copy, and is deleted before an
+ * intact journal is. A record without a journal therefore means that the journal was lost.
+ */
+import { readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { ConclaveError, storageError } from '../support/errors.js';
+import { longTask } from '../support/long-task.js';
+import { writeFileAtomic } from './atomic-file.js';
+import { forgetLogIdentity, unlessAbsent } from './disk-log-identity.js';
+import { PRIVATE_FILE } from './file-modes.js';
+import { withFile } from './log-files.js';
+import { identityPath, LOG_IDS, makeFolderFor, readIdentityFile } from './log-identity-file.js';
+import { CorruptLogError, openSegments, recoverRecords } from './log-recovery.js';
+import { SEGMENT_NAME } from './node-files.js';
+import { NO_REPAIR, ReadOnlyFiles } from './read-only-files.js';
+
+const SUFFIX = '.members';
+const RECORD_NAME = /^journal\.\d+\.members$/;
+
+export interface JournalRecord {
+  /** The directory names of the replicas. */
+  readonly members: readonly string[];
+  /** Former members that were rebuilt under the same name. No copy applies to their new logs. */
+  readonly rebuilt: readonly string[];
+  /** Each segment file was created with its full size. Earlier releases let the files grow. */
+  readonly hasFixedSizes: boolean;
+}
+
+/** The paths of the journals that have a record, whether or not they exist. */
+export function recordedJournalsIn(actors: string): string[] {
+  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
+  return names.filter((it) => RECORD_NAME.test(it)).map((it) => join(actors, basename(it, SUFFIX)));
+}
+
+export function hasJournalRecord(journal: string): boolean {
+  return readIdentityFile(journal + SUFFIX) !== undefined;
+}
+
+/** Returns undefined if the record is missing or corrupt. Throws `STORAGE`. */
+export function readJournalRecord(journal: string): JournalRecord | undefined {
+  const text = new TextDecoder().decode(readIdentityFile(journal + SUFFIX));
+  const [, checksum, json = ''] = /^(\d+) (.+)/.exec(text) ?? [];
+  return Number(checksum) === crc32(json) ? JSON.parse(json) : undefined;
+}
+
+/** Replaces the record atomically and durably. */
+export function writeJournalRecord(journal: string, record: JournalRecord): void {
+  const path = identityPath(journal + SUFFIX);
+  const json = JSON.stringify(record);
+  makeFolderFor(path);
+  writeFileAtomic(path, [Buffer.from(`${crc32(json)} ${json}\n`)], PRIVATE_FILE);
+}
+
+export function removeJournalRecord(journal: string): void {
+  forgetLogIdentity(journal + SUFFIX);
+}
+
+/** The journals whose records list the replica in this directory. */
+export function journalsOf(directory: string): string[] {
+  return recordedJournalsIn(dirname(directory)).filter((journal) => {
+    return readJournalRecord(journal)?.members.includes(basename(directory));
+  });
+}
+
+/** Call this after a replica's files were moved aside, and before its name gets a new log. */
+export function leaveJournals(directory: string): void {
+  const name = basename(directory);
+  for (const journal of journalsOf(directory)) {
+    const record = readJournalRecord(journal) as JournalRecord;
+    const members = record.members.filter((it) => it !== name);
+    writeJournalRecord(journal, { ...record, members, rebuilt: [...record.rebuilt, name] });
+  }
+}
+
+/**
+ * Reads a whole journal without changing it, and returns its `DATA_CORRUPT` or `DATA_MISSING` error
+ * if it has one. No other thread may be using the journal. Throws `STORAGE` or `DATA_VERSION`.
+ */
+export function checkJournal(journal: string): ConclaveError | undefined {
+  const effect = 'so the replicas that used this journal may lack their last writes';
+  try {
+    // A crash during the journal's creation leaves neither a segment nor a record.
+    if (verifySegments(journal) > 0 || !hasJournalRecord(journal)) return undefined;
+    const problem = `the log files (*.log) in ${journal} are missing`;
+    return new ConclaveError('DATA_MISSING', `${problem}, ${effect}`);
+  } catch (cause) {
+    if (!(cause instanceof CorruptLogError)) throw storageError(`${journal} cannot be read`, cause);
+    const problem = `${cause.path} is corrupt at byte ${cause.offset}`;
+    return new ConclaveError('DATA_CORRUPT', `${problem}, ${effect}`, { cause });
+  }
+}
+
+/** Returns the number of segments. Throws `CorruptLogError`. */
+function verifySegments(journal: string): number {
+  const files = new ReadOnlyFiles(journal, SEGMENT_NAME);
+  const disk = { files, crc: crc32 };
+  const segments = openSegments(disk, unlessAbsent(() => files.list()) ?? []);
+  if (segments.length === 0) return 0;
+  for (const { name, header } of readJournalRecord(journal)?.hasFixedSizes ? segments : []) {
+    withFile(files, name, (file) => {
+      if (file.sizeBytes() >= header.capacityBytes) return;
+      throw new CorruptLogError(file.path, file.sizeBytes(), 'the file was truncated');
+    });
+  }
+  for (const _ of recoverRecords(disk, segments, NO_REPAIR)) longTask.progress();
+  return segments.length;
+}
