@@ -5,6 +5,7 @@ import { linearizableHistory } from '../../../bench/histories.js';
 import { isSameFile } from '../../../src/tools/cli/named-files.js';
 import { get, put } from '../checker/operations.js';
 import { conclave } from './child.js';
+import { conclaveHere } from './in-process.js';
 
 const lines = (operations: readonly object[]) =>
   operations.map((operation) => `${JSON.stringify(operation)}\n`).join('');
@@ -72,7 +73,8 @@ test('check: a violation names the failed operations that it depends on', async 
     'maybe.jsonl': lines([failed('1', 'maybe'), get('b', '1', [4, 5])]),
     'stale.jsonl': lines([failed('3', 'timeout'), ...stale]),
   });
-  const check = (...words: string[]) => conclave(['check', ...words], { cwd: folder });
+  const check = (name: string, ...more: string[]) =>
+    conclaveHere(['check', join(folder, name), ...more]);
   const [late, json, maybe, other] = await Promise.all([
     check('late.jsonl'),
     check('late.jsonl', '--json'),
@@ -104,7 +106,7 @@ test('check: it suggests --missing if unwritten keys return a placeholder string
     Object.fromEntries(Object.entries(histories).map(([name, it]) => [name, lines(it)])),
   );
   const names = Object.keys(histories);
-  const ended = await Promise.all(names.map((name) => conclave(['check', name], { cwd })));
+  const ended = await Promise.all(names.map((name) => conclaveHere(['check', join(cwd, name)])));
   const advised = names.filter((_, at) => ended[at]?.stdout.includes('--missing "0"'));
   t.ok(ended.every(({ code }) => code === 1));
   // The smallest key that fails is the one that is explained.

@@ -8,7 +8,7 @@ import { Fleet } from '../../store/bootstrap/fleet.js';
 import { makeCertificates } from '../../store/remote/processes.js';
 import { until } from '../../until.js';
 import { conclave } from './child.js';
-import { runHere } from './in-process.js';
+import { conclaveHere, runHere } from './in-process.js';
 
 function fail(): never {
   throw new Error('a bug');
@@ -34,9 +34,9 @@ const OPTIONS = {
   onError: () => {},
 };
 
-function commandFor(flags: readonly string[]) {
+function commandFor(flags: readonly string[], start = conclaveHere) {
   return async (line: string) => {
-    const { code, stdout } = await conclave(['instances', ...line.split(' '), ...flags, '--json']);
+    const { code, stdout } = await start(['instances', ...line.split(' '), ...flags, '--json']);
     return { code, ...JSON.parse(stdout) };
   };
 }
@@ -52,7 +52,8 @@ async function startService(t: Test) {
 }
 
 test('instances: send, show and list work on a shared data directory', async (t) => {
-  const { dataDir, run } = await startService(t);
+  const { dataDir } = await startService(t);
+  const run = commandFor(['--data', dataDir], conclave);
   const send = () => run('send order 1 {"type":"add","n":2} --idempotency-key k');
   t.match(await send().then(send), { code: 0, context: { n: 2 } });
   t.match(await run('show order 1'), {
@@ -123,7 +124,7 @@ test('instances: a send has no effect without a worker, and one effect with two'
     return durable;
   };
   const ref = await (await connect(false)).create('order', '1');
-  const run = commandFor(['--servers', fleet.list, '--certs', app]);
+  const run = commandFor(['--servers', fleet.list, '--certs', app], conclave);
   const { error } = await run('send order 1 {"type":"add","n":10} --timeout 3000');
   t.match(error, { code: 'TIMEOUT', message: /no effect.*worker/ });
   await Promise.all([connect(true), connect(true)]);
@@ -194,7 +195,11 @@ test('instances: a message to a misspelled machine can be found and deleted', as
   t.match(await run('delete ordr 1'), { code: 0, status: 'deleted' });
   t.same(await run('list ordr'), { code: 0, instances: [], waiting: {} });
   await durable.store.kill(durable.store.leader());
-  t.match(await run('list ordr --timeout 2'), { code: 1, error: { message: /--timeout is 2 ms/ } });
+  const runProcess = commandFor(['--data', dataDir], conclave);
+  t.match(await runProcess('list ordr --timeout 2'), {
+    code: 1,
+    error: { message: /--timeout is 2 ms/ },
+  });
 });
 
 test('instances: retry takes a filter or --all, and skip needs --force for a result', async (t) => {

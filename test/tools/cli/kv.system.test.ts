@@ -3,14 +3,17 @@ import { Fleet, freePorts } from '../../store/bootstrap/fleet.js';
 import { open } from '../../store/remote/servers.js';
 import { until } from '../../until.js';
 import { conclave, type RunOptions } from './child.js';
-import { runHere } from './in-process.js';
+import { conclaveHere, runHere } from './in-process.js';
 
 test('kv: every verb works on serve --store, as text and as JSON', async (t) => {
   const fleet = await Fleet.of(t, ['a'], '--store', '--replicas', '1');
   await fleet.startAll();
   const clerk = (await open(t, [fleet.list])).clerk();
-  const kv = (line: string, options?: RunOptions) =>
-    conclave(['kv', ...line.split(' '), '--servers', fleet.list], options);
+  /** Only a command with options for its process starts one. */
+  const kv = (line: string, options?: RunOptions) => {
+    const words = ['kv', ...line.split(' '), '--servers', fleet.list];
+    return options === undefined ? conclaveHere(words) : conclave(words, options);
+  };
   const json = async (line: string) => JSON.parse((await kv(`${line} --json`)).stdout);
   const watchUntil = (last: RegExp, line: string) => {
     let isStopped = false;
@@ -30,9 +33,9 @@ test('kv: every verb works on serve --store, as text and as JSON', async (t) => 
   const { revision } = (await clerk.getEntry('b')) ?? {};
   t.strictSame(await json('get b'), { key: 'b', revision, valueBase64: '/wCA' });
   t.match(await kv('watch --cursor=wrong --json'), { code: 2, stdout: /^\{"error":.*\}\n$/ });
-  t.has(await kv('put a/1 größe'), { code: 0, stdout: 'OK\n' });
+  t.has(await kv('put a/1 größe', {}), { code: 0, stdout: 'OK\n' });
   await kv('put a/2', { stdin: 'two\nlines' });
-  t.match(await kv('put a/1'), { code: 2, stderr: /put needs a value/ });
+  t.match(await kv('put a/1', { stdin: '' }), { code: 2, stderr: /put needs a value/ });
   t.has(await kv('get a/1'), { code: 0, stdout: 'größe' });
   t.has(await kv('get a/3 --json'), { code: 1, stdout: 'null\n' });
   t.has(await kv('list a/'), { stdout: 'a/1\tgröße\na/2\t"two\\nlines"\n' });

@@ -15,7 +15,9 @@ let browser: Promise<Browser> | undefined;
 
 async function open(t: Test, address = PAGE): Promise<Page> {
   browser ??= openBrowser(tap);
-  return openPage(t, await browser, address);
+  const page = await openPage(t, await browser, address);
+  t.teardown(() => page.close());
+  return page;
 }
 
 /** What a screen reader says of the nodes. */
