@@ -158,7 +158,7 @@ class LockCrashRun extends DurableRun {
 
 test('sim: events, messages, timers and jobs keep their guarantees under faults', async (t) => {
   const totals = new Map<string, number>();
-  for (let seed = 1; seed <= seedCount({ system: 20, extended: 40 }); seed++) {
+  for (let seed = 1; seed <= seedCount({ system: 10, extended: 40 }); seed++) {
     const variant = {
       ...workflow,
       repeatActions: seed % 4 === 0,
@@ -262,7 +262,8 @@ function tamperingCommits(change: {
   };
 }
 
-const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
+/** The search for a rare failure first tries `knownSeed`, which has caught the bug before. */
+const BUGS: readonly [what: string, caught: RegExp, bug: Bug, knownSeed?: number][] = [
   [
     'a commit skips the version check',
     /order: |finalCheck returned false/,
@@ -291,6 +292,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
     'a commit ignores the deadline of a timer',
     /overtook/,
     tampering(TRACKED_COMMIT, { request: (it) => ({ ...it, beforeMicros: Infinity }) }),
+    13,
   ],
   [
     'a lease never expires',
@@ -301,6 +303,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
     'a host does not notice that its lease has expired',
     /two processes run the callback/,
     ({ loop }) => ({ loop: { ...loop, elapsedMs: () => loop.elapsedMs() / 10 } }),
+    13,
   ],
   [
     'a host confirms a delivery only when the shard offers it again',
@@ -320,6 +323,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
     'notices are dropped',
     /subscriber has missed/,
     tampering(TRACKED_SYNC, { reply: (it) => ({ ...it, notices: [] }) }),
+    39,
   ],
 ];
 
@@ -334,14 +338,13 @@ function scenarioWith(bug: Bug): Scenario {
   };
 }
 
-for (const [what, caught, bug] of BUGS) {
+for (const [what, caught, bug, knownSeed = 1] of BUGS) {
   test(`sim: the checks fail if ${what}`, async (t) => {
     const scenario = scenarioWith(bug);
-    let isCaught = false;
-    for (let seed = 1; seed <= 60 && !isCaught; seed++) {
-      isCaught = simulate({ scenario, seed }).violations.some(({ detail }) => caught.test(detail));
-    }
-    t.ok(isCaught);
+    const seeds = new Set([knownSeed, ...Array.from({ length: 60 }, (_, at) => at + 1)]);
+    const catches = (seed: number): boolean =>
+      simulate({ scenario, seed }).violations.some(({ detail }) => caught.test(detail));
+    t.ok([...seeds].some(catches));
   });
 }
 

@@ -55,6 +55,9 @@ for (const scenario of [...SCENARIOS, ...LABS]) {
       });
       t.ok(seed, `within ${SEEDS.length} seeds`);
       if (seed !== undefined && seed > 1) found[id] = seed;
+      if (seed !== undefined && seed !== (known[id] ?? 1) && !IS_UPDATE) {
+        file.comment(`note: a slow search was needed. Set "${id}": ${seed} in bug-seeds.json.`);
+      }
     });
   }
 }
