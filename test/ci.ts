@@ -14,18 +14,24 @@ import { text } from 'node:stream/consumers';
 import { expectedSeconds } from './durations.js';
 import { type Job, runJobs } from './job-queue.js';
 import { endAllOnSignal } from './run-file.js';
-import { COMPILED, concurrencyOf, filesOf, ROOT } from './suites.js';
+import { COMPILED, concurrencyOf, filesOf, nameOf, ROOT } from './suites.js';
 import { type Counts, resultLine, TestRun } from './test-run.js';
 
 const RESULTS = join(COMPILED, 'results.json');
 const NO_TESTS: Counts = { passed: 0, failed: 0, skipped: 0 };
-const CHECK_SECONDS = 100;
+const CHECK_SECONDS = 170;
 
 const suite = process.argv[2] === 'extended' ? 'extended' : 'system';
 const otherNodes = process.argv.slice(3);
-/** For each change, other lines repeat only the tests of the code that calls Node's APIs most. */
-const repeated =
-  suite === 'extended' ? 'dist/test' : 'dist/test/runtime dist/test/store dist/test/tools/cli';
+/**
+ * For each change, other lines repeat only the tests of the code that calls Node's APIs most. The
+ * slow tests of `runtime/storage` are left out: `tools/cli` restarts a killed server from its disk.
+ */
+const NODE_API_TESTS = filesOf('quick')
+  .map(nameOf)
+  .filter((name) => /^(runtime\/(?!storage\/)|store\/|tools\/cli\/)/.test(name))
+  .map((name) => `dist/test/${name.split('/', 2).join('/')}`);
+const repeated = suite === 'extended' ? 'dist/test' : [...new Set(NODE_API_TESTS)].join(' ');
 const counts: Counts[] = [];
 
 /** Prints the output in one piece at the end, because other jobs print at the same time. */
@@ -58,7 +64,7 @@ async function runQuickTests(command: string, env = process.env): Promise<void> 
 const quickTests: Job = {
   expectedSeconds: filesOf('quick').reduce((sum, path) => sum + expectedSeconds(path), 0),
   run: async () => {
-    await runQuickTests('npm test -- --jobs 1');
+    if (suite === 'system') await runQuickTests('npm test -- --jobs 1');
     for (const folder of otherNodes) {
       const env = { ...process.env, PATH: folder + delimiter + process.env['PATH'] };
       // If the folder had no `node`, the tests would pass with the default one.
@@ -70,10 +76,11 @@ const quickTests: Job = {
 
 endAllOnSignal();
 const testRun = new TestRun();
+// A release must pass both suites, so the extended one does not repeat the checks or `npm test`.
+const checks = [checkJob('npm run check', CHECK_SECONDS), checkJob('node lint/audit.mjs', 1)];
 const jobs = [
   quickTests,
-  checkJob('npm run check', CHECK_SECONDS),
-  checkJob('node lint/audit.mjs', 1),
+  ...(suite === 'system' ? checks : []),
   ...testRun.jobsFor(filesOf(suite), suite),
 ];
 await runJobs(jobs, concurrencyOf(suite));
