@@ -1,3 +1,6 @@
-import { runOneSeed } from './one-seed.js';
+import { hasUnreliableForm, runOneSeed } from './one-seed.js';
 
-runOneSeed(({ lab, part }) => lab.startsWith('shard') && part.startsWith('2025'));
+// `shards.extended.test.ts` runs the other tests of the lab.
+runOneSeed(
+  (it) => it.lab.startsWith('shard') && it.part.startsWith('2025') && !hasUnreliableForm(it),
+);

@@ -89,20 +89,20 @@ PUT /orders/:id requests=3 median=9ms max=14ms
 `;
     t.equal(await example('mapreduce'), summary);
   });
-}
 
-test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
-  t.match(
-    await example('bank'),
-    /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
-  );
-  const copy = join(folder, 'my-bank');
-  renameSync(join(clone, 'examples/bank'), copy);
-  await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
-  const source = join(copy, 'bank.js');
-  writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
-  await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
-});
+  test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
+    t.match(
+      await example('bank'),
+      /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
+    );
+    const copy = join(folder, 'my-bank');
+    renameSync(join(clone, 'examples/bank'), copy);
+    await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
+    const source = join(copy, 'bank.js');
+    writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
+    await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
+  });
+}
 
 // Installing and building Next.js takes over a minute.
 if (HAS_REPEATS) {
@@ -145,7 +145,7 @@ test('the files that the examples write are neither tracked nor packed', {
   timeout: 0,
 }, async (t) => {
   t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
-  const latest = HAS_REPEATS ? 'examples/nextjs' : '../my-bank';
+  const latest = HAS_REPEATS ? 'examples/nextjs' : 'examples/order-service';
   const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
   t.notMatch(packed, /node_modules|\.tgz|\/out\//);
 });
