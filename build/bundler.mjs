@@ -1,5 +1,5 @@
 /** Bundles sources in memory. Errors are thrown and not printed, with paths from the root. */
-import { resolve } from 'node:path';
+import { relative, resolve, sep } from 'node:path';
 import { build } from 'esbuild';
 import { licenseNotices } from '../dist/src/tools/bundling/license-notices.js';
 import { ROOT } from './sources.mjs';
@@ -15,10 +15,12 @@ export async function bundleText(options) {
 export async function bundleWithNotices(options) {
   // The copy of msgpackr belongs to no package, and has its license in a legal comment.
   const result = await build({ ...SHARED, ...options, legalComments: 'inline', metafile: true });
-  const inputs = Object.values(result.metafile.outputs).flatMap((it) => Object.keys(it.inputs));
-  const notices = licenseNotices(inputs.map((it) => resolve(ROOT, it)));
+  // An output without a file name has different paths in the two lists.
+  const [only] = Object.values(result.metafile.outputs);
   return result.outputFiles.map(({ path, text }) => {
     if (path.endsWith('.map')) return { path, text };
+    const { inputs } = result.metafile.outputs[relative(ROOT, path).replaceAll(sep, '/')] ?? only;
+    const notices = licenseNotices(Object.keys(inputs).map((it) => resolve(ROOT, it)));
     // The link to a source map must stay on the last line.
     return { path, text: text.replace(/(\/\/# sourceMappingURL=.*\n)?$/, (it) => notices + it) };
   });

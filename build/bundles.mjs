@@ -6,8 +6,9 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ACTOR_BUNDLES } from '../dist/src/runtime/platform/bundle.js';
+import { BUNDLED_ACTORS } from '../dist/src/runtime/platform/bundle.js';
 import { bundleWithNotices } from './bundler.mjs';
+import { bundleInChunks } from './chunks.mjs';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
 const OUT = join(DIST, 'bundles');
@@ -41,14 +42,15 @@ const externalLazyImports = (inside) => ({
   },
 });
 
-/** Returns the files of a bundle and its source map. */
-function make(name, contents, plugins = []) {
-  return bundleWithNotices({
+function optionsOf(name, contents, plugins = []) {
+  return {
     platform: 'node',
     format: 'cjs',
     target: 'node20',
     stdin: { contents, resolveDir: join(DIST, 'src') },
-    outfile: join(OUT, `${name}.cjs`),
+    outdir: OUT,
+    entryNames: name,
+    outExtension: { '.js': '.cjs' },
     // This also removes comments, which take time to parse.
     minifyWhitespace: true,
     // Node.js prints the whole line of an uncaught exception.
@@ -58,32 +60,45 @@ function make(name, contents, plugins = []) {
     // Piscina starts its threads from a file in its own package. The other is never loaded.
     external: ['piscina', './thread-modules.js'],
     plugins: [...plugins, importMetaUrl],
-  });
+  };
 }
 
+/** Returns the files of a bundle and its source map. */
+const make = (name, contents, plugins) => bundleWithNotices(optionsOf(name, contents, plugins));
+
 /**
- * Builds the bundle of a thread. The shared bundle initializes a module when its first actor
- * arrives. The others need nearly all of their code, which V8 would then parse twice.
+ * Makes every actor import the thread's code, which then stays in one chunk. esbuild would split it
+ * by the actors that use each part, and every further file slows the start of a thread.
  */
-function makeActorBundle([name, modules]) {
-  const isLazy = name === 'shared';
-  const imports = isLazy ? [] : modules.map((it, at) => `import * as module${at} from './${it}';`);
-  const loaders = modules.map((path, at) => {
-    return `'/${path}': () => ${isLazy ? `import('./${path}')` : `module${at}`}`;
-  });
+const withThreadCode = {
+  name: 'thread-code',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^actor:/ }, ({ path }) => ({
+      path: path.replace('actor:', ''),
+      namespace: 'actor',
+    }));
+    onLoad({ filter: /./, namespace: 'actor' }, ({ path }) => ({
+      contents: `import './runtime/host/worker-entry.js'; export * as actor from './${path}';`,
+      resolveDir: join(DIST, 'src'),
+    }));
+  },
+};
+
+/** A thread loads the chunks of a module when the module's first actor arrives. */
+function makeActorBundle() {
+  const loaders = BUNDLED_ACTORS.map((path) => `'/${path}': () => import('actor:${path}')`);
   const entry = `
     import runThread from './runtime/host/worker-entry.js';
     import { UserModule } from './runtime/support/user-module.js';
-    ${imports.join('')}
     const modules = { ${loaders} };
     const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
-    export default (boot) => runThread(boot, async (url) => UserModule.of(await load(url)));
+    export default (boot) => runThread(boot, async (url) => UserModule.of((await load(url)).actor));
   `;
-  return make(name, entry);
+  return bundleInChunks(optionsOf('actors', entry, [withThreadCode]));
 }
 
 const bundles = await Promise.all([
-  ...Object.entries(ACTOR_BUNDLES).map(makeActorBundle),
+  makeActorBundle(),
   make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
   ]),
@@ -97,7 +112,9 @@ const bundles = await Promise.all([
 
 mkdirSync(OUT, { recursive: true });
 const obsolete = new Set(readdirSync(OUT));
-for (const { path, text } of bundles.flat()) {
+// The actors' entry point is replaced last, when all of its chunks exist.
+const isEntry = ({ path }) => basename(path) === 'actors.cjs';
+for (const { path, text } of bundles.flat().sort((a, b) => isEntry(a) - isEntry(b))) {
   // A running server may start a thread at any time, and must not load a partial file.
   writeFileSync(`${path}.tmp`, text);
   renameSync(`${path}.tmp`, path);

@@ -13,7 +13,7 @@ test("bundle: threads that load user modules share the package's classes", (t) =
     undefined,
     'it imports a user module',
   );
-  t.match(bundleOfActors([own, own]), /bundles\/replicas\.cjs$/);
-  t.match(bundleOfActors([]), /bundles\/shared\.cjs$/);
+  t.match(bundleOfActors([own, own]), /bundles\/actors\.cjs$/);
+  t.match(bundleOfActors([]), /bundles\/actors\.cjs$/);
   t.end();
 });
