@@ -9,10 +9,6 @@
  *
  * `npm start` runs this file only if it exists, because a deployment may consist of just `dist/`,
  * `node_modules/` and `package.json`.
- *
- * The package has no `prepare` script, which npm treats as an install script of a dependency.
- * `prepack` builds for `npm pack`. `postprepare` builds after an installation in a clone, including
- * the temporary clone that npm makes for a git URL.
  */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,7 @@
 /** Lists the files that the build reads, and hashes their contents. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The project's folder, with a trailing separator. */
@@ -10,6 +11,7 @@ export const COMPILED = [...PRODUCT, 'test', 'bench'];
 
 /** Editors' backup files have other extensions. */
 const SOURCE = /\.([cm]?ts|css|html)$|^build\/.*\.(mjs|txt)$/;
+const RELATIVE_IMPORT = /(?:from |import\(|import )['"](\.[^'"]+)['"]/g;
 
 /** Returns `fallback` if the path is missing, as it briefly is while some editors save. */
 function unlessMissing(read, fallback) {
@@ -36,6 +38,12 @@ export function sourcesIn(folders) {
 /** Returns the bytes of a file. A missing file is empty. */
 export function contentOf(path) {
   return unlessMissing(() => readFileSync(ROOT + path), Buffer.alloc(0));
+}
+
+/** Returns the targets of a file's relative imports, as paths from the root. */
+export function importsOf(path, pattern = RELATIVE_IMPORT) {
+  const matches = String(contentOf(path)).matchAll(pattern);
+  return [...matches].map(([, target]) => posix.join(path, '..', target));
 }
 
 /** Returns a hash that changes with every save, even with one that restores earlier content. */

@@ -6,8 +6,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { compactProduct } from './compact.mjs';
 import { compile, TSC } from './compiler.mjs';
 import { withLock } from './lock.mjs';
+import { finishPacking } from './packing.mjs';
 import { COMPILED, contentOf, hashOf, ROOT, sourcesIn, versionOf } from './sources.mjs';
 import { outputsOf, removeOrphans } from './tidy.mjs';
 
@@ -25,24 +27,30 @@ const NO_COMPILER =
   "Run 'npm ci --include=dev' in Conclave's folder.\n" +
   "To use an existing build as it is, run 'node dist/src/cli/main.js'.";
 
-const COMPILER = { name: 'compiler', inputs: /ts$/, output: 'dist/actors/codec/msgpackr.cjs' };
+const COMPILER = {
+  name: 'compiler',
+  inputs: /ts$/,
+  outputs: ['dist/actors/codec/msgpackr.cjs', 'dist/.npmignore'],
+};
 /** These scripts of `build/` run in parallel, after the compiler. */
 const SCRIPTS = [
-  { name: 'page', inputs: /^(machines|actors|src)\//, output: 'dist/playground/index.html' },
+  { name: 'page', inputs: /^(machines|actors|src)\//, outputs: ['dist/playground/index.html'] },
   {
     name: 'bundles',
     inputs: /^(machines|actors|src|bench)\/(?!tools\/viz\/page\/)/,
-    output: 'dist/bundles/serve.cjs',
+    outputs: ['dist/bundles/serve.cjs'],
   },
-  { name: 'lua', inputs: /^src\//, output: 'dist/lua/lua5.1.wasm' },
+  { name: 'lua', inputs: /^src\//, outputs: ['dist/lua/lua5.1.wasm'] },
   {
     name: 'tap',
     inputs: /^test\/(tap-module|strict-comparisons)\.ts$/,
-    output: 'dist/test/node_modules/tap/package.json',
+    outputs: ['dist/test/node_modules/tap/package.json'],
   },
 ];
 
 const exists = (path) => existsSync(ROOT + path);
+/** A copy of a build may lack hidden files. A deployment without the compiler needs none. */
+const isMissing = (path) => !exists(path) && (exists(TSC) || !path.includes('/.'));
 const remove = (path) => rmSync(ROOT + path, { force: true });
 
 /** The contents of all sources at one moment. */
@@ -66,9 +74,7 @@ class Snapshot {
 
   staleSteps() {
     return [COMPILER, ...SCRIPTS].filter((step) => {
-      if (!exists(step.output) || (step === COMPILER && !this.isCompiled)) return true;
-      // A copy of a build may lack hidden files. A deployment without the compiler needs none.
-      if (step === COMPILER && exists(TSC) && !exists('dist/.npmignore')) return true;
+      if (step.outputs.some(isMissing) || (step === COMPILER && !this.isCompiled)) return true;
       return !String(contentOf(STAMPS + step.name)).startsWith(this.stampOf(step));
     });
   }
@@ -88,6 +94,7 @@ async function runCompiler() {
   writeFileSync(COMPILING, '');
   removeOrphans();
   const errors = await compile('tsconfig.json');
+  compactProduct();
   rmSync(COMPILING);
   if (errors !== '') throw new Error(errors);
 }
@@ -114,6 +121,7 @@ async function runStaleSteps() {
 
 /** Brings `dist/` up to date. Rejects with a message for the user. */
 export async function buildIfStale() {
+  finishPacking();
   if (new Snapshot().staleSteps().length === 0) return;
   if (!exists(TSC)) throw new Error(NO_COMPILER);
   console.error('Building…');

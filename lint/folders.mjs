@@ -2,24 +2,18 @@
  * Fails if sibling folders import each other in a loop, at any depth. A folder may import the files
  * of its parent, and the parent may import the folder.
  */
-import { readdirSync, readFileSync } from 'node:fs';
-import { posix, sep } from 'node:path';
-
-const RELATIVE_IMPORT = /(?:from |import\(|import )'(\.[^']+)'/g;
+import { posix } from 'node:path';
+import { importsOf, PRODUCT, sourcesIn } from '../build/sources.mjs';
 
 /** For each folder, the sibling folders that it imports, each with one example. */
 const imports = new Map();
-for (const root of ['machines', 'actors', 'src']) {
-  for (const name of readdirSync(root, { recursive: true }).filter((it) => /\.c?ts$/.test(it))) {
-    const file = `${root}/${name.replaceAll(sep, '/')}`;
-    for (const [, path] of readFileSync(file, 'utf8').matchAll(RELATIVE_IMPORT)) {
-      const target = posix.join(posix.dirname(file), path);
-      const [from, to] = [file, target].map((it) => posix.dirname(it).split('/'));
-      const depth = from.findIndex((folder, at) => folder !== to[at]);
-      if (depth === -1 || depth === to.length) continue;
-      const [a, b] = [from, to].map((it) => it.slice(0, depth + 1).join('/'));
-      imports.set(a, (imports.get(a) ?? new Map()).set(b, `${file} imports ${target}`));
-    }
+for (const file of sourcesIn(PRODUCT)) {
+  for (const target of importsOf(file)) {
+    const [from, to] = [file, target].map((it) => posix.dirname(it).split('/'));
+    const depth = from.findIndex((folder, at) => folder !== to[at]);
+    if (depth === -1 || depth === to.length) continue;
+    const [a, b] = [from, to].map((it) => it.slice(0, depth + 1).join('/'));
+    imports.set(a, (imports.get(a) ?? new Map()).set(b, `${file} imports ${target}`));
   }
 }
 

@@ -53,16 +53,16 @@ export async function installClone(clone: string): Promise<Installation> {
   return { project: clone, entry: join(clone, 'dist/src/cli/start.js') };
 }
 
-/** `clone` must have been installed. Packing would only repeat its build, so it skips scripts. */
+/** `clone` must have been installed. */
 export async function installTarball(clone: string, project: string): Promise<Installation> {
-  const printed = await run(clone, 'npm', 'pack', '--silent', '--ignore-scripts');
+  const printed = await run(clone, 'npm', 'pack', '--silent');
   return await installPackage(join(clone, printed.trim().split('\n').at(-1) as string), project);
 }
 
 /** Copies the package's manifest and its built files. */
-export function copyBuild(folder: string): void {
-  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const built = manifest.files.filter((it: string) => it.startsWith('dist/'));
+function copyBuild(folder: string): void {
+  const included = readFileSync(join(ROOT, 'dist/.npmignore'), 'utf8').matchAll(/^!\/(\w+)$/gm);
+  const built = [...included].map(([, name]) => `dist/${name}`);
   for (const path of ['package.json', 'dist/.npmignore', ...built]) {
     cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   }
@@ -71,6 +71,7 @@ export function copyBuild(folder: string): void {
 /** Packs the current build into `folder`. `npm pack` may rebuild it while other tests run. */
 export async function packBuild(folder: string): Promise<string> {
   copyBuild(join(folder, 'package'));
+  await run(join(folder, 'package'), 'npm', 'pkg', 'delete', 'scripts.prepare');
   await run(folder, 'tar', 'czf', 'conclave.tgz', '--exclude=*.map', 'package');
   return join(folder, 'conclave.tgz');
 }

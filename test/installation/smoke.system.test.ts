@@ -17,7 +17,7 @@ import ts from 'typescript';
 import { firstOrAll, HAS_REPEATS } from '../repeats.js';
 import {
   commitWorkingTree,
-  copyBuild,
+  copyInstallation,
   type Installation,
   installClone,
   installGitUrl,
@@ -59,7 +59,7 @@ if (HAS_REPEATS) {
   test('a git URL works', { timeout: 0 }, async (t) => {
     await useEverything(t, await installGitUrl(clone, git));
   });
-} else copyBuild(clone);
+} else copyInstallation(clone);
 
 test('a tarball works', { timeout: 0 }, async (t) => {
   const installation = await installTarball(clone, tarball);
@@ -72,7 +72,7 @@ test('every form has the bundles of the tested build, and the package has no src
   const paths = readdirSync(installed, { recursive: true }) as string[];
   const files = paths.filter((path) => statSync(join(installed, path)).isFile());
   const bytes = files.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);
-  t.ok(bytes < 20e6, `${bytes} bytes`);
+  t.ok(bytes < 14.6e6, `${bytes} bytes`);
   t.ok(files.includes('dist/lua/LICENSE'));
   t.same(
     files.filter((path) => /^(src|test|dist\/test)\//.test(path)),
@@ -107,6 +107,23 @@ test('the package has every file that its documents link to', async (t) => {
   t.ok(targets.includes(join('machines/raft/append.ts')));
   t.same(
     targets.filter((it) => !existsSync(join(installed, it))),
+    [],
+  );
+});
+
+test('the package has every module that its modules import', async (t) => {
+  const dist = join(tarball, 'node_modules/conclave/dist');
+  const paths = readdirSync(dist, { recursive: true }) as string[];
+  const targets = paths
+    .filter((path) => path.endsWith('.js'))
+    .flatMap((path) => {
+      const { importedFiles } = ts.preProcessFile(readFileSync(join(dist, path), 'utf8'));
+      const relative = importedFiles.filter((it) => it.fileName.startsWith('.'));
+      return relative.map((it) => join(dist, path, '..', it.fileName));
+    });
+  t.ok(targets.some((it) => it.includes('/viz/')));
+  t.same(
+    targets.filter((it) => !existsSync(it)),
     [],
   );
 });

@@ -1,0 +1,42 @@
+/** Checks the two build steps that rewrite code: compacting, and splitting a bundle into chunks. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire, SourceMap, type SourceMapping } from 'node:module';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { BUNDLED_ACTORS } from '../../src/runtime/platform/bundle.js';
+import { ROOT } from '../installation/forms.js';
+
+const BUNDLES = join(ROOT, 'dist/bundles');
+const chunks = readdirSync(BUNDLES).filter((name) => /-[A-Z\d]{8}\.cjs$/.test(name));
+const read = (...path: string[]): string => readFileSync(join(...path), 'utf8');
+
+test('every chunk loads, and there is one for each bundled actor', async (t) => {
+  const loaded = chunks.map((name) => createRequire(import.meta.url)(join(BUNDLES, name)));
+  t.equal(loaded.filter((it) => 'actor' in it).length, BUNDLED_ACTORS.length);
+});
+
+test('no chunk exports a variable, whose changes other chunks would miss', async (t) => {
+  const sources: string[] = chunks.flatMap((it) => JSON.parse(read(BUNDLES, `${it}.map`)).sources);
+  const own = sources.filter((it) => it.endsWith('.ts'));
+  t.ok(own.length > 100);
+  t.same(
+    own.filter((it) => /^export (let|var) /m.test(read(BUNDLES, it))),
+    [],
+  );
+});
+
+test('the source maps of compacted files and chunks lead to the exact column', async (t) => {
+  const files = ['../src/runtime/host/task-pool.js', ...chunks].map((it) => join(BUNDLES, it));
+  const found = new Set<string | undefined>();
+  for (const file of files) {
+    const map = new SourceMap(JSON.parse(read(`${file}.map`)));
+    for (const [line, code] of read(file).split('\n').entries()) {
+      const column = code.search(/new (Piscina|ConclaveError)\(/);
+      if (column < 0) continue;
+      const entry = map.findEntry(line, column) as SourceMapping;
+      const original = read(file, '..', entry.originalSource).split('\n')[entry.originalLine];
+      found.add(original?.slice(entry.originalColumn).split('(')[0]);
+    }
+  }
+  t.same([...found], ['new Piscina', 'new ConclaveError']);
+});
