@@ -2,6 +2,8 @@
  * Generates the manual's screenshots in headless Chromium: `npm run screenshots`. Each picture
  * waits for the elements that its caption describes, and an error on the page fails the script.
  */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
@@ -14,6 +16,9 @@ import { advance, advanceUntil, caption, click } from '../tools/viz/controls.js'
 import { editorOf, exportPlayer, openPlayer, press, submit } from '../tools/viz/play/controls.js';
 import { ROOT } from './documents.js';
 
+if (spawnSync('pngquant', ['--version']).error) {
+  throw new Error('pngquant, which compresses the screenshots, is missing; install that package');
+}
 tap.setTimeout(0);
 const browser = await openBrowser(tap);
 
@@ -28,7 +33,12 @@ function screenshot(name: string, arrange: (t: Test) => Promise<Page>): void {
     const page = await arrange(t);
     await page.mouse.move(0, 0);
     const path = join(ROOT, 'docs/viz', `${name}.png`);
-    await page.screenshot({ path, animations: 'disabled', style: '#status { display: none }' });
+    const input = await page.screenshot({
+      animations: 'disabled',
+      style: '#status { display: none }',
+    });
+    // A palette of 256 colors reduces the file to a third.
+    writeFileSync(path, execFileSync('pngquant', ['--nofs', '--strip', '-'], { input }));
     await page.close();
   });
 }
