@@ -1,11 +1,13 @@
 /** Runs `conclave sim`: executes the requested seeds and reports their failures. */
+
 import { randomInt } from 'node:crypto';
-import { accessSync, constants, existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspectModule } from '../../runtime/loader/inspect.js';
 import { isPlainFile } from '../../runtime/storage/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { MODULE_FILE } from '../../runtime/support/user-module.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
@@ -45,6 +47,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   checkShrinking(values);
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
+  refuseToOverwriteSource(values, module);
   if (module !== undefined) await checkModule(module, values, signal);
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
@@ -313,6 +316,28 @@ function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRang
   const drawn = randomInt(RANDOM_SEED_MAX);
   output.print(`seed ${drawn}`);
   return { first: drawn, last: drawn };
+}
+
+/**
+ * A user who takes --trace for a switch writes `--trace ./scenario.ts`. An empty file or an earlier
+ * output may be overwritten, whatever its name.
+ */
+function refuseToOverwriteSource(values: SimValues, module: string | undefined): void {
+  for (const kind of ['trace', 'history'] as const) {
+    const file = values[kind];
+    if (file === undefined || !existsSync(file)) continue;
+    const isInput = module !== undefined && existsSync(module) && isSameFile(file, module);
+    if (!isInput && !isSourceFile(file)) continue;
+    const remedy = `give --${kind} its own file, such as run.jsonl`;
+    throw usage(`--${kind} would overwrite the source file '${file}'; ${remedy}`);
+  }
+}
+
+/** Traces and histories are JSON Lines, so they start with an object's first key. */
+function isSourceFile(file: string): boolean {
+  if (!MODULE_FILE.test(file) || !statSync(file).isFile()) return false;
+  const start = readFileSync(file).toString('utf8', 0, 2);
+  return start !== '' && start !== '{"';
 }
 
 /** Checks an output file before the run, so that a bad path does not waste the run. */

@@ -159,3 +159,16 @@ test('a file that is named twice is not overwritten, even through different path
   t.match(run, { code: 2, stderr: /--trace and --history name the same file/ });
   t.equal(readFileSync(at('h.jsonl'), 'utf8'), '');
 });
+
+test('sim: an output replaces an empty file or an earlier output, but no source', async (t) => {
+  const source = 'export default {};\n';
+  const link = t.fixture('symlink', 'own.mjs');
+  const cwd = t.testdir({ 'own.mjs': source, 'empty.js': '', 'old.js': '{"seed":2}\n', link });
+  const sim = (...args: string[]) => conclave(['sim', '--seed', '1', ...args], { cwd });
+  const refused = { code: 2, stderr: /would overwrite the source file/ };
+  t.match(await sim('--trace', 'own.mjs'), refused);
+  t.match(await sim('./own.mjs', '--history', 'link'), refused);
+  t.equal(readFileSync(join(cwd, 'own.mjs'), 'utf8'), source);
+  const outputs = ['--trace', 'old.js', '--history', 'empty.js'];
+  t.match(await sim('--scenario', 'kv', '--duration', '1s', ...outputs), { code: 0 });
+});
