@@ -1,5 +1,7 @@
 /** A shard's side of a commit: the version check, reservations, backpressure and notices. */
+
 import { ALL_WORKERS, isCaller } from '../client-address.js';
+import { ByteReader, ByteWriter } from '../codec/bytes.js';
 import { SCARCE_RESOURCES } from '../rsm/shortage.js';
 import { queueOf } from './backlogs.js';
 import { emptyHistory, type History, historyAfter } from './history.js';
@@ -13,6 +15,8 @@ import {
   isBacklog,
   isLocked,
   machineOf,
+  NO_UPDATE,
+  type Operation,
   ORPHANED,
   PLACEHOLDER,
   type QueuePlace,
@@ -178,4 +182,28 @@ function admits(
     shard.table.set({ ...row, reservedFor: host, reservedMicros });
   }
   return false;
+}
+
+/** Keeps only the fields that decide between a conflict and a refusal for lack of space. */
+export function commitWithoutRefusedData<Request extends Commit, Reply>(
+  { request }: Operation<Request, Reply>,
+  command: Uint8Array,
+): Uint8Array {
+  const reader = new ByteReader(command);
+  const code = reader.u8();
+  const commit = request.read(reader);
+  if (!commit.isRefusable) return command;
+  const writer = new ByteWriter().u8(code);
+  request.write(writer, {
+    ...commit,
+    // An empty record would turn the commit into a deletion.
+    record: commit.record.slice(0, 1),
+    state: '',
+    idempotencyKeys: NONE,
+    messages: NONE,
+    events: NONE,
+    history: NO_UPDATE,
+  });
+  // The revision of the deploy order may follow the request.
+  return writer.raw(reader.rest()).finish();
 }

@@ -14,7 +14,7 @@ import { closing } from '../rsm/closing.js';
 import type { ApplyContext, MemoryUse, ReadContext, StateMachine } from '../rsm/state-machine.js';
 import { dequeue, enqueue, readBacklogs, readWaiting, requeue } from './backlogs.js';
 import { dueIn, endLease, handOver, listOwned, sync, trackedSync, watch } from './claims.js';
-import { applyCommit, refuseUnnamedDeploy, reserve } from './commits.js';
+import { applyCommit, commitWithoutRefusedData, refuseUnnamedDeploy, reserve } from './commits.js';
 import { DEPLOY_ORDER, DeployOrder } from './deploy-order.js';
 import { matchesTimes, stepsOf } from './history.js';
 import { deliver, INBOXES_BYTES_MAX } from './inboxes.js';
@@ -103,6 +103,19 @@ export class DurableMachine implements StateMachine {
   /** `notify` is called when a host has a new notice. It must not change the state. */
   constructor(shard: number, notify: (host: string) => void) {
     this.#shard = new ShardState(shard, notify);
+  }
+
+  withoutRefusedData(command: Uint8Array): Uint8Array {
+    switch (command[0]) {
+      case COMMIT.code:
+        return commitWithoutRefusedData(COMMIT, command);
+      case TRACKED_COMMIT.code:
+        return commitWithoutRefusedData(TRACKED_COMMIT, command);
+      case QUEUED_COMMIT.code:
+        return commitWithoutRefusedData(QUEUED_COMMIT, command);
+      default:
+        return command;
+    }
   }
 
   apply(command: Uint8Array, context: ApplyContext): Uint8Array {

@@ -19,6 +19,7 @@ import {
   ADDS_DATA,
   APPEND,
   DELETE,
+  encodePut,
   encodeShortageResult,
   FETCH_APPEND,
   GET,
@@ -42,7 +43,7 @@ import {
   WRONG_VERSION,
 } from './commands.js';
 import { endOf } from './deadline-queue.js';
-import { ENTRY_OPERATION, encodeOperation, isEntryOperation } from './entry-commands.js';
+import { addsData, ENTRY_OPERATION, encodeOperation, isEntryOperation } from './entry-commands.js';
 import { EntryOperations, holderValue } from './entry-operations.js';
 import { contentOf, type Item } from './item-table.js';
 import { lockKey } from './key-order.js';
@@ -50,6 +51,12 @@ import { isExpired, KeyStore } from './key-store.js';
 import { restoreSnapshot, type SnapshotSizes, writeSnapshot } from './kv-snapshot.js';
 import { type Claim, Locks, type Waiter } from './locks.js';
 import type { ShardObserver } from './watch-publisher.js';
+
+/**
+ * During a shortage, a request for a lock of up to this size always enters the log. A release that
+ * is still in flight can then free the space that the request needs.
+ */
+const LOGGED_CLAIM_BYTES_MAX = 512;
 
 export interface KvMachineOptions extends Partial<SnapshotSizes> {
   readonly observer?: ShardObserver;
@@ -177,6 +184,21 @@ export class KvMachine implements StateMachine {
     return [encodeOperation({ type: 'startWatch', ...start })];
   }
 
+  withoutRefusedData(command: Uint8Array): Uint8Array {
+    return this.#isRefusedUnderShortage(command) ? encodePut('', new Uint8Array(0)) : command;
+  }
+
+  #isRefusedUnderShortage(command: Uint8Array): boolean {
+    if (isEntryOperation(command)) return addsData(decode(ENTRY_OPERATION, command));
+    const reader = new ByteReader(command);
+    const operation = reader.u8();
+    const name = reader.byteString();
+    if (operation !== ACQUIRE && operation !== WAIT) return ADDS_DATA.includes(operation);
+    if (command.length <= LOGGED_CLAIM_BYTES_MAX) return false;
+    const ticket = operation === WAIT ? readWaiter(reader, 0).ticket : undefined;
+    return this.#locks.exceedsAllowance(name, readClaim(reader, 0), ticket);
+  }
+
   restore(bytes: Uint8Array): void {
     const sink = this.beginRestore();
     sink.take(bytes);
@@ -279,10 +301,9 @@ export class KvMachine implements StateMachine {
   }
 
   #wait(name: string, reader: ByteReader, { timeMicros, shortage }: ApplyContext): Uint8Array {
-    const [ticket, address] = [stringOf(reader.bytes()), stringOf(reader.bytes())];
-    const waiter = { ticket, address, untilMicros: endOf(timeMicros, reader.count()) };
+    const waiter = readWaiter(reader, timeMicros);
     const claim = readClaim(reader, timeMicros);
-    if (shortage !== undefined && this.#locks.exceedsAllowance(name, claim, ticket)) {
+    if (shortage !== undefined && this.#locks.exceedsAllowance(name, claim, waiter.ticket)) {
       return encodeShortageResult(shortage.resource);
     }
     const outcome = this.#locks.wait(name, waiter, claim);
@@ -323,4 +344,10 @@ function readClaim(reader: ByteReader, timeMicros: number): Claim {
  */
 function ownerOf(bytes: Uint8Array): string {
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
+}
+
+function readWaiter(reader: ByteReader, timeMicros: number): Waiter {
+  const ticket = stringOf(reader.bytes());
+  const address = stringOf(reader.bytes());
+  return { ticket, address, untilMicros: endOf(timeMicros, reader.count()) };
 }

@@ -5,7 +5,9 @@ import type { RaftEvent } from '../../machines/raft/messages.js';
 import type { Micros } from '../ports.js';
 import type { Caller } from '../raft/clients.js';
 import { packCommands } from '../raft/entries.js';
+import { entryWithoutRefusedData } from './refused-data.js';
 import type { Shortage } from './shortage.js';
+import type { StateMachine } from './state-machine.js';
 import { markShortage, stamp } from './wire.js';
 
 export interface Proposal extends Caller {
@@ -17,13 +19,21 @@ const PROPOSE_BYTES_MAX = limit('rsm.proposeBytes', 4 * 1024 * 1024, [1, 256]);
 /** The header of a packed entry: its length and its Raft entry kind. */
 export const PACKED_HEAD_BYTES = 5;
 
-/** Stamps all entries with the same time, and marks them if there is a `shortage`. */
+/**
+ * Stamps all entries with the same time, and marks them if there is a `shortage`. Marked entries
+ * lose the data that `machine` refuses. That machine must have applied every acknowledged command.
+ */
 export function proposeEvents(
-  proposals: readonly Proposal[],
+  given: readonly Proposal[],
   timeMicros: number,
   now: Micros,
   shortage?: Shortage,
+  machine?: StateMachine,
 ): readonly RaftEvent[] {
+  const proposals =
+    shortage === undefined || machine === undefined
+      ? given
+      : given.map((it) => ({ ...it, entry: entryWithoutRefusedData(it.entry, machine) }));
   const events: RaftEvent[] = [];
   let from = 0;
   let bytes = 0;

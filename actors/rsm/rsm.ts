@@ -288,9 +288,9 @@ export class Rsm implements RaftService {
     }
     const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
     if (proposals.length > 0) {
-      events.push(
-        ...proposeEvents(proposals, this.#time.now(), turn.now, this.#shortageAt(turn.now)),
-      );
+      const shortage = this.#shortageAt(turn.now);
+      const machine = this.#time.canStamp ? this.replicated.machine : undefined;
+      events.push(...proposeEvents(proposals, this.#time.now(), turn.now, shortage, machine));
     }
     const waiters = taken.reads;
     if (waiters.length > 0) events.push({ type: 'readsRequested', now: turn.now, waiters });

@@ -111,6 +111,12 @@ export interface StateMachine {
    * The leader proposes them, possibly more than once.
    */
   upgradeCommands?(clusterVersion: number): readonly Uint8Array[];
+  /**
+   * Internal. The leader calls this for each command that it proposes during a shortage. If `apply`
+   * would refuse the command, it returns a small command that `apply` refuses with the same result.
+   * Otherwise it returns `command`. It must not change the state, and may throw `MalformedMessage`.
+   */
+  withoutRefusedData?(command: Uint8Array): Uint8Array;
   /** A small summary of the state for observers, as plain data. */
   show?(): unknown;
   /** The memory use of the state. It is called often, so it must be cheap. */

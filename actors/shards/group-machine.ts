@@ -23,6 +23,7 @@ import {
 import { CLUSTER_VERSION, CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
+import { entryWithoutRefusedData } from '../rsm/refused-data.js';
 import { Replicated } from '../rsm/replicated.js';
 import { Sessions } from '../rsm/sessions.js';
 import type {
@@ -222,6 +223,15 @@ export class GroupMachine implements StateMachine {
   /** Requests one snapshot after all moves finish, to free the disk space of deleted shards. */
   hasShrunk(): boolean {
     return this.#hasDropped && this.isSettled;
+  }
+
+  withoutRefusedData(bytes: Uint8Array): Uint8Array {
+    const command = decodeGroupCommand(bytes);
+    if (command.type !== 'operate') return bytes;
+    const machine = this.slots[command.shard]?.serving?.machine;
+    if (machine === undefined) return bytes;
+    const entry = entryWithoutRefusedData(command.entry, machine);
+    return entry === command.entry ? bytes : encodeOperate(command.shard, entry);
   }
 
   heldShards(): readonly HeldShard[] {

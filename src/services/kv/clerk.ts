@@ -451,6 +451,7 @@ export class Clerk {
       session: this.#locks,
       runtime: this.#host.runtime,
       watch: this.#watch,
+      assertCapacity: () => this.#host.assertCapacity?.((shards) => shardOfKey(name, shards)),
       timeoutMs: this.#options.timeoutMs,
     };
   }

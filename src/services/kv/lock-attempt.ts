@@ -54,6 +54,8 @@ export interface AttemptOptions<Held> {
   readonly client: BaseClient;
   readonly session: LockSession;
   readonly runtime: ClerkRuntime;
+  /** Throws while the lock's shard refuses writes that add data. */
+  readonly assertCapacity?: (() => void) | undefined;
   /**
    * Creates the caller's handle for a granted lock. Returns undefined if the lock is already lost.
    */
@@ -150,7 +152,7 @@ export class LockAttempt<Held> implements LockClaim {
     const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
     if (!isWaiting || !session.hub.canQueue) {
       const command = encodeAcquire(name, owner, ttlMicros);
-      const acquired = client.result('once', command, unlessRefused(decodeAcquired));
+      const acquired = client.result('once', command, this.#unlessRefused(decodeAcquired));
       const { isHeld, holder } = yield* awaited(acquired);
       return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
     }
@@ -158,7 +160,18 @@ export class LockAttempt<Held> implements LockClaim {
     const place = { ticket: this.#ticket, address: session.hub.address };
     const placeMicros = 1000 * this.#placeMs;
     const command = encodeWait(name, { ...place, placeMicros, owner, ttlMicros });
-    return yield* awaited(client.result('once', command, unlessRefused(decodeWaited)));
+    return yield* awaited(client.result('once', command, this.#unlessRefused(decodeWaited)));
+  }
+
+  /** Wraps a decoder so that it throws `MEMORY_FULL` or `DISK_FULL` for a refused command. */
+  #unlessRefused<T>(decode: (result: Uint8Array) => T): (result: Uint8Array) => T {
+    return (result) => {
+      const resource = decodeShortageResult(result);
+      // The capacity check knows which server's disk is full, so its error is more useful.
+      if (resource === 'disk') this.#options.assertCapacity?.();
+      if (resource !== undefined) throw shortageError(resource, 'delete keys or release locks');
+      return decode(result);
+    };
   }
 
   /** Waits for a notification, the holder's expiry, the next heartbeat or the caller's timeout. */
@@ -213,15 +226,6 @@ export class LockAttempt<Held> implements LockClaim {
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
     answerCaller();
   }
-}
-
-/** Wraps a decoder so that it throws `MEMORY_FULL` or `DISK_FULL` for a refused command. */
-function unlessRefused<T>(decode: (result: Uint8Array) => T): (result: Uint8Array) => T {
-  return (result) => {
-    const resource = decodeShortageResult(result);
-    if (resource !== undefined) throw shortageError(resource, 'delete keys or release locks');
-    return decode(result);
-  };
 }
 
 /**

@@ -68,6 +68,8 @@ export interface LockContext {
   readonly session: LockSession;
   readonly runtime: ClerkRuntime;
   readonly watch: OpenWatch;
+  /** Throws while the lock's shard refuses writes that add data. */
+  readonly assertCapacity?: () => void;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
 }
@@ -145,6 +147,7 @@ export class Lock {
       client,
       session,
       runtime,
+      assertCapacity: this.#context.assertCapacity,
       hold: (token, askedMs) => {
         const endMs = askedMs + GUARANTEED_SHARE * ttlMs;
         return this.granted(this.#held(token, endMs, ttlMs, releaseOnClose), ttlMs);

@@ -4,10 +4,15 @@
  * the store would refuse writes although its data fits. The replica then takes snapshots earlier.
  */
 import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
-import type { DiskSpace } from './shortage.js';
+import { type DiskSpace, isShort } from './shortage.js';
 
-/** Lack of disk space never triggers a snapshot for a log that is smaller than this. */
+/** While the reserve is free, lack of disk space triggers no snapshot for a smaller log. */
 const COMPACTED_BYTES_MIN = 64 * 1024 * 1024;
+/**
+ * Deletes, locks and refusals still enter the log of a nearly full disk. That log may take this
+ * fraction of the free space, but no less than `bytesMin`. The snapshot needs the rest.
+ */
+const FULL_DISK_LOG = { share: 1 / 16, bytesMin: 1024 * 1024 } as const;
 /**
  * The log that a server's replicas may accumulate together, however small their snapshots are. It
  * keeps a small store from writing snapshots continuously under load. A restart after a crash
@@ -46,7 +51,13 @@ export function diskShareOf(space: DiskSpace, replicaCount: number): DiskShare {
  * The size at which a log must be compacted. The reserve counts twice, because the reserve must
  * still be free while the snapshot, which can be as large, is being written.
  */
-export function logBytesMaxOn({ freeBytes, reserveBytes }: DiskSpace): number {
+export function logBytesMaxOn(space: DiskSpace, snapshotBytes = 0): number {
+  const { freeBytes, reserveBytes } = space;
+  // An earlier snapshot helps only if it fits.
+  if (isShort(space) && snapshotBytes < freeBytes) {
+    const shareBytes = Math.max(FULL_DISK_LOG.bytesMin, FULL_DISK_LOG.share * freeBytes);
+    return Math.min(COMPACTED_BYTES_MIN, shareBytes);
+  }
   return Math.max(COMPACTED_BYTES_MIN, freeBytes - 2 * reserveBytes);
 }
 

@@ -1,4 +1,12 @@
-import { test } from 'tap';
+import { type Test, test } from 'tap';
+import { ByteWriter } from '../../../actors/codec/bytes.js';
+import { DurableMachine } from '../../../actors/durable/durable-machine.js';
+import {
+  COMMIT,
+  PLAIN_COMMIT,
+  QUEUED_COMMIT,
+  TRACKED_COMMIT,
+} from '../../../actors/durable/protocol.js';
 import * as kv from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { Replicated } from '../../../actors/rsm/replicated.js';
@@ -10,6 +18,7 @@ import {
   type Shortage,
   ShortageReports,
 } from '../../../actors/rsm/shortage.js';
+import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import {
   checkEntry,
   decodeAnswer,
@@ -103,4 +112,58 @@ test('shortage: a script may delete, unless the shortage is severe', async (t) =
     error: /DISKFULL/,
   });
   t.equal(run(DISK, ...remove), 1);
+});
+
+/** Applies a command and its replacement to equal machines. Returns the replacement's size. */
+function loggedBytes(t: Test, create: () => StateMachine, command: Uint8Array): number {
+  const replacement = create().withoutRefusedData?.(command) ?? command;
+  const [expected, found] = [command, replacement].map((bytes) => {
+    const machine = create();
+    const result = machine.apply(bytes, { index: 2, timeMicros: 1, shortage: DISK });
+    return [result, [...machine.snapshot()].join()];
+  });
+  t.same(found, expected);
+  return replacement.length;
+}
+
+test('shortage: the leader drops the data of refused writes and locks, and no other', async (t) => {
+  const owner = 'o'.repeat(40_000);
+  const wait = (ticket: string) =>
+    kv.encodeWait('l', { ticket, address: 'a', placeMicros: 9, owner, ttlMicros: 9 });
+  const create = () => {
+    const machine = new KvMachine();
+    for (const command of [kv.encodeAcquire('l', owner, 5), wait('queued')]) {
+      machine.apply(command, { index: 1, timeMicros: 1 });
+    }
+    return machine;
+  };
+  const value = new Uint8Array(1_000);
+  const writes = [kv.encodePut('k', value), kv.encodeAppend('k', value, true)];
+  for (const refused of [...writes, kv.encodeAcquire('other', owner, 5), wait('new')]) {
+    t.equal(loggedBytes(t, create, refused), 5);
+  }
+  const fitting = kv.encodeAcquire('other', 'o'.repeat(20_000), 5);
+  for (const accepted of [
+    fitting,
+    wait('queued'),
+    kv.encodeRelease('l', 1),
+    kv.encodeDelete('k'),
+  ]) {
+    t.equal(loggedBytes(t, create, accepted), accepted.length);
+  }
+});
+
+test('shortage: the leader drops the data of refused commits, and keeps conflicts', async (t) => {
+  const create = () => new DurableMachine(0, () => {});
+  const record = 'r'.repeat(1_000);
+  const commit = { ...PLAIN_COMMIT, host: 'h', key: 'm/1', record, backlog: '', unixMicros: 0 };
+  for (const { code, request } of [COMMIT, TRACKED_COMMIT, QUEUED_COMMIT]) {
+    for (const expected of [0, 7]) {
+      for (const isRefusable of [true, false]) {
+        const writer = new ByteWriter().u8(code);
+        request.write(writer, { ...commit, expected, isRefusable, events: [record] });
+        t.equal(loggedBytes(t, create, writer.finish()) < 200, isRefusable);
+      }
+    }
+  }
 });

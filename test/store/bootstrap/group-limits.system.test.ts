@@ -75,6 +75,14 @@ test('limits: a full voter stops the writes of clerks on other servers', async (
     ];
     t.same(await Promise.all(writes.map(codeOf)), Array(6).fill('DISK_FULL'));
     await t.rejects(clerk.put('new', REFUSED), { code: 'DISK_FULL', message: /server 'c'/ });
+    const large = REFUSED.repeat(5_000);
+    for (const write of [
+      () => clerk.lock('large').acquire({ owner: large }),
+      () => clerk.lock('large').tryAcquire({ owner: large }),
+      () => clerk.atomic({ puts: [{ key: 'new', value: REFUSED }] }),
+    ]) {
+      await t.rejects<unknown>(write(), { code: 'DISK_FULL', message: /server 'c'/ });
+    }
     t.same([await clerk.get('new'), await clerk.get('old')], [null, 'v']);
     await (await clerk.lock('cleanup').acquire()).release();
   }
@@ -99,7 +107,28 @@ test('limits: refused Redis writes stay off the full disk, and other groups acce
   t.ok(replies.includes('OK'));
   const key = keys[replies.findIndex((it) => it !== 'OK')] as string;
   t.match(String(await ask(a.port, 'SET', key, REFUSED.repeat(200_000))), /server 'c'/);
-  t.equal(await ask(a.port, 'EVAL', "return redis.call('DEL', KEYS[1])", '1', key), 1);
+  const wire = new WireClient(a.port);
+  t.teardown(() => wire.close());
+  const script = ['EVAL', 'return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))', '1', key];
+  const library = `#!lua name=lib\nredis.register_function('f', function() return '${REFUSED}' end)`;
+  for (const words of [
+    [...script, 'SET', REFUSED],
+    ['EVAL', '#!lua\nreturn 1', '1', key, REFUSED],
+    ['CONCLAVE.SESSION', 'client', '1', ...script, 'SET', REFUSED],
+    ['FUNCTION', 'LOAD', library],
+  ]) {
+    t.match(
+      String(await wire.ask(...words)),
+      /DISKFULL The disk of server 'c'/,
+      words[0] as string,
+    );
+    t.match(String(await ask(c.port, ...words)), /DISKFULL/, 'also on the full server');
+  }
+  await wire.ask('MULTI');
+  await wire.ask(...script, 'SET', REFUSED);
+  t.match(String(await wire.ask('EXEC')), /EXECABORT.*server 'c'/);
+  const pipeline = ['STRLEN', 'DEL', 'STRLEN'].map((name) => wire.ask(...script, name));
+  t.same(await Promise.all(pipeline), [1, 1, 0], 'the refused script can still read and delete');
   disk.freeBytes = 1e12;
   await until(async () => (await ask(a.port, 'SET', key, 'v')) === 'OK');
   await c.close();
@@ -191,7 +220,7 @@ test('limits: a full voter stops operations on other servers, unless forced', as
   const { a, disk } = await cluster(t, (it) => startReplicated({ ...it, stateMachine }));
   disk.freeBytes = 0;
   await until(async () => (await codeOf(a.submit('probe'))) === 'DISK_FULL');
-  await t.rejects(a.submit('refused'), { code: 'DISK_FULL', message: /force: true/ });
+  await t.rejects(a.submit('refused'), { code: 'DISK_FULL', message: /server 'c'.*force: true/ });
   t.equal(await a.submit('forced', { force: true }), 'forced');
   t.same(
     ((await a.read(null)) as string[]).filter((it) => it !== 'probe'),

@@ -42,3 +42,13 @@ test('log budget: replicas share one allowance, which shrinks on a small disk', 
   t.equal(allowanceOf(80 * MB, 1), 2 * MB);
   t.equal(allowanceOf(10 * MB, 1), 0);
 });
+
+test('log budget: the log on a nearly full disk leaves space for the next snapshot', async (t) => {
+  const space = { freeBytes: 48 * MB, reserveBytes: 64 * MB };
+  t.equal(logBytesMaxOn(space, 40 * MB), 3 * MB);
+  t.equal(
+    logBytesMaxOn(space, 50 * MB),
+    64 * MB,
+    'a snapshot that cannot fit does not start early',
+  );
+});

@@ -9,14 +9,16 @@
 import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { EventLoop } from '../../../runtime/support/event-loop.js';
+import { isShort } from '../../../store/replicas/shortage.js';
 import type { ClientState } from '../clients/client-state.js';
 import type { ClientServices } from '../port/port-services.js';
 import { scanShards } from '../requests/scan-shards.js';
 import { isValidForSplit, spreadOverAll, spreadOverKeys } from '../requests/spread.js';
 import { type AnyRequest, type Step, StoreRequest } from '../requests/store-request.js';
 import { type CommandSpec, commandOf, keysOf, SESSION_WORDS } from '../store/commands.js';
-import { commandTooLong, LIMITS, WIDE_LIMITS } from '../store/errors.js';
+import { commandTooLong, discardedBecause, LIMITS, WIDE_LIMITS } from '../store/errors.js';
 import { tooLong } from '../store/execute.js';
+import { isGrowing } from '../store/growth.js';
 import { isPublishing, type Reply } from '../store/reply.js';
 import {
   type Argv,
@@ -29,9 +31,10 @@ import {
 } from '../store/request.js';
 import { effectOnLibraries } from '../store/scripts/function-command.js';
 import { isOfAllKeys, isSplit } from '../store/splitting.js';
+import { runScriptOnFullDisk } from './full-disk-script.js';
 import { usageReads, usageReply } from './memory-usage.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
-import { exhaustedResource } from './resource-checks.js';
+import { exhaustedResource, fullDiskError, isShortScript, refuses } from './resource-checks.js';
 import type { SlowScripts } from './slow-scripts.js';
 import { isLong, plainBytes, uploadAndExecute } from './upload.js';
 
@@ -58,10 +61,18 @@ export class RequestBuilder {
   command(client: ClientState, spec: CommandSpec, argv: Argv): Step {
     const step = this.#command(client, spec, argv);
     if (!(step instanceof StoreRequest)) return step;
+    const disk = this.#services.fullDisks?.[step.shard];
+    if (disk !== undefined && isGrowing(argv, spec) && refuses(disk, spec, argv)) {
+      return fullDiskError(disk);
+    }
+    const isFull = disk !== undefined || isShort(this.#services.space);
+    if (isFull && isShortScript(spec, argv)) {
+      return runScriptOnFullDisk(this.#services.store, step, disk);
+    }
     if (isLong(argv)) {
       return step.isRead ? step : uploadAndExecute(this.#services.store, client, step, this.#loop);
     }
-    // A script that carries a low-memory or low-disk flag skips the trial run.
+    // A script that carries a low-memory flag skips the trial run.
     const isTried = this.#slow.tries(spec) && !(step.request instanceof Uint8Array);
     return isTried ? this.#slow.execute(spec, step) : step;
   }
@@ -133,13 +144,17 @@ export class RequestBuilder {
     const place = this.#placement.ofAll(multi, watch);
     const isSeveral = typeof place !== 'number';
     if (isSeveral && this.#services.cluster !== undefined) return place;
+    const shard = isSeveral ? 0 : place;
+    const disk = this.#services.fullDisks?.[shard];
+    if (disk !== undefined && multi.some((argv) => isGrowing(argv))) {
+      return discardedBecause(fullDiskError(disk));
+    }
     const finish = (given: Reply): Reply => {
       const reply = this.#sendOn(given);
       return Array.isArray(reply) ? all(reply) : reply;
     };
     const metered = { multi, watch, isMetered: this.#isMetered };
     const request = encodeTransaction(metered, this.#loop.random(), client.database, true);
-    const shard = isSeveral ? 0 : place;
     const options = { request, isRead: false, shard, finish, hasSideEffects, isTransaction: true };
     const hasScripts = multi.some((argv) => this.#mayReachAll(commandOf(argv)));
     if (this.#placement.isTrivial || (!isSeveral && !hasScripts)) return new StoreRequest(options);

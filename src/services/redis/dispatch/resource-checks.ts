@@ -2,7 +2,12 @@
 
 import type { ScarceResource } from '../../../../actors/rsm/shortage.js';
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
-import { isMemoryShort, isSeverelyShort, isShort } from '../../../store/replicas/shortage.js';
+import {
+  type FullDisk,
+  isMemoryShort,
+  isSeverelyShort,
+  isShort,
+} from '../../../store/replicas/shortage.js';
 import type { ClientServices } from '../port/port-services.js';
 import { type CommandSpec, keysOf } from '../store/commands.js';
 import type { ErrorReply } from '../store/reply.js';
@@ -46,15 +51,24 @@ export function fullPeerRefusal(
   argv: Argv,
 ): ErrorReply | undefined {
   if (fullDisks === undefined || fullDisks.length === 0) return undefined;
-  const disks = keysOf(argv, spec).map((key) => fullDisks[shardOf(slotOf(key), fullDisks.length)]);
-  // The shard of a command without keys is not known here.
-  if (disks.length === 0 && !fullDisks.includes(undefined)) disks.push(fullDisks[0]);
-  const disk = disks.find((it) => it !== undefined && (it.isSevere || !isShortScript(spec, argv)));
-  if (disk === undefined) return undefined;
-  const problem = `The disk of server '${disk.server}' is nearly full`;
+  const ofKeys = keysOf(argv, spec).map((key) => fullDisks[shardOf(slotOf(key), fullDisks.length)]);
+  // Every shard stores the function libraries. `RequestBuilder` checks other commands without keys.
+  const disks = spec.name === 'function' ? fullDisks : ofKeys;
+  const disk = disks.find((it) => it !== undefined && refuses(it, spec, argv));
+  return disk && fullDiskError(disk);
+}
+
+/** Whether a command that may add data is refused without running it. */
+export function refuses(disk: FullDisk, spec: CommandSpec, argv: Argv): boolean {
+  return disk.isSevere || !isShortScript(spec, argv);
+}
+
+export function fullDiskError({ server }: FullDisk): ErrorReply {
+  const problem = `The disk of server '${server}' is nearly full`;
   return { error: `DISKFULL ${problem}: free space on it, or delete keys` };
 }
 
-function isShortScript(spec: CommandSpec, argv: Argv): boolean {
+/** Whether a command is a script that may write, and has no argument that needs an upload. */
+export function isShortScript(spec: CommandSpec, argv: Argv): boolean {
   return spec.group === 'scripting' && spec.kind === 'write' && !isLong(argv);
 }

@@ -134,7 +134,7 @@ export class RequestExecution {
    * Runs a script as a read-only trial with a step limit, and returns its reply wrapped in an
    * array. Returns null if the script tried to write or publish, which requires a log entry.
    */
-  trial(argv: Argv, steps: number): Reply {
+  trial(argv: Argv, steps: number | undefined): Reply {
     const spec = commandOf(argv);
     if (spec?.group !== 'scripting' || spec.kind === 'connection') return NOT_A_REQUEST;
     if (!hasArity(spec, argv)) return wrongArity(spec.name);
@@ -151,7 +151,8 @@ export class RequestExecution {
     const place = { databases: this.#databases, index: this.#index };
     const call = new Call(argv, place, this.#times, this.#random);
     const { unixMicros } = this.#times;
-    const scriptContext = { scripts: this.#scripts, shortage: undefined, unixMicros, run, publish };
+    const shortage = this.#shortage;
+    const scriptContext = { scripts: this.#scripts, shortage, unixMicros, run, publish };
     const reply = evaluate(call, spec, { ...scriptContext, steps, isMetered: true });
     return isWriting ? null : [reply];
   }

@@ -69,7 +69,7 @@ export type Request = (
   | { readonly uploaded: Uint8Array }
   | { readonly part: UploadChunk }
   | { readonly range: Range }
-  | { readonly trial: Argv; readonly steps: number }
+  | { readonly trial: Argv; readonly steps?: number }
   | Transaction
   | { readonly versions: Argv }
   | { readonly statistics: true }
@@ -107,6 +107,8 @@ const COMMAND_UNDER_SHORTAGE = 10;
 const TRIAL = 11;
 const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
+/** Only a query. A leader of release 0.4.0 answers it with `NOT_A_REQUEST`. */
+const TRIAL_UNDER_SHORTAGE = 14;
 /** A flag in the kind; see `Request.isMetered`. */
 const METERED = 128;
 
@@ -158,6 +160,13 @@ export function encodeTrial({ argv, random, database = 0 }: Command, steps: numb
   writer.u8(database).u32(steps);
   for (const word of argv) writer.bytes(word);
   return writer.finish();
+}
+
+/** Encodes a query that runs a script as it would run during a shortage, but without writing. */
+export function encodeTrialUnderShortage(command: Command, shortage: ScarceResource): Uint8Array {
+  const bytes = encodeUnderShortage(command, shortage);
+  bytes[0] = TRIAL_UNDER_SHORTAGE;
+  return bytes;
 }
 
 /** Encodes a query for one chunk of a large value. The reply is null if the value has changed. */
@@ -246,10 +255,13 @@ function readRequest(reader: ByteReader, kind: number): Request {
       return { ...readTransaction(reader, false), random };
     case TRANSACTION_IN:
       return { database: databaseIn(reader), ...readTransaction(reader, true), random };
-    case COMMAND_UNDER_SHORTAGE: {
+    case COMMAND_UNDER_SHORTAGE:
+    case TRIAL_UNDER_SHORTAGE: {
       const [database, shortage] = [databaseIn(reader), SCARCE_RESOURCES[reader.u8()]];
       if (shortage === undefined) throw new MalformedMessage('a lack of no known kind');
-      return { argv: wordsOf(reader), random, database, shortage };
+      const argv = wordsOf(reader);
+      if (kind === COMMAND_UNDER_SHORTAGE) return { argv, random, database, shortage };
+      return { trial: argv, random, database, shortage, isWide: true };
     }
     case TRIAL: {
       const [database, steps] = [databaseIn(reader), reader.u32()];

@@ -105,7 +105,8 @@ export function workingReplicaBinding(
         if (rsm.maxRaftState !== Infinity) return;
         allowanceBytes = share.allowanceBytes;
         const logBytes = log.bytesAfter(snapshots.latest?.metadata.index ?? 0);
-        if (logBytes > logBytesMaxOn(share)) service.whenCurrent(() => service.takeSnapshot());
+        if (logBytes <= logBytesMaxOn(share, snapshotBytes())) return;
+        service.whenCurrent(() => service.takeSnapshot());
       };
       serveChannels(context, { service, gauge, onDiskShare, selfCheck, ...work });
       return { log, snapshots, service };
