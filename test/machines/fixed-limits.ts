@@ -106,8 +106,9 @@ const DIAGNOSTICS = `
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
 `;
 
-/** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and peers' disk reports. */
+/** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. */
 const NOT_SIMULATED = `
+  actors/kv/kv-machine.ts LOGGED_CLAIM_BYTES_MAX
   src/runtime/storage/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
   src/services/redis/clients/output-limit.ts hardBytes softBytes
   src/services/redis/dispatch/slow-scripts.ts STEPS_FIRST STEPS_LAST
@@ -119,7 +120,6 @@ const NOT_SIMULATED = `
   src/services/redis/store/scripts/evaluate.ts COPIED_BYTES_MIN
   src/services/redis/store/scripts/libraries.ts LIBRARY_BYTES_MAX
   src/services/redis/store/work.ts STEPS_OF_FLUSH STEPS_OF_PART
-  src/store/remote/client-protocol.ts WELCOME_FULL_SHARDS_MAX
 `;
 
 /** Units, ranges of identifiers, and constants of formats and of arithmetic. */

@@ -37,8 +37,8 @@ export const CALL_BYTES_MAX = (): number => 2 * WINDOW_BYTES();
 export const WINDOW_BYTES = limit('remote.windowBytes', REQUEST_BYTES_MAX, [1, 300]);
 /** The space for `members` and `unservedNodes` in a `welcome`; see `welcomeStatus`. */
 const WELCOME_MEMBERS_BYTES_MAX = limit('remote.welcomeMembersBytes', 1_536, [16, 40]);
-const WELCOME_FULL_SHARDS_MAX = 64;
 const WELCOME_UNSERVED_BYTES_MAX = limit('remote.welcomeUnservedBytes', 512, [8, 24]);
+const WELCOME_FULL_SHARDS_MAX = limit('remote.welcomeFullShards', 64, [1, 2]);
 /** The usual size of a frame apart from its payload. */
 const FRAME_HEAD_BYTES = 96;
 const ENCODER = new TextEncoder();
@@ -136,7 +136,7 @@ export function welcomeStatus(status: ServerStatus): ServerStatus {
   const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX());
   const unservedNodes = leadingNames(status.unservedNodes, WELCOME_UNSERVED_BYTES_MAX());
   const fullShards = status.fullShards.slice(0, 1).map(({ message, shards }) => {
-    return { message, shards: shards.slice(0, WELCOME_FULL_SHARDS_MAX) };
+    return { message, shards: shards.slice(0, WELCOME_FULL_SHARDS_MAX()) };
   });
   return { ...status, members, unservedNodes, fullShards };
 }

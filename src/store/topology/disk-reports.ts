@@ -1,10 +1,9 @@
 /** Connects a cluster member to the exchange of disk reports; see `full-peers.ts`. */
 import type { GroupId } from '../../../machines/shards/configuration.js';
-import { committedVoters, groupOf, isOn } from '../../../machines/topology/layout.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import type { Replicas } from '../replicas/replicas.js';
-import { ShortageReporter } from '../replicas/shortage-reporter.js';
-import { FullPeers } from './full-peers.js';
+import { createDiskExchange } from './disk-exchange.js';
+import type { FullPeers } from './full-peers.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
 /** Runs until the store stops. The result handles incoming reports. Older releases ignore them. */
@@ -13,23 +12,13 @@ export function exchangeDiskReports(
   owners: () => readonly GroupId[],
 ): FullPeers {
   const { layout, events, lifecycle, operator } = replicas;
-  const reporter = new ShortageReporter({
+  const { reporter, peers } = createDiskExchange({
     loop: THREAD_LOOP,
-    receivers: () => {
-      const others = layout.current.servers?.filter(({ name }) => name !== layout.server) ?? [];
-      return others.map(({ name }) => `operator@${name}`);
-    },
-    send: (message) => operator.send(message),
-  });
-  const peers = new FullPeers({
-    loop: THREAD_LOOP,
+    server: layout.server,
+    endpoint: 'operator',
+    layout: () => layout.current,
     owners,
-    hasVoter: (gid, server) => {
-      const group = groupOf(layout.current, gid);
-      return (
-        group !== undefined && committedVoters(group).some((it) => isOn(layout.current, it, server))
-      );
-    },
+    send: (message) => operator.send(message),
     onChange: (disks) => {
       replicas.capacity?.setFullDisks(disks);
       events.emit('fullDisks', disks);

@@ -1,7 +1,7 @@
 /**
  * Tracks which other servers are short of disk space, and which shards they store. This server then
  * refuses a write to such a shard before it enters a log. The leader would refuse the write too
- * (`actors/rsm/shortage.ts`), but only after replicating it to the full disk.
+ * (`actors/rsm/shortage.ts`), but only after replicating an entry to the full disk.
  */
 import type { Envelope } from '../../../actors/ports.js';
 import { REPORT_VALID_MICROS, SHORTAGES } from '../../../actors/rsm/shortage.js';

@@ -123,6 +123,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     "No server deletes the last copy of a shard, or of the controller's log.",
   ],
   S81: ['no lost appends', 'Reads see every acknowledged append once while the topology changes.'],
+  S82: ['no refused data', 'The data of a write that is refused for lack of space enters no log.'],
   S96: [
     'consistent backups',
     'A backup restores one point in time, with higher versions and tokens.',
@@ -190,6 +191,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L13: ['finished commands', 'Every admin command finishes, and all servers match the layout.'],
   L14: ['cluster resumes', 'Moves, copies, full disks and wrong addresses never stop a cluster.'],
   L15: ['wake on failure', 'No node stays asleep while its leader or a follower has failed.'],
+  L17: ['full disks', 'Servers refuse writes for a full disk, until it has space or is gone.'],
   L9: ['shards settle', 'Every shard ends up only in the group that it is assigned to.'],
 
   // Users' state machines.

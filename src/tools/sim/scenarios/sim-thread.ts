@@ -127,6 +127,8 @@ export class SimEndpoint implements CallingEndpoint {
   onRequest: (() => Pick<Outgoing, 'kind' | 'payload'>) | undefined;
   /** Receives a leader's notifications for watchers and for the waiters of locks. */
   onNotification: ((payload: Uint8Array) => void) | undefined;
+  /** Receives the disk reports of other servers. */
+  onShortageReport: ((report: Envelope) => void) | undefined;
   readonly #endpoint: Endpoint;
   readonly #waiters = new Map<number, { readonly to: string; readonly waiter: Waiter }>();
   readonly #numbers: RequestNumbers;
@@ -179,6 +181,8 @@ export class SimEndpoint implements CallingEndpoint {
       this.#endpoint.send({ ...this.onRequest(), to, rpc: 'reply', correlation });
     } else if (input.type === 'message' && input.envelope.kind === 'lockWake') {
       this.onNotification?.(input.envelope.payload);
+    } else if (input.type === 'message' && input.envelope.kind === 'rsmShortage') {
+      this.onShortageReport?.(input.envelope);
     } else if (input.type === 'message') this.#take(input.envelope)?.resolve(input.envelope);
     else if (input.type === 'noReply') {
       this.#take(input)?.reject(new ConclaveError('TIMEOUT', `no reply from '${input.to}'`));

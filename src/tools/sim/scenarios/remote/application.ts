@@ -1,4 +1,5 @@
 /** An application that appends and reads through a remote store, with several clerks at once. */
+
 import { bytesOf, stringOf } from '../../../../../actors/codec/byte-strings.js';
 import {
   decodeGot,
@@ -9,12 +10,14 @@ import {
 } from '../../../../../actors/kv/commands.js';
 import type { Done, Outcome, RequestKind } from '../../../../../actors/rsm/requests.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
+import { messageOf } from '../../../../runtime/support/errors.js';
 import { type KeyRouter, shardRouter } from '../../../../services/kv/key-router.js';
 import { failure } from '../../../../store/clients/base-client.js';
 import type { AppendChecker, AppendOutcome } from './append-checker.js';
 import type { ClientMachine } from './client-machine.js';
 import type { RemoteCluster } from './cluster.js';
 import { MILLI } from './plan.js';
+import { FULL_PEER } from './relay-host.js';
 
 const KEYS = ['a', 'b', 'c', 'd'];
 /** With the longest pause, only pings keep the connection open. */
@@ -54,6 +57,19 @@ export class Application {
     this.#cluster.relays[0]?.notify('leader', bytesOf(`${this.#address} ${this.name}`));
   }
 
+  /** The shards whose writes a clerk would refuse because of another server's disk. */
+  refusedShards(): readonly number[] {
+    const { store } = this.machine;
+    return [...Array(store.shards).keys()].filter((shard) => {
+      try {
+        store.assertCapacity(() => shard);
+        return false;
+      } catch (error) {
+        return messageOf(error) === FULL_PEER.message;
+      }
+    });
+  }
+
   close(): void {
     const { process, store } = this.machine;
     this.state = 'ended';
@@ -85,6 +101,11 @@ export class Application {
     const random = this.#random;
     this.machine.process.later(1 + random.exponential(thinkMicros), () => {
       if (this.state === 'ended' || this.#cluster.faults.isOver) return;
+      for (const shard of this.refusedShards()) {
+        this.#cluster.sim.sometimes("remote: a client learned of another server's full disk");
+        if (!FULL_PEER.shards.includes(shard))
+          this.#fail('S51', `refuses shard ${shard} without cause`);
+      }
       for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
         const op = random.bernoulli(1, 3) ? 'get' : 'append';
         this.#perform(this.name, op, random.pick(KEYS), random.pick(TIMEOUTS_MS));

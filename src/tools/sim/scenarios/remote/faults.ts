@@ -103,7 +103,7 @@ export class RemoteFaults {
     else if (kind === 'cut') this.#cutOff(relay, random.pick(groups), micros);
     else if (kind !== 'disk') this.#restart(relay, kind, micros);
     else if (this.#plan.hasShortages && this.#allows('low-disk', relay.name, 'is full', micros)) {
-      this.#sim.after(micros, relay.fillDisk());
+      this.#sim.after(micros, this.#plan.isPeerFull ? relay.fillPeerDisk() : relay.fillDisk());
     }
   }
 

@@ -16,6 +16,8 @@ export interface RemotePlan {
   readonly faultMicros: Micros;
   /** Whether the faults of relays include a full disk. */
   readonly hasShortages: boolean;
+  /** The full disk belongs to another server, so the relay reports that server's shards. */
+  readonly isPeerFull?: boolean;
   /**
    * A fault that is never repaired. The last relay goes `silent`, or is `cutOff` from all replicas.
    * After a `split`, each relay is cut off from one group, so that a client needs two relays.

@@ -22,6 +22,7 @@ import type { StreamEnd } from './stream.js';
 
 const NO_REPLY = new ConclaveError('TIMEOUT', 'the replica is unreachable');
 const DISK_FULL = { code: 'DISK_FULL', message: 'the disk is full' } as const;
+export const FULL_PEER = { message: "another server's disk is full", shards: [0, 2, 3] };
 
 interface RelayWorld {
   readonly sim: Simulation;
@@ -50,7 +51,10 @@ export class RelayHost {
   readonly #world: RelayWorld;
   #onNotice: (notice: Notice) => void = () => {};
   readonly #random: Prng;
-  readonly #capacity: { shortage: typeof DISK_FULL | undefined } = { shortage: undefined };
+  readonly #capacity: {
+    shortage?: typeof DISK_FULL | undefined;
+    fullShards?: (typeof FULL_PEER)[];
+  } = {};
   /** The replicas that each current fault keeps this server from reaching. */
   readonly #cuts = new Set<readonly string[]>();
   /** The unreachable replicas, once the server has noticed them. */
@@ -137,6 +141,16 @@ export class RelayHost {
     return () => {
       this.#capacity.shortage = undefined;
       this.#emit('disk');
+    };
+  }
+
+  /** Returns a function that repairs the fault. */
+  fillPeerDisk(): () => void {
+    this.#capacity.fullShards = [FULL_PEER];
+    this.#emit('fullDisks');
+    return () => {
+      this.#capacity.fullShards = [];
+      this.#emit('fullDisks');
     };
   }
 

@@ -26,6 +26,7 @@ export const remoteScenario: Scenario = {
     'remote: a client ended a silent connection',
     'remote: a client ended a silent handshake',
     'remote: a client left a silent server for another',
+    "remote: a client learned of another server's full disk",
     'remote: a client used several relays at once',
     'remote: a full relay rejected a write',
     'remote: a server ended a silent connection',
@@ -46,7 +47,8 @@ class RemoteRun {
   constructor(world: World) {
     const [, bug] = Object.entries(REMOTE_BUGS).find(([name]) => world.hasBug(name)) ?? [];
     const parts = { ...CORRECT_PARTS, ...bug?.parts };
-    this.#cluster = new RemoteCluster(world, randomRemotePlan(world), parts);
+    const isPeerFull = bug === undefined && world.sim.stream('plan.full-peer').bernoulli(1, 2);
+    this.#cluster = new RemoteCluster(world, { ...randomRemotePlan(world), isPeerFull }, parts);
     this.#checker = new AppendChecker(world.sim);
     const count = world.random.uniform(2, 3);
     for (let slot = 0; slot < count; slot++) {
@@ -107,6 +109,10 @@ class RemoteRun {
       const waiting = applications.find(({ isNotified }) => !isNotified);
       waiting?.sendNotification();
       return waiting && `L8: ${waiting.name} receives no notifications`;
+    });
+    yield* this.#waitWhile(() => {
+      const refusing = applications.find((it) => it.refusedShards().length > 0);
+      return refusing && `L17: ${refusing.name} still refuses writes for a disk that has space`;
     });
     for (const application of applications) application.close();
     yield* this.#waitWhile(() => cluster.leftover && `L12: ${cluster.leftover}`);

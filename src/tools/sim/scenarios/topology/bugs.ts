@@ -43,11 +43,26 @@ export const TOPOLOGY_BUGS = {
     caughtBy: ['L13'],
     needs: 'upgrade',
   },
+  'disk-report-never-expires': {
+    what: 'a server keeps refusing writes for the full disk of a server that has stopped reporting',
+    caughtBy: ['L17'],
+    needs: 'shortages',
+  },
+  'disk-reports-ignored': {
+    what: 'a server keeps sending writes to the full disk of another server',
+    caughtBy: ['L17'],
+    needs: 'shortages',
+  },
+  'refused-data-replicated': {
+    what: 'a leader replicates the data of a write that it refuses for lack of space',
+    caughtBy: ['S82'],
+    needs: 'shortages',
+  },
 } as const;
 
 export type TopologyBug = keyof typeof TOPOLOGY_BUGS;
 
-type OptionalPart = 'backups' | 'restarts' | 'retired group' | 'upgrade';
+type OptionalPart = 'backups' | 'restarts' | 'retired group' | 'shortages' | 'upgrade';
 
 /** Whether the bug can only occur with a part of the scenario that only some seeds have. */
 export function needs(bug: TopologyBug | undefined, part: OptionalPart): boolean {

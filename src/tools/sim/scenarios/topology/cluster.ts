@@ -47,6 +47,10 @@ export interface Cluster<Server = ServerRecord> {
   readonly random: Prng;
   /** The replicas of each server share a thread, and therefore a journal. */
   readonly sharesThreads: boolean;
+  /** Servers run short of memory or disk space. */
+  readonly hasShortages: boolean;
+  /** The configuration number of each append that was sent while no shard was moving. */
+  readonly settledAppends: Map<string, number>;
   readonly shards: number;
   readonly options: RaftOptions;
   readonly rsm: RsmOptions;

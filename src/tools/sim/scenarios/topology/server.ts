@@ -11,7 +11,6 @@ import {
   mustPoll,
 } from '../../../../../actors/cluster-version.js';
 import { defineActor } from '../../../../../actors/define-actor.js';
-import { KvMachine } from '../../../../../actors/kv/kv-machine.js';
 import { Mover } from '../../../../../actors/mover/mover.js';
 import type { Address } from '../../../../../actors/ports.js';
 import { type AdminRequest, encodeAdminRequest } from '../../../../../actors/raft/clients.js';
@@ -40,8 +39,10 @@ import type { SimPorts } from '../../sim-ports.js';
 import { inMemorySnapshots } from '../memory-snapshots.js';
 import { SimEndpoint, SimThread } from '../sim-thread.js';
 import { smallLog } from '../small-log.js';
+import { CheckedShard } from './checked-shard.js';
 import { checkDeletion } from './checks.js';
 import { type Cluster, checkersOf, newestState, type ReplicaRecord } from './cluster.js';
+import { ServerSpace } from './server-space.js';
 
 const MILLI = 1000;
 const CLIENT_REQUEST_MS = 500;
@@ -84,7 +85,7 @@ export interface Process {
   readonly endpoint: SimEndpoint;
   readonly client: ShardEndpoint;
   readonly reconciler: Reconciler;
-  readonly shortages: ShortageReporter;
+  readonly space: ServerSpace;
 }
 
 export class SimServer {
@@ -171,7 +172,9 @@ export class SimServer {
       },
       send: (message) => endpoint.send(message),
     });
-    this.#process = { loop, endpoint, client, reconciler, shortages };
+    const parts = { loop, endpoint, client, reconciler };
+    const space = new ServerSpace(this.name, this.#cluster, { ...parts, shortages });
+    this.#process = { ...parts, space };
     endpoint.onRequest = () => reconciler.announced();
     let unreachable = '';
     loop.every(GATEWAY_MS, () => {
@@ -233,7 +236,7 @@ export class SimServer {
     return this.names.flatMap((name) => this.#cluster.replicas.get(name) ?? []);
   }
 
-  #host({ loop, endpoint, client }: Omit<Process, 'reconciler' | 'shortages'>): ReconcilerHost {
+  #host({ loop, endpoint, client }: Omit<Process, 'reconciler' | 'space'>): ReconcilerHost {
     const { sim, servers, replicas, random, bug } = this.#cluster;
     const record = (node: Address) => replicas.get(node) as ReplicaRecord;
     return {
@@ -351,7 +354,7 @@ export class SimServer {
     const { gid, generation } = replica;
     const { sessionTtlMicros } = rsm;
     const clusterVersion = this.#clusterVersion;
-    const create = () => new KvMachine({ wholeBytesMax: 100, chunkBytes: 100 });
+    const create = (shard: number) => new CheckedShard(this.#cluster, shard);
     return (context) => {
       const machine =
         gid === 0

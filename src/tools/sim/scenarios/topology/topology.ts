@@ -8,7 +8,6 @@
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
-import { SHORTAGES } from '../../../../../actors/rsm/shortage.js';
 import { DEFAULT_OPTIONS } from '../../../../../machines/raft/state.js';
 import {
   allGroups,
@@ -21,7 +20,6 @@ import {
 } from '../../../../../machines/topology/layout.js';
 import { serversForGroup } from '../../../../../machines/topology/placement.js';
 import type { TopologyRequest } from '../../../../../machines/topology/requests.js';
-import type { Prng } from '../../../../runtime/random/prng.js';
 import { PendingRequest } from '../../../../store/topology/pending-request.js';
 import type { ScenarioRun, World } from '../../scenario.js';
 import { HEALTHY_DISK } from '../../simulated-disk.js';
@@ -35,6 +33,7 @@ import { type Cluster, controllerOf } from './cluster.js';
 import { Operator } from './operator.js';
 import { RetiredGroupScript } from './retired-group.js';
 import { SimServer } from './server.js';
+import { Shortages } from './shortages.js';
 import { Workload } from './workload.js';
 
 const MILLI = 1000;
@@ -67,6 +66,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a disk failed',
   'topology: a log went missing',
   'topology: a write was refused for lack of space',
+  "topology: a server refused a write for another server's disk",
   'topology: a backup was restored',
   'topology: a lock was restored',
   'topology: a process restarted',
@@ -79,6 +79,9 @@ export class TopologyRun {
   readonly #workload: Workload;
   readonly #operators: readonly Operator[];
   readonly #backups: Backups | undefined;
+  readonly #shortages: Shortages | undefined;
+  /** The unmet goal of `#shortages`, which are checked last. */
+  #spaceProblem: string | undefined;
   #isHealed = false;
   /** What has not finished yet. Updated periodically once the faults have stopped. */
   #problem: string | undefined = 'the faults have not stopped';
@@ -104,8 +107,7 @@ export class TopologyRun {
     }
     this.#planFaults(world);
     if (cluster.sharesThreads && !world.isCalm) this.#planThreadCrashes();
-    const shortages = world.sim.stream('plan.shortages');
-    if (bug === undefined && !world.isCalm && shortages.bernoulli(1, 3)) this.#runShort(shortages);
+    if (cluster.hasShortages) this.#shortages = new Shortages(cluster);
   }
 
   run(): ScenarioRun {
@@ -124,13 +126,14 @@ export class TopologyRun {
       heal: () => {
         this.#isHealed = true;
         this.#backups?.heal();
+        this.#shortages?.heal();
         for (const { thread } of this.#servers) thread?.setJournalFaults(HEALTHY_DISK);
         for (const operator of this.#operators) operator.stop();
         this.#check();
       },
       livenessMicros: LIVENESS_MICROS,
       isDone: () => this.#problem === undefined,
-      describe: () => `L13: ${this.#problem}`,
+      describe: () => `${this.#spaceProblem === undefined ? 'L13' : 'L17'}: ${this.#problem}`,
       counters: () => ({
         'topology.appends': this.#workload.acknowledgedCount,
         'topology.replicas': this.#cluster.replicas.size,
@@ -160,6 +163,8 @@ export class TopologyRun {
     this.#problem =
       pending ?? (unverified === undefined ? undefined : `shard ${unverified} is not served`);
     if (this.#backups?.isDone === false) this.#problem ??= 'no backup has succeeded';
+    this.#spaceProblem = this.#problem === undefined ? this.#shortages?.poll() : undefined;
+    this.#problem ??= this.#spaceProblem;
     if (this.#problem !== undefined && hasLostMajority(this.#cluster)) {
       sim.sometimes('topology: a lost disk left a group without a majority');
       this.#problem = undefined;
@@ -294,22 +299,6 @@ export class TopologyRun {
     }
   }
 
-  /** A server is short of space for a while, again and again. Its process may die meanwhile. */
-  #runShort(random: Prng): void {
-    const { sim } = this.#cluster;
-    sim.after(1 + random.exponential(2 * SECOND), () => {
-      if (this.#isHealed) return;
-      const { name, process } = random.pick(this.#servers);
-      const shortage = random.pick(SHORTAGES);
-      const durationMs = random.uniform(10, 1_500);
-      if (process !== undefined && sim.allowsFault('full', name, `lacks ${shortage.resource}`)) {
-        process.loop.turn(() => process.shortages.update(shortage));
-        process.loop.after(durationMs, () => process.shortages.update(undefined));
-      }
-      this.#runShort(random);
-    });
-  }
-
   /** Destroys all data, or one log, of a server that every group can currently do without. */
   #failDisk(): void {
     const { sim, random } = this.#cluster;
@@ -333,16 +322,20 @@ export class TopologyRun {
   }
 }
 
-function clusterOf({ sim }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
+function clusterOf({ sim, isCalm }: World, bug: TopologyBug | undefined): Cluster<SimServer> {
   const random = sim.stream('topology');
   const electionMinMicros = random.pick([300, 600] as const) * MILLI;
   const isOld = sim.stream('plan.upgrade').bernoulli(1, 4) || needs(bug, 'upgrade');
+  const isShort =
+    bug === undefined ? sim.stream('plan.shortages').bernoulli(1, 3) : needs(bug, 'shortages');
   return {
     sim,
     random,
     bug,
     version: isOld ? CLUSTER_VERSION_2 : CLUSTER_VERSION,
     sharesThreads: bug === undefined && sim.stream('plan.threads').bernoulli(1, 2),
+    hasShortages: isShort && !isCalm,
+    settledAppends: new Map(),
     shards: random.pick([3, 6] as const),
     options: {
       ...DEFAULT_OPTIONS,

@@ -9,7 +9,7 @@ import {
   encodeGet,
 } from '../../../../../actors/kv/commands.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
-import type { Cluster } from './cluster.js';
+import { type Cluster, controllerOf } from './cluster.js';
 import type { Process, SimServer } from './server.js';
 
 const MILLI = 1000;
@@ -93,7 +93,7 @@ export class Workload {
   appendChain(process: Process, left = 2 * this.#keys.length): void {
     if (left === 0 || this.#isHealed) return;
     const shard = left % this.#keys.length;
-    this.#append(process.client.shard(shard), shard, () =>
+    this.#append(process, shard, () =>
       process.loop.after(1, () => this.appendChain(process, left - 1)),
     );
   }
@@ -109,21 +109,28 @@ export class Workload {
           const text = `${isRead ? 'reads' : 'appends to'} shard ${shard}`;
           if (this.#isHealed) sim.kernel.choices.require('operation', 'client', text);
           else if (!sim.allowsOperation('call', 'client', text)) return;
-          const client = process.client.shard(shard);
-          if (isRead) this.#read(client, shard);
-          else this.#append(client, shard);
+          if (isRead) this.#read(process.client.shard(shard), shard);
+          else this.#append(process, shard);
         });
       }
       this.#think();
     });
   }
 
-  #append(client: BaseClient, shard: number, then?: () => void): void {
+  #append({ client, space }: Process, shard: number, then?: () => void): void {
     const key = this.#keys[shard] as Key;
-    const { sim } = this.#cluster;
+    const { sim, hasShortages, settledAppends } = this.#cluster;
+    if (space.fullDisks[shard] !== undefined) {
+      sim.sometimes("topology: a server refused a write for another server's disk");
+      return;
+    }
     const value = key.sentAt.push(sim.now);
     const command = encodeAppend('key', Uint8Array.of(value >> 8, value & 0xff), false);
-    client.requestWithin('once', command, TIMEOUT_MS, (outcome) => {
+    const controller = hasShortages ? controllerOf(this.#cluster) : undefined;
+    if (controller !== undefined && controller.complete === controller.newest.number) {
+      settledAppends.set(`${shard} ${command.join()}`, controller.complete);
+    }
+    client.shard(shard).requestWithin('once', command, TIMEOUT_MS, (outcome) => {
       if (!outcome.ok) return;
       if (decodeShortageResult(outcome.result) !== undefined) {
         sim.sometimes('topology: a write was refused for lack of space');
