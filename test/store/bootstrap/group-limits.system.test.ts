@@ -79,6 +79,7 @@ test('limits: a full voter stops the writes of clerks on other servers', async (
     for (const write of [
       () => clerk.lock('large').acquire({ owner: large }),
       () => clerk.lock('large').tryAcquire({ owner: large }),
+      () => clerk.election('large').campaign({ value: large }),
       () => clerk.atomic({ puts: [{ key: 'new', value: REFUSED }] }),
     ]) {
       await t.rejects<unknown>(write(), { code: 'DISK_FULL', message: /server 'c'/ });
