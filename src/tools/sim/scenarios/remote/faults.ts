@@ -87,6 +87,13 @@ export class RemoteFaults {
     for (const [at, relay] of relays.entries()) {
       const random = this.#sim.stream(`faults.${relay.name}`);
       this.repeat(random, () => this.#disturb(relay, groups, random));
+      // The first `welcome` of each client then lists the full shards.
+      if (
+        this.#plan.isPeerFull &&
+        this.#allows('low-disk', relay.name, 'has a full peer', SECOND)
+      ) {
+        this.#sim.after(SECOND, relay.fillPeerDisk());
+      }
       if (permanentFault !== 'split' && relay !== relays.at(-1)) continue;
       const nodes = permanentFault === 'split' ? (groups[at % groups.length] ?? []) : groups.flat();
       this.#sim.after(random.below(durationMicros + 1), () => {

@@ -47,7 +47,8 @@ class RemoteRun {
   constructor(world: World) {
     const [, bug] = Object.entries(REMOTE_BUGS).find(([name]) => world.hasBug(name)) ?? [];
     const parts = { ...CORRECT_PARTS, ...bug?.parts };
-    const isPeerFull = bug === undefined && world.sim.stream('plan.full-peer').bernoulli(1, 2);
+    const isPeerFull =
+      bug === undefined && !world.isCalm && world.sim.stream('plan.full-peer').bernoulli(1, 2);
     this.#cluster = new RemoteCluster(world, { ...randomRemotePlan(world), isPeerFull }, parts);
     this.#checker = new AppendChecker(world.sim);
     const count = world.random.uniform(2, 3);
