@@ -60,6 +60,7 @@ export interface BootstrapOptions extends JoinOptions {
   /** The number of shards, if it was given. A restored backup overrides only the default. */
   readonly shards?: number | undefined;
   readonly workload?: Workload;
+  readonly sessionTtlMicros: number;
   /** Aborts the bootstrap, which then rejects with the signal's reason. */
   readonly signal: AbortSignal | undefined;
   /** Receives warnings, and the reason for waiting whenever it changes. */

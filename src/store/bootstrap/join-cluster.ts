@@ -64,12 +64,14 @@ export async function joinCluster(options: MemberOptions): Promise<ClusterMember
   checkJoinOptions(options);
   checkReplicasOptions({ ...options, deployment: 'cluster' });
   const workload = { content: options.content?.name, code: options.content?.code };
-  const stateSettings = stateSettingsOf(rsmOptions(options));
+  const { sessionTtlMicros } = rsmOptions(options);
+  const stateSettings = stateSettingsOf({ sessionTtlMicros });
   const found = await bootstrap({
     ...options,
     dataDir,
     signal,
     workload: { ...workload, stateSettings },
+    sessionTtlMicros,
     wishes: sizeOf(options, CLUSTER_SIZE),
     warn: (message, event) => {
       const line = { type: 'log', actor: 'server', at: 0, level: 'warn', message } as const;

@@ -1,9 +1,11 @@
 /**
- * Rebuilds a member's corrupt or missing `shards.json` and `cluster.json` from its cluster. Neither
- * holds a vote or an entry. The name and the disk id in `server.json` say which member this is.
+ * Rebuilds a member's corrupt or missing `shards.json`, `cluster.json` and `sessions.json` from its
+ * cluster. None of them holds a vote or an entry. The name and the disk id in `server.json` say
+ * which member this is.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { type StoreLayout, serverIn } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { readServerFile } from '../../runtime/gateway/identity-file.js';
@@ -17,10 +19,18 @@ import { type ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
 import { BACKUP_FILE } from '../backup/pending-restore.js';
 import { askPeer } from '../identity/ask-peer.js';
+import {
+  readSessionTtl,
+  SESSIONS_FILE,
+  sessionTtlRemedy,
+  stateSettingsOf,
+  writeSessionTtl,
+} from '../replicas/session-ttl.js';
 import { hasStoreRun } from '../topology/new-replicas.js';
+import { NEWEST_LAYOUT } from '../topology/newest-layout.js';
 import { readStoreLayout } from '../topology/sharded-layout.js';
 import { readClusterFile, writeClusterFile } from './cluster-file.js';
-import { introductionIn, type Member, WHO } from './introduction.js';
+import { type Introduction, introductionIn, type Member, WHO } from './introduction.js';
 
 /** The time that the other servers get to start. */
 const WAIT_MS = 10_000;
@@ -31,8 +41,15 @@ const AGAIN_MS = 250;
 interface RebuildOptions {
   readonly dataDir: string;
   readonly certs?: string;
+  readonly sessionTtlMicros: number;
   readonly signal: AbortSignal | undefined;
   readonly warn: (message: string, event?: 'file_rebuilt') => void;
+}
+
+/** The facts that the cluster must confirm. */
+interface OwnFacts extends Omit<Member, 'place'> {
+  /** Set if `sessions.json` is lost: the TTL with which this server was started. */
+  readonly sessionTtlMicros: number | undefined;
 }
 
 interface Confirmation {
@@ -43,7 +60,7 @@ interface Confirmation {
 }
 
 /**
- * Does nothing if both files are intact. Rejects with `DATA_CORRUPT` or `DATA_MISSING`, without a
+ * Does nothing if the files are intact. Rejects with `DATA_CORRUPT` or `DATA_MISSING`, without a
  * change, unless a majority of the controller confirms this member through one of `addresses`.
  */
 export async function rebuildMemberFiles(
@@ -58,7 +75,8 @@ export async function rebuildMemberFiles(
   if (first === undefined) return;
   const own = readServerFile(dataDir);
   if (own === undefined) throw first;
-  const self = { name: own.server, disk: own.id };
+  const sessionTtlMicros = lost.has(SESSIONS_FILE) ? options.sessionTtlMicros : undefined;
+  const self = { name: own.server, disk: own.id, sessionTtlMicros };
   const { cluster, layout, place } = await untilConfirmed(options, addresses, self, first);
   for (const [file, error] of lost) {
     const kept = keepCorruptFile(dataDir, file, unixMs());
@@ -67,6 +85,8 @@ export async function rebuildMemberFiles(
       const whereabouts = { place, join: addresses, addresses: {}, mayBeOutdated: true };
       const members = layout.servers as readonly Member[];
       writeClusterFile(dataDir, { cluster, name: self.name, members, whereabouts }, true);
+    } else if (file === SESSIONS_FILE) {
+      writeSessionTtl(dataDir, options.sessionTtlMicros);
     } else {
       // Any listed replica may have voted, so unlike `writeStoreLayout` this allows no new log.
       writeLayoutFile(join(dataDir, file), layout);
@@ -96,6 +116,7 @@ function lostFilesIn(dataDir: string): ReadonlyMap<string, ConclaveError> {
   // A server that has connected to a peer may have voted, even if all its other files are gone.
   if (peers === undefined || (Object.keys(peers).length === 0 && !hasStoreRun(dataDir)))
     return lost;
+  read(SESSIONS_FILE, readSessionTtl);
   if (layout === undefined) missing(LAYOUT_FILES.shards);
   const isSingleServer = layout !== undefined && layout.servers === undefined;
   if (membership === undefined && !isSingleServer) missing(CLUSTER_FILE);
@@ -105,7 +126,7 @@ function lostFilesIn(dataDir: string): ReadonlyMap<string, ConclaveError> {
 async function untilConfirmed(
   { certs, signal }: RebuildOptions,
   addresses: readonly string[],
-  self: Omit<Member, 'place'>,
+  self: OwnFacts,
   error: ConclaveError,
 ): Promise<Confirmation> {
   const certificates = certs === undefined ? undefined : new Certificates(certs);
@@ -121,23 +142,39 @@ async function untilConfirmed(
       }
     }
     if (performance.now() < deadlineMs) continue;
-    const remedy = 'Start the other servers first, put the file back, or restore a backup';
-    throw withAdvice(error, `No majority can rebuild the file (${failures.join('; ')}). ${remedy}`);
+    const advice = [
+      `No majority can rebuild the file (${failures.join('; ')})`,
+      'Start the other servers first, put the file back, or restore a backup',
+    ];
+    if (self.sessionTtlMicros !== undefined) advice.push(sessionTtlRemedy(self.sessionTtlMicros));
+    throw withAdvice(error, advice.join('. '));
   }
 }
 
 async function confirm(
-  self: Omit<Member, 'place'>,
+  { name, disk, sessionTtlMicros }: OwnFacts,
   ask: (question: object) => ReturnType<typeof askPeer>,
 ): Promise<Confirmation> {
-  const cluster = introductionIn(await ask(WHO))?.cluster;
-  if (cluster == null) throw new Error('it has no cluster');
-  const { layout: known = {} } = await ask({ type: 'layout', cluster, number: -1 });
-  const listed = serverIn(known as StoreLayout, self.name);
-  if (listed?.disk !== self.disk) throw new Error('its cluster does not list this data directory');
-  // One server's layout may be out of date. A repeated join changes nothing, but the controller
-  // commits it, and returns the current layout.
-  const { place } = listed;
-  const { layout } = await ask({ type: 'join', ...self, place });
-  return { cluster, place, layout: layout as StoreLayout };
+  const peer = introductionIn(await ask(WHO));
+  if (peer?.cluster == null) throw new Error('it has no cluster');
+  const { cluster } = peer;
+  if (sessionTtlMicros !== undefined) assertSameTtl(peer, sessionTtlMicros);
+  const layout = (await ask({ type: NEWEST_LAYOUT, cluster }))['layout'] as StoreLayout | undefined;
+  if (layout === undefined) throw new Error('it is still starting, or runs an earlier release');
+  const listed = serverIn(layout, name);
+  if (listed?.disk !== disk) throw new Error('its cluster does not list this data directory');
+  return { cluster, layout, place: listed.place };
+}
+
+/**
+ * A running peer has the TTL of its own intact file. From cluster version 4 on, that is the TTL of
+ * the whole cluster, because servers with different values do not connect.
+ */
+function assertSameTtl(peer: Introduction, sessionTtlMicros: number): void {
+  const { stateSettings, clusterVersion = 0 } = peer;
+  const own = stateSettingsOf({ sessionTtlMicros });
+  if (clusterVersion <= CLUSTER_VERSION_3)
+    throw new Error('its cluster has not finished upgrading');
+  if (stateSettings !== own)
+    throw new Error(`it runs with ${stateSettings}, and this server with ${own}`);
 }

@@ -6,7 +6,7 @@ import { agreeAfterPowerFailure } from './power-failure-recovery.js';
 import { type LocalGroup, type RebuildOptions, rebuildReplicas } from './rebuild-replicas.js';
 
 /** See `ReplicaLayout`. */
-export interface Groups {
+interface Groups {
   readonly raftGroups: readonly LocalGroup[];
   readonly voters: readonly (readonly string[])[];
   readonly isHere: (node: string) => boolean;

@@ -255,11 +255,11 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     try {
       made = new Replicas(system, await openLayout(), given);
       if (dataDir !== undefined) {
-        const { warn: log, layout, lifecycle, rsm } = made;
+        const { warn: log, rsm } = made;
         const warn = (actor: string, message: string, event: EventName = 'notice'): void =>
           log(actor, message, 'warn', { event });
         const options = { dataDir, fsync: fsync ? 'always' : 'never', warn } as const;
-        pinSessionTtl({ dataDir, layout, lifecycle, warn }, rsm.sessionTtlMicros);
+        pinSessionTtl(dataDir, rsm.sessionTtlMicros);
         made.#verified = repairLocalGroups(made.layout, options);
       }
       return made;

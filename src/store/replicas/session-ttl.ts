@@ -3,7 +3,6 @@
  * log is applied, so a replica with another TTL would skip acknowledged commands, or apply commands
  * that were refused. A data directory records its TTL, and servers compare theirs.
  */
-
 import { join } from 'node:path';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { isDataLost } from '../../runtime/host/supervision.js';
@@ -14,15 +13,10 @@ import {
   type Versioned,
   writeLayoutFile,
 } from '../../runtime/storage/layout-file.js';
-import { metadataMissing, rebuiltNotice } from '../../runtime/storage/metadata-errors.js';
+import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
 import { withAdvice } from '../../runtime/storage/replica-check.js';
-import { keepCorruptFile } from '../../runtime/storage/retired-files.js';
 import { isNewerThan } from '../../runtime/storage/version-file.js';
-import { type ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import { unixMs } from '../../runtime/support/timers.js';
-import type { Lifecycle } from './lifecycle.js';
-import type { Groups } from './local-groups.js';
-import type { RebuildOptions } from './rebuild-replicas.js';
+import { usage } from '../../runtime/support/errors.js';
 
 export const SESSIONS_FILE = 'sessions.json';
 const VERSION = 1;
@@ -40,71 +34,51 @@ export function stateSettingsOf({ sessionTtlMicros }: { sessionTtlMicros: number
   return `sessionTtlMs: ${sessionTtlMicros / 1000}`;
 }
 
-interface StartingServer extends Pick<RebuildOptions, 'dataDir' | 'warn'> {
-  readonly layout: Groups;
-  readonly lifecycle: Lifecycle;
-}
-
 /**
- * Records the TTL at the first start. Throws `USAGE` if the directory has another, and
- * `DATA_CORRUPT` or `DATA_MISSING` if it has lost the file and no other server can confirm the TTL.
+ * Records the TTL at the first start. Throws `USAGE` if the directory has another, and the errors
+ * of `readSessionTtl`.
  */
-export function pinSessionTtl(server: StartingServer, ttlMicros: number): void {
-  const { dataDir } = server;
-  const wanted: StoredTtl = { version: VERSION, ttlMicros };
-  let stored: StoredTtl | undefined;
+export function pinSessionTtl(dataDir: string, ttlMicros: number): void {
+  let stored: number | undefined;
   try {
-    stored = readTtl(dataDir);
+    stored = readSessionTtl(dataDir);
   } catch (error) {
     if (!isDataLost(error)) throw error;
-    rebuildOnceServing(server, wanted, error as ConclaveError);
-    return;
+    const remedy = `Put the file back, or restore a backup. ${sessionTtlRemedy(ttlMicros)}`;
+    throw withAdvice(error, remedy);
   }
-  if (stored === undefined) writeLayoutFile(join(dataDir, SESSIONS_FILE), wanted);
-  else if (stored.ttlMicros !== ttlMicros) {
+  if (stored === undefined) writeSessionTtl(dataDir, ttlMicros);
+  else if (stored !== ttlMicros) {
     throw usage(
-      `${dataDir} was written with sessionTtlMs: ${stored.ttlMicros / 1000}, and another value ` +
+      `${dataDir} was written with sessionTtlMs: ${stored / 1000}, and another value ` +
         'could lose writes; pass that value, or restore a backup into a new directory',
     );
   }
 }
 
-function readTtl(dataDir: string): StoredTtl | undefined {
+export function writeSessionTtl(dataDir: string, ttlMicros: number): void {
+  const stored: StoredTtl = { version: VERSION, ttlMicros };
+  writeLayoutFile(join(dataDir, SESSIONS_FILE), stored);
+}
+
+/** Returns undefined before the first start. Throws `DATA_CORRUPT` or `DATA_MISSING`. */
+export function readSessionTtl(dataDir: string): number | undefined {
   const path = join(dataDir, SESSIONS_FILE);
   const stored = readLayoutFile<StoredTtl>(path, VERSION, (found) => {
     if (typeof found.ttlMicros !== 'number') throw new Error('ttlMicros is missing');
     return found as StoredTtl;
   });
-  if (stored !== undefined || !isNewerThan(dataDir, CLUSTER_VERSION_3)) return stored;
+  if (stored !== undefined || !isNewerThan(dataDir, CLUSTER_VERSION_3)) return stored?.ttlMicros;
   // Every release that records its logs writes this file before it starts a replica.
   if (recordedLogsIn(join(dataDir, ACTORS)).length > 0) throw metadataMissing(path);
   return undefined;
 }
 
-/**
- * From cluster version 4 on, servers with different TTLs do not connect. If every group needs
- * another server for its majority, this server applies entries, and serves, only with their TTL.
- */
-function rebuildOnceServing(server: StartingServer, wanted: StoredTtl, error: ConclaveError): void {
-  const { dataDir, layout, lifecycle, warn } = server;
-  const commitsAlone = layout.voters.some((it) => 2 * it.filter(layout.isHere).length > it.length);
-  if (commitsAlone || !isNewerThan(dataDir, CLUSTER_VERSION_3)) {
-    throw withAdvice(
-      error,
-      'Another session TTL could lose writes. Put the file back, or restore a backup. If you ' +
-        `have not changed sessionTtlMs, write ${JSON.stringify(wanted)} into the file`,
-    );
-  }
-  let isDone = false;
-  lifecycle.onStateChange(() => {
-    if (isDone || lifecycle.state !== 'serving') return;
-    isDone = true;
-    try {
-      const kept = keepCorruptFile(dataDir, SESSIONS_FILE, unixMs());
-      writeLayoutFile(join(dataDir, SESSIONS_FILE), wanted);
-      warn('server', rebuiltNotice(error, kept), 'file_rebuilt');
-    } catch (failure) {
-      warn('server', `cannot rebuild ${SESSIONS_FILE} until the next start: ${messageOf(failure)}`);
-    }
-  });
+/** Tells an operator how to replace a lost file by hand. */
+export function sessionTtlRemedy(ttlMicros: number): string {
+  const text = JSON.stringify({ version: VERSION, ttlMicros });
+  return (
+    `If you have not changed sessionTtlMs, you can also write ${text} into ${SESSIONS_FILE}. ` +
+    'Another session TTL could lose writes'
+  );
 }

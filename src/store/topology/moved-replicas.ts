@@ -44,18 +44,25 @@ export async function catchUpAfterMove(store: MovedStore): Promise<boolean> {
     const isQuiet = performance.now() < quietUntilMs;
     if (!isQuiet && awaited && awaited !== reported && !placement.isClosed) {
       reported = awaited;
-      const why = 'this server has moved, so its data directory may be an old copy';
-      const remedy =
-        'start those servers, and check the addresses in --join. If one is lost, start this ' +
-        `server at ${store.movedFrom} again until it is replaced, or run 'conclave recover'`;
-      replicas.warn(
-        'server',
-        `${why}. It does not vote until it has reached ${awaited}: ${remedy}`,
-      );
+      replicas.warn('server', waitingNotice(awaited, store.movedFrom));
     }
     await sleep(isQuiet ? POLL_MS : SLOW_POLL_MS, { ref: false });
   }
   return false;
+}
+
+/** `movedFrom` is unknown if `cluster.json`, which records a move, was rebuilt. */
+function waitingNotice(awaited: string, movedFrom: string | undefined): string {
+  const cause = movedFrom === undefined ? 'has rebuilt its cluster.json' : 'has moved';
+  const undo =
+    movedFrom === undefined
+      ? "run 'conclave admin replace' for it"
+      : `start this server at ${movedFrom} again until it is replaced`;
+  return (
+    `this server ${cause}, so its data directory may be an old copy. It does not vote until it ` +
+    `has reached ${awaited}: start those servers, and check the addresses in --join. If one is ` +
+    `lost, ${undo}, or run 'conclave recover'`
+  );
 }
 
 /** Returns what the replicas wait for, which may be empty, or undefined if all have caught up. */

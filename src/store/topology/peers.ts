@@ -43,6 +43,7 @@ import { ConnectionLog } from './connection-log.js';
 import { type AskedStore, healthOf, leaderlessGroups } from './group-health.js';
 import { LeaderBalancer } from './leader-balancer.js';
 import { catchUpAfterMove } from './moved-replicas.js';
+import { NEWEST_LAYOUT, newestLayout } from './newest-layout.js';
 import {
   type Availability,
   CHECK_MS,
@@ -556,6 +557,9 @@ export class Peers {
     if (question['type'] === 'join') return { cluster, layout: await this.#admit(question) };
     if (question['type'] === 'layout' && question['cluster'] === cluster) {
       return (layout.number ?? 0) > Number(question['number']) ? { layout } : {};
+    }
+    if (question['type'] === NEWEST_LAYOUT && question['cluster'] === cluster) {
+      return { layout: await newestLayout(this.#store.placement, this.#lifecycle) };
     }
     if (question['type'] === LEADERLESS && question['cluster'] === cluster) {
       return { [LEADERLESS]: await this.#findLeaderless() };

@@ -203,13 +203,17 @@ export class Reconciler {
     return () => void this.#watchers.delete(watcher);
   }
 
-  /** Fetches the newest layout. `done` receives false if the controller did not answer in time. */
-  refresh(done: (isFresh: boolean) => void): void {
+  /**
+   * Fetches the newest layout. `done` receives false if the controller did not answer in time.
+   * `newest` is ahead of `current` if this server could not store it.
+   */
+  refresh(done: (isFresh: boolean, newest: StoreLayout) => void): void {
     const query = encodePlacementQuery(this.#layout.number ?? 0);
     ask(this.#host.controller, 'read', query, (reply) => {
       const text = reply === undefined ? '' : decodePlacement(reply).text;
-      if (text !== '') this.learn(JSON.parse(text) as StoreLayout);
-      done(reply !== undefined);
+      const newer = text === '' ? undefined : (JSON.parse(text) as StoreLayout);
+      if (newer !== undefined) this.learn(newer);
+      done(reply !== undefined, newer ?? this.#layout);
     });
   }
 

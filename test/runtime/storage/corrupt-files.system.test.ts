@@ -64,10 +64,11 @@ class Deployment {
     this.dataDir = join(root, 'live', 'a');
   }
 
-  start(name: string): Promise<Server> {
+  start(name: string, options: OpenStoreOptions = {}): Promise<Server> {
     const peerPort = this.#ports[this.names.indexOf(name)];
     const addresses = this.#ports.map((port) => `127.0.0.1:${port}`);
     return open({
+      ...options,
       dataDir: join(this.root, 'live', name),
       ...(peerPort !== undefined && { name, peerPort, join: addresses }),
       telemetry: new Telemetry({
@@ -288,6 +289,21 @@ const CLUSTER_CASES: Record<string, (t: Test, deployment: Deployment) => Promise
       await t.rejects(deployment.start('a'), { code: 'DATA_CORRUPT', message: /no majority/i });
       t.same(files(), before);
     }
+  },
+  'a lost sessions.json is not rebuilt with another TTL': async (t, deployment) => {
+    const refuses = (name: string, message: RegExp) => {
+      const started = deployment.start(name, { sessionTtlMs: 1000 });
+      return t.rejects(
+        started.then(({ store }) => store.close()),
+        { code: 'DATA_MISSING', message },
+      );
+    };
+    deployment.prepare('clean stop', ['sessions.json'], 'missing');
+    const others = await Promise.all([deployment.start('b'), deployment.start('c')]);
+    await refuses('a', /runs with sessionTtlMs: \d+, and this server with sessionTtlMs: 1000/);
+    await Promise.all(others.map(({ store }) => store.close()));
+    rmSync(join(deployment.root, 'live', 'b', 'sessions.json'));
+    await Promise.all(['a', 'b'].map((name) => refuses(name, /No majority.*write \{"version/)));
   },
   "the error's steps replace a server without its identity": async (t, deployment) => {
     deployment.prepare('kill', ['server.json'], 'garbage');

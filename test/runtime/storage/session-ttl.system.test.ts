@@ -25,7 +25,7 @@ for (const layout of [{}, { groups: 1 }]) {
     rmSync(path);
     await t.rejects(append(60_000), { code: 'DATA_MISSING' });
     const advice = await append(600_000).catch(String);
-    writeFileSync(path, /write (\S+) into the file/.exec(advice ?? '')?.[1] ?? '');
+    writeFileSync(path, /write (\S+) into sessions/.exec(advice ?? '')?.[1] ?? '');
     t.equal(await append(600_000), 'xx');
   });
 }

@@ -30,7 +30,8 @@ class Seeker {
       for (const go of this.#waiting.splice(0)) go();
     };
     const { signal } = ending;
-    this.found = bootstrap({ ...options, dataDir, wishes: WISHES, signal, warn });
+    const settings = { dataDir, wishes: WISHES, sessionTtlMicros: 60_000_000 };
+    this.found = bootstrap({ ...options, ...settings, signal, warn });
     const listener = this.found.then((it) => answerAs(it, options)).catch(() => undefined);
     // The test may end while the listener opens.
     t.teardown(async () => {
