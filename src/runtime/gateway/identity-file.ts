@@ -6,11 +6,15 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { nextIncarnation, type ServerIdentity } from '../router/server-identity.js';
-import { readLayoutFile, type Versioned, writeLayoutFile } from '../storage/layout-file.js';
+import {
+  readLayoutFile,
+  SERVER_FILE,
+  type Versioned,
+  writeLayoutFile,
+} from '../storage/layout-file.js';
 import { metadataMissing } from '../storage/metadata-errors.js';
 import { ConclaveError } from '../support/errors.js';
 
-const FILE = 'server.json';
 const VERSION = 1;
 
 interface Layout extends Versioned, ServerIdentity {
@@ -21,12 +25,12 @@ interface Layout extends Versioned, ServerIdentity {
 
 /** Throws `DATA_MISSING`. Without its file, a cluster member would start with a new disk id. */
 export function assertHasIdentityFile(dataDir: string): void {
-  if (readServerFile(dataDir) === undefined) throw metadataMissing(join(dataDir, FILE));
+  if (readServerFile(dataDir) === undefined) throw metadataMissing(join(dataDir, SERVER_FILE));
 }
 
 /** Returns undefined if the file does not exist. Throws the errors of `readLayoutFile`. */
 export function readServerFile(dataDir: string): Layout | undefined {
-  return readLayoutFile<Layout>(join(dataDir, FILE), VERSION, checked);
+  return readLayoutFile<Layout>(join(dataDir, SERVER_FILE), VERSION, checked);
 }
 
 export class IdentityFile {
@@ -39,7 +43,7 @@ export class IdentityFile {
    * `writeLayoutFile`.
    */
   constructor(dataDir: string, server: string) {
-    this.#path = join(dataDir, FILE);
+    this.#path = join(dataDir, SERVER_FILE);
     const found = readServerFile(dataDir);
     if (found !== undefined && found.server !== server) {
       const message = `${dataDir} belongs to server '${found.server}', not '${server}'`;

@@ -5,6 +5,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, LogLevel, Micros } from '../../../actors/ports.js';
 import type { LogStats } from '../storage/actor-log.js';
+import type { ConclaveError } from '../support/errors.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { SharedClock } from './clock.js';
 import type { Failure } from './failure.js';
@@ -25,6 +26,8 @@ export interface ActorSetup {
   readonly isReplica?: boolean;
   /** See `ActorSpec.isVerified`. */
   readonly isVerified?: boolean;
+  /** The `lostJournalError` of the actor's directory, which only the main thread knows. */
+  readonly journalError?: Pick<ConclaveError, 'code' | 'message'> | undefined;
 }
 
 /** The startup parameters of a thread, passed as the argument of its Piscina task. */

@@ -20,6 +20,7 @@ import { MemoryLog } from '../storage/memory-log.js';
 import { NodeFiles } from '../storage/node-files.js';
 import { checkPresence, mayHaveHoles, verifyContents } from '../storage/replica-check.js';
 import type { ThreadJournal } from '../storage/thread-journal.js';
+import { ConclaveError } from '../support/errors.js';
 import type { UserModule } from '../support/user-module.js';
 import {
   ACTOR,
@@ -259,10 +260,11 @@ export class Hosted {
   };
 
   #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
-    const { name, storageDir, incarnation, isReplica, isVerified } = this.setup;
+    const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
     if (error !== undefined) throw error;
+    if (isReplica && journalError) throw new ConclaveError(journalError.code, journalError.message);
     const { boot, now, onLog } = this.#parts;
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.

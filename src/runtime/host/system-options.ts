@@ -152,7 +152,7 @@ export interface SharedThreadOptions {
 /** Builds the description of an actor that is sent to its thread. */
 export function setupOf(
   { name, module, exportName = 'actor', input, isReplica = false, isVerified = false }: ActorSpec,
-  placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir'>,
+  placement: Pick<ActorSetup, 'id' | 'incarnation' | 'storageDir' | 'journalError'>,
 ): ActorSetup {
   return { name, module: String(module), exportName, input, isReplica, isVerified, ...placement };
 }

@@ -5,7 +5,6 @@
  */
 
 import { dirname } from 'node:path';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
@@ -201,8 +200,8 @@ class ThreadMain {
 
   #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
     if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
-    const isAllowed = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_2;
-    this.#journal ??= diskJournal(dirname(setup.storageDir), index, isAllowed);
+    const clusterVersion = (): number => this.#parts.directory.clusterVersion();
+    this.#journal ??= diskJournal(dirname(setup.storageDir), index, clusterVersion);
     return this.#journal;
   }
 

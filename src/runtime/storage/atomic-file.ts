@@ -22,8 +22,7 @@ export const TEMPORARY_SUFFIX = '.atomic.tmp';
  * the umask.
  */
 export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode?: number): void {
-  const name = `.${basename(path)}-${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`;
-  const temporary = join(dirname(path), name);
+  const temporary = temporaryPath(path);
   const fd = openSync(temporary, 'wx', mode);
   let isOpen = true;
   try {
@@ -38,6 +37,44 @@ export function writeFileAtomic(path: string, chunks: Iterable<Uint8Array>, mode
     throw error;
   }
   syncDirectory(dirname(path));
+}
+
+/**
+ * Like `writeFileAtomic`, but syncs in the background. Calls `done` once, asynchronously. If
+ * `isCurrent` returns false just before the rename, `path` stays unchanged.
+ */
+export function writeFileAtomicSoon(
+  path: string,
+  { bytes, mode, isCurrent }: { bytes: Uint8Array; mode: number; isCurrent: () => boolean },
+  done: (error: Error | null) => void,
+): void {
+  const temporary = temporaryPath(path);
+  const end = (error: Error | null): void => {
+    try {
+      removeFile(temporary);
+    } catch {
+      // A leftover temporary file is harmless, and an exception would end the whole thread.
+    }
+    done(error);
+  };
+  let fd: number | undefined;
+  const synced = (error: Error | null): void => {
+    if (fd !== undefined) closeAfterUse(fd);
+    if (error !== null || !isCurrent()) end(error);
+    else syncDirectorySoon(dirname(path), end, () => renameFile(temporary, path));
+  };
+  try {
+    fd = openSync(temporary, 'wx', mode);
+    writeFully(fd, bytes);
+    ioThreads.urgent(['fsync', fd], synced);
+  } catch (error) {
+    queueMicrotask(() => synced(error as Error));
+  }
+}
+
+function temporaryPath(path: string): string {
+  const name = `.${basename(path)}-${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`;
+  return join(dirname(path), name);
 }
 
 /**

@@ -4,13 +4,13 @@
  * paths of its actors.
  */
 
-import { createHash } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { CLUSTER_VERSION, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import type { Address } from '../../../actors/ports.js';
 import { OF_DESKTOP, OF_VOLUME } from '../platform/system.js';
 import { ConclaveError, storageError } from '../support/errors.js';
+import { ACTORS, actorPath, directoryNameOf } from './actor-path.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from './atomic-file.js';
 import { adoptUnrecordedLogs } from './disk-log-identity.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from './file-modes.js';
@@ -24,12 +24,8 @@ import { isNewerThan, supportedVersionOf, VERSION_FILE } from './version-file.js
 
 /** The file that makes a directory the member of a cluster; see `cluster-file.ts`. */
 export const CLUSTER_FILE = 'cluster.json';
-export { supportedVersionOf, VERSION_FILE };
-export const ACTORS = 'actors';
-/** Longer encoded names are shortened with a hash. File systems allow 255 bytes. */
-const NAME_LENGTH_MAX = 160;
-/** Reserved device names. Most Windows programs cannot copy or delete a file with such a name. */
-const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
+export { ACTORS, actorPath, directoryNameOf, supportedVersionOf, VERSION_FILE };
+
 /** Entries that the operating system creates. A directory with only these counts as empty. */
 const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
 
@@ -107,32 +103,6 @@ export class DataDirectory {
     this.#isOpen = false;
     this.#release();
   }
-}
-
-/** The path of an actor's directory, which exists once the actor has been started. */
-export function actorPath(dataDir: string, name: Address): string {
-  const plain = join(dataDir, ACTORS, name);
-  // Version 0.1.0 did not escape device names.
-  if (DEVICE.test(name) && existsSync(plain)) return plain;
-  return join(dataDir, ACTORS, directoryNameOf(name));
-}
-
-/**
- * Encodes an actor's name so that it is valid and unique on every file system, including those that
- * ignore case. Every UTF-8 byte other than a–z, 0–9, `_` and `-` becomes `%xx`. Long names end in a
- * hash.
- */
-export function directoryNameOf(name: Address): string {
-  if (DEVICE.test(name)) return `${name}%`;
-  let encoded = '';
-  for (const byte of Buffer.from(name)) {
-    const letter = String.fromCharCode(byte);
-    encoded += /[a-z0-9_-]/.test(letter) ? letter : `%${byte.toString(16).padStart(2, '0')}`;
-  }
-  if (encoded === '') return '%';
-  if (encoded.length <= NAME_LENGTH_MAX) return encoded;
-  const hash = createHash('sha256').update(name).digest('hex');
-  return `${encoded.slice(0, NAME_LENGTH_MAX - hash.length - 1)}~${hash}`;
 }
 
 /**

@@ -3,10 +3,10 @@
  * groups. A journal exists only while its thread runs, and after a crash.
  */
 
-import { existsSync, lstatSync, readdirSync, truncateSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION_2, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
 import { syncDirectory, TEMPORARY_SUFFIX } from './atomic-file.js';
@@ -14,11 +14,12 @@ import { openDiskLog } from './disk-log.js';
 import { PRIVATE_DIRECTORY } from './file-modes.js';
 import { removeTree, renameDirectory } from './held-files.js';
 import { Journal, replayJournal } from './journal.js';
+import { JournalFiles } from './journal-files.js';
 import {
+  checkJournal,
   hasJournalRecord,
   readJournalRecord,
   removeJournalRecord,
-  writeJournalRecord,
 } from './journal-record.js';
 import { hasStore } from './layout-file.js';
 import type { SegmentFile } from './log-files.js';
@@ -26,7 +27,6 @@ import { CorruptLogError } from './log-recovery.js';
 import { makeDirectories } from './make-directories.js';
 import { NodeFiles } from './node-files.js';
 import { type OpenJournal, ThreadJournal } from './thread-journal.js';
-import { isNewerThan } from './version-file.js';
 
 /**
  * The journals are next to the actors' directories, and are moved and copied with them. No actor's
@@ -43,11 +43,14 @@ export function journalsIn(actors: string): string[] {
   return names.filter((name) => JOURNAL_NAME.test(name)).map((name) => join(actors, name));
 }
 
-/** See `replayJournal`. Throws `DATA_CORRUPT` or `STORAGE`. */
+/** See `replayJournal`. Throws `DATA_CORRUPT`, `DATA_MISSING` or `STORAGE`. */
 export function replayDiskJournal(path: string, actor?: string): boolean {
   const record = readJournalRecord(path);
   // The journal may be corrupt, which must not stop a replica that never used it.
   if (actor !== undefined && record?.members.includes(actor) === false) return false;
+  // The journal may have lost a file since the start of the process.
+  const error = record && checkJournal(path, 'files');
+  if (error !== undefined) throw error;
   const actors = new NodeFiles(dirname(path));
   const open = (segment: string): SegmentFile => {
     const directory = join(actors.path, dirname(segment));
@@ -82,18 +85,18 @@ export function removeJournal(path: string): void {
   removeTree(renamed);
 }
 
-/** The journal of one shared thread. See `JournalHost` for `isAllowed`. */
+/** The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap. */
 export function diskJournal(
   actors: string,
   thread: number,
-  isAllowed: () => boolean,
+  clusterVersion: () => number,
 ): ThreadJournal {
   const path = join(actors, `journal.${thread}`);
   return new ThreadJournal({
     path,
-    isAllowed,
+    isAllowed: () => clusterVersion() > CLUSTER_VERSION_2,
+    needsRecord: () => clusterVersion() > CLUSTER_VERSION_4,
     exists: () => existsSync(path) || hasJournalRecord(path),
-    recordMembers: (members) => recordMembers(path, members),
     create: () => createJournal(path),
     replay: (actor) => replayDiskJournal(path, actor),
     remove: () => removeJournal(path),
@@ -104,30 +107,17 @@ export function diskJournal(
   });
 }
 
-function recordMembers(journal: string, members: readonly string[]): boolean {
-  const dataDir = dirname(dirname(journal));
+function recordMembers(files: JournalFiles, members: readonly string[]): boolean {
   try {
-    // After a rollback, an earlier release would delete the journal and leave its record.
-    if (hasStore(dataDir) && isNewerThan(dataDir, CLUSTER_VERSION_4)) {
-      writeJournalRecord(journal, { members, rebuilt: [], hasFixedSizes: true });
-    }
+    if (hasStore(dirname(dirname(files.path)))) files.recordMembers(members);
     return true;
   } catch {
     return false;
   }
 }
 
-/** Gives each segment its full size at once, so that a truncated file does not look torn. */
-class FixedSizeFiles extends NodeFiles {
-  override create(sizeBytes: number): SegmentFile {
-    const file = super.create(sizeBytes);
-    if (file.sizeBytes() < sizeBytes) truncateSync(file.path, sizeBytes);
-    return file;
-  }
-}
-
 function createJournal(directory: string): OpenJournal | undefined {
-  const files = new FixedSizeFiles(directory);
+  const files = new JournalFiles(directory);
   const segments = new NodeFiles(dirname(directory));
   const close = (): void => {
     files.close();
@@ -138,7 +128,11 @@ function createJournal(directory: string): OpenJournal | undefined {
     const log = openDiskLog({ directory, files, segmentSizes: SEGMENT_SIZES });
     // Opening ends with a blocking sync, which must not wait for the first copy.
     log.sync();
-    return { journal: new Journal(log, segments, setImmediate), close };
+    return {
+      journal: new Journal(log, segments, setImmediate),
+      recordMembers: (members) => recordMembers(files, members),
+      close,
+    };
   } catch {
     close();
     removeTree(directory);

@@ -17,12 +17,14 @@ import { forgetLogIdentity, unlessAbsent } from './disk-log-identity.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { withFile } from './log-files.js';
 import { identityPath, LOG_IDS, makeFolderFor, readIdentityFile } from './log-identity-file.js';
-import { CorruptLogError, openSegments, recoverRecords } from './log-recovery.js';
+import { CorruptLogError, openSegments, recoverRecords, segmentName } from './log-recovery.js';
 import { SEGMENT_NAME } from './node-files.js';
 import { NO_REPAIR, ReadOnlyFiles } from './read-only-files.js';
 
 const SUFFIX = '.members';
 const RECORD_NAME = /^journal\.\d+\.members$/;
+
+type Depth = 'files' | 'records';
 
 export interface JournalRecord {
   /** The directory names of the replicas. */
@@ -31,6 +33,9 @@ export interface JournalRecord {
   readonly rebuilt: readonly string[];
   /** Each segment file was created with its full size. Earlier releases let the files grow. */
   readonly hasFixedSizes: boolean;
+  /** The numbers of the first and last segment that must exist. The journal may have more. */
+  readonly oldestSegment?: number;
+  readonly newestSegment?: number;
 }
 
 /** The paths of the journals that have a record, whether or not they exist. */
@@ -50,12 +55,20 @@ export function readJournalRecord(journal: string): JournalRecord | undefined {
   return Number(checksum) === crc32(json) ? JSON.parse(json) : undefined;
 }
 
+export function journalRecordPath(journal: string): string {
+  return identityPath(journal + SUFFIX);
+}
+
+export function encodeJournalRecord(record: JournalRecord): Uint8Array {
+  const json = JSON.stringify(record);
+  return Buffer.from(`${crc32(json)} ${json}\n`);
+}
+
 /** Replaces the record atomically and durably. */
 export function writeJournalRecord(journal: string, record: JournalRecord): void {
-  const path = identityPath(journal + SUFFIX);
-  const json = JSON.stringify(record);
+  const path = journalRecordPath(journal);
   makeFolderFor(path);
-  writeFileAtomic(path, [Buffer.from(`${crc32(json)} ${json}\n`)], PRIVATE_FILE);
+  writeFileAtomic(path, [encodeJournalRecord(record)], PRIVATE_FILE);
 }
 
 export function removeJournalRecord(journal: string): void {
@@ -81,14 +94,14 @@ export function leaveJournals(directory: string): void {
 
 /**
  * Reads a whole journal without changing it, and returns its `DATA_CORRUPT` or `DATA_MISSING` error
- * if it has one. No other thread may be using the journal. Throws `STORAGE` or `DATA_VERSION`.
+ * if it has one. With the depth `files`, it checks only the names, headers and sizes of the files.
+ * No other thread may be using the journal. Throws `STORAGE` or `DATA_VERSION`.
  */
-export function checkJournal(journal: string): ConclaveError | undefined {
+export function checkJournal(journal: string, depth: Depth = 'records'): ConclaveError | undefined {
   const effect = 'so the replicas that used this journal may lack their last writes';
   try {
-    // A crash during the journal's creation leaves neither a segment nor a record.
-    if (verifySegments(journal) > 0 || !hasJournalRecord(journal)) return undefined;
-    const problem = `the log files (*.log) in ${journal} are missing`;
+    const problem = verifySegments(journal, depth);
+    if (problem === undefined) return undefined;
     return new ConclaveError('DATA_MISSING', `${problem}, ${effect}`);
   } catch (cause) {
     if (!(cause instanceof CorruptLogError)) throw storageError(`${journal} cannot be read`, cause);
@@ -97,18 +110,29 @@ export function checkJournal(journal: string): ConclaveError | undefined {
   }
 }
 
-/** Returns the number of segments. Throws `CorruptLogError`. */
-function verifySegments(journal: string): number {
+/** Returns a message if a segment is missing. Throws `CorruptLogError`. */
+function verifySegments(journal: string, depth: Depth): string | undefined {
   const files = new ReadOnlyFiles(journal, SEGMENT_NAME);
   const disk = { files, crc: crc32 };
   const segments = openSegments(disk, unlessAbsent(() => files.list()) ?? []);
-  if (segments.length === 0) return 0;
-  for (const { name, header } of readJournalRecord(journal)?.hasFixedSizes ? segments : []) {
+  if (segments.length === 0) {
+    // A crash during the journal's creation leaves neither a segment nor a record.
+    if (!hasJournalRecord(journal)) return undefined;
+    return `the log files (*.log) in ${journal} are missing`;
+  }
+  const record = readJournalRecord(journal);
+  // `openSegments` has checked that there is no gap between these two.
+  for (const number of [record?.oldestSegment, record?.newestSegment]) {
+    if (number === undefined || segments.some(({ header }) => header.number === number)) continue;
+    return `${join(journal, segmentName(number))} is missing`;
+  }
+  for (const { name, header } of record?.hasFixedSizes ? segments : []) {
     withFile(files, name, (file) => {
       if (file.sizeBytes() >= header.capacityBytes) return;
       throw new CorruptLogError(file.path, file.sizeBytes(), 'the file was truncated');
     });
   }
+  if (depth === 'files') return undefined;
   for (const _ of recoverRecords(disk, segments, NO_REPAIR)) longTask.progress();
-  return segments.length;
+  return undefined;
 }

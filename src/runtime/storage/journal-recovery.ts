@@ -1,19 +1,23 @@
 /** Handles the journals that a crash has left in a data directory, before any actor starts. */
 import { existsSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { unixMs } from '../support/timers.js';
+import { actorPath } from './actor-path.js';
 import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
-import { logsIn } from './disk-log-identity.js';
+import { logsIn, whyLogMissing } from './disk-log-identity.js';
 import {
   checkJournal,
   hasJournalRecord,
+  journalRecordPath,
   readJournalRecord,
   recordedJournalsIn,
   removeJournalRecord,
   writeJournalRecord,
 } from './journal-record.js';
-import { hasStore } from './layout-file.js';
+import { hasStore, localReplicas } from './layout-file.js';
+import { type LostJournal, setLostJournals } from './lost-journals.js';
 import { hasIncompleteLog } from './replica-check.js';
+import { keepCorruptFile } from './retired-files.js';
 import { corruptPath, moveTo } from './retired-folder.js';
 
 /**
@@ -23,27 +27,57 @@ import { corruptPath, moveTo } from './retired-folder.js';
  */
 export function recoverJournals(actors: string): void {
   const obsolete: string[] = [];
+  const lost: LostJournal[] = [];
   for (const journal of new Set([...journalsIn(actors), ...recordedJournalsIn(actors)])) {
     const isOfStore = hasStore(dirname(actors)) || hasJournalRecord(journal);
-    if (isOfStore && checkJournal(journal) !== undefined) handleLostJournal(journal);
-    else if (replayDiskJournal(journal)) obsolete.push(journal);
+    const error = isOfStore ? checkJournal(journal) : undefined;
+    if (error !== undefined) lost.push({ error, members: handleLostJournal(journal) });
+    else if (replayDiskJournal(journal) && !hasAbsentMember(journal)) obsolete.push(journal);
   }
+  setLostJournals(actors, lost);
   // A missing or corrupt segment may be put back, and a journal may have its last batches.
   if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
   for (const journal of obsolete) removeJournal(journal);
 }
 
-/** Moves the journal to `retired` once all its members have been replaced. */
-function handleLostJournal(journal: string): void {
+/** Returns the journal's members. Once all have been replaced, moves the journal to `retired`. */
+function handleLostJournal(journal: string): LostJournal['members'] {
   const actors = dirname(journal);
-  const logs = logsIn(actors).map((it) => basename(it));
+  const dataDir = dirname(actors);
   const record = readJournalRecord(journal);
+  const absent = absentReplicas(actors);
+  if (absent === undefined) return record?.members;
+  const logs = [...new Set([...logsIn(actors).map((it) => basename(it)), ...absent])];
   if (record === undefined) {
+    keepCorruptFile(dataDir, relative(dataDir, journalRecordPath(journal)), unixMs());
     // Any log may have used the journal. The new record tells these from their replacements.
     writeJournalRecord(journal, { members: logs, rebuilt: [], hasFixedSizes: false });
-  } else if (!record.members.some((it) => logs.includes(it))) {
-    const kept = corruptPath(dirname(actors), basename(journal), unixMs());
-    if (existsSync(journal)) moveTo(journal, kept);
-    removeJournalRecord(journal);
+    return logs;
   }
+  if (record.members.some((it) => logs.includes(it))) return record.members;
+  if (existsSync(journal)) moveTo(journal, corruptPath(dataDir, basename(journal), unixMs()));
+  removeJournalRecord(journal);
+  return [];
+}
+
+/** Whether a member's log is missing, and would need the journal if it were put back. */
+function hasAbsentMember(journal: string): boolean {
+  const actors = dirname(journal);
+  const absent = absentReplicas(actors);
+  const members = readJournalRecord(journal)?.members ?? [];
+  return members.some((it) => absent?.includes(it) ?? lacksLog(join(actors, it)));
+}
+
+/**
+ * The directory names of this server's replicas that are in the layout but have lost their logs.
+ * Returns undefined if the layout is unknown.
+ */
+function absentReplicas(actors: string): readonly string[] | undefined {
+  const dataDir = dirname(actors);
+  const directories = localReplicas(dataDir)?.map((node) => actorPath(dataDir, node));
+  return directories?.filter(lacksLog).map((it) => basename(it));
+}
+
+function lacksLog(directory: string): boolean {
+  return whyLogMissing(directory) !== undefined;
 }

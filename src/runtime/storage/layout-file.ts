@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
+import { isOn, type StoreLayout } from '../../../machines/topology/layout.js';
 import { howToOpen } from '../support/content-kinds.js';
 import { ConclaveError, storageError } from '../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
@@ -13,6 +14,8 @@ import { isNewerThan } from './version-file.js';
 /** The name of the layout file for each kind of system. */
 export const LAYOUT_FILES = { group: 'raft.json', shards: 'shards.json' } as const;
 export type LayoutKind = keyof typeof LAYOUT_FILES;
+/** The file with a cluster member's name and disk id; see `identity-file.ts`. */
+export const SERVER_FILE = 'server.json';
 
 const KINDS: Readonly<Record<LayoutKind, string>> = {
   group: 'one group without shards',
@@ -100,6 +103,23 @@ export function listedReplicas(dataDir: string): readonly string[] {
     });
     return found?.nodes ?? [];
   });
+}
+
+/** This server's `listedReplicas`. Returns undefined if a file is missing or unreadable. */
+export function localReplicas(dataDir: string): readonly string[] | undefined {
+  const read = <T>(name: string) =>
+    readLayoutFile<T & Versioned>(join(dataDir, name), ANY_VERSION, (it) => it as T & Versioned);
+  try {
+    if (!hasStore(dataDir)) return undefined;
+    const layout = read<StoreLayout>(LAYOUT_FILES.shards);
+    if (layout?.servers === undefined) return listedReplicas(dataDir);
+    const server = read<{ server?: string }>(SERVER_FILE)?.server;
+    if (server === undefined) return undefined;
+    return listedReplicas(dataDir).filter((node) => isOn(layout, node, server));
+  } catch {
+    // The store reports the error when it opens the file.
+    return undefined;
+  }
 }
 
 /** Whether the layout is that of a cluster. Throws the errors of `readLayoutFile`. */

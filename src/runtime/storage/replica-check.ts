@@ -22,7 +22,6 @@ import {
   recordedLogsIn,
   whyLogMissing,
 } from './disk-log-identity.js';
-import { checkJournal, journalsOf } from './journal-record.js';
 import {
   CORRUPTION_ADVICE,
   CorruptLogError,
@@ -32,6 +31,7 @@ import {
   recoverRecords,
   segmentName,
 } from './log-recovery.js';
+import { lostJournalError } from './lost-journals.js';
 import { METADATA_ADVICE } from './metadata-errors.js';
 import { SEGMENT_NAME } from './node-files.js';
 import { NO_REPAIR, ReadOnlyFiles, readOnlySnapshots } from './read-only-files.js';
@@ -51,7 +51,7 @@ export type ReplicaCheck =
   | { readonly log: LogMetadata; readonly error?: undefined }
   | { readonly log?: undefined; readonly error: ConclaveError };
 
-/** The journals must have been replayed. Throws `STORAGE` or `DATA_VERSION`. */
+/** This thread must have run `recoverJournals`. Throws `STORAGE` or `DATA_VERSION`. */
 export function checkReplica(directory: string): ReplicaCheck {
   try {
     const error = checkPresence(directory);
@@ -66,12 +66,7 @@ export function checkReplica(directory: string): ReplicaCheck {
 /** The first part of `checkReplica`: returns an error if the log or one of its journals is lost. */
 export function checkPresence(directory: string): ConclaveError | undefined {
   const problem = whyLogMissing(directory);
-  if (problem !== undefined) return logMissing(problem);
-  try {
-    return journalsOf(directory).map(checkJournal).find(Boolean);
-  } catch (cause) {
-    throw storageError(`the journals of ${directory} cannot be read`, cause);
-  }
+  return problem === undefined ? lostJournalError(directory) : logMissing(problem);
 }
 
 /** The second part of `checkReplica`: reads the log and the snapshot, and throws any error. */

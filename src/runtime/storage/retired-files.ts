@@ -4,10 +4,10 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
+import { actorPath, directoryNameOf } from './actor-path.js';
 import { writeFileAtomic } from './atomic-file.js';
-import { actorPath, directoryNameOf } from './data-directory.js';
 import { forgetLogIdentity } from './disk-log-identity.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { removeTree } from './held-files.js';
@@ -37,11 +37,11 @@ export function retireCorruptReplica(dataDir: string, name: Address, nowMs: numb
   return hasFiles ? `The old files stay in ${kept} until you delete them.` : 'No files were left.';
 }
 
-/** Copies a JSON file that is about to be rebuilt. Returns the copy's path if the file exists. */
+/** Copies a small file that is about to be rebuilt. Returns the copy's path if the file exists. */
 export function keepCorruptFile(dataDir: string, name: string, nowMs: number): string | undefined {
   const path = join(dataDir, name);
   if (!existsSync(path)) return undefined;
-  const kept = corruptPath(dataDir, name, nowMs);
+  const kept = corruptPath(dataDir, basename(name), nowMs);
   makeDirectories(dirname(kept));
   writeFileAtomic(kept, [readFileSync(path)], PRIVATE_FILE);
   return kept;

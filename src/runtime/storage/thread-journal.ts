@@ -12,6 +12,8 @@ const COPY_BYTES_MAX = limit('journal.copyBytes', 32 * 1024, [128, 1024]);
 
 export interface OpenJournal {
   readonly journal: Journal;
+  /** Durably lists the logs that may have copies (`journal-record.ts`). False if it fails. */
+  recordMembers(actors: readonly string[]): boolean;
   /** Closes the journal's files without a sync. */
   close(): void;
 }
@@ -22,11 +24,11 @@ export interface JournalHost {
   readonly path: string;
   /** Returns false while an earlier release may still open the data directory. */
   isAllowed(): boolean;
+  /** Returns false while an earlier release could delete the journal and leave its record. */
+  needsRecord(): boolean;
   exists(): boolean;
   /** Returns undefined after a disk error. The logs then sync, and report errors, themselves. */
   create(): OpenJournal | undefined;
-  /** Durably lists the logs that may have copies (`journal-record.ts`). False if it fails. */
-  recordMembers(actors: readonly string[]): boolean;
   /** See `replayJournal`. Throws `DATA_CORRUPT` or `STORAGE`. */
   replay(actor: string): void;
   /** Deletes the whole journal, atomically and durably. */
@@ -40,8 +42,10 @@ export class ThreadJournal {
   /** The open logs by directory name. The value is false for an actor that rarely writes. */
   readonly #logs = new Map<string, boolean>();
   #open: OpenJournal | undefined;
-  /** The logs that may use the open journal. A log that has left may still have copies in it. */
-  #members: ReadonlySet<string> = new Set();
+  /** The logs that have joined the open journal. A log that has left may still have copies. */
+  readonly #members = new Set<string>();
+  /** The members that the journal's record lists. Undefined until the first attempt to write it. */
+  #recorded: ReadonlySet<string> | undefined;
   #hasWarned = false;
   /** Set from the first copy until the start of the checkpoint that covers it. */
   #cancelTimer: (() => void) | undefined;
@@ -60,14 +64,14 @@ export class ThreadJournal {
     if (isLeftOver) host.replay(actor);
     else if (isBusy && [...this.#logs.values()].includes(true)) this.#open ??= host.create();
     this.#logs.set(actor, isBusy);
-    if (this.#open !== undefined && !this.#members.has(actor)) {
-      const members = new Set([...this.#members, ...this.#logs.keys()]);
-      if (host.recordMembers([...members])) this.#members = members;
+    if (this.#open !== undefined) {
+      for (const name of this.#logs.keys()) this.#members.add(name);
+      if (host.needsRecord() && !this.#recorded?.has(actor)) this.#recordMembers();
     }
     return {
       commit: (batch, done) => {
         const isWanted = batch.bytes.length <= COPY_BYTES_MAX() && host.isAllowed();
-        if (this.#open === undefined || !isWanted || !this.#members.has(actor)) return done(false);
+        if (this.#open === undefined || !isWanted || !this.#mayCopy(actor)) return done(false);
         if (this.#open.journal.hasStopped && !this.#hasWarned) {
           this.#hasWarned = true;
           warn(`${host.path} is off after a disk error; writes are slower until the next start`);
@@ -90,6 +94,21 @@ export class ThreadJournal {
     else this.#open.journal.release(actor, released);
   }
 
+  #mayCopy(actor: string): boolean {
+    if (this.#recorded === undefined) {
+      if (!this.#host.needsRecord()) return true;
+      // The cluster was upgraded while the journal was open.
+      this.#recordMembers();
+    }
+    return this.#recorded?.has(actor) === true;
+  }
+
+  /** After a failure, the unlisted logs sync for themselves until one of them joins again. */
+  #recordMembers(): void {
+    if (this.#open?.recordMembers([...this.#members])) this.#recorded = new Set(this.#members);
+    else this.#recorded ??= new Set();
+  }
+
   #stop(done: () => void): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -102,7 +121,8 @@ export class ThreadJournal {
 
   #close(open: OpenJournal): void {
     this.#open = undefined;
-    this.#members = new Set();
+    this.#members.clear();
+    this.#recorded = undefined;
     try {
       open.close();
       if (!open.journal.mustKeep) this.#host.remove();

@@ -43,6 +43,7 @@ import { isServerAddress } from '../router/server-address.js';
 import { NOWHERE } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
 import { DataDirectory } from '../storage/data-directory.js';
+import { lostJournalError } from '../storage/lost-journals.js';
 import {
   type Abortable,
   abortableCall,
@@ -451,7 +452,9 @@ export class ActorSystem {
     const incarnation = 1 + Math.max(...ids.map((id) => this.#directory.incarnationOf(id)));
     const setups = cell.specs.map((spec, at) => {
       const storageDir = this.#data?.actorDirectory(spec.name);
-      return setupOf(spec, { id: ids[at] as number, incarnation, storageDir });
+      const lost = storageDir === undefined ? undefined : lostJournalError(storageDir);
+      const journalError = lost && { code: lost.code, message: lost.message };
+      return setupOf(spec, { id: ids[at] as number, incarnation, storageDir, journalError });
     });
     const { sharedThread, limits = {} } = cell.options;
     const started =

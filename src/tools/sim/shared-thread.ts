@@ -137,10 +137,7 @@ export class SharedThread implements DiskThread {
       isAllowed,
       exists: () => this.#journalDisk !== undefined,
       create: () => this.#create(),
-      recordMembers: (members) => {
-        this.#members = members;
-        return true;
-      },
+      needsRecord: () => true,
       replay: (actor) => this.#replay(actor),
       remove: () => this.#remove(),
       setCheckpointTimer: (run) => this.#background(this.#random.below(2 * checkpointMicros), run),
@@ -178,7 +175,11 @@ export class SharedThread implements DiskThread {
         done();
       });
     };
-    return { journal, close: () => disk.crash('process') };
+    const recordMembers = (members: readonly string[]): boolean => {
+      this.#members = members;
+      return true;
+    };
+    return { journal, recordMembers, close: () => disk.crash('process') };
   }
 
   #replay(actor?: string): boolean {

@@ -9,7 +9,7 @@ test("thread journal: a dead thread's journal is replayed for each log, and kept
     isAllowed: () => true,
     exists: () => true,
     create: () => void calls.push('create'),
-    recordMembers: () => true,
+    needsRecord: () => true,
     replay: (actor) => calls.push(`replay ${actor}`),
     remove: () => calls.push('remove'),
     setCheckpointTimer: () => () => {},

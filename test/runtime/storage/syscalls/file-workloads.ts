@@ -123,7 +123,9 @@ export async function snapshots(dataDir: string): Promise<void> {
 /** One journal has a checkpoint and ends cleanly. A second one is abandoned and replayed. */
 export async function journal(dataDir: string): Promise<void> {
   const data = await DataDirectory.open(dataDir);
-  const thread = diskJournal(join(dataDir, ACTORS), 0, () => true);
+  // Only the journal of a store has a record.
+  writeLayoutFile(join(dataDir, 'shards.json'), { version: 1 });
+  const thread = diskJournal(join(dataDir, ACTORS), 0, () => data.version);
   const open = (name: string) => {
     const journal = thread.join(name, true, () => {});
     return openDiskLog({ directory: data.actorDirectory(name), journal });
