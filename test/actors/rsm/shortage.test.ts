@@ -29,7 +29,10 @@ import {
 import { scriptEngine } from '../../../src/services/redis/script-engine.js';
 import { RedisMachine } from '../../../src/services/redis/store/redis-machine.js';
 import { decodeReply } from '../../../src/services/redis/store/reply.js';
-import { encodeCommand } from '../../../src/services/redis/store/request.js';
+import {
+  encodeCommand,
+  encodeTrialUnderShortage,
+} from '../../../src/services/redis/store/request.js';
 import { PlainMachine } from '../../../src/services/replicated/plain-machine.js';
 
 const DISK: Shortage = { resource: 'disk', isSevere: false };
@@ -112,6 +115,27 @@ test('shortage: a script may delete, unless the shortage is severe', async (t) =
     error: /DISKFULL/,
   });
   t.equal(run(DISK, ...remove), 1);
+});
+
+test('shortage: a trial ends at its first write, even if the script catches errors', async (t) => {
+  const machine = new RedisMachine({ scripts: { engine: scriptEngine, shard: 0, shards: 1 } });
+  const context = { index: 1, timeMicros: 1, nowMicros: 1 };
+  const words = (...texts: string[]) => texts.map((it) => Buffer.from(it));
+  machine.applyRequest(encodeCommand(words('SET', 'k', 'v')), context);
+  const script = "while redis.call('EXISTS', 'k') == 1 do redis.pcall('DEL', 'k') end return 7";
+  const argv = words('EVAL', script, '0');
+  const at = machine.databases.at.bind(machine.databases);
+  let accessCount = 0;
+  machine.databases.at = (index) => {
+    accessCount++;
+    return at(index);
+  };
+  t.equal(
+    machine.readRequest(encodeTrialUnderShortage({ argv, random: 0 }, 'disk'), context),
+    null,
+  );
+  t.ok(accessCount > 0 && accessCount < 10, `the trial accessed the keys ${accessCount} times`);
+  t.equal(decodeReply(machine.applyRequest(encodeCommand(argv), context)), 7);
 });
 
 /** Applies a command and its replacement to equal machines. Returns the replacement's size. */

@@ -146,7 +146,11 @@ export class RequestExecution {
       return WRITES;
     };
     const run = (inner: Argv, count: number, charge?: Charge): Reply => {
-      return commandOf(inner)?.kind === 'write' ? publish() : this.run(inner, count, charge);
+      if (commandOf(inner)?.kind !== 'write') return this.run(inner, count, charge);
+      isWriting = true;
+      // Use up the steps to end the trial. A script could catch an error and repeat the write.
+      charge?.(Number.POSITIVE_INFINITY);
+      return WRITES;
     };
     const place = { databases: this.#databases, index: this.#index };
     const call = new Call(argv, place, this.#times, this.#random);
