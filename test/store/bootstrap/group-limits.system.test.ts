@@ -114,6 +114,7 @@ test('limits: refused Redis writes stay off the full disk, and other groups acce
   const library = `#!lua name=lib\nredis.register_function('f', function() return '${REFUSED}' end)`;
   for (const words of [
     [...script, 'SET', REFUSED],
+    [...script, 'SET', REFUSED.repeat(80_000)],
     ['EVAL', '#!lua\nreturn 1', '1', key, REFUSED],
     ['CONCLAVE.SESSION', 'client', '1', ...script, 'SET', REFUSED],
     ['FUNCTION', 'LOAD', library],
@@ -128,6 +129,10 @@ test('limits: refused Redis writes stay off the full disk, and other groups acce
   await wire.ask('MULTI');
   await wire.ask(...script, 'SET', REFUSED);
   t.match(String(await wire.ask('EXEC')), /EXECABORT.*server 'c'/);
+  const other = keys[replies.findLastIndex((it) => it !== 'OK')] as string;
+  const remove = ['EVAL', "return {redis.call('DEL', KEYS[1]), #ARGV[1]}", '1', other];
+  t.match(String(await wire.ask(...remove, 'x'.repeat(12 * MB))), /DISKFULL.*server 'c'/);
+  t.same(await wire.ask(...remove, 'x'.repeat(MB + 1)), [1, MB + 1], 'an uploaded script deletes');
   const pipeline = ['STRLEN', 'DEL', 'STRLEN'].map((name) => wire.ask(...script, name));
   t.same(await Promise.all(pipeline), [1, 1, 0], 'the refused script can still read and delete');
   disk.freeBytes = 1e12;

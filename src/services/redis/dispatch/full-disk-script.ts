@@ -15,11 +15,15 @@ import { type Command, decodeRequest, encodeTrialUnderShortage } from '../store/
 import { CROSS_SLOT } from './placement.js';
 import { fullDiskError } from './resource-checks.js';
 
-/** `peer` is undefined if only this server's own disk is full. */
+/**
+ * `peer` is undefined if only this server's own disk is full. `upload` sends a script with large
+ * arguments through the log. It starts only if the trial does not produce the reply.
+ */
 export function runScriptOnFullDisk(
   store: Store,
   asked: StoreRequest,
   peer: FullDisk | undefined,
+  upload: DeferredReply | undefined,
 ): DeferredReply {
   const { request, finish = (reply) => reply } = asked;
   // The request is already encoded if it carries this server's own shortage.
@@ -27,9 +31,13 @@ export function runScriptOnFullDisk(
   const trial = encodeTrialUnderShortage((own ?? request) as Command, own?.shortage ?? 'disk');
   return new DeferredReply((done) => {
     const answer = (reply: Reply = CROSS_SLOT): void => done(withServerName(finish(reply), peer));
+    const sendToLog = (): void => {
+      if (upload === undefined) sendSingle(store, asked, 'once', request, answer);
+      else upload.begin((reply) => done(withServerName(reply, peer)));
+    };
     sendSingle(store, asked, 'read', trial, (outcome = CROSS_SLOT) => {
       const isLeaderOlder = isError(outcome) && outcome.error === NOT_A_REQUEST.error;
-      if (outcome === null || isLeaderOlder) sendSingle(store, asked, 'once', request, answer);
+      if (outcome === null || isLeaderOlder) sendToLog();
       else answer(Array.isArray(outcome) ? outcome[0] : outcome);
     });
   });

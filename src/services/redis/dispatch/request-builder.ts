@@ -34,7 +34,7 @@ import { isOfAllKeys, isSplit } from '../store/splitting.js';
 import { runScriptOnFullDisk } from './full-disk-script.js';
 import { usageReads, usageReply } from './memory-usage.js';
 import { ALL_SHARDS, CROSS_SLOT, Placement, SEVERAL } from './placement.js';
-import { exhaustedResource, fullDiskError, isShortScript, refuses } from './resource-checks.js';
+import { exhaustedResource, fitsTrial, fullDiskError, refuses } from './resource-checks.js';
 import type { SlowScripts } from './slow-scripts.js';
 import { isLong, plainBytes, uploadAndExecute } from './upload.js';
 
@@ -66,8 +66,10 @@ export class RequestBuilder {
       return fullDiskError(disk);
     }
     const isFull = disk !== undefined || isShort(this.#services.space);
-    if (isFull && isShortScript(spec, argv)) {
-      return runScriptOnFullDisk(this.#services.store, step, disk);
+    if (isFull && fitsTrial(spec, argv)) {
+      const { store } = this.#services;
+      const upload = isLong(argv) ? uploadAndExecute(store, client, step, this.#loop) : undefined;
+      return runScriptOnFullDisk(store, step, disk, upload);
     }
     if (isLong(argv)) {
       return step.isRead ? step : uploadAndExecute(this.#services.store, client, step, this.#loop);

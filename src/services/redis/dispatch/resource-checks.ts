@@ -10,6 +10,7 @@ import {
 } from '../../../store/replicas/shortage.js';
 import type { ClientServices } from '../port/port-services.js';
 import { type CommandSpec, keysOf } from '../store/commands.js';
+import { WIDE_LIMITS } from '../store/errors.js';
 import type { ErrorReply } from '../store/reply.js';
 import type { Argv } from '../store/request.js';
 import { isLong } from './upload.js';
@@ -38,12 +39,12 @@ export function mayRunScriptUnderShortage(
   spec: CommandSpec,
   argv: Argv,
 ): boolean {
-  return isShortScript(spec, argv) && !isSeverelyShort(memory, space);
+  return isWritingScript(spec) && !isLong(argv) && !isSeverelyShort(memory, space);
 }
 
 /**
- * Returns the error for a command that adds data to a shard on another server's full disk. Scripts
- * follow the rule of `mayRunScriptUnderShortage`.
+ * Returns the error for a command that adds data to a shard on another server's full disk. A script
+ * may start if it fits into a trial, unless the shortage is severe.
  */
 export function fullPeerRefusal(
   { fullDisks }: Pick<ClientServices, 'fullDisks'>,
@@ -60,7 +61,7 @@ export function fullPeerRefusal(
 
 /** Whether a command that may add data is refused without running it. */
 export function refuses(disk: FullDisk, spec: CommandSpec, argv: Argv): boolean {
-  return disk.isSevere || !isShortScript(spec, argv);
+  return disk.isSevere || !fitsTrial(spec, argv);
 }
 
 export function fullDiskError({ server }: FullDisk): ErrorReply {
@@ -68,7 +69,12 @@ export function fullDiskError({ server }: FullDisk): ErrorReply {
   return { error: `DISKFULL ${problem}: free space on it, or delete keys` };
 }
 
-/** Whether a command is a script that may write, and has no argument that needs an upload. */
-export function isShortScript(spec: CommandSpec, argv: Argv): boolean {
-  return spec.group === 'scripting' && spec.kind === 'write' && !isLong(argv);
+/** Whether a command is a script that may write, and is small enough to be sent as one query. */
+export function fitsTrial(spec: CommandSpec, argv: Argv): boolean {
+  if (!isWritingScript(spec)) return false;
+  return argv.reduce((sum, { length }) => sum + length, 0) <= WIDE_LIMITS.commandBytes;
+}
+
+function isWritingScript({ group, kind }: CommandSpec): boolean {
+  return group === 'scripting' && kind === 'write';
 }
