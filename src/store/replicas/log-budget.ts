@@ -51,10 +51,10 @@ export function diskShareOf(space: DiskSpace, replicaCount: number): DiskShare {
  * The size at which a log must be compacted. The reserve counts twice, because the reserve must
  * still be free while the snapshot, which can be as large, is being written.
  */
-export function logBytesMaxOn(space: DiskSpace, snapshotBytes = 0): number {
+export function logBytesMaxOn(space: DiskSpace, snapshotBytes = 0, logBytes = 0): number {
   const { freeBytes, reserveBytes } = space;
-  // An earlier snapshot helps only if it fits.
-  if (isShort(space) && snapshotBytes < freeBytes) {
+  // An earlier snapshot helps only if it fits. The state may have grown by the size of the log.
+  if (isShort(space) && snapshotBytes + logBytes < freeBytes) {
     const shareBytes = Math.max(FULL_DISK_LOG.bytesMin, FULL_DISK_LOG.share * freeBytes);
     return Math.min(COMPACTED_BYTES_MIN, shareBytes);
   }

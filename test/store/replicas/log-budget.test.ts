@@ -45,7 +45,8 @@ test('log budget: replicas share one allowance, which shrinks on a small disk', 
 
 test('log budget: the log on a nearly full disk leaves space for the next snapshot', async (t) => {
   const space = { freeBytes: 48 * MB, reserveBytes: 64 * MB };
-  t.equal(logBytesMaxOn(space, 40 * MB), 3 * MB);
+  t.equal(logBytesMaxOn(space, 40 * MB, 4 * MB), 3 * MB);
+  t.equal(logBytesMaxOn(space, 40 * MB, 25 * MB), 64 * MB, 'the log may hold new data');
   t.equal(
     logBytesMaxOn(space, 50 * MB),
     64 * MB,

@@ -105,7 +105,7 @@ export function workingReplicaBinding(
         if (rsm.maxRaftState !== Infinity) return;
         allowanceBytes = share.allowanceBytes;
         const logBytes = log.bytesAfter(snapshots.latest?.metadata.index ?? 0);
-        if (logBytes <= logBytesMaxOn(share, snapshotBytes())) return;
+        if (logBytes <= logBytesMaxOn(share, snapshotBytes(), logBytes)) return;
         service.whenCurrent(() => service.takeSnapshot());
       };
       serveChannels(context, { service, gauge, onDiskShare, selfCheck, ...work });
