@@ -112,9 +112,10 @@ export interface StateMachine {
    */
   upgradeCommands?(clusterVersion: number): readonly Uint8Array[];
   /**
-   * Internal. The leader calls this for each command that it proposes during a shortage. If `apply`
+   * The leader calls this for each command that it proposes during a shortage. If `apply`
    * would refuse the command, it returns a small command that `apply` refuses with the same result.
    * Otherwise it returns `command`. It must not change the state, and may throw `MalformedMessage`.
+   * @internal
    */
   withoutRefusedData?(command: Uint8Array): Uint8Array;
   /** A small summary of the state for observers, as plain data. */

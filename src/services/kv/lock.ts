@@ -68,7 +68,10 @@ export interface LockContext {
   readonly session: LockSession;
   readonly runtime: ClerkRuntime;
   readonly watch: OpenWatch;
-  /** Throws while the lock's shard refuses writes that add data. */
+  /**
+   * Throws while the lock's shard refuses writes that add data.
+   * @internal
+   */
   readonly assertCapacity?: () => void;
   /** The clerk's timeout. It applies to calls that do not wait in the lock's queue. */
   readonly timeoutMs?: number | undefined;
