@@ -104,16 +104,20 @@ export interface Survey extends LogEnd {
  * Combines the statuses of a group's nodes, or returns the voters whose status is missing. A
  * majority would not be enough: any other voter may hold a vote or an acknowledgement from the
  * original disk, and complete its quorum later. `voters` applies if no node has a configuration.
+ *
+ * The `copied` nodes are those of the moved server. They need not answer, because the copy knows
+ * nothing of the original's later votes. A corrupt one would otherwise block its own replacement.
  */
 export function surveyOf(
   statuses: readonly RaftStatus[],
   voters: readonly NodeId[],
+  copied: readonly NodeId[] = [],
 ): Survey | { readonly missing: readonly NodeId[] } {
   // Earlier releases do not report `lastTerm`. The current term is an upper bound for it.
   const ends = statuses.map((it) => ({ ...it, lastTerm: it.lastTerm ?? it.currentTerm }));
   const [best] = ends.sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   const configured = best === undefined ? [] : votersOf(best.configuration);
-  const needed = configured.length > 0 ? configured : voters;
+  const needed = (configured.length > 0 ? configured : voters).filter((it) => !copied.includes(it));
   const missing = needed.filter((node) => !statuses.some(({ id }) => id === node));
   if (best === undefined || missing.length > 0) return { missing };
   const term = Math.max(...statuses.map((it) => it.currentTerm));

@@ -74,7 +74,11 @@ export async function rebuildMemberFiles(
   const [first] = lost.values();
   if (first === undefined) return;
   const own = readServerFile(dataDir);
-  if (own === undefined) throw first;
+  if (own === undefined || Object.keys(own.known).length === 0) {
+    // This server has never had a peer. For a lost TTL, `pinSessionTtl` gives the better advice.
+    if (first === lost.get(SESSIONS_FILE)) return;
+    throw first;
+  }
   const sessionTtlMicros = lost.has(SESSIONS_FILE) ? options.sessionTtlMicros : undefined;
   const self = { name: own.server, disk: own.id, sessionTtlMicros };
   const { cluster, layout, place } = await untilConfirmed(options, addresses, self, first);
@@ -116,10 +120,10 @@ function lostFilesIn(dataDir: string): ReadonlyMap<string, ConclaveError> {
   // A server that has connected to a peer may have voted, even if all its other files are gone.
   if (peers === undefined || (Object.keys(peers).length === 0 && !hasStoreRun(dataDir)))
     return lost;
-  read(SESSIONS_FILE, readSessionTtl);
   if (layout === undefined) missing(LAYOUT_FILES.shards);
   const isSingleServer = layout !== undefined && layout.servers === undefined;
   if (membership === undefined && !isSingleServer) missing(CLUSTER_FILE);
+  read(SESSIONS_FILE, readSessionTtl);
   return lost;
 }
 

@@ -91,7 +91,12 @@ async function surveyGroup(
   if (outdated.length === 0) return undefined;
   const voters = [...listed.values()].flatMap(({ configuration }) => votersOf(configuration));
   const unlisted = await statusesOf([...new Set(voters)].filter((it) => !group.nodes.includes(it)));
-  const survey = surveyOf([...listed.values(), ...unlisted.values()], committedVoters(group));
+  const statuses = [...listed.values(), ...unlisted.values()];
+  const survey = surveyOf(
+    statuses,
+    committedVoters(group),
+    local.filter((it) => replicas.isDead(it)),
+  );
   if ('missing' in survey) return survey.missing;
   for (const node of outdated.filter((it) => listed.has(it) && !replicas.isDead(it))) {
     if (!placement.isClosed) replicas.post(node, { type: 'votersSurveyed', ...survey });

@@ -201,6 +201,7 @@ test('survey: the result has the highest term and the best log of all voters', a
   const { lastTerm: _, ...oldRelease } = c;
   t.strictSame(surveyOf([a, b, oldRelease], []), { term: 7, lastTerm: 7, lastIndex: 9 });
   t.strictSame(surveyOf([a, b], ['x']), { missing: ['c'] });
+  t.strictSame(surveyOf([a], [], ['c']), { missing: ['b'] });
   t.strictSame(surveyOf([], ['x']), { missing: ['x'] });
   t.strictSame(surveyOf([], []), { missing: [] });
 });

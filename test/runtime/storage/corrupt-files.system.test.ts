@@ -36,6 +36,7 @@ const SAMPLE = [
   'cluster, kill: server.json is missing',
   'cluster, kill: journal is changed in one bit',
   'cluster: three JSON files are garbage',
+  'cluster: a server moves',
 ];
 /** `CASES` selects cases by a regular expression. */
 const SELECTED = new RegExp(process.env['CASES'] ?? (HAS_REPEATS ? '' : SAMPLE.join('|')));
@@ -53,20 +54,20 @@ class Deployment {
   readonly root: string;
   readonly names: readonly string[];
   readonly dataDir: string;
-  readonly #ports: readonly number[];
+  readonly ports: readonly number[];
   nodes: readonly string[] = [];
   warnings = '';
 
   constructor(root: string, ports: readonly number[]) {
     this.root = root;
-    this.#ports = ports;
+    this.ports = ports;
     this.names = ports.length === 0 ? ['a'] : ['a', 'b', 'c'];
     this.dataDir = join(root, 'live', 'a');
   }
 
   start(name: string, options: OpenStoreOptions = {}): Promise<Server> {
-    const peerPort = this.#ports[this.names.indexOf(name)];
-    const addresses = this.#ports.map((port) => `127.0.0.1:${port}`);
+    const peerPort = this.ports[this.names.indexOf(name)];
+    const addresses = this.ports.map((port) => `127.0.0.1:${port}`);
     return open({
       ...options,
       dataDir: join(this.root, 'live', name),
@@ -267,6 +268,17 @@ const CLUSTER_CASES: Record<string, (t: Test, deployment: Deployment) => Promise
     t.equal(deployment.warnings.match(/\[file_rebuilt\]/g)?.length, 3);
     t.equal(readdirSync(join(deployment.dataDir, 'retired')).length, 3);
   },
+  'a server moves, and the copy of its log is cut short': async (t, original) => {
+    const ports = [...(await freePorts(1)), ...original.ports.slice(1)];
+    const deployment = new Deployment(original.root, ports);
+    const files = original.filesOf('clean stop', original.nodes[0] as string);
+    deployment.prepare('clean stop', [files['last segment'] as string], 'cut at a boundary');
+    await deployment.run(async ([a, b]) => {
+      await until(async () => /has moved.*replica_rebuilt/s.test(deployment.warnings));
+      await b?.store.kill(original.nodes[1] as string);
+      await assertPaid(t, a);
+    });
+  },
   'only the version and the identity are left': async (t, deployment) => {
     deployment.prepare('kill', ['shards.json', 'sessions.json'], 'missing');
     for (const it of ['actors', 'log-ids'])
@@ -318,6 +330,17 @@ const CLUSTER_CASES: Record<string, (t: Test, deployment: Deployment) => Promise
     await assertPaid(t, a);
   },
 };
+
+test('the only member of a cluster does not wait for peers to rebuild a file', async (t) => {
+  const [peerPort] = (await freePorts(1)) as [number];
+  const options = { dataDir: t.testdir(), peerPort, join: [`127.0.0.1:${peerPort}`] };
+  const start = () => open(options).then(({ store }) => store.close());
+  await start();
+  rmSync(join(options.dataDir, 'sessions.json'));
+  await t.rejects(start(), { code: 'DATA_MISSING', message: /directory\. Put .* write \{/ });
+  rmSync(join(options.dataDir, 'shards.json'));
+  await t.rejects(start(), { code: 'DATA_MISSING', message: /shards\.json.*directory: put/ });
+});
 
 for (const mode of ['one server', 'cluster']) {
   test(`corrupt files: ${mode}`, async (t) => {
