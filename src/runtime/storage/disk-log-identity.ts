@@ -110,6 +110,11 @@ export function assertLogRecorded(directory: string): void {
   );
 }
 
+/** Whether the log in this directory should have a record, and has none. */
+export function hasLostRecord(directory: string): boolean {
+  return needsRecord(directory) && lacksRecord(directory);
+}
+
 /** Returns the reason why the replica in this directory must not start, if there is one. */
 export function whyLogMissing(directory: string): string | undefined {
   try {

@@ -7,14 +7,15 @@
  * journal is created, lists a replica before that replica's first copy, and is deleted before an
  * intact journal is. A record without a journal therefore means that the journal was lost.
  */
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ConclaveError, storageError } from '../support/errors.js';
 import { longTask } from '../support/long-task.js';
-import { writeFileAtomic } from './atomic-file.js';
-import { forgetLogIdentity, unlessAbsent } from './disk-log-identity.js';
+import { syncDirectory, writeFileAtomic } from './atomic-file.js';
+import { unlessAbsent } from './disk-log-identity.js';
 import { PRIVATE_FILE } from './file-modes.js';
+import { removeFile } from './held-files.js';
 import { withFile } from './log-files.js';
 import { identityPath, LOG_IDS, makeFolderFor, readIdentityFile } from './log-identity-file.js';
 import { CorruptLogError, openSegments, recoverRecords, segmentName } from './log-recovery.js';
@@ -71,8 +72,10 @@ export function writeJournalRecord(journal: string, record: JournalRecord): void
   writeFileAtomic(path, [encodeJournalRecord(record)], PRIVATE_FILE);
 }
 
+/** Syncs even if the record is gone, because a killed process may not have synced its removal. */
 export function removeJournalRecord(journal: string): void {
-  forgetLogIdentity(journal + SUFFIX);
+  const path = journalRecordPath(journal);
+  if (existsSync(dirname(path))) syncDirectory(dirname(path), () => removeFile(path));
 }
 
 /** The journals whose records list the replica in this directory. */

@@ -4,7 +4,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { unixMs } from '../support/timers.js';
 import { actorPath } from './actor-path.js';
 import { journalsIn, removeJournal, replayDiskJournal } from './disk-journal.js';
-import { logsIn, whyLogMissing } from './disk-log-identity.js';
+import { hasLostRecord, logsIn, whyLogMissing } from './disk-log-identity.js';
 import {
   checkJournal,
   hasJournalRecord,
@@ -32,7 +32,8 @@ export function recoverJournals(actors: string): void {
     const isOfStore = hasStore(dirname(actors)) || hasJournalRecord(journal);
     const error = isOfStore ? checkJournal(journal) : undefined;
     if (error !== undefined) lost.push({ error, members: handleLostJournal(journal) });
-    else if (replayDiskJournal(journal) && !hasAbsentMember(journal)) obsolete.push(journal);
+    else if (replayDiskJournal(journal) && !(isOfStore && hasAbsentMember(journal)))
+      obsolete.push(journal);
   }
   setLostJournals(actors, lost);
   // A missing or corrupt segment may be put back, and a journal may have its last batches.
@@ -64,7 +65,12 @@ function handleLostJournal(journal: string): LostJournal['members'] {
 function hasAbsentMember(journal: string): boolean {
   const actors = dirname(journal);
   const absent = absentReplicas(actors);
-  const members = readJournalRecord(journal)?.members ?? [];
+  const members = readJournalRecord(journal)?.members;
+  if (members === undefined) {
+    // An incomplete copy of the directory may lack the journal's record, and receive it later.
+    const replicas = replicaDirectories(actors) ?? logsIn(actors);
+    return replicas.some((it) => lacksLog(it) || hasLostRecord(it));
+  }
   return members.some((it) => absent?.includes(it) ?? lacksLog(join(actors, it)));
 }
 
@@ -73,9 +79,13 @@ function hasAbsentMember(journal: string): boolean {
  * Returns undefined if the layout is unknown.
  */
 function absentReplicas(actors: string): readonly string[] | undefined {
+  const absent = replicaDirectories(actors)?.filter(lacksLog);
+  return absent?.map((it) => basename(it));
+}
+
+function replicaDirectories(actors: string): readonly string[] | undefined {
   const dataDir = dirname(actors);
-  const directories = localReplicas(dataDir)?.map((node) => actorPath(dataDir, node));
-  return directories?.filter(lacksLog).map((it) => basename(it));
+  return localReplicas(dataDir)?.map((node) => actorPath(dataDir, node));
 }
 
 function lacksLog(directory: string): boolean {

@@ -17,7 +17,11 @@ import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js
 import { acceptAnyLog } from '../../runtime/storage/disk-log-identity.js';
 import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
 import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';
-import { checkJournal, leaveJournals } from '../../runtime/storage/journal-record.js';
+import {
+  checkJournal,
+  leaveJournals,
+  readJournalRecord,
+} from '../../runtime/storage/journal-record.js';
 import { recoverJournals } from '../../runtime/storage/journal-recovery.js';
 import {
   checkPresence,
@@ -68,8 +72,11 @@ export function rebuildReplicas(
   const rebuilds = groups.flatMap((group) => rebuildsOf(group, options));
   if (rebuilds.length === 0) return [];
   const actors = join(dataDir, ACTORS);
-  // An intact journal was kept only for the lost logs, and must not be applied to the copies.
-  for (const journal of journalsIn(actors)) if (!checkJournal(journal)) removeJournal(journal);
+  // No journal may be applied to a rebuilt replica. One with a record can exclude that replica, and
+  // stays in case the rebuild fails and the old files are put back.
+  for (const journal of journalsIn(actors)) {
+    if (!readJournalRecord(journal) && !checkJournal(journal)) removeJournal(journal);
+  }
   const failed: string[] = [];
   for (const { node, error, source } of rebuilds) {
     let outcome: string;
@@ -82,7 +89,7 @@ export function rebuildReplicas(
     const event = failed.includes(node) ? 'replica_corrupt' : 'replica_rebuilt';
     warn(node, `${error.code}: ${withAdvice(error, outcome).message}`, event);
   }
-  // This retires a lost journal whose members have all been rebuilt.
+  // This deletes or retires the journals that no replica needs any more.
   recoverJournals(actors);
   return failed;
 }

@@ -60,8 +60,8 @@ function waitingNotice(awaited: string, movedFrom: string | undefined): string {
       : `start this server at ${movedFrom} again until it is replaced`;
   return (
     `this server ${cause}, so its data directory may be an old copy. It does not vote until it ` +
-    `has reached ${awaited}: start those servers, and check the addresses in --join. If one is ` +
-    `lost, ${undo}, or run 'conclave recover'`
+    `has reached ${awaited}: start those servers, and check their logs and the addresses in ` +
+    `--join. If one is lost, ${undo}, or run 'conclave recover'`
   );
 }
 

@@ -322,6 +322,43 @@ for (const layout of ['intact', 'missing', 'garbage'] as const) {
   }
 }
 
+for (const omitted of [['log-ids'], ['log-ids', 'actors/a']]) {
+  test(`lost journal: a start without ${omitted} keeps an intact journal`, async (t) => {
+    const disk = await new Directory(t.testdir()).crash();
+    disk.writeJson('shards.json', { controllers: ['a', 'b', 'c'] });
+    const putBack = disk.omit(...omitted);
+    t.ok(disk.refused().includes('b'));
+    putBack();
+    t.same(disk.refused(), []);
+  });
+}
+
+test('lost journal: a failed rebuild keeps the journal of an absent replica', async (t) => {
+  const disk = await new Directory(t.testdir()).crash();
+  const groups = [{ nodes: ['a', 'c'], founders: ['a', 'c'] }];
+  const rebuild = () => rebuildReplicas(groups, { dataDir: disk.root, fsync: 'always', warn() {} });
+  disk.omit('actors/a');
+  recoverJournals(disk.actors);
+  disk.fault = (name, target) =>
+    /^open/.test(name) && /a\.copy/.test(String(target)) ? 'ENOSPC' : undefined;
+  t.same(rebuild(), ['a']);
+  t.ok(readdirSync(disk.actors).includes('journal.0'));
+  disk.fault = () => undefined;
+  t.same(rebuild(), []);
+  t.same(readdirSync(disk.actors).sort(), ['a', 'b', 'c']);
+  t.same(fingerprint(join(disk.actors, 'a')), fingerprint(join(disk.actors, 'c')));
+});
+
+test('lost journal: it is deleted only after the removal of its record is durable', async (t) => {
+  const disk = await new Directory(t.testdir()).crash();
+  rmSync(join(disk.root, RECORD));
+  disk.fault = (name, target) =>
+    /^open/.test(name) && target === join(disk.root, 'log-ids') ? 'EIO' : undefined;
+  t.throws(() => recoverJournals(disk.actors), /injected/);
+  disk.fault = () => undefined;
+  t.ok(readdirSync(disk.actors).includes('journal.0'));
+});
+
 test("lost journal: a corrupt record is kept, and the new one omits other servers' replicas", async (t) => {
   const disk = await new Directory(t.testdir()).crash();
   disk.writeJson('shards.json', { servers: [], origin: 'y', controllers: ['d@x', 'e@z', 'f'] });
