@@ -27,7 +27,7 @@ const CODES = {
   'actors/kv/kv-snapshot.ts': 6,
   'actors/shards/controller-commands.ts': 14,
   'actors/shards/group-commands.ts': 11,
-  'src/services/redis/store/request.ts': 16,
+  'src/services/redis/store/request.ts': 17,
   'src/services/redis/store/reply.ts': 15,
   'src/services/redis/store/keyspace/keyspace.ts': 7,
 };
