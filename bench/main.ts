@@ -119,6 +119,8 @@ export async function bench(
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
   print(headerText(document, { columns, verbose, isBrief: isOverview }));
+  // The overview must fit on one screen, so it has blank lines only between its results.
+  const margin = isOverview ? '' : '\n';
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);
@@ -126,8 +128,9 @@ export async function bench(
       benchmarks.push(report);
       // The overview fits on one screen, because its summary replaces the failover table.
       const isSummarised = isOverview && report.name === 'failover' && !verbose && !check;
+      const gap = benchmarks.length === 1 ? margin : '\n';
       if (!isSummarised)
-        print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
+        print(`${gap}${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
       if (earlier === undefined) continue;
       const changes = comparisonText(earlier, report, columns);
       if (json) output.warn?.(changes);
@@ -140,7 +143,7 @@ export async function bench(
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
     if (benchmarks.length > 0 && html !== undefined) {
       (output.writeFile ?? writeFileSync)(html, htmlReport(document, electionViewLink(html)));
-      print(`\n${hanging('', `Report with charts: ${html}`, columns)}`);
+      print(margin + hanging('', `Report with charts: ${html}`, columns));
     }
   }
   return !check || benchmarks.every((it) => it.comparisons.every(({ holds }) => holds !== false));

@@ -24,7 +24,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
   const lines = (stdout + stderr).trimEnd().split('\n');
   t.ok(Math.max(...lines.map(({ length }) => length)) <= 100, stdout);
   // The warnings and the list of losses depend on the machine's load. Five lines are left for them.
-  const variable = /^(Too few trials|Time ran out).*\n|^Conclave loses(.+\n)+/gm;
+  const variable = /^(Too few trials|Time ran out).*\n|^Conclave loses((?!Report with).+\n)+/gm;
   t.ok(stdout.replace(variable, '').trimEnd().split('\n').length <= 40 - 5, stdout);
   t.match(stdout, /Conclave .* etcd .* Redis/);
   for (const load of ['write', 'read']) {
