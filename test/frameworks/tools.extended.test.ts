@@ -16,7 +16,7 @@ test('bundlers: each entry point works in a bundle, or says what to set', async 
       const stdin = { contents: `export * from '${name}';`, resolveDir: ROOT };
       await build({ stdin, outfile, format, bundle: true, platform: 'node', logLevel: 'silent' });
       const ran = run(folder, process.execPath, outfile);
-      if (/actors|charts|checker|machines|sim/.test(name)) await t.resolves(ran, name);
+      if (/actors|charts|checker|lab|machines|sim/.test(name)) await t.resolves(ran, name);
       else await t.rejects(ran, { message: /^ConclaveError.*--external:conclave/m }, name);
     }
   }
