@@ -49,8 +49,8 @@ test('settings: a member with another session TTL is cut off, and the rest serve
   const { folder, start, warnings } = await servers(t);
   const [first, , last] = await Promise.all([start(0), start(1), start(2)]);
   await last.close();
-  // An earlier release has admitted such a member, or has not recorded its TTL.
-  rmSync(join(folder, 's2/sessions.json'));
+  // An earlier release has admitted such a member.
+  writeFileSync(join(folder, 's2/sessions.json'), '{"version":1,"ttlMicros":2000000}');
   let hasJoined = false;
   start(2, { sessionTtlMs: 2000 }).then(
     () => (hasJoined = true),
