@@ -1,16 +1,18 @@
 /** Failure hints and lease reads between real server processes. */
 import { t as file, test } from 'tap';
 import { ask, Fleet } from './fleet.js';
-import { allLed, checkResets, leadersOf, NAMES } from './resets.js';
+import { checkResets, leadersOf, NAMES } from './resets.js';
 
 file.setTimeout(240_000);
 
-// The election timeout is long, so that a stall of a busy machine does not cause an election.
+/** No election timeout expires during a test, so only a failure hint can cause an election. */
+const HINTS_ONLY = ['--election', '30000', '--heartbeat', '100'];
+
 test('failover: connection resets under load cause no election', (t) =>
-  checkResets(t, 4, '--election', '3000'));
+  checkResets(t, 4, ...HINTS_ONLY));
 
 test('failover: the leaders of a killed server are replaced without a timeout', async (t) => {
-  const fleet = await Fleet.of(t, NAMES, '--election', '30000', '--heartbeat', '100');
+  const fleet = await Fleet.of(t, NAMES, ...HINTS_ONLY);
   await fleet.startAll();
   await ask(fleet.get('a').port, 'SET', 'k', 'before');
   const [group] = await leadersOf(fleet.get('a').port);
@@ -18,7 +20,7 @@ test('failover: the leaders of a killed server are replaced without a timeout', 
   const { port } = fleet.get(killed === 'a' ? 'b' : 'a');
   const killedAt = performance.now();
   await fleet.get(killed).end('SIGKILL');
-  await allLed(port);
+  await leadersOf(port);
   t.ok(performance.now() - killedAt < 29_000, 'no election timeout has expired');
   t.equal(await ask(port, 'GETSET', 'k', 'after'), 'before');
 });
@@ -31,6 +33,6 @@ test('leases: a cluster serves with --lease-reads, and refuses a server without 
   await fleet.get('c').end('SIGKILL');
   const other = fleet.start('c', { words: [] });
   await other.until(() => other.stderr.includes('give all servers the same options'));
-  await allLed(port);
+  await leadersOf(port);
   t.equal(await ask(port, 'GET', 'k'), 'before');
 });

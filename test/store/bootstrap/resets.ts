@@ -14,10 +14,23 @@ const HOST = '127.0.0.1';
 const PIPELINE = 100;
 /** How long a proxy refuses connections: long enough for a false hint, far below a timeout. */
 const REFUSAL_MS = 30;
+/** A slow machine takes longer than the given time for this many rounds. */
+const ROUNDS_MIN = 6;
 
 interface Leader {
   readonly leader: string | null;
   readonly term: number | null;
+}
+
+interface Status {
+  readonly servers: readonly { readonly isConnected: boolean }[];
+  readonly groups: readonly (Leader & { readonly replicas: readonly Replica[] })[];
+}
+
+interface Replica {
+  readonly isAlive: boolean;
+  readonly commitIndex: number;
+  readonly lastIndex: number;
 }
 
 /** Forwards the connections to one server's peer port. */
@@ -64,14 +77,34 @@ class PeerProxy {
   }
 }
 
-/** The leader and its term in each group, including the controller's. */
-export async function leadersOf(port: number): Promise<readonly Leader[]> {
-  const { groups } = JSON.parse(String(await ask(port, 'CONCLAVE.ADMIN', 'status')));
-  return (groups as readonly Leader[]).map(({ leader, term }) => ({ leader, term }));
+async function statusOf(port: number): Promise<Status> {
+  return JSON.parse(String(await ask(port, 'CONCLAVE.ADMIN', 'status')));
 }
 
-export async function allLed(port: number): Promise<void> {
-  await until(async () => (await leadersOf(port)).every(({ leader }) => leader !== null));
+/** Waits until each group has a leader, and returns the leaders with their terms. */
+export async function leadersOf(port: number): Promise<readonly Leader[]> {
+  let leaders: readonly Leader[] = [];
+  await until(async () => {
+    leaders = (await statusOf(port)).groups.map(({ leader, term }) => ({ leader, term }));
+    return leaders.every(({ leader }) => leader !== null);
+  });
+  return leaders;
+}
+
+/**
+ * Waits until the servers are connected and every replica has committed a new write. Without this,
+ * the rounds overlap on a busy machine. A majority then loses the leader, and rightly replaces it.
+ */
+async function waitForRecovery(ports: readonly number[]): Promise<void> {
+  let lastIndex: number | undefined;
+  await until(async () => {
+    const statuses = await Promise.all(ports.map(statusOf));
+    if (!statuses.every(({ servers }) => servers.every((it) => it.isConnected))) return false;
+    const replicas = statuses[0]?.groups[0]?.replicas ?? [];
+    if (!replicas.every((it) => it.isAlive)) return false;
+    lastIndex ??= Math.max(...replicas.map((it) => it.lastIndex));
+    return Math.min(...replicas.map((it) => it.commitIndex)) > lastIndex;
+  });
 }
 
 /** Writes until `isOver`. Returns the number of acknowledged writes and the other replies. */
@@ -107,15 +140,15 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
   const list = ports.map((port) => `${HOST}:${port}`).join();
   const served = await Promise.all(NAMES.map((name) => fleet.start(name, { list }).ready()));
   const first = served[0] as number;
-  await allLed(first);
   const before = await leadersOf(first);
 
   const end = performance.now() + 1000 * seconds;
-  const isOver = (): boolean => performance.now() > end;
-  const loads = Promise.all([...served, ...served].map((port) => load(port, isOver)));
+  let isOver = false;
+  const loads = Promise.all([...served, ...served].map((port) => load(port, () => isOver)));
   let resets = 0;
-  while (!isOver()) {
+  for (let round = 0; round < ROUNDS_MIN || performance.now() < end; round++) {
     await pause(random.uniform(300, 700));
+    await waitForRecovery(served);
     const refuses = random.bernoulli(1, 2);
     const chosen = random.shuffle(proxies).slice(0, refuses ? 2 : random.uniform(1, 3));
     for (const proxy of chosen) resets += refuses ? proxy.close() : proxy.reset();
@@ -123,12 +156,13 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
     await pause(REFUSAL_MS);
     await Promise.all(chosen.map((it) => it.listen()));
   }
+  await waitForRecovery(served);
+  isOver = true;
   const results = await loads;
   const writes = results.reduce((sum, it) => sum + it.writes, 0);
-  t.comment(`${writes} writes and ${resets} reset connections in ${seconds} s, SEED=${seed}`);
+  t.comment(`${writes} writes and ${resets} reset connections, SEED=${seed}`);
   t.ok(writes > 0 && resets > 0, 'the servers were under load, and connections were reset');
   // On a busy machine a write may time out while its server reconnects. That is not a failure.
   for (const error of new Set(results.flatMap(({ errors }) => [...errors]))) t.comment(error);
-  await allLed(first);
   t.same(await leadersOf(first), before, `no group held an election (SEED=${seed})`);
 }
