@@ -12,7 +12,9 @@ const COUNT = 'local n = 0 for i = 1, tonumber(ARGV[1]) do n = n + 1 end';
 const said = (reply: Shown): Shown => (reply instanceof Error ? reply.message : reply);
 
 async function clientsOf(t: Test, groups = 1): Promise<readonly [WireClient, WireClient]> {
-  const server = await startServer({ memory: true, port: 0, groups });
+  // A script takes seconds of CPU time, and its result must not depend on the machine's speed.
+  const times = { requestMs: 600_000 };
+  const server = await startServer({ memory: true, port: 0, groups, times });
   const clients = [new WireClient(server.port), new WireClient(server.port)] as const;
   t.teardown(() => {
     for (const client of clients) client.close();
