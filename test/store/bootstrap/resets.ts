@@ -149,7 +149,7 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
   for (let round = 0; round < ROUNDS_MIN || performance.now() < end; round++) {
     await pause(random.uniform(300, 700));
     await waitForRecovery(served);
-    const refuses = random.bernoulli(1, 2);
+    const refuses = round % 2 === 1;
     const chosen = random.shuffle(proxies).slice(0, refuses ? 2 : random.uniform(1, 3));
     for (const proxy of chosen) resets += refuses ? proxy.close() : proxy.reset();
     if (!refuses) continue;
