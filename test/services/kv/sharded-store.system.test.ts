@@ -96,7 +96,9 @@ test('sharded store: groups and replicas are added and removed, and invalid chan
 });
 
 test('sharded store: concurrent commands of two operators complete or time out', async (t) => {
-  const store = await startStore({ groups: 1, shards: 2, memory: true, electionMs: [400, 600] });
+  // The leader must stay, so a stall of the machine must not cause an election.
+  const timing = { electionMs: [30_000, 60_000], options: { heartbeatMicros: 100_000 } } as const;
+  const store = await startStore({ groups: 1, shards: 2, memory: true, ...timing });
   t.teardown(() => store.close());
   const leader = await store.leader(1);
   const target = leader === 'g1n1' ? 'g1n2' : 'g1n1';

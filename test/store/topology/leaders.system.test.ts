@@ -10,8 +10,9 @@ file.setTimeout(0);
 test("leaders: the survivors of a failure balance around an operator's choice", async (t) => {
   const folder = t.testdir();
   const ports = await freePorts(3);
-  // An election would end the operator's choice, so a short pause must not cause one.
-  const options = { silenceMicros: 0 };
+  // An election would end the operator's choice, so a stall of the machine must not cause one.
+  const timeout = { electionMinMicros: 30_000_000, electionMaxMicros: 60_000_000 };
+  const options = { ...timeout, heartbeatMicros: 100_000, silenceMicros: 0 };
   const common = { join: ports.map((port) => `127.0.0.1:${port}`), groups: 2, options };
   const start = (name: string, at: number) =>
     startStore({ ...common, name, peerPort: ports[at] as number, dataDir: join(folder, name) });
