@@ -1,7 +1,7 @@
 /** Failure hints and lease reads between real server processes. */
 import { t as file, test } from 'tap';
 import { ask, Fleet } from './fleet.js';
-import { checkResets, leadersOf, NAMES } from './resets.js';
+import { checkResets, NAMES, waitForLeaders } from './resets.js';
 
 file.setTimeout(240_000);
 
@@ -15,12 +15,12 @@ test('failover: the leaders of a killed server are replaced without a timeout', 
   const fleet = await Fleet.of(t, NAMES, ...HINTS_ONLY);
   await fleet.startAll();
   await ask(fleet.get('a').port, 'SET', 'k', 'before');
-  const [group] = await leadersOf(fleet.get('a').port);
+  const [group] = await waitForLeaders(fleet.get('a').port);
   const killed = NAMES.find((name) => group?.leader?.endsWith(`@${name}`)) as string;
   const { port } = fleet.get(killed === 'a' ? 'b' : 'a');
   const killedAt = performance.now();
   await fleet.get(killed).end('SIGKILL');
-  await leadersOf(port);
+  await waitForLeaders(port);
   t.ok(performance.now() - killedAt < 29_000, 'no election timeout has expired');
   t.equal(await ask(port, 'GETSET', 'k', 'after'), 'before');
 });
@@ -33,6 +33,6 @@ test('leases: a cluster serves with --lease-reads, and refuses a server without 
   await fleet.get('c').end('SIGKILL');
   const other = fleet.start('c', { words: [] });
   await other.until(() => other.stderr.includes('give all servers the same options'));
-  await leadersOf(port);
+  await waitForLeaders(port);
   t.equal(await ask(port, 'GET', 'k'), 'before');
 });

@@ -14,7 +14,7 @@ const HOST = '127.0.0.1';
 const PIPELINE = 100;
 /** How long a proxy refuses connections: long enough for a false hint, far below a timeout. */
 const REFUSAL_MS = 30;
-/** A slow machine takes longer than the given time for this many rounds. */
+/** The test runs at least this many rounds, even if they exceed its duration. */
 const ROUNDS_MIN = 6;
 
 interface Leader {
@@ -82,7 +82,7 @@ async function statusOf(port: number): Promise<Status> {
 }
 
 /** Waits until each group has a leader, and returns the leaders with their terms. */
-export async function leadersOf(port: number): Promise<readonly Leader[]> {
+export async function waitForLeaders(port: number): Promise<readonly Leader[]> {
   let leaders: readonly Leader[] = [];
   await until(async () => {
     leaders = (await statusOf(port)).groups.map(({ leader, term }) => ({ leader, term }));
@@ -140,7 +140,7 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
   const list = ports.map((port) => `${HOST}:${port}`).join();
   const served = await Promise.all(NAMES.map((name) => fleet.start(name, { list }).ready()));
   const first = served[0] as number;
-  const before = await leadersOf(first);
+  const before = await waitForLeaders(first);
 
   const end = performance.now() + 1000 * seconds;
   let isOver = false;
@@ -164,5 +164,5 @@ export async function checkResets(t: Test, seconds: number, ...words: string[]):
   t.ok(writes > 0 && resets > 0, 'the servers were under load, and connections were reset');
   // On a busy machine a write may time out while its server reconnects. That is not a failure.
   for (const error of new Set(results.flatMap(({ errors }) => [...errors]))) t.comment(error);
-  t.same(await leadersOf(first), before, `no group held an election (SEED=${seed})`);
+  t.same(await waitForLeaders(first), before, `no group held an election (SEED=${seed})`);
 }
