@@ -14,7 +14,7 @@ import { text } from 'node:stream/consumers';
 import { expectedSeconds } from './durations.js';
 import { type Job, runJobs } from './job-queue.js';
 import { endAllOnSignal } from './run-file.js';
-import { COMPILED, concurrencyOf, filesOf, nameOf, ROOT } from './suites.js';
+import { COMPILED, concurrencyOf, filesOf, ROOT } from './suites.js';
 import { type Counts, resultLine, TestRun } from './test-run.js';
 
 const RESULTS = join(COMPILED, 'results.json');
@@ -23,15 +23,9 @@ const CHECK_SECONDS = 170;
 
 const suite = process.argv[2] === 'extended' ? 'extended' : 'system';
 const otherNodes = process.argv.slice(3);
-/**
- * For each change, other lines repeat only the tests of the code that calls Node's APIs most. The
- * slow tests of `runtime/storage` are left out: `tools/cli` restarts a killed server from its disk.
- */
-const NODE_API_TESTS = filesOf('quick')
-  .map(nameOf)
-  .filter((name) => /^(runtime\/(?!storage\/)|store\/|tools\/cli\/)/.test(name))
-  .map((name) => `dist/test/${name.split('/', 2).join('/')}`);
-const repeated = suite === 'extended' ? 'dist/test' : [...new Set(NODE_API_TESTS)].join(' ');
+/** For each change, other lines repeat only the tests of the code that calls Node's APIs most. */
+const repeated =
+  suite === 'extended' ? 'dist/test' : 'dist/test/runtime dist/test/store dist/test/tools/cli';
 const counts: Counts[] = [];
 
 /** Prints the output in one piece at the end, because other jobs print at the same time. */

@@ -5,15 +5,6 @@ import { LAB_TESTS } from './labs.js';
 
 const SEED = 1;
 
-/** Whether the same part of the lab also has this test on an unreliable network. */
-export function hasUnreliableForm({ lab, part, name }: RunnableTest): boolean {
-  const other = name.replace('Reliable', 'Unreliable');
-  return (
-    other !== name &&
-    LAB_TESTS.some((it) => it.lab === lab && it.part === part && it.name === other)
-  );
-}
-
 /** In a file for each group, because a file has two minutes, on slow machines too. */
 export function runOneSeed(isMeant: (test: RunnableTest) => boolean): void {
   for (const { lab, part, name, run } of LAB_TESTS.filter(isMeant)) {

@@ -60,49 +60,46 @@ charges: [{"order":"42","cents":1999}]
   );
 });
 
-// Each example installs the package again.
-if (HAS_REPEATS) {
-  test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
-    const output = await example('leader-election');
-    const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
-    const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
-    t.not(second, first, output);
-    t.ok(Number(secondToken) > Number(firstToken));
-  });
+test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
+  const output = await example('leader-election');
+  const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
+  const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
+  t.not(second, first, output);
+  t.ok(Number(secondToken) > Number(firstToken));
+});
 
-  test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
-    const output = await example('service-discovery');
-    t.same(output.match(/\w+ from web-\d/g), [
-      'Hello from web-1',
-      'Hello from web-2',
-      'Hola from web-1',
-      'Hola from web-2',
-      'Hola from web-2',
-    ]);
-    t.match(output, / pass 3\b/, 'its own tests pass');
-  });
+test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+  const output = await example('service-discovery');
+  t.same(output.match(/\w+ from web-\d/g), [
+    'Hello from web-1',
+    'Hello from web-2',
+    'Hola from web-1',
+    'Hola from web-2',
+    'Hola from web-2',
+  ]);
+  t.match(output, / pass 3\b/, 'its own tests pass');
+});
 
-  test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
-    const summary = `GET /orders/:id requests=5 median=3ms max=11ms
+test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
+  const summary = `GET /orders/:id requests=5 median=3ms max=11ms
 POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
 `;
-    t.equal(await example('mapreduce'), summary);
-  });
+  t.equal(await example('mapreduce'), summary);
+});
 
-  test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
-    t.match(
-      await example('bank'),
-      /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
-    );
-    const copy = join(folder, 'my-bank');
-    renameSync(join(clone, 'examples/bank'), copy);
-    await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
-    const source = join(copy, 'bank.js');
-    writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
-    await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
-  });
-}
+test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
+  t.match(
+    await example('bank'),
+    /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
+  );
+  const copy = join(folder, 'my-bank');
+  renameSync(join(clone, 'examples/bank'), copy);
+  await run(copy, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund');
+  const source = join(copy, 'bank.js');
+  writeFileSync(source, readFileSync(source, 'utf8').replace(/.*has less than.*/, ''));
+  await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
+});
 
 // Installing and building Next.js takes over a minute.
 if (HAS_REPEATS) {
@@ -145,7 +142,7 @@ test('the files that the examples write are neither tracked nor packed', {
   timeout: 0,
 }, async (t) => {
   t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
-  const latest = HAS_REPEATS ? 'examples/nextjs' : 'examples/order-service';
+  const latest = HAS_REPEATS ? 'examples/nextjs' : '../my-bank';
   const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
   t.notMatch(packed, /node_modules|\.tgz|\/out\//);
 });

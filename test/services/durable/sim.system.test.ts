@@ -22,7 +22,6 @@ import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
-import { seedCount } from '../../repeats.js';
 import { DAY_MS, order } from './machines.js';
 
 const IDS = ['a', 'b', 'c', 'd'];
@@ -158,7 +157,7 @@ class LockCrashRun extends DurableRun {
 
 test('sim: events, messages, timers and jobs keep their guarantees under faults', async (t) => {
   const totals = new Map<string, number>();
-  for (let seed = 1; seed <= seedCount({ system: 10, extended: 40 }); seed++) {
+  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 40); seed++) {
     const variant = {
       ...workflow,
       repeatActions: seed % 4 === 0,

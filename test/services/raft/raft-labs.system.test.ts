@@ -4,11 +4,10 @@
  */
 import { test } from 'tap';
 import { LAB_TESTS } from '../../conformance/labs.js';
-import { firstOrAll } from '../../repeats.js';
 
 const SEED = 1;
 
-for (const name of firstOrAll(['Persist1', 'BasicAgree', 'SnapshotBasic'])) {
+for (const name of ['BasicAgree', 'Persist1', 'SnapshotBasic']) {
   test(`labs on threads: ${name}`, async (t) => {
     const run = LAB_TESTS.find((it) => it.name === name)?.runOnThreads;
     t.equal((await run?.(SEED))?.failure, undefined);

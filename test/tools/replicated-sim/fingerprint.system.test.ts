@@ -6,7 +6,6 @@ import { durableScenario } from '../../../src/tools/durable-sim/scenario.js';
 import { replicatedScenario } from '../../../src/tools/replicated-sim/scenario.js';
 import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
 import { shrink } from '../../../src/tools/sim/shrink.js';
-import { firstOrAll } from '../../repeats.js';
 
 const EMPTY = { isOpen: false, stock: 0, bought: 0, sold: 0 };
 type Shop = typeof EMPTY;
@@ -93,9 +92,6 @@ for (const [name, check] of Object.entries(CHECKS)) {
   test(`shrink: keeps the failure of a state machine whose invariant ${name}`, (t) => {
     checkShrinking(t, (version) => stateMachine(check, version), 3);
   });
-}
-
-for (const [name, check] of firstOrAll(Object.entries(CHECKS))) {
   test(`shrink: keeps the failure of a workflow whose invariant ${name}`, (t) => {
     checkShrinking(t, (version) => workflow(check, version), 4);
   });

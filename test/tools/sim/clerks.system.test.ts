@@ -1,7 +1,6 @@
 // Own process: it replaces the timers before the product loads.
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
-import { seedCount } from '../../repeats.js';
 import { virtualRandom } from './virtual-timers.js';
 
 // These modules must load after the virtual timers are in place.
@@ -19,7 +18,7 @@ test('remote clerks: writes apply once, and a lock or an election has one holder
   syncBuiltinESMExports();
   const reached = new Set<string>();
   const first = await simulateAsync({ scenario, seed: 1 });
-  for (let seed = 1; seed <= seedCount({ system: 2, extended: 6 }) && t.passing(); seed++) {
+  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 6) && t.passing(); seed++) {
     const sim = await simulateAsync({ scenario, seed });
     t.same(sim.violations, [], `seed ${seed}`);
     if (seed === 1) t.equal(sim.traceHash(), first.traceHash(), 'a seed replays exactly');

@@ -1,12 +1,11 @@
 import { t as file, test } from 'tap';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { seedCount } from '../../repeats.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
 
-const SEEDS = { system: 20, extended: 60 };
+const SEEDS = 60;
 const DURATION_MICROS = 6_000_000;
 
 /** The rare states that these seeds must reach. */
@@ -36,7 +35,7 @@ function run(seed: number, bug?: string) {
 
 test('kv: operations are linearizable and take effect once under all faults', (t) => {
   const reached = REACHED.map((what) => `kv: ${what}`);
-  checkSeeds(t, { seeds: seedCount(SEEDS), seedsMax: SEEDS.extended, run, reached });
+  checkSeeds(t, { seeds: SEEDS, run, reached });
   t.end();
 });
 

@@ -1,12 +1,11 @@
 import { t as file, test } from 'tap';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { seedCount } from '../../repeats.js';
 import { checkSeeds } from './seed-batch.js';
 
 /** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
 
-const SEEDS = { system: 30, extended: 100 };
+const SEEDS = 100;
 
 /** The rare states that the batch must reach. */
 const REACHED = [
@@ -35,7 +34,7 @@ function run(seed: number, bug?: string) {
 
 test('mapreduce: under chaos the output is a sequential run’s, byte for byte (S24, S25)', (t) => {
   const reached = REACHED.map((what) => `mapreduce: ${what}`);
-  checkSeeds(t, { seeds: seedCount(SEEDS), seedsMax: SEEDS.extended, run, reached });
+  checkSeeds(t, { seeds: SEEDS, run, reached });
   t.end();
 });
 
@@ -43,12 +42,7 @@ test('mapreduce: a replicated coordinator survives replica failures with the sam
   const replicated = (seed: number) =>
     simulate({ scenario: 'mapreduce-replicated', seed, nodes: 4 });
   const reached = ['mapreduce: a replica took the coordinator over', 'mapreduce: repeated call'];
-  checkSeeds(t, {
-    seeds: seedCount({ system: 2, extended: 6 }),
-    seedsMax: 6,
-    run: replicated,
-    reached,
-  });
+  checkSeeds(t, { seeds: 6, run: replicated, reached });
   t.end();
 });
 

@@ -3,12 +3,11 @@ import { scriptEngine } from '../../../src/services/redis/script-engine.js';
 import type { Violation } from '../../../src/tools/sim/kernel.js';
 import { redisWithScripts } from '../../../src/tools/sim/scenarios/redis/redis.js';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { firstOrAll, seedCount } from '../../repeats.js';
 import { checkSeeds } from './seed-batch.js';
 
 file.setTimeout(0);
 
-const SEEDS = { system: 8, extended: 16 };
+const SEEDS = 16;
 
 /** The rare states that these seeds must reach. */
 const REACHED = [
@@ -38,7 +37,7 @@ function run(seed: number, bug?: string) {
 }
 
 test('redis: reads, transactions, expiry and sessions are correct under all faults', (t) => {
-  checkSeeds(t, { seeds: seedCount(SEEDS), seedsMax: SEEDS.extended, run, reached: REACHED });
+  checkSeeds(t, { seeds: SEEDS, run, reached: REACHED });
   t.end();
 });
 
@@ -53,7 +52,7 @@ test('redis: clients detect duplicated, wrongly refused and unanswered commands'
     ['P5-unknown-is-definite', /\.S1[45]$/],
     ['P4-all-given-up', /\.L8$/],
   ] as const;
-  for (const [bug, invariant] of firstOrAll(canaries)) {
+  for (const [bug, invariant] of canaries) {
     let seed = 1;
     let found = run(seed, bug).violations;
     while (found.length === 0 && seed < 20) found = run(++seed, bug).violations;
@@ -86,8 +85,7 @@ test('redis: clients notice an unwatched deletion and a corrupted large value', 
 test('redis: scripts are atomic, linearizable and the same on all replicas', (t) => {
   const options = { scenario: redisWithScripts(scriptEngine), durationMicros: 5_000_000 };
   checkSeeds(t, {
-    seeds: Number(process.env['SCRIPT_SEEDS'] ?? seedCount({ system: 3, extended: 8 })),
-    seedsMax: 8,
+    seeds: Number(process.env['SCRIPT_SEEDS'] ?? 8),
     run: (seed) => simulate({ ...options, seed }),
     reached: ['redis: transfer by a script'],
   });

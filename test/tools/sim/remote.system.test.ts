@@ -1,10 +1,9 @@
 import { t as file, test } from 'tap';
 import { findScenario, simulate, usualNodes } from '../../../src/tools/sim/index.js';
-import { seedCount } from '../../repeats.js';
 
 file.setTimeout(0);
 
-const SEEDS = { min: seedCount({ system: 8, extended: 20 }), max: 200 };
+const SEEDS = { min: 20, max: 200 };
 
 test('remote: clients and relays keep every invariant, and reach every rare state', (t) => {
   const unreached = new Set(findScenario('remote').rareStates);
@@ -18,7 +17,7 @@ test('remote: clients and relays keep every invariant, and reach every rare stat
 });
 
 test('remote-failover: clients leave a failed server in time, and keep a slow one', (t) => {
-  for (let seed = 1; seed <= seedCount({ system: 2, extended: 4 }); seed++) {
+  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 4); seed++) {
     const nodes = usualNodes('remote-failover', seed);
     t.same(simulate({ scenario: 'remote-failover', seed, nodes }).violations, [], `SEED=${seed}`);
   }

@@ -5,17 +5,14 @@ import type { SimulationResult } from '../../../src/tools/sim/simulate.js';
 export interface SeedBatch {
   /** The seeds 1 … `seeds` are run. */
   readonly seeds: number;
-  /** While a counter of `reached` is 0, the batch continues up to this seed. */
-  readonly seedsMax?: number;
   run(seed: number): SimulationResult;
   /** Counters that must not be 0 in the end: a batch without them has lost its power. */
   readonly reached: readonly string[];
 }
 
-export function checkSeeds(t: Test, { seeds, seedsMax = seeds, run, reached }: SeedBatch): void {
+export function checkSeeds(t: Test, { seeds, run, reached }: SeedBatch): void {
   const sums = new Map<string, number>();
-  const isIncomplete = (): boolean => reached.some((what) => !sums.get(what));
-  for (let seed = 1; seed <= seeds || (seed <= seedsMax && isIncomplete()); seed++) {
+  for (let seed = 1; seed <= seeds; seed++) {
     const { violations, counters } = run(seed);
     t.same(violations, [], `SEED=${seed}`);
     for (const [name, count] of Object.entries(counters)) {

@@ -1,14 +1,13 @@
 /** The scenario `servers` catches admin commands that delete data, and wrong backups. */
 import { t as file, test } from 'tap';
 import { simulate } from '../../../src/tools/sim/index.js';
-import { firstOrAll } from '../../repeats.js';
 
 file.setTimeout(0);
 
 const durationMicros = 10_000_000;
 const SEEDS_MAX = 100;
 
-for (const bug of firstOrAll(['join-undone-on-timeout', 'leave-finished-late'])) {
+for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
   test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
@@ -23,7 +22,7 @@ for (const bug of firstOrAll(['join-undone-on-timeout', 'leave-finished-late']))
   });
 }
 
-for (const bug of firstOrAll(['backup-without-pause', 'restore-reuses-versions'])) {
+for (const bug of ['backup-without-pause', 'restore-reuses-versions']) {
   test(`servers: the restored data reveals '${bug}'`, (t) => {
     let found: string | undefined;
     for (let seed = 1; found === undefined && seed <= SEEDS_MAX; seed++) {
