@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises';
-import { openDiskLog } from '../src/runtime/storage/disk-log.js';
+import { openDiskLog } from '../src/runtime/storage/disk/disk-log.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 
 const RECORD_BYTES = 300;

@@ -18,7 +18,7 @@ const SIMULATOR =
 const NODE_SIMULATOR = /^src\/tools\/(durable|replicated)-sim\//;
 /** The simulator does not load these files. They order, store and trace the messages of threads. */
 const THREAD_PARTS =
-  /^src\/runtime\/(router\/(held-)?frames?\.|storage\/memory-|trace\/(event-ring|trace-file))/;
+  /^src\/runtime\/(router\/(held-)?frames?\.|storage\/log\/memory-|trace\/(event-ring|trace-file))/;
 /** The visualizer's imports must run in a browser, but need not be deterministic. */
 const VISUALIZER = /^src\/tools\/viz\//;
 

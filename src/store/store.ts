@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import type { GroupId } from '../../machines/shards/configuration.js';
-import { hasLayout } from '../runtime/storage/layout-file.js';
+import { hasLayout } from '../runtime/storage/files/layout-file.js';
 import { type Abortable, abortableCall, aborted, signalOf } from '../runtime/support/aborted.js';
 import { usage } from '../runtime/support/errors.js';
 import { assertRealTimers } from '../runtime/support/fake-timers.js';

@@ -13,9 +13,9 @@ export const SCENARIO_OPTIONS = `
 /** The simulator uses smaller values instead, through a parameter or a derived `limit()`. */
 const DEFAULTS = `
   src/runtime/gateway/frames.ts UNSENT_BYTES_MAX
-  src/runtime/storage/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
-  src/runtime/storage/segmented-log.ts firstBytes maxBytes
-  src/runtime/storage/snapshot-files.ts BLOCK_BYTES
+  src/runtime/storage/log/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
+  src/runtime/storage/log/segmented-log.ts firstBytes maxBytes
+  src/runtime/storage/log/snapshot-files.ts BLOCK_BYTES
   src/store/remote/client-protocol.ts CALL_BYTES_MAX
 `;
 
@@ -31,7 +31,7 @@ const INPUT_LIMITS = `
   machines/raft/configuration.ts MEMBERS_MAX
   machines/shards/configuration.ts GROUPS_MAX SHARDS_MAX WEIGHT_MAX
   src/runtime/gateway/frames.ts FRAME_BYTES_MAX HELLO_BYTES_MAX
-  src/runtime/storage/actor-log.ts RECORD_BYTES_MAX
+  src/runtime/storage/log/actor-log.ts RECORD_BYTES_MAX
   src/services/durable/options.ts ATTEMPTS_MAX NAME_LENGTH_MAX
   src/services/kv/operation-check.ts TICKET_BYTES_MAX
   src/services/redis/protocol/limits.ts ARGUMENTS_MAX INLINE_BYTES_MAX LENGTH_LINE_BYTES_MAX
@@ -64,7 +64,7 @@ const ENDS_OF_GUARANTEES = `
 const LOOP_BOUNDS = `
   machines/mapreduce/mr-worker.ts TRIES_MAX
   machines/reducer.ts maxIterations
-  src/runtime/storage/log-identity.ts BACKOFF_BATCHES_MAX
+  src/runtime/storage/log/log-identity.ts BACKOFF_BATCHES_MAX
   src/services/durable/xstate/isolated-system.ts MICROSTEPS_MAX
   machines/durable/header.ts DOUBLINGS_MAX
   src/services/durable/xstate/invoke-usage.ts DEPTH_MAX
@@ -109,7 +109,7 @@ const DIAGNOSTICS = `
 /** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. */
 const NOT_SIMULATED = `
   actors/kv/kv-machine.ts LOGGED_CLAIM_BYTES_MAX
-  src/runtime/storage/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
+  src/runtime/storage/log/segmented-log.ts PREPARE_BELOW_BYTES PREPARE_FROM_BYTES
   src/services/redis/clients/output-limit.ts hardBytes softBytes
   src/services/redis/dispatch/slow-scripts.ts STEPS_FIRST STEPS_LAST
   src/services/redis/lua/lua.ts MEMORY_BYTES NAMES_BYTES PAGE_BYTES PROGRESS_STEPS SCRATCH_BYTES

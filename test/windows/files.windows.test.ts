@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Test, test } from 'tap';
 import { EXCLUSIVE_OPEN } from '../../src/runtime/platform/system.js';
-import { writeFileAtomic } from '../../src/runtime/storage/atomic-file.js';
-import { DataDirectory } from '../../src/runtime/storage/data-directory.js';
-import { removeFile, removeTree, renameFile } from '../../src/runtime/storage/held-files.js';
+import { DataDirectory } from '../../src/runtime/storage/directory/data-directory.js';
+import { writeFileAtomic } from '../../src/runtime/storage/files/atomic-file.js';
+import { removeFile, removeTree, renameFile } from '../../src/runtime/storage/files/held-files.js';
 import { moduleUrl } from '../../src/runtime/support/user-module.js';
 import { isSameFile } from '../../src/tools/cli/named-files.js';
 

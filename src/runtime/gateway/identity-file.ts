@@ -11,8 +11,8 @@ import {
   SERVER_FILE,
   type Versioned,
   writeLayoutFile,
-} from '../storage/layout-file.js';
-import { metadataMissing } from '../storage/metadata-errors.js';
+} from '../storage/files/layout-file.js';
+import { metadataMissing } from '../storage/files/metadata-errors.js';
 import { ConclaveError } from '../support/errors.js';
 
 const VERSION = 1;

@@ -8,7 +8,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { renameFile } from '../storage/held-files.js';
+import { renameFile } from '../storage/files/held-files.js';
 import { usage } from '../support/errors.js';
 import { readCertificates } from '../tls/tls-files.js';
 import {

@@ -4,7 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, LogLevel, Micros } from '../../../actors/ports.js';
-import type { LogStats } from '../storage/actor-log.js';
+import type { LogStats } from '../storage/log/actor-log.js';
 import type { ConclaveError } from '../support/errors.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { SharedClock } from './clock.js';

@@ -8,9 +8,9 @@
  */
 
 import type { Micros } from '../../../actors/ports.js';
-import type { ActorLog } from '../storage/actor-log.js';
-import { SegmentedLog } from '../storage/segmented-log.js';
-import { SyncMeter } from '../storage/sync-meter.js';
+import type { ActorLog } from '../storage/log/actor-log.js';
+import { SegmentedLog } from '../storage/log/segmented-log.js';
+import { SyncMeter } from '../storage/log/sync-meter.js';
 import { setTimeout } from '../support/timers.js';
 import type { LivenessTicks } from './liveness-ticks.js';
 

@@ -4,7 +4,7 @@
  * container, a suspended virtual machine). This counter can, because no timer fires during a pause.
  */
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { TICK_MICROS } from '../storage/sync-meter.js';
+import { TICK_MICROS } from '../storage/log/sync-meter.js';
 import { clearInterval, setInterval } from '../support/timers.js';
 
 const KEY = 'conclave.livenessTicks';

@@ -42,8 +42,8 @@ import { processOffset } from '../router/request-numbers.js';
 import { isServerAddress } from '../router/server-address.js';
 import { NOWHERE } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
-import { DataDirectory } from '../storage/data-directory.js';
-import { lostJournalError } from '../storage/lost-journals.js';
+import { DataDirectory } from '../storage/directory/data-directory.js';
+import { lostJournalError } from '../storage/journal/lost-journals.js';
 import {
   type Abortable,
   abortableCall,

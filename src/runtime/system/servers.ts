@@ -24,7 +24,7 @@ import {
   isServerIdentity,
   type ServerIdentity,
 } from '../router/server-identity.js';
-import type { DataDirectory } from '../storage/data-directory.js';
+import type { DataDirectory } from '../storage/directory/data-directory.js';
 import { type Abortable, abortableCall } from '../support/aborted.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 

@@ -5,7 +5,7 @@
  */
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
-import { PRIVATE_FILE } from '../storage/file-modes.js';
+import { PRIVATE_FILE } from '../storage/files/file-modes.js';
 import { ConclaveError, messageOf } from '../support/errors.js';
 import { TRACE_VERSIONS, type TraceEvent, type TraceHeader } from '../trace/record.js';
 import { formatTrace } from '../trace/trace-file.js';

@@ -10,11 +10,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ResultFile } from '../../../machines/mapreduce/job-spec.js';
-import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
-import { closeToReaders } from '../../runtime/storage/file-modes.js';
-import { removeFile, removeTree, renameFile } from '../../runtime/storage/held-files.js';
-import { makeDirectories } from '../../runtime/storage/make-directories.js';
-import { holdDirectory } from '../../runtime/storage/process-lock.js';
+import { holdDirectory } from '../../runtime/storage/directory/process-lock.js';
+import { writeFileAtomic } from '../../runtime/storage/files/atomic-file.js';
+import { closeToReaders } from '../../runtime/storage/files/file-modes.js';
+import { removeFile, removeTree, renameFile } from '../../runtime/storage/files/held-files.js';
+import { makeDirectories } from '../../runtime/storage/files/make-directories.js';
 import { ConclaveError, codeOf, messageOf } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 

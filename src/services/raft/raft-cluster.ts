@@ -22,10 +22,10 @@ import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { ThreadStats } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { Network } from '../../runtime/router/network.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { allowNewLogs, hasLogIdentity } from '../../runtime/storage/disk-log-identity.js';
-import { checkReplica, withAdvice } from '../../runtime/storage/replica-check.js';
-import { retireCorruptReplica } from '../../runtime/storage/retired-files.js';
+import { actorPath } from '../../runtime/storage/directory/data-directory.js';
+import { checkReplica, withAdvice } from '../../runtime/storage/directory/replica-check.js';
+import { retireCorruptReplica } from '../../runtime/storage/directory/retired-files.js';
+import { allowNewLogs, hasLogIdentity } from '../../runtime/storage/disk/disk-log-identity.js';
 import {
   type Abortable,
   abortable,

@@ -6,7 +6,7 @@ import type { LogCache } from '../../../actors/log-cache.js';
 import type { Micros } from '../../../actors/ports.js';
 import { membersOf } from '../../../machines/raft/configuration.js';
 import { configurationOf, type RaftContext } from '../../../machines/raft/state.js';
-import { freeBytesNow } from '../../runtime/storage/free-space.js';
+import { freeBytesNow } from '../../runtime/storage/files/free-space.js';
 
 const READ_INTERVAL_MICROS = 1_000_000;
 

@@ -5,21 +5,21 @@
 
 import { copyFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
 import {
   ACTORS,
   CLUSTER_FILE,
   supportedVersionOf,
   VERSION_FILE,
   writeVersion,
-} from '../../runtime/storage/data-directory.js';
-import { giveToOwner, PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
-import { renameFile } from '../../runtime/storage/held-files.js';
-import { hasStore, LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
-import { LOG_IDS } from '../../runtime/storage/log-identity-file.js';
-import { makeDirectories } from '../../runtime/storage/make-directories.js';
-import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
-import { holdDirectory } from '../../runtime/storage/process-lock.js';
+} from '../../runtime/storage/directory/data-directory.js';
+import { holdDirectory } from '../../runtime/storage/directory/process-lock.js';
+import { LOG_IDS } from '../../runtime/storage/disk/log-identity-file.js';
+import { syncDirectory, syncFile } from '../../runtime/storage/files/atomic-file.js';
+import { giveToOwner, PRIVATE_DIRECTORY } from '../../runtime/storage/files/file-modes.js';
+import { renameFile } from '../../runtime/storage/files/held-files.js';
+import { hasStore, LAYOUT_FILES } from '../../runtime/storage/files/layout-file.js';
+import { makeDirectories } from '../../runtime/storage/files/make-directories.js';
+import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
 import { type Abortable, interrupted, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, storageError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';

@@ -12,7 +12,7 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
+import { actorPath } from '../../runtime/storage/directory/data-directory.js';
 import {
   ConclaveError,
   environmentCodeOf,

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readLayoutFile, writeLayoutFile } from '../../runtime/storage/layout-file.js';
+import { readLayoutFile, writeLayoutFile } from '../../runtime/storage/files/layout-file.js';
 import { localPath } from '../../runtime/support/user-module.js';
 
 const FILE = 'state-machine.json';

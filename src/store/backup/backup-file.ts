@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { PassThrough, pipeline } from 'node:stream';
 import type { Watermarks } from '../../../actors/rsm/backup-protocol.js';
-import { readFully } from '../../runtime/storage/full-transfers.js';
+import { readFully } from '../../runtime/storage/files/full-transfers.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
 import { nextTurn } from '../../runtime/support/timers.js';

@@ -11,14 +11,14 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
-import { syncDirectory, TEMPORARY_SUFFIX } from '../../runtime/storage/atomic-file.js';
-import { removeFile } from '../../runtime/storage/held-files.js';
+import { syncDirectory, TEMPORARY_SUFFIX } from '../../runtime/storage/files/atomic-file.js';
+import { removeFile } from '../../runtime/storage/files/held-files.js';
 import {
   hasStore,
   readLayoutFile,
   type Versioned,
   writeLayoutFile,
-} from '../../runtime/storage/layout-file.js';
+} from '../../runtime/storage/files/layout-file.js';
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { BackupHeader, VerifiedBackup } from './backup-file.js';

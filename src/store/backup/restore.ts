@@ -1,15 +1,15 @@
 /** `restore()` and `verifyBackup()`, which `conclave restore` calls. */
 import { createReadStream, existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeFileAtomic } from '../../runtime/storage/atomic-file.js';
 import {
   ACTORS,
   DataDirectory,
   isUnusedEntry,
   VERSION_FILE,
-} from '../../runtime/storage/data-directory.js';
-import { giveToOwner, PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
-import { removeTree } from '../../runtime/storage/held-files.js';
+} from '../../runtime/storage/directory/data-directory.js';
+import { writeFileAtomic } from '../../runtime/storage/files/atomic-file.js';
+import { giveToOwner, PRIVATE_FILE } from '../../runtime/storage/files/file-modes.js';
+import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { type Abortable, interrupted, signalOf } from '../../runtime/support/aborted.js';
 import {
   ConclaveError,

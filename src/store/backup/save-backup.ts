@@ -4,10 +4,10 @@ import { createWriteStream, existsSync, realpathSync, statSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { syncDirectory, TEMPORARY_SUFFIX } from '../../runtime/storage/atomic-file.js';
-import { PRIVATE_FILE } from '../../runtime/storage/file-modes.js';
-import { removeFile, renameFile } from '../../runtime/storage/held-files.js';
-import { isPlainFile } from '../../runtime/storage/plain-file.js';
+import { syncDirectory, TEMPORARY_SUFFIX } from '../../runtime/storage/files/atomic-file.js';
+import { PRIVATE_FILE } from '../../runtime/storage/files/file-modes.js';
+import { removeFile, renameFile } from '../../runtime/storage/files/held-files.js';
+import { isPlainFile } from '../../runtime/storage/files/plain-file.js';
 import { interrupted } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import {

@@ -15,8 +15,8 @@ import { isLoopback, PEER_PORT, parsePlace, placeText } from '../../runtime/gate
 import { type Answerer, askPlace } from '../../runtime/gateway/questions.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
 import type { Place, Transport } from '../../runtime/gateway/transport.js';
-import { DataDirectory } from '../../runtime/storage/data-directory.js';
-import { assertContent, hasLayout } from '../../runtime/storage/layout-file.js';
+import { DataDirectory } from '../../runtime/storage/directory/data-directory.js';
+import { assertContent, hasLayout } from '../../runtime/storage/files/layout-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { performance, sleep } from '../../runtime/support/timers.js';

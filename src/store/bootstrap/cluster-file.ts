@@ -5,12 +5,12 @@
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { CLUSTER_FILE } from '../../runtime/storage/data-directory.js';
+import { CLUSTER_FILE } from '../../runtime/storage/directory/data-directory.js';
 import {
   readLayoutFile,
   type Versioned,
   writeLayoutFile,
-} from '../../runtime/storage/layout-file.js';
+} from '../../runtime/storage/files/layout-file.js';
 import type { Whereabouts } from '../identity/rules.js';
 import type { Member } from './introduction.js';
 

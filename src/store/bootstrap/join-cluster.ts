@@ -3,9 +3,9 @@
 import { resolve } from 'node:path';
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
-import { CLUSTER_FILE } from '../../runtime/storage/data-directory.js';
-import { assertContent } from '../../runtime/storage/layout-file.js';
-import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
+import { CLUSTER_FILE } from '../../runtime/storage/directory/data-directory.js';
+import { assertContent } from '../../runtime/storage/files/layout-file.js';
+import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import { type Content, rsmOptions } from '../replicas/options.js';

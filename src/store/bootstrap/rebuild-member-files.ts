@@ -10,11 +10,15 @@ import { type StoreLayout, serverIn } from '../../../machines/topology/layout.js
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { readServerFile } from '../../runtime/gateway/identity-file.js';
 import { isDataLost } from '../../runtime/host/supervision.js';
-import { CLUSTER_FILE } from '../../runtime/storage/data-directory.js';
-import { hasLayout, LAYOUT_FILES, writeLayoutFile } from '../../runtime/storage/layout-file.js';
-import { metadataMissing, rebuiltNotice } from '../../runtime/storage/metadata-errors.js';
-import { withAdvice } from '../../runtime/storage/replica-check.js';
-import { keepCorruptFile } from '../../runtime/storage/retired-files.js';
+import { CLUSTER_FILE } from '../../runtime/storage/directory/data-directory.js';
+import { withAdvice } from '../../runtime/storage/directory/replica-check.js';
+import { keepCorruptFile } from '../../runtime/storage/directory/retired-files.js';
+import {
+  hasLayout,
+  LAYOUT_FILES,
+  writeLayoutFile,
+} from '../../runtime/storage/files/layout-file.js';
+import { metadataMissing, rebuiltNotice } from '../../runtime/storage/files/metadata-errors.js';
 import { type ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { performance, sleep, unixMs } from '../../runtime/support/timers.js';
 import { BACKUP_FILE } from '../backup/pending-restore.js';

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ClientRole } from '../../../actors/client-address.js';
 import { SocketTransport } from '../../runtime/gateway/socket-transport.js';
-import { VERSION_FILE } from '../../runtime/storage/data-directory.js';
+import { VERSION_FILE } from '../../runtime/storage/directory/data-directory.js';
 import { signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';

@@ -4,9 +4,9 @@
  */
 import { constants, type Stats } from 'node:fs';
 import { join } from 'node:path';
-import { ACTORS } from '../../runtime/storage/data-directory.js';
-import { freeBytesReader } from '../../runtime/storage/free-space.js';
-import { ioThreads } from '../../runtime/storage/io-threads.js';
+import { ACTORS } from '../../runtime/storage/directory/data-directory.js';
+import { freeBytesReader } from '../../runtime/storage/files/free-space.js';
+import { ioThreads } from '../../runtime/storage/files/io-threads.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { DELETE_KEYS, type DiskSpace, type FullDisk, isShort } from './shortage.js';
 

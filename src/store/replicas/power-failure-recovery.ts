@@ -26,23 +26,23 @@ import {
   lastTerm,
   termAt,
 } from '../../../machines/raft/log-metadata.js';
-import { syncDirectory } from '../../runtime/storage/atomic-file.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { openDiskSnapshots } from '../../runtime/storage/disk-log.js';
+import { actorPath } from '../../runtime/storage/directory/data-directory.js';
+import { verifySnapshot } from '../../runtime/storage/directory/replica-check.js';
+import { openDiskSnapshots } from '../../runtime/storage/disk/disk-log.js';
 import {
   acceptAnyLog,
   allowNewLogs,
   forgetLogIdentity,
   readLogIdentity,
-} from '../../runtime/storage/disk-log-identity.js';
-import { repairDiskLog } from '../../runtime/storage/disk-repair.js';
-import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
-import { removeTree, renameFile } from '../../runtime/storage/held-files.js';
-import { CorruptLogError } from '../../runtime/storage/log-recovery.js';
-import { CUT_LOG } from '../../runtime/storage/log-repair.js';
-import { verifySnapshot } from '../../runtime/storage/replica-check.js';
-import type { SegmentedLog } from '../../runtime/storage/segmented-log.js';
-import { isInDoubt, SYNC_MARK, syncMarkOf } from '../../runtime/storage/sync-mark.js';
+} from '../../runtime/storage/disk/disk-log-identity.js';
+import { repairDiskLog } from '../../runtime/storage/disk/disk-repair.js';
+import { isInDoubt, SYNC_MARK, syncMarkOf } from '../../runtime/storage/disk/sync-mark.js';
+import { syncDirectory } from '../../runtime/storage/files/atomic-file.js';
+import { PRIVATE_DIRECTORY } from '../../runtime/storage/files/file-modes.js';
+import { removeTree, renameFile } from '../../runtime/storage/files/held-files.js';
+import { CorruptLogError } from '../../runtime/storage/log/log-recovery.js';
+import { CUT_LOG } from '../../runtime/storage/log/log-repair.js';
+import type { SegmentedLog } from '../../runtime/storage/log/segmented-log.js';
 import { hasCode } from '../../runtime/support/errors.js';
 import { copyReplicaFiles } from './rebuild-replicas.js';
 

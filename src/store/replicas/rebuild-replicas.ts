@@ -10,27 +10,27 @@
 import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { effectiveConfiguration, lastTerm } from '../../../machines/raft/log-metadata.js';
-import type { FsyncPolicy } from '../../runtime/storage/actor-log.js';
-import { syncDirectory, syncFile } from '../../runtime/storage/atomic-file.js';
-import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
-import { journalsIn, removeJournal } from '../../runtime/storage/disk-journal.js';
-import { acceptAnyLog } from '../../runtime/storage/disk-log-identity.js';
-import { PRIVATE_DIRECTORY } from '../../runtime/storage/file-modes.js';
-import { removeTree, renameDirectory } from '../../runtime/storage/held-files.js';
-import {
-  checkJournal,
-  leaveJournals,
-  readJournalRecord,
-} from '../../runtime/storage/journal-record.js';
-import { recoverJournals } from '../../runtime/storage/journal-recovery.js';
+import { ACTORS, actorPath } from '../../runtime/storage/directory/data-directory.js';
+import { recoverJournals } from '../../runtime/storage/directory/journal-recovery.js';
 import {
   checkPresence,
   checkReplica,
   mayHaveHoles,
   withAdvice,
-} from '../../runtime/storage/replica-check.js';
-import { retireCorruptReplica } from '../../runtime/storage/retired-files.js';
-import { SYNC_MARK } from '../../runtime/storage/sync-mark.js';
+} from '../../runtime/storage/directory/replica-check.js';
+import { retireCorruptReplica } from '../../runtime/storage/directory/retired-files.js';
+import { acceptAnyLog } from '../../runtime/storage/disk/disk-log-identity.js';
+import { SYNC_MARK } from '../../runtime/storage/disk/sync-mark.js';
+import { syncDirectory, syncFile } from '../../runtime/storage/files/atomic-file.js';
+import { PRIVATE_DIRECTORY } from '../../runtime/storage/files/file-modes.js';
+import { removeTree, renameDirectory } from '../../runtime/storage/files/held-files.js';
+import { journalsIn, removeJournal } from '../../runtime/storage/journal/disk-journal.js';
+import {
+  checkJournal,
+  leaveJournals,
+  readJournalRecord,
+} from '../../runtime/storage/journal/journal-record.js';
+import type { FsyncPolicy } from '../../runtime/storage/log/actor-log.js';
 import { type ConclaveError, messageWithRemedy } from '../../runtime/support/errors.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { EventName } from '../telemetry/events.js';

@@ -31,9 +31,13 @@ import type {
   SystemEvent,
   ThreadOptions,
 } from '../../runtime/host/system-options.js';
-import { ACTORS, CLUSTER_FILE, VERSION_FILE } from '../../runtime/storage/data-directory.js';
-import { LAYOUT_FILES } from '../../runtime/storage/layout-file.js';
-import { DirectoryWatch } from '../../runtime/storage/missing-files.js';
+import {
+  ACTORS,
+  CLUSTER_FILE,
+  VERSION_FILE,
+} from '../../runtime/storage/directory/data-directory.js';
+import { LAYOUT_FILES } from '../../runtime/storage/files/layout-file.js';
+import { DirectoryWatch } from '../../runtime/storage/files/missing-files.js';
 import { type Abortable, abortableOn } from '../../runtime/support/aborted.js';
 import {
   ConclaveError,

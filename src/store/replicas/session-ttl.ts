@@ -6,16 +6,16 @@
 import { join } from 'node:path';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { isDataLost } from '../../runtime/host/supervision.js';
-import { ACTORS } from '../../runtime/storage/data-directory.js';
-import { recordedLogsIn } from '../../runtime/storage/disk-log-identity.js';
+import { ACTORS } from '../../runtime/storage/directory/data-directory.js';
+import { withAdvice } from '../../runtime/storage/directory/replica-check.js';
+import { recordedLogsIn } from '../../runtime/storage/disk/disk-log-identity.js';
 import {
   readLayoutFile,
   type Versioned,
   writeLayoutFile,
-} from '../../runtime/storage/layout-file.js';
-import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
-import { withAdvice } from '../../runtime/storage/replica-check.js';
-import { isNewerThan } from '../../runtime/storage/version-file.js';
+} from '../../runtime/storage/files/layout-file.js';
+import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
+import { isNewerThan } from '../../runtime/storage/files/version-file.js';
 import { usage } from '../../runtime/support/errors.js';
 
 export const SESSIONS_FILE = 'sessions.json';

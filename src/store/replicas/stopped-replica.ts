@@ -10,28 +10,28 @@ import { Replicated } from '../../../actors/rsm/replicated.js';
 import { Sessions } from '../../../actors/rsm/sessions.js';
 import type { StateMachine } from '../../../actors/rsm/state-machine.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
-import { journalsIn } from '../../runtime/storage/disk-journal.js';
-import { readLogIdentity } from '../../runtime/storage/disk-log-identity.js';
-import { replayJournal } from '../../runtime/storage/journal.js';
+import { readLogIdentity } from '../../runtime/storage/disk/disk-log-identity.js';
+import { SEGMENT_NAME } from '../../runtime/storage/disk/node-files.js';
+import {
+  NO_REPAIR,
+  ReadOnlyFiles,
+  readOnlySnapshots,
+} from '../../runtime/storage/disk/read-only-files.js';
+import { journalsIn } from '../../runtime/storage/journal/disk-journal.js';
+import { replayJournal } from '../../runtime/storage/journal/journal.js';
 import {
   checkJournal,
   journalsOf,
   readJournalRecord,
-} from '../../runtime/storage/journal-record.js';
-import type { SegmentFile } from '../../runtime/storage/log-files.js';
+} from '../../runtime/storage/journal/journal-record.js';
+import type { SegmentFile } from '../../runtime/storage/log/log-files.js';
 import {
   CorruptLogError,
   type Disk,
   type OpenSegment,
   openSegments,
   recoverRecords,
-} from '../../runtime/storage/log-recovery.js';
-import { SEGMENT_NAME } from '../../runtime/storage/node-files.js';
-import {
-  NO_REPAIR,
-  ReadOnlyFiles,
-  readOnlySnapshots,
-} from '../../runtime/storage/read-only-files.js';
+} from '../../runtime/storage/log/log-recovery.js';
 import { codeOf } from '../../runtime/support/errors.js';
 
 const PIECE_BYTES = 1024 * 1024;

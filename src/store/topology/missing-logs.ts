@@ -4,7 +4,7 @@
  */
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { committedVoters, groupOf, groupTitle } from '../../../machines/topology/layout.js';
-import { withAdvice } from '../../runtime/storage/replica-check.js';
+import { withAdvice } from '../../runtime/storage/directory/replica-check.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { Reconciler } from './reconciler.js';

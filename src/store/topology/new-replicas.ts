@@ -4,10 +4,14 @@
  */
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { ACTORS, actorPath } from '../../runtime/storage/data-directory.js';
-import { allowNewLogs, logsIn, recordedLogsIn } from '../../runtime/storage/disk-log-identity.js';
-import { LAYOUT_FILES, type LayoutKind } from '../../runtime/storage/layout-file.js';
-import { metadataMissing } from '../../runtime/storage/metadata-errors.js';
+import { ACTORS, actorPath } from '../../runtime/storage/directory/data-directory.js';
+import {
+  allowNewLogs,
+  logsIn,
+  recordedLogsIn,
+} from '../../runtime/storage/disk/disk-log-identity.js';
+import { LAYOUT_FILES, type LayoutKind } from '../../runtime/storage/files/layout-file.js';
+import { metadataMissing } from '../../runtime/storage/files/metadata-errors.js';
 import { SESSIONS_FILE } from '../replicas/session-ttl.js';
 
 /** The directories of the replicas that a store names itself, such as `n1`, `c1` and `g1n2@b`. */

@@ -25,7 +25,7 @@ import {
   LAYOUT_FILES,
   readLayoutFile,
   writeLayoutFile,
-} from '../../runtime/storage/layout-file.js';
+} from '../../runtime/storage/files/layout-file.js';
 import { usage } from '../../runtime/support/errors.js';
 import { pendingRestoreFor } from '../backup/pending-restore.js';
 import { REPLICAS } from '../replicas/options.js';

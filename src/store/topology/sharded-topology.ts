@@ -26,13 +26,13 @@ import type {
   SystemEvent,
 } from '../../runtime/host/system-options.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
-import { actorPath } from '../../runtime/storage/data-directory.js';
-import { hasCorruptFiles } from '../../runtime/storage/replica-check.js';
+import { actorPath } from '../../runtime/storage/directory/data-directory.js';
+import { hasCorruptFiles } from '../../runtime/storage/directory/replica-check.js';
 import {
   deleteRetired,
   retireActorDirectory,
   retireCorruptReplica,
-} from '../../runtime/storage/retired-files.js';
+} from '../../runtime/storage/directory/retired-files.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import {

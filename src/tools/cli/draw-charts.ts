@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { CHARTS } from '../../../machines/charts.js';
-import { makeDirectories } from '../../runtime/storage/make-directories.js';
+import { makeDirectories } from '../../runtime/storage/files/make-directories.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { drawModel } from '../charts/draw.js';
 import { extendGallery, toGallery } from '../charts/gallery.js';

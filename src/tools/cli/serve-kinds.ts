@@ -5,7 +5,7 @@ import { join as joinPath } from 'node:path';
 import { CLIENTS } from '../../../actors/client-address.js';
 import { PEER_PORT } from '../../runtime/gateway/place.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
-import { removeTree } from '../../runtime/storage/held-files.js';
+import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { hostAndPort } from '../../runtime/support/addresses.js';
 import { usage } from '../../runtime/support/errors.js';
 import { assertFree, freePort } from '../../runtime/support/listening.js';

@@ -5,7 +5,7 @@ import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:
 import { dirname, join, parse } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspectModule } from '../../runtime/loader/inspect.js';
-import { isPlainFile } from '../../runtime/storage/plain-file.js';
+import { isPlainFile } from '../../runtime/storage/files/plain-file.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { MODULE_FILE } from '../../runtime/support/user-module.js';
 import { TraceHash } from '../../runtime/trace/hash.js';

@@ -7,11 +7,11 @@
 import type { RecordArchive } from '../../../actors/ports.js';
 import { isSmall } from '../../../machines/limits.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import type { Crc32 } from '../../runtime/storage/crc32.js';
-import type { LogFiles } from '../../runtime/storage/log-files.js';
-import { FULL_BATCH_BYTES } from '../../runtime/storage/pending-batches.js';
-import type { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
-import type { SyncMeter } from '../../runtime/storage/sync-meter.js';
+import type { Crc32 } from '../../runtime/storage/log/crc32.js';
+import type { LogFiles } from '../../runtime/storage/log/log-files.js';
+import { FULL_BATCH_BYTES } from '../../runtime/storage/log/pending-batches.js';
+import type { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
+import type { SyncMeter } from '../../runtime/storage/log/sync-meter.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../runtime/support/errors.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import {

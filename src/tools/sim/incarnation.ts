@@ -17,8 +17,8 @@ import type { ActorBinding } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { PendingRequests } from '../../runtime/router/pending-requests.js';
 import { RequestNumbers } from '../../runtime/router/request-numbers.js';
-import type { LogFiles } from '../../runtime/storage/log-files.js';
-import { TokenSequences } from '../../runtime/storage/token-sequences.js';
+import type { LogFiles } from '../../runtime/storage/log/log-files.js';
+import { TokenSequences } from '../../runtime/storage/log/token-sequences.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import {
   type ActorRecorder,

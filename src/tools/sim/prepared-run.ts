@@ -5,7 +5,7 @@
 
 import type { Micros } from '../../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../../runtime/random/prng.js';
-import type { Crc32 } from '../../runtime/storage/crc32.js';
+import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { type NamesOf, warnOnce } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';

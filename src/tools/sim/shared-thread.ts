@@ -7,11 +7,11 @@
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import { crc32 } from '../../runtime/storage/crc32.js';
-import { Journal, replayJournal, type Segments } from '../../runtime/storage/journal.js';
-import { openSegments, recoverRecords } from '../../runtime/storage/log-recovery.js';
-import type { SegmentedLog } from '../../runtime/storage/segmented-log.js';
-import { type OpenJournal, ThreadJournal } from '../../runtime/storage/thread-journal.js';
+import { Journal, replayJournal, type Segments } from '../../runtime/storage/journal/journal.js';
+import { type OpenJournal, ThreadJournal } from '../../runtime/storage/journal/thread-journal.js';
+import { crc32 } from '../../runtime/storage/log/crc32.js';
+import { openSegments, recoverRecords } from '../../runtime/storage/log/log-recovery.js';
+import type { SegmentedLog } from '../../runtime/storage/log/segmented-log.js';
 import { ConclaveError, messageOf, storageError } from '../../runtime/support/errors.js';
 import type { DiskThread, Tenant, TenantDisk } from './disk.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';

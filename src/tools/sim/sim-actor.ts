@@ -5,7 +5,7 @@
 import type { Address, DropReason, Envelope, Micros } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import type { Crc32 } from '../../runtime/storage/crc32.js';
+import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { ActorRecording } from '../../runtime/trace/actor-recording.js';
 import type { ExitReason } from '../../runtime/trace/record.js';

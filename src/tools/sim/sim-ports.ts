@@ -2,7 +2,7 @@
 import type { Micros, RecordArchive } from '../../../actors/ports.js';
 import type { PortContext } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import type { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
+import type { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
 import type { Kernel } from './kernel.js';
 
 /**

@@ -14,19 +14,19 @@
  */
 import type { Micros } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
-import type { FsyncPolicy } from '../../runtime/storage/actor-log.js';
-import { type Crc32, crc32 } from '../../runtime/storage/crc32.js';
-import type { LogFiles, SegmentFile } from '../../runtime/storage/log-files.js';
-import { LOG_ID_BYTES } from '../../runtime/storage/log-format.js';
-import { LogIdentityRecorder } from '../../runtime/storage/log-identity.js';
-import { repairLog } from '../../runtime/storage/log-repair.js';
+import type { FsyncPolicy } from '../../runtime/storage/log/actor-log.js';
+import { type Crc32, crc32 } from '../../runtime/storage/log/crc32.js';
+import type { LogFiles, SegmentFile } from '../../runtime/storage/log/log-files.js';
+import { LOG_ID_BYTES } from '../../runtime/storage/log/log-format.js';
+import { LogIdentityRecorder } from '../../runtime/storage/log/log-identity.js';
+import { repairLog } from '../../runtime/storage/log/log-repair.js';
 import {
   type LogJournal,
   SegmentedLog,
   type SegmentSizes,
-} from '../../runtime/storage/segmented-log.js';
-import { StoredSnapshots } from '../../runtime/storage/snapshot-files.js';
-import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/unsynced-files.js';
+} from '../../runtime/storage/log/segmented-log.js';
+import { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
+import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/log/unsynced-files.js';
 import { Directory, DiskError, Image, SimulatedIdentityFile } from './simulated-files.js';
 
 /**

@@ -3,8 +3,8 @@
  * cache to the platter, and only the platter survives a power failure.
  */
 import { type Prng, stream } from '../../runtime/random/prng.js';
-import { SECTOR_BYTES } from '../../runtime/storage/log-format.js';
-import type { LogIdentityFile } from '../../runtime/storage/log-identity.js';
+import { SECTOR_BYTES } from '../../runtime/storage/log/log-format.js';
+import type { LogIdentityFile } from '../../runtime/storage/log/log-identity.js';
 
 /** A simulated I/O error. The log converts it to a `ConclaveError`. */
 export class DiskError extends Error {

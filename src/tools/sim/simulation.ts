@@ -12,7 +12,7 @@ import type { Prng } from '../../runtime/random/prng.js';
 import { type LinkSettings, PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import type { Network } from '../../runtime/router/network.js';
 import { PendingRequests } from '../../runtime/router/pending-requests.js';
-import type { Crc32 } from '../../runtime/storage/crc32.js';
+import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { type NamesOf, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import type { SimDisk } from './disk.js';
 import { type Invariant, Kernel, type KernelOptions, type Violation } from './kernel.js';

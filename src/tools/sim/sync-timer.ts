@@ -4,7 +4,7 @@
  * process notices the end of a sync only when it resumes.
  */
 import type { Micros } from '../../../actors/ports.js';
-import { SyncMeter, TICK_MICROS } from '../../runtime/storage/sync-meter.js';
+import { SyncMeter, TICK_MICROS } from '../../runtime/storage/log/sync-meter.js';
 
 /** @internal */
 export class SyncTimer {

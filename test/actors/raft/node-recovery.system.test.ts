@@ -15,9 +15,9 @@ import { checkState } from '../../../machines/raft/invariants.js';
 import { type TermCount, termAt } from '../../../machines/raft/log-metadata.js';
 import type { raftMachine } from '../../../machines/raft/machine.js';
 import { DEFAULT_OPTIONS, type RaftContext } from '../../../machines/raft/state.js';
-import { LOG_ID_BYTES } from '../../../src/runtime/storage/log-format.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
-import { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
+import { LOG_ID_BYTES } from '../../../src/runtime/storage/log/log-format.js';
+import { SegmentedLog } from '../../../src/runtime/storage/log/segmented-log.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 
 const SEGMENT = '00000001.log';

@@ -19,10 +19,10 @@ test('portability: only one source file checks the name of the OS', async (t) =>
 });
 
 test('portability: renames and removals tolerate a scanner that holds the file', async (t) => {
-  // The last two remove a socket, and a lock file whose next holder must not be waited for.
+  // The others remove a lock file whose next holder must not be waited for, and a socket.
   const known = [
-    'runtime/storage/held-files',
-    'runtime/storage/lock-exclusive',
+    'runtime/storage/directory/lock-exclusive',
+    'runtime/storage/files/held-files',
     'tools/live/page-server',
   ];
   t.same(

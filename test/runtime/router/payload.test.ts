@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { payloadBytes, payloadCopy } from '../../../src/runtime/router/payload.js';
-import { recordBytes } from '../../../src/runtime/storage/actor-log.js';
+import { recordBytes } from '../../../src/runtime/storage/log/actor-log.js';
 
 test('router, storage: a payload or part that is not bytes is refused', (t) => {
   t.equal(payloadBytes([Uint8Array.of(1, 2), Buffer.from('3')]), 3);

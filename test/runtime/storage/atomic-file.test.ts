@@ -6,7 +6,7 @@ import {
   syncDirectory,
   syncDirectorySoon,
   writeFileAtomic,
-} from '../../../src/runtime/storage/atomic-file.js';
+} from '../../../src/runtime/storage/files/atomic-file.js';
 
 /** Linux has one file system that syncs no directory and is always there. */
 const NO_SYNC = '/proc/self';

@@ -1,5 +1,5 @@
 /** Lets a preloaded script stall the file operations that a server runs in the background. */
-import type { IoCall } from '../../../src/runtime/storage/io-threads.js';
+import type { IoCall } from '../../../src/runtime/storage/files/io-threads.js';
 
 /**
  * Returns source text that holds each call of `name` for as long as the script's function `isHeld`

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { recover } from '../../../src/entry/lazy.js';
-import { directoryNameOf } from '../../../src/runtime/storage/data-directory.js';
+import { directoryNameOf } from '../../../src/runtime/storage/directory/data-directory.js';
 import { KvStore } from '../../../src/services/kv/start-store.js';
 import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';

@@ -2,9 +2,12 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'tap';
 import { HAS_PROC } from '../../../src/runtime/platform/system.js';
-import { writeFileAtomic } from '../../../src/runtime/storage/atomic-file.js';
-import { DataDirectory, directoryNameOf } from '../../../src/runtime/storage/data-directory.js';
-import { isSocketUnsupported } from '../../../src/runtime/storage/lock-socket.js';
+import {
+  DataDirectory,
+  directoryNameOf,
+} from '../../../src/runtime/storage/directory/data-directory.js';
+import { isSocketUnsupported } from '../../../src/runtime/storage/directory/lock-socket.js';
+import { writeFileAtomic } from '../../../src/runtime/storage/files/atomic-file.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 
 function codeOf(run: () => unknown): string {

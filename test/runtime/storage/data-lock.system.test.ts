@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { t as file, type Test, test } from 'tap';
-import { DataDirectory } from '../../../src/runtime/storage/data-directory.js';
+import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
 
 file.setTimeout(120_000);
 

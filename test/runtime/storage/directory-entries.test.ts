@@ -3,23 +3,29 @@ import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } f
 import { join } from 'node:path';
 import { test } from 'tap';
 import { HAS_FILE_MODES, SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
-import { DataDirectory, isUnusedEntry } from '../../../src/runtime/storage/data-directory.js';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
+import {
+  DataDirectory,
+  isUnusedEntry,
+} from '../../../src/runtime/storage/directory/data-directory.js';
+import { holdDirectory } from '../../../src/runtime/storage/directory/process-lock.js';
+import { hasIncompleteLog } from '../../../src/runtime/storage/directory/replica-check.js';
+import {
+  deleteRetired,
+  retireActorDirectory,
+} from '../../../src/runtime/storage/directory/retired-files.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
 import {
   allowNewLogs,
   readLogIdentity,
   whyLogMissing,
-} from '../../../src/runtime/storage/disk-log-identity.js';
+} from '../../../src/runtime/storage/disk/disk-log-identity.js';
 import {
   assertContent,
   assertLayoutKind,
   readLayoutFile,
   writeLayoutFile,
-} from '../../../src/runtime/storage/layout-file.js';
-import { DirectoryWatch } from '../../../src/runtime/storage/missing-files.js';
-import { holdDirectory } from '../../../src/runtime/storage/process-lock.js';
-import { hasIncompleteLog } from '../../../src/runtime/storage/replica-check.js';
-import { deleteRetired, retireActorDirectory } from '../../../src/runtime/storage/retired-files.js';
+} from '../../../src/runtime/storage/files/layout-file.js';
+import { DirectoryWatch } from '../../../src/runtime/storage/files/missing-files.js';
 import { diskRecorder } from './disk-recorder.js';
 import { FaultyFs } from './faulty-fs.js';
 

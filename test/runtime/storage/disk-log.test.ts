@@ -16,11 +16,11 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
-import { type FsyncPolicy, RECORD_BYTES_MAX } from '../../../src/runtime/storage/actor-log.js';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
-import { LOG_ID_BYTES } from '../../../src/runtime/storage/log-format.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
-import { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
+import { type FsyncPolicy, RECORD_BYTES_MAX } from '../../../src/runtime/storage/log/actor-log.js';
+import { LOG_ID_BYTES } from '../../../src/runtime/storage/log/log-format.js';
+import { SegmentedLog } from '../../../src/runtime/storage/log/segmented-log.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 
 const SMALL = { firstBytes: 4096, maxBytes: 8192 };
@@ -232,7 +232,7 @@ const WRITER = `
 
 test('disk log: synced records survive repeated kills, in order', async (t) => {
   const directory = t.testdir();
-  const module = new URL('../../../src/runtime/storage/disk-log.js', import.meta.url).href;
+  const module = new URL('../../../src/runtime/storage/disk/disk-log.js', import.meta.url).href;
   for (let incarnation = 1; incarnation <= 4; incarnation++) {
     const child = spawn(
       process.execPath,

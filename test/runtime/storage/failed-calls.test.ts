@@ -3,18 +3,21 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { writeFileAtomic } from '../../../src/runtime/storage/atomic-file.js';
-import { DataDirectory } from '../../../src/runtime/storage/data-directory.js';
+import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
+import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import {
+  allowNewLogs,
+  whyLogMissing,
+} from '../../../src/runtime/storage/disk/disk-log-identity.js';
+import { repairIfInDoubt } from '../../../src/runtime/storage/disk/disk-repair.js';
+import { isInDoubt, syncMarkOf } from '../../../src/runtime/storage/disk/sync-mark.js';
+import { writeFileAtomic } from '../../../src/runtime/storage/files/atomic-file.js';
 import {
   diskJournal,
   journalsIn,
   replayDiskJournal,
-} from '../../../src/runtime/storage/disk-journal.js';
-import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import { allowNewLogs, whyLogMissing } from '../../../src/runtime/storage/disk-log-identity.js';
-import { repairIfInDoubt } from '../../../src/runtime/storage/disk-repair.js';
-import type { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
-import { isInDoubt, syncMarkOf } from '../../../src/runtime/storage/sync-mark.js';
+} from '../../../src/runtime/storage/journal/disk-journal.js';
+import type { SegmentedLog } from '../../../src/runtime/storage/log/segmented-log.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
 import { withLimitValues } from '../../limit-values.js';
 import { diskRecorder } from './disk-recorder.js';

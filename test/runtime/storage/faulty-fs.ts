@@ -8,7 +8,11 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { type IoCall, type IoDone, ioThreads } from '../../../src/runtime/storage/io-threads.js';
+import {
+  type IoCall,
+  type IoDone,
+  ioThreads,
+} from '../../../src/runtime/storage/files/io-threads.js';
 import { nextTurn } from '../../../src/runtime/support/timers.js';
 
 type FsFunction = (...args: unknown[]) => unknown;

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { isLockName } from '../../../src/runtime/storage/process-lock.js';
+import { isLockName } from '../../../src/runtime/storage/directory/process-lock.js';
 
 const BATCH_MAGIC = Buffer.of(0xc5, 0xa7, 0x6b, 0x1d);
 

@@ -2,7 +2,7 @@
 import { mkdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, test } from 'tap';
-import { isLockName } from '../../../src/runtime/storage/process-lock.js';
+import { isLockName } from '../../../src/runtime/storage/directory/process-lock.js';
 import { newJobId, OutputDirectory } from '../../../src/services/mapreduce/output-directory.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { pathsBelow } from '../../paths-below.js';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { retryWhileHeld } from '../../../src/runtime/storage/held-files.js';
+import { retryWhileHeld } from '../../../src/runtime/storage/files/held-files.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
 
 /** The outcome of a change that fails `times` times. */

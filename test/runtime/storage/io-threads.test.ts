@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
 import { test } from 'tap';
-import { type IoCall, IoThreads } from '../../../src/runtime/storage/io-threads.js';
+import { type IoCall, IoThreads } from '../../../src/runtime/storage/files/io-threads.js';
 
 function run(threads: IoThreads, kind: 'urgent' | 'bulk', call: IoCall): Promise<unknown> {
   return new Promise((resolve, reject) => {

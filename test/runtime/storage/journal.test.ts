@@ -4,9 +4,13 @@ import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
-import { Journal, replayJournal, type Segments } from '../../../src/runtime/storage/journal.js';
-import type { LogFiles, SegmentFile } from '../../../src/runtime/storage/log-files.js';
-import { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
+import {
+  Journal,
+  replayJournal,
+  type Segments,
+} from '../../../src/runtime/storage/journal/journal.js';
+import type { LogFiles, SegmentFile } from '../../../src/runtime/storage/log/log-files.js';
+import { SegmentedLog } from '../../../src/runtime/storage/log/segmented-log.js';
 import { type Crash, SimulatedDisk } from '../../../src/tools/sim/simulated-disk.js';
 import { checkSeeds } from '../../seeds.js';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'tap';
 
-const MODULE = new URL('../../../src/runtime/storage/lock-socket.js', import.meta.url);
+const MODULE = new URL('../../../src/runtime/storage/directory/lock-socket.js', import.meta.url);
 
 /** The platform is read while modules load, so this needs its own process. */
 function lockWithLinkError(directory: string, code: string): string {

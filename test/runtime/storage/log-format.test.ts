@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { crc32 as nodeCrc32 } from 'node:zlib';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import type { ActorLog } from '../../../src/runtime/storage/actor-log.js';
-import { crc32 } from '../../../src/runtime/storage/crc32.js';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
+import type { ActorLog } from '../../../src/runtime/storage/log/actor-log.js';
+import { crc32 } from '../../../src/runtime/storage/log/crc32.js';
 import {
   batchBytes,
   corruptionInTail,
@@ -21,8 +21,8 @@ import {
   readBatchHeader,
   sealBatch,
   splitBody,
-} from '../../../src/runtime/storage/log-format.js';
-import { MemoryLog } from '../../../src/runtime/storage/memory-log.js';
+} from '../../../src/runtime/storage/log/log-format.js';
+import { MemoryLog } from '../../../src/runtime/storage/log/memory-log.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 
 const PLACE = { seed: 77, offset: 1000 };

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { crc32 as crc } from 'node:zlib';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import type { FsyncPolicy } from '../../../src/runtime/storage/actor-log.js';
+import type { FsyncPolicy } from '../../../src/runtime/storage/log/actor-log.js';
 import {
   decodeLogIdentity,
   LogIdentityRecorder,
-} from '../../../src/runtime/storage/log-identity.js';
+} from '../../../src/runtime/storage/log/log-identity.js';
 import { codeOf } from '../../../src/runtime/support/errors.js';
 import { SimulatedDisk } from '../../../src/tools/sim/simulated-disk.js';
 import { SimulatedIdentityFile } from '../../../src/tools/sim/simulated-files.js';

@@ -12,15 +12,21 @@ import {
 import { join } from 'node:path';
 import { test } from 'tap';
 import { hardStateRecord } from '../../../actors/raft/records.js';
-import { VERSION_FILE, writeVersion } from '../../../src/runtime/storage/data-directory.js';
-import { diskJournal } from '../../../src/runtime/storage/disk-journal.js';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
-import { JournalFiles } from '../../../src/runtime/storage/journal-files.js';
-import { checkJournal, readJournalRecord } from '../../../src/runtime/storage/journal-record.js';
-import { recoverJournals } from '../../../src/runtime/storage/journal-recovery.js';
-import { checkReplica } from '../../../src/runtime/storage/replica-check.js';
-import { retireCorruptReplica } from '../../../src/runtime/storage/retired-files.js';
-import type { LogJournal } from '../../../src/runtime/storage/segmented-log.js';
+import {
+  VERSION_FILE,
+  writeVersion,
+} from '../../../src/runtime/storage/directory/data-directory.js';
+import { recoverJournals } from '../../../src/runtime/storage/directory/journal-recovery.js';
+import { checkReplica } from '../../../src/runtime/storage/directory/replica-check.js';
+import { retireCorruptReplica } from '../../../src/runtime/storage/directory/retired-files.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
+import { diskJournal } from '../../../src/runtime/storage/journal/disk-journal.js';
+import { JournalFiles } from '../../../src/runtime/storage/journal/journal-files.js';
+import {
+  checkJournal,
+  readJournalRecord,
+} from '../../../src/runtime/storage/journal/journal-record.js';
+import type { LogJournal } from '../../../src/runtime/storage/log/segmented-log.js';
 import { rebuildReplicas } from '../../../src/store/replicas/rebuild-replicas.js';
 import { diskRecorder } from './disk-recorder.js';
 import { FaultyFs } from './faulty-fs.js';

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { MemorySnapshots } from '../../../src/runtime/storage/memory-snapshots.js';
+import { MemorySnapshots } from '../../../src/runtime/storage/log/memory-snapshots.js';
 
 test('snapshots in memory: any range can be read back until the snapshot is discarded', (t) => {
   const snapshots = new MemorySnapshots();

@@ -1,6 +1,6 @@
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import type { LogFiles, SegmentFile } from '../../../src/runtime/storage/log-files.js';
+import type { LogFiles, SegmentFile } from '../../../src/runtime/storage/log/log-files.js';
 import { SimulatedDisk } from '../../../src/tools/sim/simulated-disk.js';
 
 /** Notes what waits for the disk. */

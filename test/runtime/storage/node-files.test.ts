@@ -3,8 +3,8 @@ import { fstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'tap';
 import { SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
-import { openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
+import { openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
 import { nextTurn } from '../../../src/runtime/support/timers.js';
 import { FaultyFs, failEachCall } from './faulty-fs.js';
 

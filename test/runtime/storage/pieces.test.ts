@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
-import { SNAPSHOT_NAME, StoredSnapshots } from '../../../src/runtime/storage/snapshot-files.js';
-import { WriteBehind } from '../../../src/runtime/storage/write-behind.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
+import { WriteBehind } from '../../../src/runtime/storage/disk/write-behind.js';
+import { SNAPSHOT_NAME, StoredSnapshots } from '../../../src/runtime/storage/log/snapshot-files.js';
 import { inPieces } from '../../pieces.js';
 
 function content(sizeBytes: number, salt: number): Uint8Array {

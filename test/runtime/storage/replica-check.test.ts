@@ -8,11 +8,14 @@ import { fromConfiguration } from '../../../actors/raft/entries.js';
 import { headerOf } from '../../../actors/raft/framing.js';
 import { firstSnapshotRecord, hardStateRecord } from '../../../actors/raft/records.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
-import { VERSION_FILE, writeVersion } from '../../../src/runtime/storage/data-directory.js';
-import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import { allowNewLogs } from '../../../src/runtime/storage/disk-log-identity.js';
-import { checkReplica } from '../../../src/runtime/storage/replica-check.js';
-import { deleteRetired } from '../../../src/runtime/storage/retired-files.js';
+import {
+  VERSION_FILE,
+  writeVersion,
+} from '../../../src/runtime/storage/directory/data-directory.js';
+import { checkReplica } from '../../../src/runtime/storage/directory/replica-check.js';
+import { deleteRetired } from '../../../src/runtime/storage/directory/retired-files.js';
+import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import { allowNewLogs } from '../../../src/runtime/storage/disk/disk-log-identity.js';
 import { environmentCodeOf } from '../../../src/runtime/support/errors.js';
 import { rebuildReplicas } from '../../../src/store/replicas/rebuild-replicas.js';
 import { admitNewReplicas } from '../../../src/store/topology/new-replicas.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log-format.js';
+import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log/log-format.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 import {
   type Crash,

@@ -14,10 +14,10 @@ import { test } from 'tap';
 import type { SnapshotFile } from '../../../actors/raft/snapshot-store.js';
 import { SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
 import { Prng } from '../../../src/runtime/random/prng.js';
-import { openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import { ioThreads } from '../../../src/runtime/storage/io-threads.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
-import { SNAPSHOT_NAME, StoredSnapshots } from '../../../src/runtime/storage/snapshot-files.js';
+import { openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
+import { ioThreads } from '../../../src/runtime/storage/files/io-threads.js';
+import { SNAPSHOT_NAME, StoredSnapshots } from '../../../src/runtime/storage/log/snapshot-files.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 import { SimulatedDisk } from '../../../src/tools/sim/simulated-disk.js';
 

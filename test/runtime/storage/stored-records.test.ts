@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { LOG_ID_BYTES } from '../../../src/runtime/storage/log-format.js';
-import { NodeFiles } from '../../../src/runtime/storage/node-files.js';
-import { SegmentedLog } from '../../../src/runtime/storage/segmented-log.js';
+import { NodeFiles } from '../../../src/runtime/storage/disk/node-files.js';
+import { LOG_ID_BYTES } from '../../../src/runtime/storage/log/log-format.js';
+import { SegmentedLog } from '../../../src/runtime/storage/log/segmented-log.js';
 
 const SIZES = { firstBytes: 4096, maxBytes: 8192 };
 

@@ -1,6 +1,6 @@
 /** The simulated page cache never evicts data, so the simulator would not notice this omission. */
 import { test } from 'tap';
-import { ThreadJournal } from '../../../src/runtime/storage/thread-journal.js';
+import { ThreadJournal } from '../../../src/runtime/storage/journal/thread-journal.js';
 
 test("thread journal: a dead thread's journal is replayed for each log, and kept", async (t) => {
   const calls: string[] = [];

@@ -1,5 +1,5 @@
 import { test } from 'tap';
-import { TokenSequences } from '../../../src/runtime/storage/token-sequences.js';
+import { TokenSequences } from '../../../src/runtime/storage/log/token-sequences.js';
 
 test('token sequences: a skipped token maps to the next record, and never beyond it', async (t) => {
   const written = [3, 4, 10, 11, 20];

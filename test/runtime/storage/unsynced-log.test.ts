@@ -2,10 +2,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import type { FsyncPolicy } from '../../../src/runtime/storage/actor-log.js';
-import { openDiskLog } from '../../../src/runtime/storage/disk-log.js';
-import { repairIfInDoubt } from '../../../src/runtime/storage/disk-repair.js';
-import { SYNC_MARK } from '../../../src/runtime/storage/sync-mark.js';
+import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
+import { repairIfInDoubt } from '../../../src/runtime/storage/disk/disk-repair.js';
+import { SYNC_MARK } from '../../../src/runtime/storage/disk/sync-mark.js';
+import type { FsyncPolicy } from '../../../src/runtime/storage/log/actor-log.js';
 import { SimulatedDisk, type SimulatedLog } from '../../../src/tools/sim/simulated-disk.js';
 
 const SEEDS = 150;

@@ -2,7 +2,7 @@
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { DataDirectory } from '../../../src/runtime/storage/data-directory.js';
+import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
 import { findInputs } from '../../../src/services/mapreduce/input/inputs.js';
 import { diskSpaceReader } from '../../../src/store/replicas/disk-space.js';
 

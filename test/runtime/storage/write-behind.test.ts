@@ -1,7 +1,7 @@
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { WriteBehind } from '../../../src/runtime/storage/write-behind.js';
+import { WriteBehind } from '../../../src/runtime/storage/disk/write-behind.js';
 
 const BLOCK_BYTES = 1000;
 

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { t as file, test } from 'tap';
-import { DataDirectory } from '../../../src/runtime/storage/data-directory.js';
+import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
 import { killWriter, lastWrites } from './writer-kills.js';
@@ -51,7 +51,8 @@ test("host: an actor's data survives into a new system, and its directory is loc
   await first.ask('a', 'write', 1, 100);
   await first.ask('a', 'write', 2, 100);
   await t.rejects(ActorSystem.start({ dataDir }), { code: 'DATA_LOCKED' });
-  const other = new URL('../../../src/runtime/storage/data-directory.js', import.meta.url).href;
+  const other = new URL('../../../src/runtime/storage/directory/data-directory.js', import.meta.url)
+    .href;
   const script = `import { DataDirectory } from '${other}';
     try { await DataDirectory.open(process.argv[1]); } catch (error) { console.log(error.code); }`;
   const args = ['--input-type=module', '-e', script, dataDir];

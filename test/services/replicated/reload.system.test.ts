@@ -2,7 +2,7 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { isLockName } from '../../../src/runtime/storage/process-lock.js';
+import { isLockName } from '../../../src/runtime/storage/directory/process-lock.js';
 import { type ReplicatedMachine, startReplicated } from '../../../src/services/kv/index.js';
 
 file.setTimeout(0);

@@ -5,7 +5,7 @@ import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { connectDurable, startDurable, startStore } from '../../../src/entry/lazy.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
-import { VERSION_FILE } from '../../../src/runtime/storage/data-directory.js';
+import { VERSION_FILE } from '../../../src/runtime/storage/directory/data-directory.js';
 import { readAttachPort } from '../../../src/store/remote/attach-port.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { RemoteStore } from '../../../src/store/remote/remote-store.js';

@@ -7,7 +7,7 @@ import {
   freeBytesReader,
   type Numbers,
   SYSTEM,
-} from '../../../src/runtime/storage/free-space.js';
+} from '../../../src/runtime/storage/files/free-space.js';
 import {
   ConclaveError,
   codeOf,

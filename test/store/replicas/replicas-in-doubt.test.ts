@@ -19,9 +19,9 @@ import {
   termAt,
 } from '../../../machines/raft/log-metadata.js';
 import type { SnapshotBytes } from '../../../machines/raft/messages.js';
-import { DataDirectory } from '../../../src/runtime/storage/data-directory.js';
-import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk-log.js';
-import { syncMarkOf } from '../../../src/runtime/storage/sync-mark.js';
+import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
+import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
+import { syncMarkOf } from '../../../src/runtime/storage/disk/sync-mark.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
 
 const ABC = simpleConfiguration({ voters: ['a', 'b', 'c'], learners: [] });

@@ -5,7 +5,7 @@
  */
 import { closeSync, openSync } from 'node:fs';
 import type { JobSpec, Progress, RecordId } from '../../../../machines/mapreduce/job-spec.js';
-import { writeFully } from '../../../runtime/storage/full-transfers.js';
+import { writeFully } from '../../../runtime/storage/files/full-transfers.js';
 import type { FrequentKey } from '../sort/frequent-key.js';
 
 /** Progress is polled ten times per task timeout, but the interval stays within these bounds. */

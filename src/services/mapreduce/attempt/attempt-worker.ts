@@ -15,7 +15,7 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { flushOutput, redirectOutput } from '../../../runtime/loader/thread-output.js';
 import { threadCpuMicros } from '../../../runtime/platform/cpu-wait.js';
-import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
+import { removeFile, removeTree } from '../../../runtime/storage/files/held-files.js';
 import { performance } from '../../../runtime/support/timers.js';
 import type { App } from '../app.js';
 import { loadApp } from '../app-loader.js';

@@ -18,7 +18,7 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import type { AttemptEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import type { PortContext } from '../../../runtime/host/binding.js';
-import { removeFile, removeTree } from '../../../runtime/storage/held-files.js';
+import { removeFile, removeTree } from '../../../runtime/storage/files/held-files.js';
 import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
 import { type FrequentKey, withFrequentKey } from '../sort/frequent-key.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';

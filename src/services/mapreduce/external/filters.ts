@@ -7,7 +7,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AppOptions, JobSpec, MapAttempt } from '../../../../machines/mapreduce/job-spec.js';
-import { removeTree } from '../../../runtime/storage/held-files.js';
+import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import { type App, traitsOf, valueKind } from '../app.js';

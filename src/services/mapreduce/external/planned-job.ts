@@ -40,8 +40,12 @@ import {
   syncFile,
   TEMPORARY_SUFFIX,
   writeFileAtomic,
-} from '../../../runtime/storage/atomic-file.js';
-import { removeFile, renameDirectory, renameFile } from '../../../runtime/storage/held-files.js';
+} from '../../../runtime/storage/files/atomic-file.js';
+import {
+  removeFile,
+  renameDirectory,
+  renameFile,
+} from '../../../runtime/storage/files/held-files.js';
 import { ConclaveError, codeOf, messageOf } from '../../../runtime/support/errors.js';
 import type { JobPlan } from '../job/job-plan.js';
 import type { MapReduceReport } from '../options.js';

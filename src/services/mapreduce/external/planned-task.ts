@@ -12,7 +12,7 @@ import {
   type TaskKind,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { packageVersion } from '../../../runtime/platform/package-version.js';
-import { removeTree } from '../../../runtime/storage/held-files.js';
+import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { MapReduceReport } from '../options.js';
 import type { PlannedJob, TaskResult } from './planned-job.js';

@@ -3,7 +3,7 @@
  * CRs data, so the decision is made for the whole file, before the file is split.
  */
 import { open } from 'node:fs/promises';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;

@@ -10,7 +10,7 @@
 import { fstatSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { InputFingerprint } from '../../../../machines/mapreduce/job-spec.js';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { BadInputError } from '../attempt-errors.js';
 
 /**

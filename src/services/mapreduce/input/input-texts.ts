@@ -16,7 +16,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../../runtime/support/errors.js';
 import { detectCompression } from '../../../runtime/text/compression.js';
 import {

@@ -3,7 +3,7 @@
  * input. The same input always gives the same boundaries.
  */
 import { closeSync, openSync } from 'node:fs';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { compareStrings } from '../sort/key-order.js';
 import type { InputFile } from './inputs.js';

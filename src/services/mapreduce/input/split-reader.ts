@@ -5,7 +5,7 @@
  */
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import type { Split } from '../../../../machines/mapreduce/job-spec.js';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
 import { BadInputError, IoError } from '../attempt-errors.js';
 import { inputChanged, requireUnchanged } from './input-fingerprint.js';

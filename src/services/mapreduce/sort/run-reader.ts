@@ -2,7 +2,7 @@
 import { closeSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { AttemptId, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
-import { readFully } from '../../../runtime/storage/full-transfers.js';
+import { readFully } from '../../../runtime/storage/files/full-transfers.js';
 import { InputLostError } from '../attempt-errors.js';
 import { allocateBlock, type ByteBlock, EMPTY_BLOCK } from './byte-block.js';
 import { type RecordStream, VARINT_BYTES_MAX } from './record-stream.js';

@@ -7,8 +7,8 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
-import { writeFully } from '../../../runtime/storage/full-transfers.js';
-import { renameFile } from '../../../runtime/storage/held-files.js';
+import { writeFully } from '../../../runtime/storage/files/full-transfers.js';
+import { renameFile } from '../../../runtime/storage/files/held-files.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { IoError } from '../attempt-errors.js';
 import { allocateBlock, type ByteBlock, copy } from './byte-block.js';

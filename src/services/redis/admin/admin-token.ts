@@ -12,9 +12,9 @@ import { mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { HAS_FILE_MODES } from '../../../runtime/platform/system.js';
-import { writeFileAtomic } from '../../../runtime/storage/atomic-file.js';
-import { PRIVATE_FILE } from '../../../runtime/storage/file-modes.js';
-import { removeTree } from '../../../runtime/storage/held-files.js';
+import { writeFileAtomic } from '../../../runtime/storage/files/atomic-file.js';
+import { PRIVATE_FILE } from '../../../runtime/storage/files/file-modes.js';
+import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { hostIn } from '../../../runtime/support/addresses.js';
 
 /** The user name in `AUTH` that goes with a proof. */

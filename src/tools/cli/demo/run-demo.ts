@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeTree } from '../../../runtime/storage/held-files.js';
+import { removeTree } from '../../../runtime/storage/files/held-files.js';
 import { aborted, untilAborted } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { DEFAULT_PORT, type RedisServer } from '../../../services/redis/server/serve-redis.js';

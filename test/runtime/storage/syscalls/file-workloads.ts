@@ -5,15 +5,15 @@
 import { once } from 'node:events';
 import { existsSync, renameSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ACTORS, DataDirectory } from '../../../../src/runtime/storage/data-directory.js';
-import { diskJournal } from '../../../../src/runtime/storage/disk-journal.js';
-import { openDiskLog, openDiskSnapshots } from '../../../../src/runtime/storage/disk-log.js';
-import { allowNewLogs } from '../../../../src/runtime/storage/disk-log-identity.js';
-import { repairIfInDoubt } from '../../../../src/runtime/storage/disk-repair.js';
-import { writeLayoutFile } from '../../../../src/runtime/storage/layout-file.js';
-import { LOG_IDS } from '../../../../src/runtime/storage/log-identity-file.js';
-import { retireActorDirectory } from '../../../../src/runtime/storage/retired-files.js';
-import type { SegmentedLog } from '../../../../src/runtime/storage/segmented-log.js';
+import { ACTORS, DataDirectory } from '../../../../src/runtime/storage/directory/data-directory.js';
+import { retireActorDirectory } from '../../../../src/runtime/storage/directory/retired-files.js';
+import { openDiskLog, openDiskSnapshots } from '../../../../src/runtime/storage/disk/disk-log.js';
+import { allowNewLogs } from '../../../../src/runtime/storage/disk/disk-log-identity.js';
+import { repairIfInDoubt } from '../../../../src/runtime/storage/disk/disk-repair.js';
+import { LOG_IDS } from '../../../../src/runtime/storage/disk/log-identity-file.js';
+import { writeLayoutFile } from '../../../../src/runtime/storage/files/layout-file.js';
+import { diskJournal } from '../../../../src/runtime/storage/journal/disk-journal.js';
+import type { SegmentedLog } from '../../../../src/runtime/storage/log/segmented-log.js';
 import { diskRecorder } from '../disk-recorder.js';
 import { acknowledged, durable, newValue, released } from './promises.js';
 

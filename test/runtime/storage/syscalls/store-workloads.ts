@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type KvStore, recover, restore, startStore } from '../../../../src/entry/lazy.js';
-import { openDiskLog } from '../../../../src/runtime/storage/disk-log.js';
-import { syncMarkOf } from '../../../../src/runtime/storage/sync-mark.js';
+import { openDiskLog } from '../../../../src/runtime/storage/disk/disk-log.js';
+import { syncMarkOf } from '../../../../src/runtime/storage/disk/sync-mark.js';
 import { agreeAfterPowerFailure } from '../../../../src/store/replicas/power-failure-recovery.js';
 import { rebuildReplicas } from '../../../../src/store/replicas/rebuild-replicas.js';
 import { acknowledged, durable, newValue, released } from './promises.js';

@@ -7,7 +7,7 @@
  *     durable PATH                         all changes at and below PATH are durable
  */
 import { basename, dirname, join, relative } from 'node:path';
-import { isLockName } from '../../../../src/runtime/storage/process-lock.js';
+import { isLockName } from '../../../../src/runtime/storage/directory/process-lock.js';
 import type { Syscall } from './strace.js';
 import { type Change, type DiskObserver, type Inode, TracedDisk } from './traced-disk.js';
 

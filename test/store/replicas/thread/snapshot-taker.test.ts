@@ -2,8 +2,11 @@ import { readdirSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { test } from 'tap';
 import { SnapshotStore } from '../../../../actors/raft/snapshot-store.js';
-import { NodeFiles } from '../../../../src/runtime/storage/node-files.js';
-import { SNAPSHOT_NAME, StoredSnapshots } from '../../../../src/runtime/storage/snapshot-files.js';
+import { NodeFiles } from '../../../../src/runtime/storage/disk/node-files.js';
+import {
+  SNAPSHOT_NAME,
+  StoredSnapshots,
+} from '../../../../src/runtime/storage/log/snapshot-files.js';
 import { SnapshotTaker } from '../../../../src/store/replicas/thread/snapshot-taker.js';
 
 const MEBI = 1024 * 1024;

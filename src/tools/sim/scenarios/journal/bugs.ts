@@ -1,5 +1,5 @@
 /** The injected bugs of the shared journal. */
-import type { SegmentFile } from '../../../../runtime/storage/log-files.js';
+import type { SegmentFile } from '../../../../runtime/storage/log/log-files.js';
 import type { JournalHooks } from '../../shared-thread.js';
 
 interface JournalBug extends JournalHooks {

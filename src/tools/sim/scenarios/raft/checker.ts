@@ -14,7 +14,7 @@ import { type RaftSnapshot, roleOf } from '../../../../../machines/raft/invarian
 import { effectiveConfiguration, termAt } from '../../../../../machines/raft/log-metadata.js';
 import { progressOf } from '../../../../../machines/raft/replication.js';
 import type { RaftContext } from '../../../../../machines/raft/state.js';
-import { MICROS_PER_TICK } from '../../../../runtime/storage/sync-meter.js';
+import { MICROS_PER_TICK } from '../../../../runtime/storage/log/sync-meter.js';
 import type { DiskCopy } from '../../disk.js';
 import type { Simulation } from '../../simulation.js';
 import { Configurations } from './configuration-steps.js';

@@ -5,7 +5,7 @@
 import { defineRaftActor } from '../../../../../../actors/raft/raft-actor.js';
 import { createRaftMachine } from '../../../../../../machines/raft/machine.js';
 import { RAFT_REDUCERS } from '../../../../../../machines/raft/reducers.js';
-import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
+import type { LogFiles } from '../../../../../runtime/storage/log/log-files.js';
 import { ELECTION_BUGS } from './elections.js';
 import { LIVENESS_BUGS } from './liveness.js';
 import { MEMBERSHIP_BUGS, READ_BUGS, SNAPSHOT_BUGS } from './members-and-reads.js';

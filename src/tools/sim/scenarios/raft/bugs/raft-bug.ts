@@ -9,8 +9,8 @@ import type {
   RaftOptions,
   Result,
 } from '../../../../../../machines/raft/state.js';
-import type { LogFiles } from '../../../../../runtime/storage/log-files.js';
-import type { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
+import type { LogFiles } from '../../../../../runtime/storage/log/log-files.js';
+import type { SyncMeter } from '../../../../../runtime/storage/log/sync-meter.js';
 
 export type Definition = ReturnType<typeof defineRaftActor>;
 

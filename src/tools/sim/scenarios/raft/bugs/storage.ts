@@ -1,9 +1,9 @@
 /** Injected storage bugs. Most wrap the file operations between the log and its disk. */
-import { crc32 } from '../../../../../runtime/storage/crc32.js';
-import type { LogFiles, SegmentFile } from '../../../../../runtime/storage/log-files.js';
-import { LOG_ID_BYTES } from '../../../../../runtime/storage/log-format.js';
-import { SegmentedLog } from '../../../../../runtime/storage/segmented-log.js';
-import { SyncMeter } from '../../../../../runtime/storage/sync-meter.js';
+import { crc32 } from '../../../../../runtime/storage/log/crc32.js';
+import type { LogFiles, SegmentFile } from '../../../../../runtime/storage/log/log-files.js';
+import { LOG_ID_BYTES } from '../../../../../runtime/storage/log/log-format.js';
+import { SegmentedLog } from '../../../../../runtime/storage/log/segmented-log.js';
+import { SyncMeter } from '../../../../../runtime/storage/log/sync-meter.js';
 import type { RaftBugs } from './raft-bug.js';
 
 /** Overrides some operations of every file on the disk. */

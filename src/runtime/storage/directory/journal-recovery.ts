@@ -1,0 +1,93 @@
+/** Handles the journals that a crash has left in a data directory, before any actor starts. */
+import { existsSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import { unixMs } from '../../support/timers.js';
+import { hasLostRecord, logsIn, whyLogMissing } from '../disk/disk-log-identity.js';
+import { hasStore, localReplicas } from '../files/layout-file.js';
+import { journalsIn, removeJournal, replayDiskJournal } from '../journal/disk-journal.js';
+import {
+  checkJournal,
+  hasJournalRecord,
+  journalRecordPath,
+  readJournalRecord,
+  recordedJournalsIn,
+  removeJournalRecord,
+  writeJournalRecord,
+} from '../journal/journal-record.js';
+import { type LostJournal, setLostJournals } from '../journal/lost-journals.js';
+import { actorPath } from './actor-path.js';
+import { hasIncompleteLog } from './replica-check.js';
+import { keepCorruptFile } from './retired-files.js';
+import { corruptPath, moveTo } from './retired-folder.js';
+
+/**
+ * Replays and deletes the intact journals. A corrupt or missing journal stays as it is, and its
+ * members fail `checkReplica` until they are replaced. Only a store can rebuild its actors, so in
+ * any other directory a corrupt journal throws `DATA_CORRUPT`.
+ */
+export function recoverJournals(actors: string): void {
+  const obsolete: string[] = [];
+  const lost: LostJournal[] = [];
+  for (const journal of new Set([...journalsIn(actors), ...recordedJournalsIn(actors)])) {
+    const isOfStore = hasStore(dirname(actors)) || hasJournalRecord(journal);
+    const error = isOfStore ? checkJournal(journal) : undefined;
+    if (error !== undefined) lost.push({ error, members: handleLostJournal(journal) });
+    else if (replayDiskJournal(journal) && !(isOfStore && hasAbsentMember(journal)))
+      obsolete.push(journal);
+  }
+  setLostJournals(actors, lost);
+  // A missing or corrupt segment may be put back, and a journal may have its last batches.
+  if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
+  for (const journal of obsolete) removeJournal(journal);
+}
+
+/** Returns the journal's members. Once all have been replaced, moves the journal to `retired`. */
+function handleLostJournal(journal: string): LostJournal['members'] {
+  const actors = dirname(journal);
+  const dataDir = dirname(actors);
+  const record = readJournalRecord(journal);
+  const absent = absentReplicas(actors);
+  if (absent === undefined) return record?.members;
+  const logs = [...new Set([...logsIn(actors).map((it) => basename(it)), ...absent])];
+  if (record === undefined) {
+    keepCorruptFile(dataDir, relative(dataDir, journalRecordPath(journal)), unixMs());
+    // Any log may have used the journal. The new record tells these from their replacements.
+    writeJournalRecord(journal, { members: logs, rebuilt: [], hasFixedSizes: false });
+    return logs;
+  }
+  if (record.members.some((it) => logs.includes(it))) return record.members;
+  if (existsSync(journal)) moveTo(journal, corruptPath(dataDir, basename(journal), unixMs()));
+  removeJournalRecord(journal);
+  return [];
+}
+
+/** Whether a member's log is missing, and would need the journal if it were put back. */
+function hasAbsentMember(journal: string): boolean {
+  const actors = dirname(journal);
+  const absent = absentReplicas(actors);
+  const members = readJournalRecord(journal)?.members;
+  if (members === undefined) {
+    // An incomplete copy of the directory may lack the journal's record, and receive it later.
+    const replicas = replicaDirectories(actors) ?? logsIn(actors);
+    return replicas.some((it) => lacksLog(it) || hasLostRecord(it));
+  }
+  return members.some((it) => absent?.includes(it) ?? lacksLog(join(actors, it)));
+}
+
+/**
+ * The directory names of this server's replicas that are in the layout but have lost their logs.
+ * Returns undefined if the layout is unknown.
+ */
+function absentReplicas(actors: string): readonly string[] | undefined {
+  const absent = replicaDirectories(actors)?.filter(lacksLog);
+  return absent?.map((it) => basename(it));
+}
+
+function replicaDirectories(actors: string): readonly string[] | undefined {
+  const dataDir = dirname(actors);
+  return localReplicas(dataDir)?.map((node) => actorPath(dataDir, node));
+}
+
+function lacksLog(directory: string): boolean {
+  return whyLogMissing(directory) !== undefined;
+}

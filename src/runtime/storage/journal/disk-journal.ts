@@ -1,0 +1,141 @@
+/**
+ * The journals of a data directory on a real disk: one for each shared thread that hosts several
+ * groups. A journal exists only while its thread runs, and after a crash.
+ */
+
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { CLUSTER_VERSION_2, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
+import { ConclaveError, storageError } from '../../support/errors.js';
+import { clearTimeout, setImmediate, setTimeout } from '../../support/timers.js';
+import { openDiskLog } from '../disk/disk-log.js';
+import { NodeFiles } from '../disk/node-files.js';
+import { syncDirectory, TEMPORARY_SUFFIX } from '../files/atomic-file.js';
+import { PRIVATE_DIRECTORY } from '../files/file-modes.js';
+import { removeTree, renameDirectory } from '../files/held-files.js';
+import { hasStore } from '../files/layout-file.js';
+import { makeDirectories } from '../files/make-directories.js';
+import type { SegmentFile } from '../log/log-files.js';
+import { CorruptLogError } from '../log/log-recovery.js';
+import { Journal, replayJournal } from './journal.js';
+import { JournalFiles } from './journal-files.js';
+import {
+  checkJournal,
+  hasJournalRecord,
+  readJournalRecord,
+  removeJournalRecord,
+} from './journal-record.js';
+import { type OpenJournal, ThreadJournal } from './thread-journal.js';
+
+/**
+ * The journals are next to the actors' directories, and are moved and copied with them. No actor's
+ * directory has a dot in its name.
+ */
+const JOURNAL_NAME = /^journal\.\d+$/;
+const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 4 * 1024 * 1024 } as const;
+/** The time from a copy to the checkpoint that deletes it. */
+const CHECKPOINT_MS = 2_000;
+
+/** The paths of the journals in the folder `actors` of a data directory. */
+export function journalsIn(actors: string): string[] {
+  const names = existsSync(actors) ? readdirSync(actors) : [];
+  return names.filter((name) => JOURNAL_NAME.test(name)).map((name) => join(actors, name));
+}
+
+/** See `replayJournal`. Throws `DATA_CORRUPT`, `DATA_MISSING` or `STORAGE`. */
+export function replayDiskJournal(path: string, actor?: string): boolean {
+  const record = readJournalRecord(path);
+  // The journal may be corrupt, which must not stop a replica that never used it.
+  if (actor !== undefined && record?.members.includes(actor) === false) return false;
+  // The journal may have lost a file since the start of the process.
+  const error = record && checkJournal(path, 'files');
+  if (error !== undefined) throw error;
+  const actors = new NodeFiles(dirname(path));
+  const open = (segment: string): SegmentFile => {
+    const directory = join(actors.path, dirname(segment));
+    // Unlike a deleted directory, this one may come back, and would then lack the copies.
+    if (!existsSync(directory) && lstatSync(directory, { throwIfNoEntry: false })) {
+      throw new Error(`${directory} is a broken link; mount its disk, or delete the link`);
+    }
+    return actors.open(segment);
+  };
+  const filesOf = (name: string): NodeFiles => new NodeFiles(join(actors.path, name));
+  const segments = { open, filesOf, skipped: record?.rebuilt };
+  try {
+    return replayJournal({ files: new NodeFiles(path), crc: crc32 }, segments, actor);
+  } catch (cause) {
+    if (!(cause instanceof CorruptLogError)) throw storageError(`cannot replay ${path}`, cause);
+    throw new ConclaveError(
+      'DATA_CORRUPT',
+      `${cause.path} is corrupt at byte ${cause.offset}, so replicas may lack their last writes. ` +
+        'In a cluster, use admin replace; otherwise run conclave recover, or restore a backup.',
+      { cause },
+    );
+  }
+}
+
+/** Renames the journal first, because a partly deleted journal would look corrupt. */
+export function removeJournal(path: string): void {
+  removeJournalRecord(path);
+  const renamed = path + TEMPORARY_SUFFIX;
+  removeTree(renamed);
+  renameDirectory(path, renamed);
+  syncDirectory(dirname(path));
+  removeTree(renamed);
+}
+
+/** The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap. */
+export function diskJournal(
+  actors: string,
+  thread: number,
+  clusterVersion: () => number,
+): ThreadJournal {
+  const path = join(actors, `journal.${thread}`);
+  return new ThreadJournal({
+    path,
+    isAllowed: () => clusterVersion() > CLUSTER_VERSION_2,
+    needsRecord: () => clusterVersion() > CLUSTER_VERSION_4,
+    exists: () => existsSync(path) || hasJournalRecord(path),
+    create: () => createJournal(path),
+    replay: (actor) => replayDiskJournal(path, actor),
+    remove: () => removeJournal(path),
+    setCheckpointTimer: (run) => {
+      const timer = setTimeout(run, CHECKPOINT_MS).unref();
+      return () => clearTimeout(timer);
+    },
+  });
+}
+
+function recordMembers(files: JournalFiles, members: readonly string[]): boolean {
+  try {
+    if (hasStore(dirname(dirname(files.path)))) files.recordMembers(members);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function createJournal(directory: string): OpenJournal | undefined {
+  const files = new JournalFiles(directory);
+  const segments = new NodeFiles(dirname(directory));
+  const close = (): void => {
+    files.close();
+    segments.close();
+  };
+  try {
+    makeDirectories(directory, undefined, PRIVATE_DIRECTORY);
+    const log = openDiskLog({ directory, files, segmentSizes: SEGMENT_SIZES });
+    // Opening ends with a blocking sync, which must not wait for the first copy.
+    log.sync();
+    return {
+      journal: new Journal(log, segments, setImmediate),
+      recordMembers: (members) => recordMembers(files, members),
+      close,
+    };
+  } catch {
+    close();
+    removeTree(directory);
+    return undefined;
+  }
+}
