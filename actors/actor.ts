@@ -13,7 +13,7 @@
  */
 import type { AnyStateMachine, SnapshotFrom } from 'xstate';
 import { createStepper, type Stepper } from '../machines/step.js';
-import type { ActorDefinition } from './define-actor.js';
+import type { ActorDefinition, NewFiles } from './define-actor.js';
 import type {
   ActorPorts,
   Boot,
@@ -169,6 +169,18 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     if (upTo <= this.#durable) return;
     this.#settle(upTo);
     this.#finish();
+  }
+
+  /**
+   * Saves the actor's state again; see `ActorBehaviour.save`. Unlike the other methods, this one
+   * may be called after a crash.
+   *
+   * @internal
+   */
+  save(files: NewFiles): void {
+    const { save } = this.#definition;
+    if (save === undefined) throw new Error('this actor cannot save its state again');
+    save({ state: this.#state, writtenToken: this.#written }, this.#ports, files);
   }
 
   #advance(inputs: readonly Input[]): void {

@@ -2,7 +2,8 @@
  * Defines an actor: a machine, a function that turns its inputs into events, and a handler for each
  * effect. `actor.ts` has the loop that runs it.
  */
-import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom } from 'xstate';
+import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom, SnapshotFrom } from 'xstate';
+import type { SnapshotBytes } from '../machines/raft/messages.js';
 import type { ActorPorts, Boot, Input, Turn } from './ports.js';
 import { assertSupported } from './unsupported-features.js';
 
@@ -49,6 +50,27 @@ export interface ActorBehaviour<M extends AnyStateMachine, P extends ActorPorts,
   ) => readonly EventFromLogic<M>[];
   /** Performs each effect that the machine emits, using the ports. */
   readonly perform: EffectTable<M, P>;
+  /**
+   * Writes everything that the actor has stored into new files, from memory. The host calls it
+   * after an incarnation has found its files corrupt. `writtenToken` is that of the last write.
+   *
+   * @internal
+   */
+  readonly save?: (
+    ended: { readonly state: SnapshotFrom<M>; readonly writtenToken: number },
+    ports: P,
+    files: NewFiles,
+  ) => void;
+}
+
+/**
+ * An empty log and its snapshot files, which replace corrupt ones.
+ * @internal
+ */
+export interface NewFiles {
+  write(record: Uint8Array | readonly Uint8Array[]): void;
+  /** Stores a snapshot in a file, and returns the reference for a record. */
+  writeSnapshot(chunks: Iterable<Uint8Array>): SnapshotBytes;
 }
 
 /**

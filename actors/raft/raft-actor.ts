@@ -3,6 +3,7 @@
  * applies committed entries. A leader sends entries in parallel with its own disk write. Votes and
  * acknowledgements are sent only after the disk write.
  */
+
 import type { Configuration } from '../../machines/raft/configuration.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import {
@@ -26,6 +27,7 @@ import {
 import { commandOf, ownEntry } from './entries.js';
 import { eventsOf } from './inbox.js';
 import { entriesHeader, hardStateRecord, recover, writeSnapshot } from './records.js';
+import { type AppliedState, saveState } from './save-state.js';
 import {
   type SnapshotSource,
   SnapshotStore,
@@ -56,6 +58,11 @@ export interface RaftService {
   resigned?(): void;
   /** If defined, called instead of `restore`, so the service can read a snapshot in chunks. */
   restoreFrom?(index: number, term: number, source: SnapshotSource): void;
+  /**
+   * The current state, for a repair. Without it, the repair copies the latest snapshot.
+   * @internal
+   */
+  appliedState?(): AppliedState | undefined;
 }
 
 export interface RaftPorts extends ActorPorts {
@@ -275,6 +282,10 @@ export function defineRaftActor(
     },
     receive: eventsOf,
     perform,
+    save: ({ state: { context }, writtenToken }, { log, snapshots, service }, files) => {
+      const applied = service.appliedState?.();
+      saveState({ context, writtenToken, cache: log, snapshots, applied }, files);
+    },
   });
 }
 

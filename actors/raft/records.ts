@@ -65,22 +65,16 @@ export function writeSnapshot(
   log: LogCache,
   storage: StoragePort,
 ): void {
-  const { snapshot, currentTerm, votedFor, isReset } = effect;
-  const isFile = !(bytes instanceof Uint8Array);
-  const sizeBytes = isFile ? bytes.sizeBytes : bytes.byteLength;
+  const { snapshot } = effect;
   let token = effect.firstToken;
-  for (let at = 0; !isFile && at < sizeBytes; at += RECORD_BYTES()) {
+  for (let at = 0; bytes instanceof Uint8Array && at < bytes.byteLength; at += RECORD_BYTES()) {
     const piece = bytes.subarray(at, at + RECORD_BYTES());
     storage.write([headerOf([PIECE, snapshot.index, at]), piece], token++);
   }
-  const { index, term, configuration } = snapshot;
-  const members = fromConfiguration(configuration);
-  const kind = effect.writesTail ? MARKER : LATE_MARKER;
-  const marker = [kind, index, term, members, sizeBytes, isReset, currentTerm, votedFor];
-  const file = isFile ? fileFields(bytes) : [];
+  const { index } = snapshot;
   const last = effect.writesTail ? effect.log.lastIndex : index;
   const hasTail = last > index;
-  storage.write(headerOf([...marker, ...file]), hasTail ? token++ : effect.token);
+  storage.write(markerRecord(effect, bytes), hasTail ? token++ : effect.token);
   writeEntries({ log: effect.log, cache: log, first: index + 1, last }, (record, isLast) => {
     storage.write(record, isLast ? effect.token : token++);
   });
@@ -88,19 +82,22 @@ export function writeSnapshot(
 
 /** The only record of a log that starts with a snapshot in a file, as after a restore. */
 export function firstSnapshotRecord(snapshot: SnapshotMetadata, bytes: SnapshotFile): Uint8Array {
+  const marker = { snapshot, currentTerm: snapshot.term, votedFor: null, isReset: true };
+  return markerRecord(marker, bytes);
+}
+
+type Marker = Pick<PersistSnapshot, 'snapshot' | 'currentTerm' | 'votedFor' | 'isReset'> &
+  Partial<Pick<PersistSnapshot, 'writesTail'>>;
+
+/** The record that makes a snapshot valid. By default, the entries after the snapshot follow. */
+export function markerRecord(marker: Marker, bytes: SnapshotBytes): Uint8Array {
+  const { snapshot, currentTerm, votedFor, isReset, writesTail = true } = marker;
   const { index, term, configuration } = snapshot;
-  const members = fromConfiguration(configuration);
-  return headerOf([
-    MARKER,
-    index,
-    term,
-    members,
-    bytes.sizeBytes,
-    true,
-    term,
-    null,
-    ...fileFields(bytes),
-  ]);
+  const isFile = !(bytes instanceof Uint8Array);
+  const sizeBytes = isFile ? bytes.sizeBytes : bytes.byteLength;
+  const head = [writesTail ? MARKER : LATE_MARKER, index, term, fromConfiguration(configuration)];
+  const file = isFile ? fileFields(bytes) : [];
+  return headerOf([...head, sizeBytes, isReset, currentTerm, votedFor, ...file]);
 }
 
 /** The last fields of a marker. Releases up to 0.4.0 ignore the checksum. */
@@ -128,15 +125,17 @@ export function writeEntries(
   }
 }
 
-/** The last entry that fits in a record starting at `first`. */
+/** The last entry that fits in a record starting at `first`. It reads at most one entry more. */
 function endOfRecord(log: LogCache, first: number, last: number): number {
   let bytes = 0;
-  let end = first;
-  log.forEach(first, last, (index, entry) => {
+  const add = (_: number, entry: Uint8Array): void => {
     bytes += entry.byteLength;
-    if (bytes <= RECORD_BYTES()) end = index;
-  });
-  return end;
+  };
+  for (let index = first; index <= last; index++) {
+    log.forEach(index, index, add);
+    if (bytes > RECORD_BYTES()) return Math.max(first, index - 1);
+  }
+  return last;
 }
 
 /** Lets the log cache reread entries from disk. Undefined if the storage cannot reread records. */

@@ -55,6 +55,7 @@ export class Replicated implements LogTime {
   #lastApplied = 0;
   /** The number of commands that this incarnation has seen. It is not replicated state. */
   #commandCount = 0;
+  #isConsistent = true;
   readonly #batch: BatchExecutor;
 
   constructor(machine: StateMachine, sessions: Sessions) {
@@ -79,6 +80,14 @@ export class Replicated implements LogTime {
 
   get lastApplied(): number {
     return this.#lastApplied;
+  }
+
+  /**
+   * False during an entry or a restore, and after an exception has interrupted one.
+   * @internal
+   */
+  get isConsistent(): boolean {
+    return this.#isConsistent;
   }
 
   get commandCount(): number {
@@ -109,7 +118,10 @@ export class Replicated implements LogTime {
       return undefined;
     }
     this.#batch.whole = whole;
-    return this.#batch.run(index, entry, isAsking, timeMicros);
+    this.#isConsistent = false;
+    const reply = this.#batch.run(index, entry, isAsking, timeMicros);
+    this.#isConsistent = true;
+    return reply;
   }
 
   /** Counts a command, which may be a duplicate. */
@@ -171,6 +183,7 @@ export class Replicated implements LogTime {
   }
 
   restore(index: number, bytes: Uint8Array): void {
+    this.#isConsistent = false;
     const reader = new ByteReader(bytes);
     const versionFloor = this.#readHead(reader);
     this.machine.restore(reader.rest());
@@ -179,6 +192,7 @@ export class Replicated implements LogTime {
 
   /** Restores a snapshot in pieces. The state is inconsistent until `end` is called. */
   beginRestore(index: number): RestoreSink {
+    this.#isConsistent = false;
     const state = this.machine.beginRestore?.() ?? bufferedRestore(this.machine);
     const head = new UnitReader();
     let isHeadRead = false;
@@ -206,6 +220,7 @@ export class Replicated implements LogTime {
   #endRestore(index: number, versionFloor: number | undefined): void {
     this.#lastApplied = index;
     if (versionFloor !== undefined) this.machine.raiseVersions?.(versionFloor);
+    this.#isConsistent = true;
   }
 
   /** Returns the version floor if the snapshot comes from a backup. */

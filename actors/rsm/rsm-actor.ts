@@ -26,6 +26,7 @@ type Definition = ActorDefinition<typeof raftMachine, RsmPorts, RsmSpawnInput>;
 export function defineRsmActor(machine: typeof raftMachine): Definition {
   const raft = defineRaftActor(machine);
   return defineActor<typeof raftMachine, RsmPorts, RsmSpawnInput>(machine, {
+    ...raft,
     boot: (boot, ports) => {
       ports.service.begin(ports.router);
       ports.service.beginTurn(boot.now);

@@ -28,6 +28,7 @@ import type {
 import { Backlog } from '../raft/backlog.js';
 import type { Caller } from '../raft/clients.js';
 import type { RaftService } from '../raft/raft-actor.js';
+import type { AppliedState } from '../raft/save-state.js';
 import type { SnapshotSource } from '../raft/snapshot-store.js';
 import { isBackupQuery } from './backup-protocol.js';
 import { BackupSource } from './backup-source.js';
@@ -138,6 +139,11 @@ export interface RsmHost {
   readonly readClock?: (now: Micros) => ClockReading;
   /** The version of the entries that this replica may propose; default: the newest. */
   readonly clusterVersion?: (() => number) | undefined;
+  /**
+   * Returns false if a snapshot would lose state. It is called only after the last turn.
+   * @internal
+   */
+  readonly canSnapshot?: () => boolean;
   /** Further work of the leader, such as moving shards. */
   readonly work?: LeaderWork;
 }
@@ -374,6 +380,13 @@ export class Rsm implements RaftService {
     if (!this.isCurrent || this.#rule.isIdle) return;
     const take = () => this.replicated.snapshot();
     if (this.#host.snapshot(this.replicated.lastApplied, take)) this.#rule.taken();
+  }
+
+  /** @internal */
+  appliedState(): AppliedState | undefined {
+    const { replicated } = this;
+    if (!replicated.isConsistent || this.#host.canSnapshot?.() === false) return undefined;
+    return { index: replicated.lastApplied, bytes: replicated.snapshot() };
   }
 
   // ---- the apply stream

@@ -37,6 +37,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A thread of {{ $labels.instance }} crashed. See its log."
+      - alert: ConclaveFilesRepaired
+        expr: increase(conclave_events_total{event="files_repaired"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Files of {{ $labels.instance }} went bad. Check its log, its disk and log rotation."
       - alert: ConclaveReplicaLagging
         expr: conclave_replica_lag_entries > 1000
         for: 5m

@@ -114,14 +114,19 @@ export function cutWrites(writes: readonly Write[], last: number): readonly Writ
   return writes.map((it) => (it.lastIndex > last ? { ...it, lastIndex: last } : it));
 }
 
+/** The last entry that is on disk once the writes up to the token `upTo` are. */
+export function lastIndexWritten({ durableIndex, unsynced }: RaftContext, upTo: number): Index {
+  let last = durableIndex;
+  for (const { token, lastIndex } of unsynced) if (token <= upTo) last = Math.max(last, lastIndex);
+  return last;
+}
+
 /** Handles `persisted`: all writes up to a token are now on disk. */
 export function noteDurable(context: RaftContext, event: EventOf<'persisted'>): Result {
   const { upTo } = event;
   const { unsynced, termToken, ballotToken } = context;
   const next = draftOf(context);
-  for (const { token, lastIndex } of unsynced) {
-    if (token <= upTo) next.durableIndex = Math.max(next.durableIndex, lastIndex);
-  }
+  next.durableIndex = lastIndexWritten(context, upTo);
   next.unsynced = unsynced.filter(({ token }) => token > upTo);
   next.slowDisk = slowDiskOf(context, event);
   next.silence = excludeOwnWrite(context, event.now);

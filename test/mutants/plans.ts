@@ -10,6 +10,7 @@ const RAFT = [
   'raft-failover',
   'raft-silence',
   'raft-old-disk',
+  'raft-bad-files',
   'raft-slow-disks',
 ];
 const RSM = ['kv', 'redis', 'kv', 'redis', 'kv', 'servers', 'shards'];

@@ -23,6 +23,7 @@ import {
   type LogLine,
   PAUSE_FLAG,
   type Peer,
+  REPAIR_PROGRESS,
   type ThreadBoot,
   type ThreadStats,
   type ToTenant,
@@ -44,7 +45,14 @@ export interface ThreadDeath {
 /** One incarnation of a cell: a thread of its own, or a tenant of a shared thread. */
 export type Incarnation = Omit<
   ActorThread,
-  'connect' | 'open' | 'notify' | 'command' | 'observe' | 'unobserve' | 'shipEvents'
+  | 'connect'
+  | 'open'
+  | 'notify'
+  | 'command'
+  | 'observe'
+  | 'unobserve'
+  | 'shipEvents'
+  | 'setStopTimer'
 >;
 
 export interface ActorThreadOptions {
@@ -59,6 +67,8 @@ export interface ActorThreadOptions {
   readonly onEvents: (batch: EventBatch) => void;
   /** Called with each notice that the thread publishes. */
   readonly onNotice?: NoticeListener;
+  /** Called when a replica or the journal of this thread has found a corrupt file. */
+  readonly onCorruption?: () => void;
   /** Called when a tenant of a shared thread has booted or ended. */
   readonly onTenant?: ((message: FromTenant) => void) | undefined;
 }
@@ -136,7 +146,7 @@ export class ActorThread {
     this.#post({ type: 'notice', notice, isLocal });
   }
 
-  command(message: ToTenant): void {
+  command(message: ToTenant | { readonly type: 'checkFiles' }): void {
     this.#post(message);
   }
 
@@ -150,9 +160,25 @@ export class ActorThread {
   async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<void> {
     this.resume();
     this.#post({ type: 'stop' });
-    const timer = setTimeout(() => void this.kill(), timeoutMs);
+    const cancel = this.setStopTimer(() => void this.kill(), timeoutMs);
     await this.dead;
-    clearTimeout(timer);
+    cancel();
+  }
+
+  /**
+   * Calls `kill` after the timeout, and returns a function that cancels the call. The timeout is
+   * repeated while a repair makes progress, because the thread may hold the only copy of the data.
+   */
+  setStopTimer(kill: () => void, timeoutMs: number): () => void {
+    let progress = Atomics.load(this.#flags, REPAIR_PROGRESS);
+    const expire = (): void => {
+      const before = progress;
+      progress = Atomics.load(this.#flags, REPAIR_PROGRESS);
+      if (progress === before) kill();
+      else timer = setTimeout(expire, timeoutMs);
+    };
+    let timer = setTimeout(expire, timeoutMs);
+    return () => clearTimeout(timer);
   }
 
   /** Pauses the thread, including its timers, before its next turn and until `resume`. */
@@ -216,12 +242,13 @@ export class ActorThread {
   }
 
   #listen(options: ActorThreadOptions, onReady: () => void): void {
-    const { onLog, onEvents, onNotice, onTenant } = options;
+    const { onLog, onEvents, onNotice, onCorruption, onTenant } = options;
     this.#control.on('message', (message: FromThread) => {
       if (message.type === 'ready') onReady();
       else if (message.type === 'clockWanted') processClock.publish();
       else if (message.type === 'log') onLog(message);
       else if (message.type === 'notice') onNotice?.(message.notice, message.isLocal);
+      else if (message.type === 'corruptionFound') onCorruption?.();
       else if (message.type === 'events') {
         onEvents(message.batch);
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);

@@ -4,6 +4,7 @@
  * incarnation never starts while the previous one is running. The operator's latest command wins.
  */
 
+import { isRepaired } from '../storage/corruption.js';
 import { ConclaveError } from '../support/errors.js';
 import { clearTimeout, performance, setTimeout } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';
@@ -114,9 +115,12 @@ export class Cell {
 
   /** Waits for an incarnation to end, and decides whether to restart. */
   async #watch(thread: Incarnation, command: number): Promise<void> {
-    const death = await thread.dead;
+    const reported = await thread.dead;
     this.#owner.leave(this);
     const isOurs = command === this.#commandCount;
+    // A replica that repairs its files while it is being stopped has stopped cleanly.
+    const isClean = !isOurs && isRepaired(reported.error);
+    const death: ThreadDeath = isClean ? { cause: 'stopped' } : reported;
     const mayRestart = isOurs && death.cause === 'failed' && this.#hasBooted;
     const { error } = death;
     const restartInMs = mayRestart ? this.#supervisor.onDeath(performance.now(), error) : undefined;

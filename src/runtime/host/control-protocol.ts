@@ -5,7 +5,6 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Address, LogLevel, Micros } from '../../../actors/ports.js';
 import type { LogStats } from '../storage/log/actor-log.js';
-import type { ConclaveError } from '../support/errors.js';
 import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { SharedClock } from './clock.js';
 import type { Failure } from './failure.js';
@@ -27,7 +26,7 @@ export interface ActorSetup {
   /** See `ActorSpec.isVerified`. */
   readonly isVerified?: boolean;
   /** The `lostJournalError` of the actor's directory, which only the main thread knows. */
-  readonly journalError?: Pick<ConclaveError, 'code' | 'message'> | undefined;
+  readonly journalError?: Failure | undefined;
 }
 
 /** The startup parameters of a thread, passed as the argument of its Piscina task. */
@@ -108,6 +107,8 @@ export type ToThread =
   | { readonly type: 'connect'; readonly peer: Peer }
   | { readonly type: 'channel'; readonly actor: Address; readonly port: MessagePort }
   | { readonly type: 'stop' }
+  /** Makes every replica check its files, even if it is idle. */
+  | { readonly type: 'checkFiles' }
   /** Starts observing, or stops if `interest` is undefined. A stop is answered with `observed`. */
   | { readonly type: 'observe'; readonly interest: Interest | undefined }
   /** Asks for the buffered trace events immediately. It is answered with `observed`. */
@@ -124,6 +125,8 @@ export type FromThread =
   | { readonly type: 'failed'; readonly actor: Address; readonly error: Failure }
   /** All actors have stopped cleanly, on request or because their machines are final. */
   | { readonly type: 'stopped'; readonly reason: 'stopped' | 'finished' }
+  /** A file has gone bad. Its cause may have hit others, so all threads get `checkFiles`. */
+  | { readonly type: 'corruptionFound' }
   | { readonly type: 'stats'; readonly stats: ThreadStats }
   | {
       readonly type: 'recordings';
@@ -156,4 +159,6 @@ export const PAUSE_FLAG = 0;
  * ten times a second.
  */
 export const UNTAKEN_FLAG = 1;
+/** The index of the word in `flags` that increases while a replica is saving its state again. */
+export const REPAIR_PROGRESS = 2;
 export const FLAG_WORDS = 4;

@@ -8,9 +8,12 @@ import type { MessagePort } from 'node:worker_threads';
 import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
+import { RENAMES_OPEN_FILES } from '../platform/system.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
+import { corruptionBehind } from '../storage/corruption.js';
 import { checkPresence, mayHaveHoles, verifyContents } from '../storage/directory/replica-check.js';
+import { ReplicaRepair } from '../storage/directory/replica-repair.js';
 import { openDiskLog } from '../storage/disk/disk-log.js';
 import { repairIfInDoubt } from '../storage/disk/disk-repair.js';
 import { DiskIdentityFile } from '../storage/disk/log-identity-file.js';
@@ -20,7 +23,8 @@ import type { ActorLog } from '../storage/log/actor-log.js';
 import { LogIdentityRecorder } from '../storage/log/log-identity.js';
 import { CUT_LOG } from '../storage/log/log-repair.js';
 import { MemoryLog } from '../storage/log/memory-log.js';
-import { ConclaveError } from '../support/errors.js';
+import { longTask } from '../support/long-task.js';
+import { sleep } from '../support/timers.js';
 import type { UserModule } from '../support/user-module.js';
 import {
   ACTOR,
@@ -29,13 +33,20 @@ import {
   type EndpointBinding,
   type EndpointContext,
 } from './binding.js';
-import { type ActorSetup, PAUSE_FLAG } from './control-protocol.js';
+import { type ActorSetup, PAUSE_FLAG, REPAIR_PROGRESS } from './control-protocol.js';
 import { Endpoint, type EndpointOptions } from './endpoint.js';
+import { failureError } from './failure.js';
 import { LocalActor, type ThreadParts } from './local-actor.js';
 import { NoticeBoard } from './notices.js';
+import { failedRepairError, repairedError, reportRepair } from './repair-report.js';
 
 /** A paused endpoint holds this many messages. Further ones are dropped. */
 const HELD_MAX = 65_536;
+/**
+ * Windows cannot rename a directory with open files. Abandoned background writes close theirs in
+ * callbacks, which cannot run while the rename is being retried, so they get this long first.
+ */
+const BACKGROUND_WRITES_MS = 1_000;
 
 export class Hosted {
   readonly setup: ActorSetup;
@@ -51,6 +62,8 @@ export class Hosted {
   #endpoint: Endpoint | undefined;
   #files: NodeFiles | undefined;
   #identityFile: DiskIdentityFile | undefined;
+  /** Undefined unless the actor is a replica with files. */
+  #repair: ReplicaRepair | undefined;
   #gateway: GatewayMailbox | undefined;
   readonly #cleanups: (() => void | Promise<void>)[] = [];
   readonly #channels = new Set<MessagePort>();
@@ -141,6 +154,36 @@ export class Hosted {
     router.detach(this.setup.id);
     if (router.gateway === this.#gateway) router.gateway = undefined;
     for (const port of this.#channels) port.removeAllListeners('message');
+  }
+
+  /** If corrupt files have ended a replica that has its state in memory, returns their error. */
+  repairable(crash: unknown): Error | undefined {
+    const { actor } = this;
+    if (this.#repair === undefined || !actor?.hasBooted) return undefined;
+    return corruptionBehind(crash, () => actor.checkFiles());
+  }
+
+  /**
+   * Replaces the corrupt files of a muted replica with its state in memory, and releases its
+   * resources. Resolves with the error that ends the incarnation. Never rejects.
+   */
+  async repair(corruption: Error): Promise<Error> {
+    const repair = this.#repair as ReplicaRepair;
+    this.#parts.onCorruption();
+    try {
+      try {
+        repair.write((this.actor as LocalActor).save);
+      } finally {
+        await this.release();
+      }
+      if (!RENAMES_OPEN_FILES) await sleep(BACKGROUND_WRITES_MS);
+      const outcome = `The replica has saved its state again. ${repair.install()}`;
+      this.#journal?.forget(basename(this.setup.storageDir as string));
+      reportRepair(this.#parts, this.setup.name, { corruption, outcome });
+      return repairedError();
+    } catch (failure) {
+      return failedRepairError(corruption, failure);
+    }
   }
 
   /** Releases the resources of a muted actor, without flushing its log. Never rejects. */
@@ -264,7 +307,7 @@ export class Hosted {
     if (storageDir === undefined) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
     if (error !== undefined) throw error;
-    if (isReplica && journalError) throw new ConclaveError(journalError.code, journalError.message);
+    if (isReplica && journalError) throw failureError(journalError);
     const { boot, now, onLog } = this.#parts;
     const fsync = boot.fsync ? 'always' : 'never';
     // A power failure can only have happened before the first incarnation in this process.
@@ -280,6 +323,16 @@ export class Hosted {
     if (!isReplica) return openDiskLog(options);
     if (!isVerified || incarnation > 1) verifyContents(storageDir);
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
+    const flags = new Int32Array(boot.flags);
+    this.#repair = new ReplicaRepair({
+      directory: storageDir,
+      fsync,
+      mayRecordIdentity: isUpgraded,
+      onProgress: () => {
+        Atomics.add(flags, REPAIR_PROGRESS, 1);
+        longTask.progress();
+      },
+    });
     this.#identityFile = new DiskIdentityFile(storageDir);
     const identity = new LogIdentityRecorder(this.#identityFile, crc32, isUpgraded);
     return openDiskLog({ ...options, identity });

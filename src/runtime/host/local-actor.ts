@@ -22,6 +22,7 @@ import type { Mailbox, ThreadRouter } from '../router/thread-router.js';
 import { openDiskSnapshots } from '../storage/disk/disk-log.js';
 import type { ActorLog } from '../storage/log/actor-log.js';
 import { MemorySnapshots } from '../storage/log/memory-snapshots.js';
+import type { SaveState } from '../storage/log/new-files.js';
 import { SegmentedLog } from '../storage/log/segmented-log.js';
 import type { StoredSnapshots } from '../storage/log/snapshot-files.js';
 import { TokenSequences } from '../storage/log/token-sequences.js';
@@ -58,6 +59,8 @@ export interface ThreadParts {
   readonly onLog: (line: LogLine) => void;
   /** Called after each turn that ends in a final state. */
   readonly onFinished: () => void;
+  /** Called when a replica or the journal has found a corrupt file. */
+  readonly onCorruption: () => void;
 }
 
 export interface LocalActorOptions extends ThreadParts {
@@ -101,6 +104,8 @@ function withProgress(records: Iterable<Uint8Array>): Iterable<Uint8Array> {
 
 export class LocalActor implements Mailbox, Resident {
   readonly isUrgent: boolean;
+  /** The actor has recovered its whole state from its files. */
+  hasBooted = false;
   readonly #options: LocalActorOptions;
   // biome-ignore lint/suspicious/noExplicitAny: a thread runs actors of every type.
   readonly #actor: Actor<any, ActorPorts, any>;
@@ -277,6 +282,7 @@ export class LocalActor implements Mailbox, Resident {
     this.#recorder?.booted({ name, incarnation, input, records });
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });
+    this.hasBooted = true;
     this.#notifyTurn(this.#options.now());
   }
 
@@ -327,8 +333,19 @@ export class LocalActor implements Mailbox, Resident {
     if (this.#options.owner.isMuted) return;
     this.#commits.takeDurable();
     await this.#commits.idle();
-    if (!this.#options.owner.isMuted) this.#options.log.close();
+    if (this.#options.owner.isMuted) return;
+    this.checkFiles();
+    this.#options.log.close();
   }
+
+  /** Throws if a replica's files have gone bad; see `SegmentedLog.checkFiles`. */
+  checkFiles(): void {
+    const { setup, log } = this.#options;
+    if (setup.isReplica && this.hasBooted && log instanceof SegmentedLog) log.checkFiles();
+  }
+
+  /** See `ActorBehaviour.save`. */
+  readonly save: SaveState = (files) => this.#actor.save(files);
 
   /** Waits for a background sync, which uses the log's file, and closes the snapshots. */
   async release(): Promise<void> {

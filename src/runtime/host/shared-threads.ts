@@ -4,7 +4,6 @@
  * tenant. If the thread itself dies, for example out of memory, all its tenants crash.
  */
 import { ConclaveError } from '../support/errors.js';
-import { clearTimeout, setTimeout } from '../support/timers.js';
 import {
   type ActorThread,
   type ActorThreadOptions,
@@ -125,12 +124,12 @@ class Tenant implements Incarnation {
 
   async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<void> {
     this.#end('stopped');
-    const timer = setTimeout(() => {
+    const cancel = this.#host.setStopTimer(() => {
       void this.kill();
       if (this.#isClosing()) void this.#host.kill();
     }, timeoutMs);
     await this.dead;
-    clearTimeout(timer);
+    cancel();
   }
 
   pause(): void {

@@ -2,10 +2,12 @@
  * Decides whether to restart an actor after a crash: an exception, running out of memory, a disk
  * failure, or its code ending the thread. A killed actor is not restarted automatically.
  *
- * Two kinds of crash are special. If disk space, descriptors, memory or threads have run out, the
+ * Three kinds of crash are special. If disk space, descriptors, memory or threads have run out, the
  * actor is restarted indefinitely, so that it recovers once the resource is available. If its data
  * is corrupt or missing it is never restarted, because it would have forgotten earlier writes.
+ * A replica that has saved its state in new files restarts at once, within the `RepairLimit`.
  */
+import { isDataLost, isRepaired } from '../storage/corruption.js';
 import { environmentCodeOf, hasCode, isDiskFull } from '../support/errors.js';
 
 /** When and how quickly a crashed actor is restarted. */
@@ -29,8 +31,16 @@ function isResourceExhausted(error: unknown): boolean {
   return isDiskFull(error) || hasCode(error, 'ERR_WORKER_INIT_FAILED');
 }
 
-export function isDataLost(error: unknown): boolean {
-  return hasCode(error, 'DATA_CORRUPT') || hasCode(error, 'DATA_MISSING');
+/** Ends the repairs or rebuilds on a disk that keeps corrupting files. */
+export class RepairLimit {
+  static readonly PER_HOUR = 5;
+  #recentMs: readonly number[] = [];
+
+  /** Counts one more repair. Returns false if it exceeds the limit. */
+  allows(nowMs: number): boolean {
+    this.#recentMs = [...this.#recentMs.filter((at) => at > nowMs - 3_600_000), nowMs];
+    return this.#recentMs.length <= RepairLimit.PER_HOUR;
+  }
 }
 
 export const DEFAULT_SUPERVISION: SupervisionPolicy = {
@@ -43,6 +53,7 @@ export const DEFAULT_SUPERVISION: SupervisionPolicy = {
 /** Counts the crashes of one thread and applies the policy. */
 export class Supervisor {
   readonly #policy: SupervisionPolicy;
+  readonly #repairs = new RepairLimit();
   #deathsMs: readonly number[] = [];
   #exhaustedDeathsMs: readonly number[] = [];
 
@@ -56,6 +67,7 @@ export class Supervisor {
   onDeath(nowMs: number, error?: unknown): number | undefined {
     const { restart, restartsMax, windowMs, backoffMs } = this.#policy;
     if (restart === 'never' || isDataLost(error)) return undefined;
+    if (isRepaired(error)) return this.#repairs.allows(nowMs) ? 0 : undefined;
     const withThis = (deathsMs: readonly number[]): readonly number[] => {
       return [...deathsMs.filter((at) => at > nowMs - windowMs), nowMs];
     };

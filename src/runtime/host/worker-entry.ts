@@ -26,12 +26,18 @@ import {
   type ToThread,
   UNTAKEN_FLAG,
 } from './control-protocol.js';
-import { describeFailure, type Failure } from './failure.js';
+import { describeFailure } from './failure.js';
 import { Hosted } from './hosted.js';
 import type { LocalActor, ThreadParts } from './local-actor.js';
 import type { Notice } from './notices.js';
+import { reportRepair } from './repair-report.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
+
+/** Wraps what an actor has thrown, which may be undefined. */
+interface Crash {
+  readonly error: unknown;
+}
 
 type Load = (url: string) => Promise<UserModule>;
 
@@ -53,8 +59,8 @@ class ThreadMain {
   readonly #observer: ThreadObserver;
   readonly #parts: ThreadParts;
   readonly #hosted = new Map<Address, Hosted>();
-  /** The tenants that are ending. */
-  readonly #ending = new Set<Hosted>();
+  /** The tenants that are ending, with their first crash. A tenant may crash while it stops. */
+  readonly #ending = new Map<Hosted, Crash | undefined>();
   /** Tenants boot one at a time, so that the others take turns in between. */
   #booting: Promise<void> = Promise.resolve();
   #journal: ThreadJournal | undefined;
@@ -113,6 +119,7 @@ class ThreadMain {
       },
       onLog: (line) => this.#log(line),
       onFinished: () => this.#finish(),
+      onCorruption: () => this.#post({ type: 'corruptionFound' }),
     };
     if (isShared) process.on('uncaughtException', (error) => this.#failEndpoints(error));
     for (const setup of boot.setups) this.#hosted.set(setup.name, new Hosted(setup, this.#parts));
@@ -163,6 +170,9 @@ class ThreadMain {
       case 'stop':
         void this.#stop('stopped');
         break;
+      case 'checkFiles':
+        for (const actor of this.#actors) this.#host.guard(actor, () => actor.checkFiles());
+        break;
       case 'takeStats':
         this.#post({ type: 'stats', stats: this.#stats() });
         break;
@@ -201,31 +211,41 @@ class ThreadMain {
   #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
     if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
     const clusterVersion = (): number => this.#parts.directory.clusterVersion();
-    this.#journal ??= diskJournal(dirname(setup.storageDir), index, clusterVersion);
+    this.#journal ??= diskJournal(
+      dirname(setup.storageDir),
+      index,
+      clusterVersion,
+      (corruption, notice) => {
+        const outcome = `The logs are synced, and do not need this journal. ${notice}`;
+        reportRepair(this.#parts, `journal.${index}`, { corruption, outcome });
+        this.#parts.onCorruption();
+      },
+    );
     return this.#journal;
   }
 
   /** Ends one tenant. The main thread learns of it once the tenant's files are closed. */
-  async #endTenant(tenant: Hosted, isClean: boolean, crash?: Failure): Promise<void> {
+  async #endTenant(tenant: Hosted, isClean: boolean, crash?: Crash): Promise<void> {
     if (!isClean) tenant.mute();
-    if (this.#ending.has(tenant)) return;
-    this.#ending.add(tenant);
-    let error = crash;
+    const isEnding = this.#ending.has(tenant);
+    this.#ending.set(tenant, this.#ending.get(tenant) ?? crash);
+    if (isEnding) return;
     if (isClean) {
       await this.#booting;
-      await tenant.stop().catch((thrown: unknown) => {
-        error = describeFailure(thrown);
-      });
+      await tenant.stop().catch((error: unknown) => this.#ending.set(tenant, { error }));
       tenant.mute();
     }
     // Messages from the tenant must not follow the notice that it is down.
     await nextTurn();
     this.#router.flush();
-    await tenant.release();
+    let failure = this.#ending.get(tenant);
+    const corruption = tenant.repairable(failure?.error);
+    if (corruption === undefined) await tenant.release();
+    else failure = { error: await tenant.repair(corruption) };
     const actor = tenant.setup.name;
     this.#hosted.delete(actor);
     this.#ending.delete(tenant);
-    this.#post({ type: 'tenantEnded', actor, error });
+    this.#post({ type: 'tenantEnded', actor, error: failure && describeFailure(failure.error) });
   }
 
   #observe(interest: Interest | undefined): void {
@@ -266,7 +286,9 @@ class ThreadMain {
     this.#host.halt();
     const all = [...this.#hosted.values()];
     for (const hosted of all) if (hosted.actor === undefined) await hosted.stop();
-    for (const hosted of all) if (hosted.actor !== undefined) await hosted.stop();
+    for (const hosted of all.filter(({ actor }) => actor !== undefined)) {
+      await hosted.stop().catch((error: unknown) => this.#repairAndExit(hosted, error));
+    }
     this.#observer.flush();
     this.#post({ type: 'stopped', reason });
   }
@@ -283,9 +305,19 @@ class ThreadMain {
 
   /** A dedicated thread is one failure domain, so an exception in any of its actors ends it. */
   #fail(actor: string, error: unknown): void {
-    if (this.#boot.setups.length === 0) {
-      void this.#endTenant(this.#hosted.get(actor) as Hosted, false, describeFailure(error));
-    } else this.#exit(actor, error);
+    const hosted = this.#hosted.get(actor) as Hosted;
+    if (this.#boot.setups.length === 0) void this.#endTenant(hosted, false, { error });
+    else void this.#repairAndExit(hosted, error);
+  }
+
+  /** Ends a dedicated thread. It exits at once, unless a replica can repair its files. */
+  async #repairAndExit(hosted: Hosted, error: unknown): Promise<never> {
+    const { name } = hosted.setup;
+    const corruption = hosted.repairable(error);
+    if (corruption === undefined) this.#exit(name, error);
+    this.#isStopping = true;
+    hosted.mute();
+    return this.#exit(name, await hosted.repair(corruption));
   }
 
   #exit(actor: string, error: unknown): never {

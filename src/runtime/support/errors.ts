@@ -77,11 +77,14 @@ export function usage(message: string): ConclaveError {
   return new ConclaveError('USAGE', message);
 }
 
-/** The Node.js error code for a thread that could not be created. */
-type ForeignCode = 'ERR_WORKER_INIT_FAILED';
+/**
+ * Codes that occur only in the cause of a `ConclaveError`: Node.js's code for a thread that could
+ * not be created, and the two of `storage/corruption.ts`.
+ */
+type CauseCode = 'ERR_WORKER_INIT_FAILED' | 'ERR_UNREADABLE' | 'ERR_REPAIRED';
 
 /** Returns true if the error or one of its causes has this code. */
-export function hasCode(thrown: unknown, code: ErrorCode | ForeignCode): boolean {
+export function hasCode(thrown: unknown, code: ErrorCode | CauseCode): boolean {
   if (!(thrown instanceof Error)) return false;
   return (thrown as { code?: unknown }).code === code || hasCode(thrown.cause, code);
 }

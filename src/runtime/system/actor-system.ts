@@ -21,6 +21,7 @@ import { processClock, SystemClock } from '../host/clock.js';
 import { type ActorSetup, FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
 import { Endpoint } from '../host/endpoint.js';
 import type { EventListener } from '../host/event-hub.js';
+import { describeFailure } from '../host/failure.js';
 import { tickOnDemand } from '../host/liveness-ticks.js';
 import { type Notice, NoticeBoard } from '../host/notices.js';
 import { type BatchListener, Observation } from '../host/observation.js';
@@ -453,7 +454,7 @@ export class ActorSystem {
     const setups = cell.specs.map((spec, at) => {
       const storageDir = this.#data?.actorDirectory(spec.name);
       const lost = storageDir === undefined ? undefined : lostJournalError(storageDir);
-      const journalError = lost && { code: lost.code, message: lost.message };
+      const journalError = lost && describeFailure(lost);
       return setupOf(spec, { id: ids[at] as number, incarnation, storageDir, journalError });
     });
     const { sharedThread, limits = {} } = cell.options;
@@ -494,6 +495,9 @@ export class ActorSystem {
       onLog: (line) => this.#emit(line),
       onEvents: this.#observation.take,
       onNotice: (notice, isLocal) => this.#broadcast(notice, isLocal, thread),
+      onCorruption: () => {
+        for (const it of this.#threads.values()) it.command({ type: 'checkFiles' });
+      },
     });
     this.#router.connect(thread, actorThread.open(MAIN_THREAD));
     for (const [it, other] of this.#threads) other.connect({ thread, port: actorThread.open(it) });

@@ -9,7 +9,7 @@ import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { type StoreLayout, serverIn } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { readServerFile } from '../../runtime/gateway/identity-file.js';
-import { isDataLost } from '../../runtime/host/supervision.js';
+import { isDataLost } from '../../runtime/storage/corruption.js';
 import { CLUSTER_FILE } from '../../runtime/storage/directory/data-directory.js';
 import { withAdvice } from '../../runtime/storage/directory/replica-check.js';
 import { keepCorruptFile } from '../../runtime/storage/directory/retired-files.js';

@@ -10,6 +10,8 @@
 import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { effectiveConfiguration, lastTerm } from '../../../machines/raft/log-metadata.js';
+import { isUnreadable } from '../../runtime/storage/corruption.js';
+import { copyPath } from '../../runtime/storage/directory/actor-path.js';
 import { ACTORS, actorPath } from '../../runtime/storage/directory/data-directory.js';
 import { recoverJournals } from '../../runtime/storage/directory/journal-recovery.js';
 import {
@@ -62,7 +64,8 @@ const REMEDY =
 
 /**
  * Throws `DATA_CORRUPT` or `DATA_MISSING`, without a change, if the intact replicas of a group may
- * lack a committed entry. Returns the replicas whose copy has failed, which must stay down.
+ * lack a committed entry. If a file is unreadable, the code is `STORAGE`. Returns the replicas
+ * whose copy has failed, which must stay down.
  */
 export function rebuildReplicas(
   groups: readonly LocalGroup[],
@@ -98,22 +101,21 @@ function rebuildsOf(
   { nodes, founders }: LocalGroup,
   { dataDir, fsync }: RebuildOptions,
 ): readonly Rebuild[] {
-  const check = (node: string) => ({ node, ...checkReplica(actorPath(dataDir, node)) });
-  const inDoubt = nodes.filter((node) => {
-    const directory = actorPath(dataDir, node);
-    return mayHaveHoles(directory, fsync) && checkPresence(directory) === undefined;
-  });
-  const checked = nodes.filter((node) => !inDoubt.includes(node)).map(check);
-  const lost = checked.filter((it) => it.error !== undefined);
-  if (lost[0] === undefined) return [];
+  const checked = nodes.map((node) => ({ node, ...checkReplica(actorPath(dataDir, node)) }));
   // A log with holes is repaired later. It needs no rebuild, but does not count as intact.
-  const intact = [...checked, ...inDoubt.map(check)].filter((it) => it.log !== undefined);
+  const hasOnlyHoles = (directory: string): boolean =>
+    mayHaveHoles(directory, fsync) && checkPresence(directory) === undefined;
+  const lost = checked
+    .filter((it) => it.error !== undefined)
+    .filter(({ node, error }) => isUnreadable(error) || !hasOnlyHoles(actorPath(dataDir, node)));
+  if (lost[0] === undefined) return [];
+  const intact = checked.filter((it) => it.log !== undefined);
   const [best] = intact.sort((a, b) => {
     return lastTerm(b.log) - lastTerm(a.log) || b.log.lastIndex - a.log.lastIndex;
   });
   const names = lost.map(({ node }) => node).join(', ');
   const refusal = withAdvice(
-    lost[0].error,
+    lost.map(({ error }) => error).find(isUnreadable) ?? lost[0].error,
     `Replicas with corrupt or missing files: ${names}. ${REMEDY}`,
   );
   if (best === undefined) throw refusal;
@@ -132,7 +134,7 @@ function rebuildsOf(
  */
 function replaceWithCopy(dataDir: string, node: string, source: string): string {
   const directory = actorPath(dataDir, node);
-  const copy = `${directory}.copy`;
+  const copy = copyPath(directory);
   removeTree(copy);
   try {
     mkdirSync(copy, PRIVATE_DIRECTORY);

@@ -2,6 +2,7 @@
  * The health of this server's replicas, as seen from the main thread. It turns their events into
  * log events, exports their statistics, and decides whether the server is ready.
  */
+
 import type { Status } from '../../../actors/raft/clients.js';
 import type { Outcome, RequestKind } from '../../../actors/rsm/requests.js';
 import { CONTROLLER_GROUP, groupTitle } from '../../../machines/topology/layout.js';
@@ -9,6 +10,7 @@ import type { GroupState } from '../../../machines/topology/lifecycle.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { packageVersion } from '../../runtime/platform/package-version.js';
+import { isRepaired } from '../../runtime/storage/corruption.js';
 import { periodically } from '../../runtime/support/periodic.js';
 import { performance, sleep } from '../../runtime/support/timers.js';
 import type { CertificateExpiry, TlsFiles } from '../../runtime/tls/tls-files.js';
@@ -183,7 +185,10 @@ export class ReplicaHealth implements ObservedStore {
     if (death.cause === 'stopped' && !this.#groups().some(({ nodes }) => nodes.includes(source))) {
       this.#local.delete(source);
     }
-    if (death.cause === 'failed') {
+    if (isRepaired(death.error) && restartInMs !== undefined) {
+      const message = 'restarts from its new files';
+      this.report({ event: 'thread_stopped', level: 'info', source, message });
+    } else if (death.cause === 'failed') {
       const next = restartInMs === undefined ? 'will not restart' : `restarts in ${restartInMs} ms`;
       const message = `failed and ${next}: ${describeForLog(death.error)}`;
       this.report({ event: 'thread_failed', level: 'error', source, message });

@@ -25,17 +25,13 @@ import type { AdminOutcome } from '../../../machines/raft/effects.js';
 import type { RaftOptions } from '../../../machines/raft/state.js';
 import type { LogLine } from '../../runtime/host/control-protocol.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
-import { isDataLost } from '../../runtime/host/supervision.js';
 import type {
   ActorSystemOptions,
   SystemEvent,
   ThreadOptions,
 } from '../../runtime/host/system-options.js';
-import {
-  ACTORS,
-  CLUSTER_FILE,
-  VERSION_FILE,
-} from '../../runtime/storage/directory/data-directory.js';
+import { isCorruption } from '../../runtime/storage/corruption.js';
+import { CLUSTER_FILE, VERSION_FILE } from '../../runtime/storage/directory/data-directory.js';
 import { LAYOUT_FILES } from '../../runtime/storage/files/layout-file.js';
 import { DirectoryWatch } from '../../runtime/storage/files/missing-files.js';
 import { type Abortable, abortableOn } from '../../runtime/support/aborted.js';
@@ -178,8 +174,8 @@ const SNAPSHOT_MS = 60_000;
 const DISK_FULL_MS = 10_000;
 /** A snapshot request is repeated after this many polls, which is about a second. */
 const ASK_AGAIN = 100;
-/** Without one of these entries, the next start would not find the data of this run. */
-const VITAL = [ACTORS, VERSION_FILE, CLUSTER_FILE, 'server.json', ...Object.values(LAYOUT_FILES)];
+/** Without one of these files, the next start would not find the data. They are not repaired. */
+const VITAL = [VERSION_FILE, CLUSTER_FILE, 'server.json', ...Object.values(LAYOUT_FILES)];
 
 /** @internal */
 export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
@@ -218,6 +214,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   readonly #gone = new Set<string>();
   /** The error of each crashed replica, until it is started again. */
   readonly #crashes = new Map<string, Error>();
+  /** The error of a replica that could not repair its files during the shutdown. */
+  #stopFailure: Error | undefined;
   /** When a replica last crashed because its disk was full. */
   #diskFullMs = Number.NEGATIVE_INFINITY;
   /** The replicas whose files `open` has verified, until they are spawned. */
@@ -391,11 +389,12 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     else this.system.pause(node);
   }
 
-  /** Stops all replicas cleanly. */
-  close(): Promise<void> {
+  /** Stops all replicas cleanly. Rejects if one has corrupt files, and could not repair them. */
+  async close(): Promise<void> {
     this.lifecycle.send({ type: 'stopRequested' });
     this.#liveness?.close();
-    return this.system.close().finally(() => this.lifecycle.send({ type: 'threadsStopped' }));
+    await this.system.close().finally(() => this.lifecycle.send({ type: 'threadsStopped' }));
+    if (this.#stopFailure !== undefined && this.missing === undefined) throw this.#stopFailure;
   }
 
   /**
@@ -421,7 +420,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
   async waitForBoot(spawned: readonly Promise<void>[]): Promise<void> {
     const survivors = spawned.map((booted) =>
       booted.catch((error: unknown) => {
-        if (!isDataLost(error)) throw error;
+        if (!isCorruption(error)) throw error;
       }),
     );
     await Promise.race([Promise.all(survivors), this.lost]);
@@ -482,6 +481,8 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     if (death.cause === 'stopped') this.capacity?.update();
     if (death.cause === 'failed' && death.error) this.#crashes.set(actor, death.error);
     if (hasCode(death.error, 'DATA_MISSING')) this.#directory?.check();
+    const isStopping = this.lifecycle.hasServed && this.lifecycle.state === 'draining';
+    if (isStopping && isCorruption(death.error)) this.#stopFailure ??= death.error;
     if (isDiskFull(death.error)) this.#diskFullMs = performance.now();
     for (const client of this.#clients) client.nodeDied(actor);
     if (death.cause === 'failed' && restartInMs === undefined) this.#loseOne(actor, death.error);
@@ -519,8 +520,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     if (group === undefined || left === undefined || 2 * left.length > group.length) return;
     const message = `actor '${actor}': ${messageOf(cause)}`;
     const error = withCodeOfCause(new ConclaveError('ACTOR_FAILED', message, { cause }));
-    if (error instanceof ConclaveError && error.code === 'DATA_MISSING')
-      this.#stopForMissing(error);
+    // During a shutdown, the other replicas may be repairing their files, and must not be killed.
+    const isMissing = error instanceof ConclaveError && error.code === 'DATA_MISSING';
+    if (isMissing && this.lifecycle.state !== 'draining') this.#stopForMissing(error);
     else this.#lose(error);
   }
 
@@ -704,6 +706,6 @@ export function checkReplicasOptions(given: ReplicasOptions): void {
 export function withCodeOfCause(error: unknown): unknown {
   if (!(error instanceof ConclaveError) || !(error.cause instanceof ConclaveError)) return error;
   // This error already has the right code, and its cause may be the boot failure itself.
-  if (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING') return error;
+  if (['DATA_CORRUPT', 'DATA_MISSING', 'STORAGE'].includes(error.code)) return error;
   return new ConclaveError(error.cause.code, error.message, { cause: error.cause });
 }

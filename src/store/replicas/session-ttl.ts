@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
-import { isDataLost } from '../../runtime/host/supervision.js';
+import { isDataLost } from '../../runtime/storage/corruption.js';
 import { ACTORS } from '../../runtime/storage/directory/data-directory.js';
 import { withAdvice } from '../../runtime/storage/directory/replica-check.js';
 import { recordedLogsIn } from '../../runtime/storage/disk/disk-log-identity.js';

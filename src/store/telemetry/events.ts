@@ -24,6 +24,8 @@ export const EVENTS = {
   snapshot_installed: 'A replica that was far behind has received a snapshot from its leader.',
   replica_corrupt: 'A replica has corrupt or missing files, and stays down until it is rebuilt.',
   replica_rebuilt: 'A replica with corrupt or missing files was rebuilt from its group.',
+  files_repaired:
+    "A running replica's or journal's files went bad, and were replaced without loss.",
   file_rebuilt: 'A corrupt or missing JSON file was rebuilt with the help of the other servers.',
   slow_disk: 'An fsync took 250 ms or more.',
   cpu_starved: 'A write waited 250 ms or more, mostly because its thread was busy or got no CPU.',

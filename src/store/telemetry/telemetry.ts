@@ -227,6 +227,7 @@ export class Telemetry {
     }
     // `increase()` misses the first event of a series that does not start at 0.
     add('events_total', 0, { event: 'thread_failed', level: 'error' });
+    add('events_total', 0, { event: 'files_repaired', level: 'warn' });
     for (const { count, ...labels } of this.#counts.values()) add('events_total', count, labels);
     const { user, system } = process.cpuUsage();
     add('build_info', 1, { version: packageVersion() });

@@ -17,7 +17,7 @@ const REMEDY =
 
 /**
  * `missing` has the boot error of each such replica, by group. Resolves when `started` is aborted.
- * Rejects with `DATA_CORRUPT` or `DATA_MISSING`.
+ * Rejects with `DATA_CORRUPT` or `DATA_MISSING`, or with `STORAGE` if a file is unreadable.
  */
 export async function assertRebuildable(
   { replicas, placement }: { readonly replicas: Replicas; readonly placement: Reconciler },

@@ -4,6 +4,7 @@
  */
 
 import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
@@ -19,13 +20,15 @@ import {
 } from '../../../machines/topology/layout.js';
 import { isRepairing } from '../../../machines/topology/repair.js';
 import { type Answerer, STILL_STARTING } from '../../runtime/gateway/questions.js';
-import { isDataLost } from '../../runtime/host/supervision.js';
+import { RepairLimit } from '../../runtime/host/supervision.js';
 import type {
   ServerEvent,
   SharedThreadOptions,
   SystemEvent,
 } from '../../runtime/host/system-options.js';
 import { serverAddress } from '../../runtime/router/server-address.js';
+import { isCorruption, isUnreadable } from '../../runtime/storage/corruption.js';
+import { copyPath } from '../../runtime/storage/directory/actor-path.js';
 import { actorPath } from '../../runtime/storage/directory/data-directory.js';
 import { hasCorruptFiles } from '../../runtime/storage/directory/replica-check.js';
 import {
@@ -33,10 +36,12 @@ import {
   retireActorDirectory,
   retireCorruptReplica,
 } from '../../runtime/storage/directory/retired-files.js';
+import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import {
   clearInterval,
+  performance,
   setImmediate,
   setInterval,
   sleep,
@@ -106,6 +111,9 @@ const RETENTION_MS = 60 * 60_000;
 const CLEANUP_MS = 5 * 60_000;
 /** See `RaftSpawnInput.isCrowded`. */
 const CROWDED_GROUPS = 2;
+const TOO_MANY_REBUILDS =
+  `stays down, because this server has rebuilt its group's replica ${RepairLimit.PER_HOUR} times ` +
+  "within an hour: check the disk and the kernel's log, and use admin replace if it is failing";
 
 /** @internal */
 export class ShardedTopology implements Topology {
@@ -127,6 +135,7 @@ export class ShardedTopology implements Topology {
   /** The shared thread for a service's own sockets, if they should join the replicas. */
   readonly socketThread: SharedThreadOptions | undefined;
   readonly #threads: ReplicaThreads;
+  readonly #rebuilds = new Map<GroupId | undefined, RepairLimit>();
   readonly #content: Content;
   readonly #given: ShardedOptions;
   readonly #layout: ShardedLayout;
@@ -287,16 +296,21 @@ export class ShardedTopology implements Topology {
     const { actor } = event;
     // A restarted replica has the addresses from its original spawn, which may be out of date.
     if (event.type === 'spawned') setImmediate(() => this.#readdress(actor));
-    if (event.type !== 'exited' || !isDataLost(event.death.error) || this.replicas.missing) return;
+    if (event.type !== 'exited' || !isCorruption(event.death.error) || this.replicas.missing)
+      return;
+    // A replica with an unreadable file is restarted, and fails again.
+    if (isUnreadable(event.death.error) && this.#corrupt.has(actor)) return;
     this.#corrupt.add(actor);
+    const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     const report = (message: string): void =>
       this.replicas.warn(actor, message, 'warn', { event: 'replica_corrupt' });
     if (this.member !== undefined) {
-      report(`a new replica will replace ${actor} once its group has a majority`);
-      this.placement.logMissing(actor);
+      if (getOrAdd(this.#rebuilds, gid, () => new RepairLimit()).allows(performance.now())) {
+        report(`a new replica will replace ${actor} once its group has a majority`);
+        this.placement.logMissing(actor);
+      } else this.replicas.warn(actor, TOO_MANY_REBUILDS, 'error', { event: 'replica_corrupt' });
       return;
     }
-    const gid = allGroups(this.#layout.current).find(({ nodes }) => nodes.includes(actor))?.gid;
     // A user's state machine has no Redis server that `conclave admin` could connect to.
     const remedy = this.#content.isIndivisible
       ? `admin().removeReplica(${gid}, '${actor}'), then admin().addReplica(${gid})`
@@ -414,7 +428,7 @@ export class ShardedTopology implements Topology {
         // A replica is stopped during its boot if it was replaced while this server was down.
         if (!this.#running.has(node)) return;
         this.#lastFailure = error;
-        if (isDataLost(error)) this.#missingLogs.set(gid, error);
+        if (isCorruption(error)) this.#missingLogs.set(gid, error);
         failed();
         throw error;
       });
@@ -465,6 +479,8 @@ export class ShardedTopology implements Topology {
     const { dataDir } = this.#given;
     if (dataDir === undefined) return;
     try {
+      // A crash may have interrupted a repair.
+      removeTree(copyPath(actorPath(dataDir, node)));
       if (this.#corrupt.delete(node)) {
         const message = `${node} was replaced. ${retireCorruptReplica(dataDir, node, unixMs())}`;
         this.replicas.warn(node, message, 'warn', { event: 'replica_rebuilt' });

@@ -1,5 +1,5 @@
 /** The log of `conclave serve`: its level and format, and the command's own messages in it. */
-import { isDataLost } from '../../runtime/host/supervision.js';
+import { isDataLost } from '../../runtime/storage/corruption.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { describeForLog, framesOf } from '../../store/telemetry/events.js';
 import { formatRecord } from '../../store/telemetry/log.js';

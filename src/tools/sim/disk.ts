@@ -4,15 +4,19 @@
  * schedules the syncs, and `synced-records.ts` checks the result of each recovery.
  */
 
+import { concatenate } from '../../../actors/codec/bytes.js';
 import type { RecordArchive } from '../../../actors/ports.js';
 import { isSmall } from '../../../machines/limits.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { corruptionBehind, isCorruption } from '../../runtime/storage/corruption.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import type { LogFiles } from '../../runtime/storage/log/log-files.js';
+import { type SaveState, writeNewFiles } from '../../runtime/storage/log/new-files.js';
 import { FULL_BATCH_BYTES } from '../../runtime/storage/log/pending-batches.js';
 import type { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
 import type { SyncMeter } from '../../runtime/storage/log/sync-meter.js';
 import { ConclaveError, isDiskFull, messageOf } from '../../runtime/support/errors.js';
+import type { FileFault } from './file-faults.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import {
   type Crash,
@@ -55,10 +59,12 @@ export const GOOD_DISK: Readonly<DiskFaults> = {
 /** Small segments, so that even short runs create several. */
 const SEGMENT_SIZES = { firstBytes: 1024, maxBytes: 8192 };
 
+const REPAIR_BLOCK_BYTES = 4096;
+
 /** Callbacks to the actor that has the disk open. Each runs in a separate event. */
 export interface DiskOwner {
   synced(upTo: number): void;
-  failed(reason: string): void;
+  failed(reason: string, error?: Error): void;
 }
 
 /** A thread whose actors share a journal. `shared-thread.ts` implements it. */
@@ -72,6 +78,8 @@ export interface DiskThread {
 export interface TenantDisk {
   readonly name: string;
   current(): SimulatedDisk;
+  /** Whether a file has gone bad, so that a crash may lose records. */
+  isCorrupt(): boolean;
   /** Ends the actor's incarnation, if there is one. */
   kill(reason: string): void;
   /** See `SyncedRecords.firstMissing`. */
@@ -94,6 +102,11 @@ export interface SimDiskOptions {
   readonly files?: ((right: LogFiles) => LogFiles) | undefined;
   /** Creates the meter of each incarnation. Injected bugs replace it. */
   readonly meter?: (() => SyncMeter) | undefined;
+  /**
+   * The actor checks its files while it runs, and repairs them as a replica of a store does.
+   * @internal
+   */
+  readonly repairsFiles?: boolean | undefined;
 }
 
 /** A backup of a disk. */
@@ -136,6 +149,8 @@ export class SimDisk {
   /** The token of the last batch. */
   #writtenUpTo = 0;
   #isRotten = false;
+  /** The files that replace the current ones when the incarnation has ended, with their records. */
+  #repaired: { readonly disk: SimulatedDisk; readonly records: readonly Uint8Array[] } | undefined;
   #tenant: Tenant | undefined;
   /** A background sync is in flight. It has no completion event until it finishes. */
   #isSyncing = false;
@@ -245,7 +260,9 @@ export class SimDisk {
 
   /** Opens the current incarnation's snapshot files. Their syncs take no virtual time. */
   openSnapshots(blockBytes: number): StoredSnapshots {
-    return this.#disk.openSnapshots(blockBytes);
+    const snapshots = this.#disk.openSnapshots(blockBytes);
+    if (this.#log !== undefined) this.#log.log.snapshots = snapshots;
+    return snapshots;
   }
 
   /**
@@ -266,8 +283,11 @@ export class SimDisk {
     this.#begin();
   }
 
-  /** Closes the log on a clean stop. Syncs all pending writes, unless the disk fails. */
-  close(): void {
+  /**
+   * Closes the log on a clean stop. Syncs all pending writes, unless the disk fails. `onError` is
+   * called while the log is still open.
+   */
+  close(onError?: (error: unknown) => void): void {
     const log = this.#openLog();
     this.#tenant?.workUntil(() => !this.#isSyncing);
     try {
@@ -276,9 +296,11 @@ export class SimDisk {
         this.#flush();
         this.#complete();
       }
+      if (this.#options.repairsFiles) this.checkFiles();
       log.log.close();
     } catch (error) {
       this.#count(error);
+      onError?.(error);
     }
     this.crash('process');
   }
@@ -303,7 +325,64 @@ export class SimDisk {
     this.#isSyncing = false;
     this.#obsoleteBefore = 0;
     this.#disk.crash(kind);
+    if (this.#repaired !== undefined) {
+      const { disk, records } = this.#repaired;
+      this.#repaired = undefined;
+      this.putBack({ disk, ...NOTHING_SYNCED });
+      for (const record of records) this.#synced.keep(record);
+    }
     if (kind === 'power') this.#options.thread?.crash(kind);
+  }
+
+  /**
+   * Whether a file has gone bad, and has not been replaced.
+   * @internal
+   */
+  get isCorrupt(): boolean {
+    return this.#isRotten;
+  }
+
+  /** @internal */
+  corrupt(what: Parameters<SimulatedDisk['corrupt']>[0], fault: FileFault): void {
+    this.#isRotten = this.#disk.corrupt(what, fault) || this.#isRotten;
+  }
+
+  /** @internal */
+  checkFiles(): void {
+    this.#openLog().log.checkFiles();
+  }
+
+  /**
+   * If corrupt files have caused the error, saves the actor's state in new files. They replace the
+   * old ones when the incarnation ends. Returns undefined if the error has another cause.
+   *
+   * @internal
+   */
+  repair(error: unknown, save: SaveState): 'repaired' | 'lost' | undefined {
+    if (!this.#options.repairsFiles) return undefined;
+    if (corruptionBehind(error, () => this.checkFiles()) === undefined) return undefined;
+    if (!this.#isRotten) this.#kernel.violate('disk.recovery', messageOf(error));
+    const disk = this.#newDisk();
+    const records: Uint8Array[] = [];
+    const recorded: SaveState = (files) =>
+      save({
+        ...files,
+        write: (record) => {
+          records.push(concatenate([record].flat()).slice());
+          files.write(record);
+        },
+      });
+    try {
+      const files = { log: disk.open().log, snapshots: disk.openSnapshots(REPAIR_BLOCK_BYTES) };
+      writeNewFiles(recorded, files, () => {});
+    } catch (failure) {
+      if (isCorruption(failure)) return 'lost';
+      throw failure;
+    }
+    // Everything must be durable already.
+    disk.crash('power');
+    this.#repaired = { disk, records };
+    return 'repaired';
   }
 
   /**
@@ -339,7 +418,7 @@ export class SimDisk {
 
   #newDisk(): SimulatedDisk {
     const { isHung: _, ...faults } = GOOD_DISK;
-    const { crc, files } = this.#options;
+    const { crc, files, repairsFiles } = this.#options;
     return new SimulatedDisk({
       name: this.#name,
       random: this.#random,
@@ -354,6 +433,7 @@ export class SimDisk {
         );
       },
       misused: (what) => this.#kernel.violate('S28', what),
+      clock: repairsFiles ? () => this.#kernel.now : undefined,
       ...(crc !== undefined && { crc }),
       ...(files !== undefined && { files }),
     });
@@ -364,6 +444,7 @@ export class SimDisk {
       this.#tenant = this.#options.thread?.join({
         name: this.#name,
         current: () => this.#disk,
+        isCorrupt: () => this.#isRotten && this.#options.repairsFiles === true,
         kill: (reason) => this.#owner?.failed(reason),
         firstMissing: (first, found) => this.#synced.firstMissing(first, found),
       });
@@ -445,9 +526,9 @@ export class SimDisk {
       work();
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error;
-      if (error.code !== 'STORAGE') throw error;
+      if (error.code !== 'STORAGE' && !this.#options.repairsFiles) throw error;
       this.#count(error);
-      owner?.failed(messageOf(error));
+      owner?.failed(messageOf(error), error);
     }
   }
 

@@ -3,6 +3,7 @@
  * `Actor` class as a worker thread, and schedules its turns, timers, request timeouts and disk
  * syncs as simulator events.
  */
+
 import { Actor, type ActorHost, type Observation } from '../../../actors/actor.js';
 import type {
   ActorPorts,
@@ -18,6 +19,7 @@ import type { Prng } from '../../runtime/random/prng.js';
 import { PendingRequests } from '../../runtime/router/pending-requests.js';
 import { RequestNumbers } from '../../runtime/router/request-numbers.js';
 import type { LogFiles } from '../../runtime/storage/log/log-files.js';
+import type { SaveState } from '../../runtime/storage/log/new-files.js';
 import { TokenSequences } from '../../runtime/storage/log/token-sequences.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import {
@@ -155,6 +157,11 @@ export class Incarnation {
       if (event !== undefined) event.run = undefined;
     }
   }
+
+  /** See `ActorBehaviour.save`. */
+  readonly save: SaveState = (files) => {
+    if (this.#actor instanceof Actor) this.#actor.save(files);
+  };
 
   /** Runs the ports' cleanup callbacks. Only a clean stop calls this. */
   cleanUp(): void {

@@ -5,6 +5,7 @@
  * An actor can crash alone, but a power failure hits all disks of the thread. A later sync often
  * hides a missing one, so the thread also checks what a power failure would leave at other moments.
  */
+
 import type { Micros } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { Journal, replayJournal, type Segments } from '../../runtime/storage/journal/journal.js';
@@ -14,10 +15,12 @@ import { openSegments, recoverRecords } from '../../runtime/storage/log/log-reco
 import type { SegmentedLog } from '../../runtime/storage/log/segmented-log.js';
 import { ConclaveError, messageOf, storageError } from '../../runtime/support/errors.js';
 import type { DiskThread, Tenant, TenantDisk } from './disk.js';
+import type { FileFault } from './file-faults.js';
 import type { Kernel, ScheduledEvent } from './kernel.js';
 import { type Crash, type DiskFaults, SimulatedDisk } from './simulated-disk.js';
 
 const READ_ONLY = { durable: false, isNew: false, clearedBytesMax: 0 };
+const JOURNAL_CORRUPT = new ConclaveError('DATA_CORRUPT', 'a file of the journal has gone bad');
 
 /** The hooks of an injected bug. */
 export interface JournalHooks {
@@ -33,6 +36,8 @@ export interface SharedThreadOptions {
   /** See `JournalHost.isAllowed`. */
   readonly isAllowed: () => boolean;
   readonly hooks?: JournalHooks | undefined;
+  /** The journal's log checks its files, as it does on a real disk. */
+  readonly checksFiles?: boolean;
 }
 
 export class SharedThread implements DiskThread {
@@ -55,6 +60,7 @@ export class SharedThread implements DiskThread {
   #journalFaults: Partial<DiskFaults> = {};
   /** The process has crashed, and its next start must replay the journal. */
   #isProcessDown = false;
+  #isCorrupt = false;
 
   constructor(name: string, kernel: Kernel, options: SharedThreadOptions) {
     this.name = name;
@@ -101,15 +107,28 @@ export class SharedThread implements DiskThread {
     for (const disk of this.#disks.values()) disk.current().crash(kind);
   }
 
+  /** Whether the journal has a bad file, and has not been retired. */
+  get isCorrupt(): boolean {
+    return this.#isCorrupt;
+  }
+
+  /** Makes a file of the journal go bad. The thread must not crash until it is retired. */
+  corruptJournal(fault: FileFault): void {
+    this.#isCorrupt = this.#journalDisk?.corrupt('log', fault) === true || this.#isCorrupt;
+  }
+
   /** Recovers a copy of the synced data, which must have every record that was reported durable. */
   checkDurability(): void {
-    const copies = new Map([...this.#disks].map(([name, it]) => [name, it.current().copy()]));
+    if (this.#isCorrupt) return;
+    const intact = [...this.#disks].filter(([, disk]) => !disk.isCorrupt());
+    const copies = new Map(intact.map(([name, it]) => [name, it.current().copy()]));
     let problem: string | undefined;
     try {
       const files = this.#journalDisk?.copy().files();
       const { open } = this.#segments((actor) => copies.get(actor));
       // The loss of a journal rebuilds only its members, so no other log may depend on it.
-      const skipped = [...copies.keys()].filter((name) => !this.#members.includes(name));
+      const isMember = (name: string) => copies.has(name) && this.#members.includes(name);
+      const skipped = [...this.#disks.keys()].filter((name) => !isMember(name));
       if (files !== undefined) replayJournal({ files, crc: crc32 }, { open, skipped });
       for (const [name, copy] of copies) {
         const disk = { files: copy.files(), crc: copy.crc };
@@ -140,6 +159,15 @@ export class SharedThread implements DiskThread {
       needsRecord: () => true,
       replay: (actor) => this.#replay(actor),
       remove: () => this.#remove(),
+      findCorruption: () => (this.#isCorrupt ? JOURNAL_CORRUPT : undefined),
+      retire: () => {
+        this.#kernel.sometimes('journal: retired');
+        this.#isCorrupt = false;
+        this.#remove();
+      },
+      removeMember: (actor) => {
+        this.#members = this.#members.filter((it) => it !== actor);
+      },
       setCheckpointTimer: (run) => this.#background(this.#random.below(2 * checkpointMicros), run),
     });
   }
@@ -153,6 +181,7 @@ export class SharedThread implements DiskThread {
       allowsFailure: (what) =>
         this.#kernel.choices.allows('fault', 'disk-error', name, `gets an I/O error (${what})`),
       misused: (what) => this.#kernel.violate('S28', what),
+      clock: this.#options.checksFiles ? () => this.#kernel.now : undefined,
     });
     Object.assign(disk.faults, this.#journalFaults);
     let log: SegmentedLog;

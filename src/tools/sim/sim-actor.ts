@@ -2,9 +2,11 @@
  * A simulated actor. It holds what survives a restart: the name, the disk and the clock. An
  * incarnation can be killed between two events or, with a failpoint, between two effects of a turn.
  */
+
 import type { Address, DropReason, Envelope, Micros } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { isCorruption } from '../../runtime/storage/corruption.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import type { ActorRecording } from '../../runtime/trace/actor-recording.js';
@@ -25,6 +27,8 @@ import type { Receiver, Wire } from './wire.js';
  * new Simulation({ seed: 1 }).spawn('a', binding, options);
  */
 export interface SpawnOptions extends IncarnationOptions, Pick<SimDiskOptions, 'meter' | 'thread'> {
+  /** @internal See `SimDiskOptions.repairsFiles`. */
+  readonly repairsFiles?: boolean;
   /** Restarts the actor this long after an exception or a disk failure. Default: never. */
   readonly restartMicros?: Micros;
   /** If set, an exception in the actor is not a violation. A disk failure is never a violation. */
@@ -74,8 +78,8 @@ export class SimActor implements Receiver, DiskOwner {
     const { kernel, wire, crc } = host;
     this.name = name;
     this.clock = new SimClock(() => kernel.now);
-    const { files, meter, thread } = options;
-    this.disk = new SimDisk(name, kernel, { crc, files, meter, thread });
+    const { files, meter, thread, repairsFiles } = options;
+    this.disk = new SimDisk(name, kernel, { crc, files, meter, thread, repairsFiles });
     this.#kernel = kernel;
     this.#wire = wire;
     this.#binding = binding;
@@ -233,7 +237,8 @@ export class SimActor implements Receiver, DiskOwner {
     this.#current?.synced(upTo);
   }
 
-  failed(reason: string): void {
+  failed(reason: string, error?: Error): void {
+    this.#repair(this.#current, error);
     this.#keep(this.#current?.recording());
     this.#end('failed', { error: `the disk failed: ${reason}` });
   }
@@ -244,8 +249,9 @@ export class SimActor implements Receiver, DiskOwner {
       this.#end('killed', { crash: this.#failpointCrash });
       return;
     }
-    if (error instanceof ConclaveError && error.code === 'STORAGE') {
-      this.failed(error.message);
+    const isRepairable = this.#options.repairsFiles && isCorruption(error);
+    if (error instanceof ConclaveError && (error.code === 'STORAGE' || isRepairable)) {
+      this.failed(error.message, error);
       return;
     }
     this.#keep(current.recording(error));
@@ -255,12 +261,20 @@ export class SimActor implements Receiver, DiskOwner {
     }
   }
 
+  #repair(ended: Incarnation | undefined, error: unknown): void {
+    const outcome = ended && this.disk.repair(error, ended.save);
+    if (outcome === undefined) return;
+    this.#kernel.sometimes(`disk: corrupt files ${outcome}`);
+    this.#isRefused = outcome === 'lost';
+  }
+
   #end(reason: ExitReason, how: { readonly crash?: Crash; readonly error?: string } = {}): void {
-    if (this.#current === undefined) return;
-    this.#current.end();
+    const current = this.#current;
+    if (current === undefined) return;
+    current.end();
     this.#current = undefined;
     this.#isPaused = false;
-    if (reason === 'stopped') this.disk.close();
+    if (reason === 'stopped') this.disk.close((error) => this.#repair(current, error));
     else this.disk.crash(how.crash ?? 'process');
     this.#ended(reason, how.error);
   }

@@ -12,8 +12,10 @@
  *
  * All randomness comes from the stream passed to the constructor.
  */
+
 import type { Micros } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { unreadable } from '../../runtime/storage/corruption.js';
 import type { FsyncPolicy } from '../../runtime/storage/log/actor-log.js';
 import { type Crc32, crc32 } from '../../runtime/storage/log/crc32.js';
 import type { LogFiles, SegmentFile } from '../../runtime/storage/log/log-files.js';
@@ -27,6 +29,7 @@ import {
 } from '../../runtime/storage/log/segmented-log.js';
 import { StoredSnapshots } from '../../runtime/storage/log/snapshot-files.js';
 import { type SyncMark, UnsyncedFiles } from '../../runtime/storage/log/unsynced-files.js';
+import { asMissing, assertPresent, corruptFile, type FileFault } from './file-faults.js';
 import { Directory, DiskError, Image, SimulatedIdentityFile } from './simulated-files.js';
 
 /**
@@ -80,6 +83,8 @@ export interface SimulatedDiskOptions {
   readonly files?: (inner: LogFiles) => LogFiles;
   /** Called on a programming error that the log would otherwise report as a disk failure. */
   readonly misused?: (what: string) => void;
+  /** With a clock, the log checks its files as it does on a real disk. */
+  readonly clock?: (() => Micros) | undefined;
 }
 
 /** Runs I/O after a delay, unless the thread that started it has crashed by then. */
@@ -117,6 +122,10 @@ export class SimulatedDisk {
 
   get crc(): Crc32 {
     return this.#options.crc ?? crc32;
+  }
+
+  get clock(): SimulatedDiskOptions['clock'] {
+    return this.#options.clock;
   }
 
   /** Gives access to the log's files that does not end with the actor's incarnation. */
@@ -239,6 +248,15 @@ export class SimulatedDisk {
     return { path: `${this.name}/${name}`, offset };
   }
 
+  /** Makes a file go bad while it is in use. Returns false if there is no such file. */
+  corrupt(what: 'log' | 'snapshot' | 'identity', fault: FileFault): boolean {
+    if (what !== 'identity') {
+      return corruptFile(what === 'log' ? this.#directory : this.#snapshots, fault, this.#random);
+    }
+    this.identityFile.replace(new Uint8Array(0));
+    return true;
+  }
+
   /** Decides whether an operation on this disk's files fails. */
   drawFailure(what: Failure): boolean {
     if (this.#willFail === what) {
@@ -325,6 +343,7 @@ export class SimulatedLog {
 /** One incarnation's view of the files. Its handles stop working when the incarnation ends. */
 class IncarnationFiles implements LogFiles, HandleOwner {
   readonly path: string;
+  readonly assertPresent: LogFiles['assertPresent'];
   readonly #disk: SimulatedDisk;
   readonly #directory: Directory;
   isOver = false;
@@ -334,6 +353,11 @@ class IncarnationFiles implements LogFiles, HandleOwner {
     this.#disk = disk;
     this.#directory = directory;
     this.path = disk.name;
+    this.assertPresent = disk.clock && ((...file) => assertPresent(directory, ...file));
+  }
+
+  asMissing(error: unknown): Error | undefined {
+    return this.#disk.clock && asMissing(error);
   }
 
   list(): readonly string[] {
@@ -396,7 +420,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
 
   /** Syncs take virtual time, which the host tracks. */
   nowMicros(): number {
-    return 0;
+    return this.#disk.clock?.() ?? 0;
   }
 
   write(image: Image, offset: number, bytes: Uint8Array): void {
@@ -529,6 +553,7 @@ class Handle implements SegmentFile {
 
   read(offset: number, length: number): Uint8Array {
     this.#assertOpen();
+    if (this.image.isUnreadable) throw unreadable(this.path, new DiskError('EIO', 'a bad sector'));
     return this.image.read(offset, length);
   }
 

@@ -4,7 +4,7 @@
  */
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { SECTOR_BYTES } from '../../runtime/storage/log/log-format.js';
-import type { LogIdentityFile } from '../../runtime/storage/log/log-identity.js';
+import { MemoryIdentityFile } from '../../runtime/storage/log/log-identity.js';
 
 /** A simulated I/O error. The log converts it to a `ConclaveError`. */
 export class DiskError extends Error {
@@ -77,32 +77,18 @@ function apply(
  * The record of a log (`log-identity.ts`). A power failure keeps any prefix of its last write.
  * @internal
  */
-export class SimulatedIdentityFile implements LogIdentityFile {
-  #cache = new Uint8Array(0);
+export class SimulatedIdentityFile extends MemoryIdentityFile {
   #platter = new Uint8Array(0);
 
-  read(): Uint8Array {
-    return this.#cache.slice();
-  }
-
-  replace(bytes: Uint8Array): void {
-    this.#cache = bytes.slice();
-    this.sync();
-  }
-
-  overwrite(bytes: Uint8Array): void {
-    this.#cache.set(bytes);
-  }
-
-  sync(): void {
-    this.#platter = this.#cache.slice();
+  override sync(): void {
+    this.#platter = this.bytes.slice();
   }
 
   losePower(): void {
     // The record holds the log's random id, so it can seed a stream that shifts no other one.
-    const length = stream(0, this.#cache.join()).below(2 * this.#cache.length + 1);
-    this.#platter.set(this.#cache.subarray(0, length));
-    this.#cache = this.#platter.slice();
+    const length = stream(0, this.bytes.join()).below(2 * this.bytes.length + 1);
+    this.#platter.set(this.bytes.subarray(0, length));
+    this.bytes = this.#platter.slice();
   }
 }
 
@@ -114,6 +100,8 @@ const SPARE_BYTES = 2048;
 export class Image {
   /** The number of syncs of this file that have failed, through any handle. */
   failedSyncCount = 0;
+  /** Every read fails, as on a bad sector. */
+  isUnreadable = false;
   #cache = new Uint8Array(0);
   #platter = new Uint8Array(0);
   /** Unsynced writes, in order. Their bytes are views of `#pending`. */
@@ -172,6 +160,13 @@ export class Image {
     for (const layer of [this.#cache, this.#platter]) {
       if (offset < layer.length) layer[offset] = (layer[offset] as number) ^ (1 << bit);
     }
+  }
+
+  /** Shortens the file durably. A later write leaves a hole. */
+  truncate(sizeBytes: number): void {
+    this.sync();
+    this.#cache = this.#cache.slice(0, sizeBytes);
+    this.#platter = this.#platter.slice(0, sizeBytes);
   }
 
   #keep(bytes: Uint8Array): Uint8Array {

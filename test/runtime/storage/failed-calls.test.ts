@@ -291,8 +291,16 @@ test('journal replay: a corrupt or missing log stays unchanged', async (t) => {
   t.same(readdirSync(directory), ['00000002.log']);
   t.ok(readFileSync(path).equals(corrupt));
   disk.fault = (_, target) => (target === path ? 'EIO' : undefined);
-  t.throws(() => replayDiskJournal(journal, 'a'), { code: 'STORAGE' }, 'an unreadable log');
-  t.equal(replayDiskJournal(journal, 'b'), false, "another actor's replay does not read it");
+  t.throws(
+    () => replayDiskJournal(journal, { actor: 'a' }),
+    { code: 'STORAGE' },
+    'an unreadable log',
+  );
+  t.equal(
+    replayDiskJournal(journal, { actor: 'b' }),
+    false,
+    "another actor's replay does not read it",
+  );
   disk.fault = () => undefined;
   rmSync(directory, { recursive: true });
   replayDiskJournal(journal);

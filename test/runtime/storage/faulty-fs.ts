@@ -111,6 +111,9 @@ for (const name of Object.keys(fs).filter((it) => FALLIBLE.test(it) || INFALLIBL
   FUNCTIONS[name] = (...args) => (current ? current.intercept(name, real, args) : real(...args));
 }
 
+// The retry of a failed read does not wait.
+Atomics.wait = () => 'timed-out';
+
 // The calls of a file handle do not fail, but they can be short.
 const { open } = fs.promises;
 fs.promises.open = async (path, ...rest) => {
@@ -144,7 +147,9 @@ export async function failEachCall(t: Test, prepare: (disk: FaultyFs) => Workloa
     disk.shortenTransfers();
     const { run, check } = prepare(disk);
     const calls: string[] = [];
-    disk.fault = (name) => (calls.push(name) === at + 1 ? 'EIO' : undefined);
+    // A read that fails with `EIO` would be retried.
+    const codeFor = (name: string): string => (/^read(File)?Sync$/.test(name) ? 'ENOMEM' : 'EIO');
+    disk.fault = (name) => (calls.push(name) === at + 1 ? codeFor(name) : undefined);
     let error: unknown;
     try {
       await run();

@@ -1,21 +1,19 @@
-/** A store acknowledges no write that its next start could not find. */
-import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+/** A store acknowledges no write that its next start could not find. See also `repair`. */
+import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { type SystemEvent, startStore } from '../../../src/entry/lazy.js';
+import { startStore } from '../../../src/entry/lazy.js';
 import { served } from '../../tools/cli/served.js';
-import { until } from '../../until.js';
 
 file.setTimeout(0);
 
 async function storeIn(t: Test, options: Parameters<typeof startStore>[0]) {
   const dataDir = join(t.testdir(), 'parent', 'data');
-  const events: SystemEvent[] = [];
-  const store = await startStore({ dataDir, ...options, onEvent: (it) => events.push(it) });
+  const store = await startStore({ dataDir, ...options, onEvent: () => {} });
   t.teardown(() => store.close());
   const clerk = store.clerk();
   await clerk.put('key', 'value');
-  return { dataDir, store, clerk, events };
+  return { dataDir, clerk };
 }
 
 function replaceByCopy(path: string): void {
@@ -23,14 +21,11 @@ function replaceByCopy(path: string): void {
   cpSync(`${path}.old`, path, { recursive: true, filter: (it) => !it.endsWith('.sock') });
 }
 
-const LOG = 'actors/n1/00000001.log';
 const MISTAKES: Readonly<Record<string, (dataDir: string) => void>> = {
   'the directory is deleted': (dataDir) => rmSync(dataDir, { recursive: true }),
   'the directory is replaced by a copy': replaceByCopy,
   'its parent is renamed': (dataDir) => renameSync(join(dataDir, '..'), join(dataDir, '../../b')),
   'the layout is deleted': (dataDir) => rmSync(join(dataDir, 'raft.json')),
-  'the log is deleted': (dataDir) => rmSync(join(dataDir, LOG)),
-  'the log is replaced by a copy': (dataDir) => replaceByCopy(join(dataDir, LOG)),
 };
 
 for (const [at, [name, mistake]] of Object.entries(MISTAKES).entries()) {
@@ -45,27 +40,6 @@ for (const [at, [name, mistake]] of Object.entries(MISTAKES).entries()) {
     t.equal(existsSync(dataDir), wasThere, 'the store does not create the directory again');
   });
 }
-
-test('missing files: a replica without its snapshot stops, and the others serve', async (t) => {
-  const { dataDir, store, clerk, events } = await storeIn(t, {
-    replicas: 3,
-    maxRaftState: 2 ** 22,
-  });
-  const folder = join(dataDir, 'actors/n2/snapshots');
-  const snapshots = () => readdirSync(folder).filter((name) => name.endsWith('.snapshot'));
-  for (let at = 0; at < 6; at++) await clerk.put(`large${at}`, 'v'.repeat(1_000_000));
-  await until(async () => snapshots().length > 0);
-  for (const name of snapshots()) rmSync(join(folder, name));
-  const death = () => events.find((it) => it.type === 'exited');
-  for (const end = Date.now() + 20_000; !death() && Date.now() < end; ) await clerk.put('key', 'v');
-  t.match(death(), {
-    actor: 'n2',
-    restartInMs: undefined,
-    death: { error: { code: 'DATA_MISSING' } },
-  });
-  await clerk.put('key', 'later');
-  t.not(await store.leader(), 'n2');
-});
 
 test('missing files: an idle server exits and says why', async (t) => {
   const data = join(t.testdir(), 'data');

@@ -52,18 +52,22 @@ function rebuild(dataDir: string): void {
 test('replica check: an error of the system never starts a rebuild', async (t) => {
   const disk = new FaultyFs(t.testdir());
   createReplicas(disk.root);
-  let callCount = 0;
-  disk.fault = () => void callCount++;
+  const calls: string[] = [];
+  disk.fault = (name) => void calls.push(name);
   rebuild(disk.root);
-  t.ok(callCount > 20);
+  t.ok(calls.length > 20);
   for (const code of ['EACCES', 'EIO', 'EMFILE', 'ENOSPC']) {
-    for (let at = 0; at < callCount; at++) {
+    for (const [at, name] of calls.entries()) {
       let left = at;
       disk.fault = () => (left-- === 0 ? code : undefined);
-      assert.throws(
-        () => rebuild(disk.root),
-        (error) => environmentCodeOf(error) === code,
-      );
+      // A single `EIO` of a read is retried, and the retry succeeds.
+      if (code === 'EIO' && /^read(File)?Sync$/.test(name)) rebuild(disk.root);
+      else {
+        assert.throws(
+          () => rebuild(disk.root),
+          (error) => environmentCodeOf(error) === code,
+        );
+      }
     }
   }
   disk.fault = () => undefined;

@@ -12,6 +12,9 @@ test("thread journal: a dead thread's journal is replayed for each log, and kept
     needsRecord: () => true,
     replay: (actor) => calls.push(`replay ${actor}`),
     remove: () => calls.push('remove'),
+    findCorruption: () => undefined,
+    retire: () => calls.push('retire'),
+    removeMember: (actor) => calls.push(`remove ${actor}`),
     setCheckpointTimer: () => () => {},
   });
   for (const actor of ['a', 'b']) journal.join(actor, true, () => {});

@@ -11,6 +11,7 @@ tests:
       - { series: "conclave_leader_changes_total", values: "1x20 2x9 3+1x30" }
       - { series: "conclave_replica_up", values: "1x30 0x30" }
       - { series: 'conclave_events_total{event="thread_failed"}', values: "0x55 1x5" }
+      - { series: 'conclave_events_total{event="files_repaired"}', values: "0x55 1x5" }
       - { series: "conclave_replica_lag_entries", values: "50x30 5000x30" }
       - { series: "conclave_peer_up", values: "1x30 0x30" }
       - { series: 'conclave_commit_duration_seconds_bucket{le="0.1"}', values: "0+10x30 300x30" }
@@ -51,6 +52,7 @@ tests:
           - { labels: '{alertname="ConclaveFrequentElections"}', value: 1 }
           - { labels: '{alertname="ConclaveReplicaDown"}', value: 1 }
           - { labels: '{alertname="ConclaveThreadCrashed"}', value: 1 }
+          - { labels: '{alertname="ConclaveFilesRepaired"}', value: 1 }
           - { labels: '{alertname="ConclaveReplicaLagging"}', value: 1 }
           - { labels: '{alertname="ConclavePeerUnreachable"}', value: 1 }
           - { labels: '{alertname="ConclaveSlowCommits"}', value: 1 }

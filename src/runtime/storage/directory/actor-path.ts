@@ -18,6 +18,11 @@ export function actorPath(dataDir: string, name: Address): string {
   return join(dataDir, ACTORS, directoryNameOf(name));
 }
 
+/** The directory in which a repair or a rebuild prepares the files that replace an actor's own. */
+export function copyPath(directory: string): string {
+  return `${directory}.copy`;
+}
+
 /**
  * Encodes an actor's name so that it is valid and unique on every file system, including those that
  * ignore case. Every UTF-8 byte other than a–z, 0–9, `_` and `-` becomes `%xx`. Long names end in a

@@ -1,24 +1,29 @@
 /** Handles the journals that a crash has left in a data directory, before any actor starts. */
-import { existsSync } from 'node:fs';
+
 import { basename, dirname, join, relative } from 'node:path';
+import { environmentCodeOf } from '../../support/errors.js';
 import { unixMs } from '../../support/timers.js';
+import { isUnreadable, unlessUnreadable } from '../corruption.js';
 import { hasLostRecord, logsIn, whyLogMissing } from '../disk/disk-log-identity.js';
 import { hasStore, localReplicas } from '../files/layout-file.js';
-import { journalsIn, removeJournal, replayDiskJournal } from '../journal/disk-journal.js';
+import {
+  journalsIn,
+  removeJournal,
+  replayDiskJournal,
+  retireJournal,
+} from '../journal/disk-journal.js';
 import {
   checkJournal,
   hasJournalRecord,
   journalRecordPath,
   readJournalRecord,
   recordedJournalsIn,
-  removeJournalRecord,
   writeJournalRecord,
 } from '../journal/journal-record.js';
 import { type LostJournal, setLostJournals } from '../journal/lost-journals.js';
 import { actorPath } from './actor-path.js';
-import { hasIncompleteLog } from './replica-check.js';
+import { checkReplica, hasIncompleteLog } from './replica-check.js';
 import { keepCorruptFile } from './retired-files.js';
-import { corruptPath, moveTo } from './retired-folder.js';
 
 /**
  * Replays and deletes the intact journals. A corrupt or missing journal stays as it is, and its
@@ -32,13 +37,34 @@ export function recoverJournals(actors: string): void {
     const isOfStore = hasStore(dirname(actors)) || hasJournalRecord(journal);
     const error = isOfStore ? checkJournal(journal) : undefined;
     if (error !== undefined) lost.push({ error, members: handleLostJournal(journal) });
-    else if (replayDiskJournal(journal) && !(isOfStore && hasAbsentMember(journal)))
+    else if (isOfStore ? replayReadable(journal, lost) : replayDiskJournal(journal))
       obsolete.push(journal);
   }
   setLostJournals(actors, lost);
   // A missing or corrupt segment may be put back, and a journal may have its last batches.
   if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
   for (const journal of obsolete) removeJournal(journal);
+}
+
+/**
+ * Replays a store's journal, and returns true if it may be deleted. The replay reads and overwrites
+ * parts of each log, so it fails on a bad block. The replicas with such logs are then left out and
+ * added to `lost`, because they lack their copies even if their disk recovers.
+ */
+function replayReadable(journal: string, lost: LostJournal[]): boolean {
+  try {
+    return replayDiskJournal(journal) && !hasAbsentMember(journal);
+  } catch (failure) {
+    if (environmentCodeOf(failure) !== 'EIO') throw failure;
+    const unreadable = logsIn(dirname(journal)).flatMap((directory) => {
+      const { error } = checkReplica(directory);
+      return isUnreadable(error) ? [{ error, members: [basename(directory)] }] : [];
+    });
+    if (unreadable.length === 0) throw failure;
+    replayDiskJournal(journal, { skipped: unreadable.flatMap(({ members }) => members) });
+    lost.push(...unreadable);
+    return false;
+  }
 }
 
 /** Returns the journal's members. Once all have been replaced, moves the journal to `retired`. */
@@ -56,8 +82,7 @@ function handleLostJournal(journal: string): LostJournal['members'] {
     return logs;
   }
   if (record.members.some((it) => logs.includes(it))) return record.members;
-  if (existsSync(journal)) moveTo(journal, corruptPath(dataDir, basename(journal), unixMs()));
-  removeJournalRecord(journal);
+  retireJournal(journal);
   return [];
 }
 
@@ -89,5 +114,5 @@ function replicaDirectories(actors: string): readonly string[] | undefined {
 }
 
 function lacksLog(directory: string): boolean {
-  return whyLogMissing(directory) !== undefined;
+  return unlessUnreadable(() => whyLogMissing(directory) !== undefined, true);
 }

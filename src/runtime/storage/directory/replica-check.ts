@@ -1,7 +1,7 @@
 /**
  * Verifies all files of a Raft replica before the replica starts, and changes none of them. A
- * replica that fails this check must not vote, and its group rebuilds it. An error of the system,
- * such as `EACCES` or `EIO`, says nothing about the data, and is thrown as `STORAGE`.
+ * replica that fails this check must not vote, and its group rebuilds it. An error that says
+ * nothing about the data, such as `EACCES`, is thrown as `STORAGE`.
  */
 
 import { statSync } from 'node:fs';
@@ -14,6 +14,7 @@ import { NO_MEMBERS } from '../../../../machines/raft/configuration.js';
 import { type LogMetadata, logAfter } from '../../../../machines/raft/log-metadata.js';
 import { ConclaveError, hasCode, messageOf, storageError } from '../../support/errors.js';
 import { longTask } from '../../support/long-task.js';
+import { isCorruption, isUnreadable, unlessUnreadable } from '../corruption.js';
 import {
   assertLogRecorded,
   logMissing,
@@ -25,11 +26,11 @@ import { SEGMENT_NAME } from '../disk/node-files.js';
 import { NO_REPAIR, ReadOnlyFiles, readOnlySnapshots } from '../disk/read-only-files.js';
 import { isInDoubt } from '../disk/sync-mark.js';
 import { METADATA_ADVICE } from '../files/metadata-errors.js';
+import { MISSING_ADVICE } from '../files/missing-files.js';
 import { lostJournalError } from '../journal/lost-journals.js';
 import type { FsyncPolicy } from '../log/actor-log.js';
 import {
   CORRUPTION_ADVICE,
-  CorruptLogError,
   type Disk,
   type OpenSegment,
   openSegments,
@@ -46,7 +47,7 @@ const NO_CACHE: RecoveredEntries = {
   reset: () => {},
 };
 
-/** The replica's log, or its `DATA_CORRUPT` or `DATA_MISSING` error. */
+/** The replica's log, or the error of a file that is corrupt, missing or unreadable. */
 export type ReplicaCheck =
   | { readonly log: LogMetadata; readonly error?: undefined }
   | { readonly log?: undefined; readonly error: ConclaveError };
@@ -58,7 +59,7 @@ export function checkReplica(directory: string): ReplicaCheck {
     return error === undefined ? { log: verifyContents(directory) } : { error };
   } catch (cause) {
     const error = storageError(`${directory} cannot be read`, cause);
-    if (error.code === 'DATA_CORRUPT' || error.code === 'DATA_MISSING') return { error };
+    if (isCorruption(error)) return { error };
     throw error;
   }
 }
@@ -82,10 +83,11 @@ export function verifyContents(directory: string): LogMetadata {
 /** Whether the log last ran without fsync, and needs a repair instead of `verifyContents`. */
 export function mayHaveHoles(directory: string, fsync: FsyncPolicy): boolean {
   if (!exists(directory)) return false;
-  return (readLogIdentity(directory)?.syncedEnd ?? 0) === 0 && isInDoubt(directory, fsync);
+  const isUnsynced = (): boolean => (readLogIdentity(directory)?.syncedEnd ?? 0) === 0;
+  return unlessUnreadable(isUnsynced, false) && isInDoubt(directory, fsync);
 }
 
-/** Whether a stopped replica's directory exists and fails the check. False if it is unreadable. */
+/** Whether a stopped replica's directory exists and fails the check. False after other errors. */
 export function hasCorruptFiles(directory: string): boolean {
   try {
     return exists(directory) && checkReplica(directory).error !== undefined;
@@ -97,12 +99,12 @@ export function hasCorruptFiles(directory: string): boolean {
 /** Whether any replica of a data directory has lost its log, or the end of its log. */
 export function hasIncompleteLog(actors: string): boolean {
   return recordedLogsIn(actors).some((directory) => {
-    if (whyLogMissing(directory) !== undefined) return true;
     try {
+      if (whyLogMissing(directory) !== undefined) return true;
       for (const _ of recordsIn(directory, openSegments(diskOf(directory)).slice(-1)));
       return false;
     } catch (error) {
-      if (error instanceof CorruptLogError) return true;
+      if (isCorruption(error)) return true;
       throw error;
     }
   });
@@ -118,10 +120,14 @@ export function verifySnapshot(snapshot: StoredSnapshot | undefined): void {
   }
 }
 
-/** Copies a `DATA_CORRUPT` or `DATA_MISSING` error, and ends its message with `advice`. */
+/** Copies an error for which `isCorruption` holds, and ends its message with `advice`. */
 export function withAdvice(cause: unknown, advice: string): ConclaveError {
-  const code = hasCode(cause, 'DATA_MISSING') ? 'DATA_MISSING' : 'DATA_CORRUPT';
-  const problem = messageOf(cause).replace(CORRUPTION_ADVICE, '').replace(METADATA_ADVICE, '');
+  const lost = hasCode(cause, 'DATA_MISSING') ? 'DATA_MISSING' : 'DATA_CORRUPT';
+  const problem = [CORRUPTION_ADVICE, METADATA_ADVICE, MISSING_ADVICE].reduce(
+    (message, usual) => message.replace(usual, ''),
+    messageOf(cause),
+  );
+  const code = isUnreadable(cause) ? 'STORAGE' : lost;
   return new ConclaveError(code, `${problem}. ${advice}`, { cause });
 }
 

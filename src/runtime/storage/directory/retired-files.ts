@@ -6,13 +6,21 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Address } from '../../../../actors/ports.js';
+import { unlessUnreadable } from '../corruption.js';
 import { forgetLogIdentity } from '../disk/disk-log-identity.js';
 import { writeFileAtomic } from '../files/atomic-file.js';
 import { PRIVATE_FILE } from '../files/file-modes.js';
 import { removeTree } from '../files/held-files.js';
 import { makeDirectories } from '../files/make-directories.js';
+import {
+  corruptPath,
+  keepCorruptDirectory,
+  moveTo,
+  RETIRED,
+  retiredPath,
+} from '../files/retired-folder.js';
+import { readWithRetry } from '../files/retried-reads.js';
 import { actorPath, directoryNameOf } from './actor-path.js';
-import { corruptPath, moveTo, RETIRED, retiredPath } from './retired-folder.js';
 
 /** The actor's directory name, followed by the Unix time in milliseconds of the move. */
 const ENTRY = /^(.+)\.(\d+)$/;
@@ -30,20 +38,20 @@ export function retireActorDirectory(dataDir: string, name: Address, nowMs: numb
  */
 export function retireCorruptReplica(dataDir: string, name: Address, nowMs: number): string {
   const path = actorPath(dataDir, name);
-  const kept = corruptPath(dataDir, directoryNameOf(name), nowMs);
-  const hasFiles = existsSync(path);
-  if (hasFiles) moveTo(path, kept);
+  const notice = keepCorruptDirectory(dataDir, path, nowMs);
   forgetLogIdentity(path);
-  return hasFiles ? `The old files stay in ${kept} until you delete them.` : 'No files were left.';
+  return notice;
 }
 
-/** Copies a small file that is about to be rebuilt. Returns the copy's path if the file exists. */
+/** Copies a small file that is about to be rebuilt. Returns the copy's path, if there is one. */
 export function keepCorruptFile(dataDir: string, name: string, nowMs: number): string | undefined {
   const path = join(dataDir, name);
   if (!existsSync(path)) return undefined;
+  const bytes = unlessUnreadable(() => readWithRetry(path, () => readFileSync(path)), undefined);
+  if (bytes === undefined) return undefined;
   const kept = corruptPath(dataDir, basename(name), nowMs);
   makeDirectories(dirname(kept));
-  writeFileAtomic(kept, [readFileSync(path)], PRIVATE_FILE);
+  writeFileAtomic(kept, [bytes], PRIVATE_FILE);
   return kept;
 }
 

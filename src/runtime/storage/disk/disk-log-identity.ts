@@ -9,11 +9,13 @@
  * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to
  *   cluster version 4, a missing file means the same. From version 5 on, the file must exist.
  */
+
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import { ConclaveError, codeOf, storageError } from '../../support/errors.js';
+import { unlessUnreadable } from '../corruption.js';
 import { syncDirectory } from '../files/atomic-file.js';
 import { PRIVATE_FILE } from '../files/file-modes.js';
 import { removeFile } from '../files/held-files.js';
@@ -88,9 +90,11 @@ export function readLogIdentity(directory: string): LogIdentity | undefined {
   return decodeLogIdentity(readIdentityFile(directory) ?? new Uint8Array(), crc32);
 }
 
-/** The directories of the replicas that have recorded a log. */
+/** The directories of the replicas that have recorded a log, or whose record is unreadable. */
 export function recordedLogsIn(actors: string): readonly string[] {
-  return directoriesWithRecords(actors).filter((it) => (readLogIdentity(it)?.segment ?? 0) > 0);
+  return directoriesWithRecords(actors).filter((directory) =>
+    unlessUnreadable(() => (readLogIdentity(directory)?.segment ?? 0) > 0, true),
+  );
 }
 
 /** The directories of the actors that have a log, or have recorded one that may be put back. */
@@ -117,7 +121,7 @@ export function assertLogRecorded(directory: string): void {
 
 /** Whether the log in this directory should have a record, and has none. */
 export function hasLostRecord(directory: string): boolean {
-  return needsRecord(directory) && lacksRecord(directory);
+  return needsRecord(directory) && unlessUnreadable(() => lacksRecord(directory), true);
 }
 
 /** Returns the reason why the replica in this directory must not start, if there is one. */

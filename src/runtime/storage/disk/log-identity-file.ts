@@ -4,11 +4,13 @@ import { existsSync, fdatasync, openSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { codeOf, storageError } from '../../support/errors.js';
 import { clearTimeout, setTimeout } from '../../support/timers.js';
+import { isUnreadable } from '../corruption.js';
 import { closeAfterUse, syncDirectory, syncFile, writeFileAtomic } from '../files/atomic-file.js';
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../files/file-modes.js';
 import { writeFully } from '../files/full-transfers.js';
 import { removeFile } from '../files/held-files.js';
 import { makeDirectories } from '../files/make-directories.js';
+import { readWithRetry } from '../files/retried-reads.js';
 import type { LogIdentityFile } from '../log/log-identity.js';
 
 export const LOG_IDS = 'log-ids';
@@ -44,7 +46,7 @@ export function makeFolderFor(path: string): void {
 export function readIdentityFile(directory: string): Uint8Array | undefined {
   const path = identityPath(directory);
   try {
-    return readFileSync(path);
+    return readWithRetry(path, () => readFileSync(path));
   } catch (cause) {
     if (codeOf(cause) === 'ENOENT') return undefined;
     throw storageError(`${path} cannot be read`, cause);
@@ -52,8 +54,8 @@ export function readIdentityFile(directory: string): Uint8Array | undefined {
 }
 
 export class DiskIdentityFile implements LogIdentityFile {
+  readonly path: string;
   readonly #directory: string;
-  readonly #path: string;
   /** Set from a write until its sync starts. An idle replica has no descriptor and no timer. */
   #unsynced: { readonly fd: number; readonly timer: NodeJS.Timeout } | undefined;
   #wasOverwritten = false;
@@ -61,7 +63,7 @@ export class DiskIdentityFile implements LogIdentityFile {
   /** `directory` is the replica's own directory. */
   constructor(directory: string) {
     this.#directory = directory;
-    this.#path = identityPath(directory);
+    this.path = identityPath(directory);
   }
 
   read(): Uint8Array {
@@ -69,13 +71,22 @@ export class DiskIdentityFile implements LogIdentityFile {
     try {
       // The previous incarnation may have died within `replace`, before the rename was durable.
       if (bytes.length > 0) {
-        syncDirectory(dirname(this.#path));
+        syncDirectory(dirname(this.path));
         removeNewMark(this.#directory);
       }
     } catch (cause) {
-      throw storageError(`${dirname(this.#path)} cannot be synced`, cause);
+      throw storageError(`${dirname(this.path)} cannot be synced`, cause);
     }
     return bytes;
+  }
+
+  reread(): Uint8Array | undefined {
+    try {
+      return readIdentityFile(this.#directory) ?? new Uint8Array();
+    } catch (error) {
+      if (isUnreadable(error)) throw error;
+      return undefined;
+    }
   }
 
   replace(bytes: Uint8Array): void {
@@ -83,17 +94,17 @@ export class DiskIdentityFile implements LogIdentityFile {
     try {
       // A log without fsync has not synced the entry of its directory.
       syncDirectory(dirname(this.#directory));
-      makeFolderFor(this.#path);
-      writeFileAtomic(this.#path, [bytes], PRIVATE_FILE);
+      makeFolderFor(this.path);
+      writeFileAtomic(this.path, [bytes], PRIVATE_FILE);
       removeNewMark(this.#directory);
     } catch (cause) {
-      throw storageError(`${this.#path} cannot be written`, cause);
+      throw storageError(`${this.path} cannot be written`, cause);
     }
   }
 
   overwrite(bytes: Uint8Array): void {
     if (this.#unsynced === undefined) {
-      const fd = openSync(this.#path, 'r+');
+      const fd = openSync(this.path, 'r+');
       this.#unsynced = { fd, timer: setTimeout(() => this.#syncSoon(fd), SYNC_MS).unref() };
       this.#wasOverwritten = true;
     }
@@ -103,7 +114,7 @@ export class DiskIdentityFile implements LogIdentityFile {
   sync(): void {
     this.close();
     try {
-      if (this.#wasOverwritten) syncFile(this.#path);
+      if (this.#wasOverwritten) syncFile(this.path);
     } catch {
       // The disk keeps an earlier record, which still holds.
     }

@@ -27,7 +27,9 @@ import { readFully, writeFully } from '../files/full-transfers.js';
 import { removeFile, renameFile } from '../files/held-files.js';
 import { ioThreads } from '../files/io-threads.js';
 import { assertPresent, dataMissing } from '../files/missing-files.js';
+import { readWithRetry } from '../files/retried-reads.js';
 import type { LogFiles, SegmentFile } from '../log/log-files.js';
+import { truncated } from '../log/log-recovery.js';
 
 export const SEGMENT_NAME = /^\d{8,}\.log$/;
 const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
@@ -82,7 +84,7 @@ class NodeFile implements SegmentFile {
 
   read(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    readFully(this.#fd, bytes, offset);
+    readWithRetry(this.path, () => readFully(this.#fd, bytes, offset));
     return bytes;
   }
 
@@ -262,9 +264,10 @@ export class NodeFiles implements LogFiles {
     try {
       renameFile(path, unnamed);
       this.#unlinkSoon(unnamed);
-    } catch {
-      // A full disk may refuse the rename, but not the deletion.
-      ioThreads.bulk(['unlink', path], () => {});
+    } catch (error) {
+      // A full disk may refuse the rename, but not the deletion. If the file is missing, a repair
+      // may soon create another one with its name.
+      if (codeOf(error) !== 'ENOENT') ioThreads.bulk(['unlink', path], () => {});
     }
   }
 
@@ -272,8 +275,9 @@ export class NodeFiles implements LogFiles {
     syncDirectory(this.path);
   }
 
-  assertPresent(names: readonly string[]): void {
-    for (const name of names) assertPresent(this.path + sep + name);
+  assertPresent(name: string, bytesMin: number): void {
+    const path = this.path + sep + name;
+    if ((assertPresent(path) ?? bytesMin) < bytesMin) throw truncated(path, bytesMin);
   }
 
   asMissing(error: unknown): Error | undefined {

@@ -63,6 +63,6 @@ export function retryWhileHeld(
   }
 }
 
-function sleepSync(ms: number): void {
+export function sleepSync(ms: number): void {
   Atomics.wait(NOTHING, 0, 0, ms);
 }

@@ -18,24 +18,27 @@ import { ConclaveError, codeOf } from '../../support/errors.js';
 
 /**
  * Throws `DATA_MISSING` if `path` does not exist, or names another file than the open file `open`.
- * Other errors, such as a lack of permission, say nothing about the file and are ignored.
+ * Other errors, such as a lack of permission, say nothing about the file and are ignored. Returns
+ * the file's size, if it is known.
  */
-export function assertPresent(path: string, open?: Stats): void {
+export function assertPresent(path: string, open?: Stats): number | undefined {
   try {
-    const named = statSync(path);
-    if (open === undefined || (named.ino === open.ino && named.dev === open.dev)) return;
+    const { ino, dev, size } = statSync(path);
+    if (open === undefined || (ino === open.ino && dev === open.dev)) return size;
   } catch (error) {
-    if (codeOf(error) !== 'ENOENT' && codeOf(error) !== 'ENOTDIR') return;
+    if (codeOf(error) !== 'ENOENT' && codeOf(error) !== 'ENOTDIR') return undefined;
   }
   throw dataMissing(path);
 }
 
+/** The end of the message of `dataMissing`. A repair replaces it with what it has done. */
+export const MISSING_ADVICE =
+  ', so writes to it would be lost: put it back and restart, or restore a backup; in a cluster, ' +
+  'use admin replace';
+
 export function dataMissing(path: string, cause?: unknown): ConclaveError {
   const problem = `${path} was deleted, renamed or replaced while in use`;
-  const remedy = 'put it back and restart, or restore a backup; in a cluster, use admin replace';
-  return new ConclaveError('DATA_MISSING', `${problem}, so writes to it would be lost: ${remedy}`, {
-    cause,
-  });
+  return new ConclaveError('DATA_MISSING', problem + MISSING_ADVICE, { cause });
 }
 
 /** Watches a directory and those of its entries that are in `names` and exist now. */

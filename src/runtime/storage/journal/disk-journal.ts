@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { CLUSTER_VERSION_2, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import { ConclaveError, storageError } from '../../support/errors.js';
-import { clearTimeout, setImmediate, setTimeout } from '../../support/timers.js';
+import { clearTimeout, setImmediate, setTimeout, unixMs } from '../../support/timers.js';
 import { openDiskLog } from '../disk/disk-log.js';
 import { NodeFiles } from '../disk/node-files.js';
 import { syncDirectory, TEMPORARY_SUFFIX } from '../files/atomic-file.js';
@@ -16,6 +16,7 @@ import { PRIVATE_DIRECTORY } from '../files/file-modes.js';
 import { removeTree, renameDirectory } from '../files/held-files.js';
 import { hasStore } from '../files/layout-file.js';
 import { makeDirectories } from '../files/make-directories.js';
+import { keepCorruptDirectory } from '../files/retired-folder.js';
 import type { SegmentFile } from '../log/log-files.js';
 import { CorruptLogError } from '../log/log-recovery.js';
 import { Journal, replayJournal } from './journal.js';
@@ -25,6 +26,8 @@ import {
   hasJournalRecord,
   readJournalRecord,
   removeJournalRecord,
+  removeMember,
+  writeJournalRecord,
 } from './journal-record.js';
 import { type OpenJournal, ThreadJournal } from './thread-journal.js';
 
@@ -36,6 +39,7 @@ const JOURNAL_NAME = /^journal\.\d+$/;
 const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 4 * 1024 * 1024 } as const;
 /** The time from a copy to the checkpoint that deletes it. */
 const CHECKPOINT_MS = 2_000;
+const NO_MEMBERS = { members: [], rebuilt: [], hasFixedSizes: false } as const;
 
 /** The paths of the journals in the folder `actors` of a data directory. */
 export function journalsIn(actors: string): string[] {
@@ -43,8 +47,17 @@ export function journalsIn(actors: string): string[] {
   return names.filter((name) => JOURNAL_NAME.test(name)).map((name) => join(actors, name));
 }
 
+/** Limits a replay to one actor, or leaves some out. */
+interface ReplayScope {
+  readonly actor?: string;
+  readonly skipped?: readonly string[];
+}
+
 /** See `replayJournal`. Throws `DATA_CORRUPT`, `DATA_MISSING` or `STORAGE`. */
-export function replayDiskJournal(path: string, actor?: string): boolean {
+export function replayDiskJournal(
+  path: string,
+  { actor, skipped = [] }: ReplayScope = {},
+): boolean {
   const record = readJournalRecord(path);
   // The journal may be corrupt, which must not stop a replica that never used it.
   if (actor !== undefined && record?.members.includes(actor) === false) return false;
@@ -61,7 +74,7 @@ export function replayDiskJournal(path: string, actor?: string): boolean {
     return actors.open(segment);
   };
   const filesOf = (name: string): NodeFiles => new NodeFiles(join(actors.path, name));
-  const segments = { open, filesOf, skipped: record?.rebuilt };
+  const segments = { open, filesOf, skipped: [...skipped, ...(record?.rebuilt ?? [])] };
   try {
     return replayJournal({ files: new NodeFiles(path), crc: crc32 }, segments, actor);
   } catch (cause) {
@@ -85,11 +98,15 @@ export function removeJournal(path: string): void {
   removeTree(renamed);
 }
 
-/** The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap. */
+/**
+ * The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap.
+ * `onRetired` is called after corrupt files have been moved aside.
+ */
 export function diskJournal(
   actors: string,
   thread: number,
   clusterVersion: () => number,
+  onRetired: (corruption: Error, notice: string) => void = () => {},
 ): ThreadJournal {
   const path = join(actors, `journal.${thread}`);
   return new ThreadJournal({
@@ -98,13 +115,41 @@ export function diskJournal(
     needsRecord: () => clusterVersion() > CLUSTER_VERSION_4,
     exists: () => existsSync(path) || hasJournalRecord(path),
     create: () => createJournal(path),
-    replay: (actor) => replayDiskJournal(path, actor),
+    replay: (actor) => replayDiskJournal(path, { actor }),
     remove: () => removeJournal(path),
+    findCorruption: (member) => findCorruption(path, member),
+    retire: (corruption) => {
+      // From this write on, a crash costs no replica.
+      if (hasJournalRecord(path)) writeJournalRecord(path, NO_MEMBERS);
+      onRetired(corruption, retireJournal(path));
+    },
+    removeMember: (actor) => removeMember(path, actor),
     setCheckpointTimer: (run) => {
       const timer = setTimeout(run, CHECKPOINT_MS).unref();
       return () => clearTimeout(timer);
     },
   });
+}
+
+function findCorruption(path: string, member: string | undefined): Error | undefined {
+  try {
+    if (member !== undefined && !readJournalRecord(path)?.members.includes(member))
+      return undefined;
+    return checkJournal(path, 'files');
+  } catch {
+    // An error such as `EMFILE` says nothing about the files.
+    return undefined;
+  }
+}
+
+/**
+ * Moves aside a corrupt journal that no log needs, and returns a sentence that says where it is.
+ * The record goes last, because a corrupt journal without one would count against every log.
+ */
+export function retireJournal(path: string): string {
+  const notice = keepCorruptDirectory(dirname(dirname(path)), path, unixMs());
+  removeJournalRecord(path);
+  return notice;
 }
 
 function recordMembers(files: JournalFiles, members: readonly string[]): boolean {

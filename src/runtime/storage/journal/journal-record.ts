@@ -7,11 +7,13 @@
  * journal is created, lists a replica before that replica's first copy, and is deleted before an
  * intact journal is. A record without a journal therefore means that the journal was lost.
  */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ConclaveError, storageError } from '../../support/errors.js';
 import { longTask } from '../../support/long-task.js';
+import { isUnreadable, unlessUnreadable } from '../corruption.js';
 import { unlessAbsent } from '../disk/disk-log-identity.js';
 import {
   identityPath,
@@ -51,12 +53,17 @@ export function recordedJournalsIn(actors: string): string[] {
 }
 
 export function hasJournalRecord(journal: string): boolean {
-  return readIdentityFile(journal + SUFFIX) !== undefined;
+  return readRecordFile(journal) !== undefined;
+}
+
+/** An unreadable record counts as a corrupt one. */
+function readRecordFile(journal: string): Uint8Array | undefined {
+  return unlessUnreadable(() => readIdentityFile(journal + SUFFIX), new Uint8Array());
 }
 
 /** Returns undefined if the record is missing or corrupt. Throws `STORAGE`. */
 export function readJournalRecord(journal: string): JournalRecord | undefined {
-  const text = new TextDecoder().decode(readIdentityFile(journal + SUFFIX));
+  const text = new TextDecoder().decode(readRecordFile(journal));
   const [, checksum, json = ''] = /^(\d+) (.+)/.exec(text) ?? [];
   return Number(checksum) === crc32(json) ? JSON.parse(json) : undefined;
 }
@@ -92,17 +99,20 @@ export function journalsOf(directory: string): string[] {
 
 /** Call this after a replica's files were moved aside, and before its name gets a new log. */
 export function leaveJournals(directory: string): void {
-  const name = basename(directory);
-  for (const journal of journalsOf(directory)) {
-    const record = readJournalRecord(journal) as JournalRecord;
-    const members = record.members.filter((it) => it !== name);
-    writeJournalRecord(journal, { ...record, members, rebuilt: [...record.rebuilt, name] });
-  }
+  for (const journal of journalsOf(directory)) removeMember(journal, basename(directory));
+}
+
+/** The journal must take no more copies. Does nothing unless its record lists the replica. */
+export function removeMember(journal: string, name: string): void {
+  const record = readJournalRecord(journal);
+  if (!record?.members.includes(name)) return;
+  const members = record.members.filter((it) => it !== name);
+  writeJournalRecord(journal, { ...record, members, rebuilt: [...record.rebuilt, name] });
 }
 
 /**
- * Reads a whole journal without changing it, and returns its `DATA_CORRUPT` or `DATA_MISSING` error
- * if it has one. With the depth `files`, it checks only the names, headers and sizes of the files.
+ * Reads a whole journal without changing it, and returns an error if a file is corrupt, missing or
+ * unreadable. With the depth `files`, it checks only the names, headers and sizes of the files.
  * No other thread may be using the journal. Throws `STORAGE` or `DATA_VERSION`.
  */
 export function checkJournal(journal: string, depth: Depth = 'records'): ConclaveError | undefined {
@@ -112,6 +122,7 @@ export function checkJournal(journal: string, depth: Depth = 'records'): Conclav
     if (problem === undefined) return undefined;
     return new ConclaveError('DATA_MISSING', `${problem}, ${effect}`);
   } catch (cause) {
+    if (isUnreadable(cause)) return cause;
     if (!(cause instanceof CorruptLogError)) throw storageError(`${journal} cannot be read`, cause);
     const problem = `${cause.path} is corrupt at byte ${cause.offset}`;
     return new ConclaveError('DATA_CORRUPT', `${problem}, ${effect}`, { cause });

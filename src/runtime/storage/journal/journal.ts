@@ -9,9 +9,11 @@
  *
  *     segment seed 4 · offset 4 · path length 2 · path (ASCII, `ACTOR/SEGMENT`) · batch
  */
+
 import { limit } from '../../../../machines/limits.js';
 import { codeOf } from '../../support/errors.js';
 import { longTask } from '../../support/long-task.js';
+import { isCorruption } from '../corruption.js';
 import type { LogFiles, SegmentFile } from '../log/log-files.js';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentSeed } from '../log/log-format.js';
 import {
@@ -72,6 +74,7 @@ export class Journal {
   /** The journal's own log has failed. */
   #hasFailed = false;
   #mustKeep = false;
+  #corruption: Error | undefined;
 
   /** `log` must be new. `defer` runs its argument once the other logs have had their turn. */
   constructor(log: SegmentedLog, segments: Segments, defer: (run: () => void) => void) {
@@ -88,6 +91,17 @@ export class Journal {
   /** The journal takes no more copies. */
   get hasStopped(): boolean {
     return this.#hasFailed || this.#mustKeep;
+  }
+
+  /** The error that has shown the journal's own files to be corrupt, missing or unreadable. */
+  get corruption(): Error | undefined {
+    return this.#corruption;
+  }
+
+  /** Stops the journal because of an error of its own files. */
+  stop(error: unknown): void {
+    this.#hasFailed = true;
+    if (isCorruption(error)) this.#corruption ??= error;
   }
 
   /** Sets `mustKeep`. The journal then neither grows nor shrinks. */
@@ -118,7 +132,7 @@ export class Journal {
     const coveredBytes = this.#backlogBytes;
     this.#syncSegments([...this.#dirty], () => {
       this.#backlogBytes -= coveredBytes;
-      if (this.#mustKeep) done();
+      if (this.#mustKeep || this.#corruption !== undefined) done();
       else this.#deleteBefore(end, done);
     });
   }
@@ -126,8 +140,8 @@ export class Journal {
   #deleteBefore(end: number, done: () => void): void {
     try {
       if (this.#log.truncateSoon(end, () => this.#deleteBefore(end, done))) return;
-    } catch {
-      this.#hasFailed = true;
+    } catch (error) {
+      this.stop(error);
     }
     done();
   }
@@ -170,8 +184,8 @@ export class Journal {
     try {
       this.#log.flush();
       this.#log.settleSoon(this.#synced);
-    } catch {
-      this.#fail();
+    } catch (error) {
+      this.#fail(error);
     }
   };
 
@@ -179,8 +193,8 @@ export class Journal {
     let laterCount: number;
     try {
       laterCount = this.#appendedCount - this.#log.settle();
-    } catch {
-      this.#fail();
+    } catch (error) {
+      this.#fail(error);
       return;
     }
     this.#isSyncing = false;
@@ -188,8 +202,8 @@ export class Journal {
     this.#schedule();
   };
 
-  #fail(): void {
-    this.#hasFailed = true;
+  #fail(error: unknown): void {
+    this.stop(error);
     for (const done of this.#waiting.splice(0)) done(false);
   }
 

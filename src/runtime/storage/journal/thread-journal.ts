@@ -2,6 +2,9 @@
  * The lifecycle of a shared thread's journal, from the opening of the thread's first log to the end
  * of its last. The code is pure: `disk-journal.ts` gives it real files and timers, and the
  * simulator gives it disks with faults.
+ *
+ * A journal holds only copies, so it needs no data to be repaired. If its files go bad, a
+ * checkpoint syncs the logs and the journal is retired. The next log that opens starts a new one.
  */
 import { limit } from '../../../../machines/limits.js';
 import type { LogJournal } from '../log/segmented-log.js';
@@ -33,6 +36,15 @@ export interface JournalHost {
   replay(actor: string): void;
   /** Deletes the whole journal, atomically and durably. */
   remove(): void;
+  /**
+   * Returns an error if a file is missing or truncated. With `member`, does so only if the record
+   * lists that log. Never throws.
+   */
+  findCorruption(member?: string): Error | undefined;
+  /** Like `remove`, but keeps the corrupt files aside, and reports the repair. */
+  retire(corruption: Error): void;
+  /** Durably removes a log from the record of a journal that takes no more copies. */
+  removeMember(actor: string): void;
   /** Calls `run` after the checkpoint interval. Returns a function that cancels the call. */
   setCheckpointTimer(run: () => void): () => void;
 }
@@ -59,9 +71,7 @@ export class ThreadJournal {
   /** Call before the log in the directory `actor` is opened. Throws `DATA_CORRUPT` or `STORAGE`. */
   join(actor: string, isBusy: boolean, warn: (message: string) => void): LogJournal {
     const host = this.#host;
-    // A journal that is kept, or whose thread has died, stays until the next start of the process.
-    const isLeftOver = this.#open?.journal.mustKeep ?? host.exists();
-    if (isLeftOver) host.replay(actor);
+    if (this.#isLeftOver()) host.replay(actor);
     else if (isBusy && [...this.#logs.values()].includes(true)) this.#open ??= host.create();
     this.#logs.set(actor, isBusy);
     if (this.#open !== undefined) {
@@ -72,15 +82,50 @@ export class ThreadJournal {
       commit: (batch, done) => {
         const isWanted = batch.bytes.length <= COPY_BYTES_MAX() && host.isAllowed();
         if (this.#open === undefined || !isWanted || !this.#mayCopy(actor)) return done(false);
-        if (this.#open.journal.hasStopped && !this.#hasWarned) {
+        const { journal } = this.#open;
+        if (journal.hasStopped && journal.corruption === undefined && !this.#hasWarned) {
           this.#hasWarned = true;
           warn(`${host.path} is off after a disk error; writes are slower until the next start`);
         }
         this.#cancelTimer ??= host.setCheckpointTimer(() => this.#whenIdle(this.#checkpoint));
-        this.#open.journal.commit(actor, batch, done);
+        journal.commit(actor, batch, (isDurable) => {
+          // Until a corrupt journal is retired, a crash would cost all its logs.
+          if (journal.corruption === undefined) done(isDurable);
+          else this.#checkpointNow(() => done(false));
+        });
       },
       keep: () => this.#open?.journal.keep(),
+      checkFiles: () => this.#checkFiles(actor),
     };
+  }
+
+  /** Call after a log that has left was replaced by a new one, which needs none of its copies. */
+  forget(actor: string): void {
+    if (this.#isLeftOver()) this.#host.removeMember(actor);
+  }
+
+  /** A journal that is kept, or whose thread has died, stays until the process starts again. */
+  #isLeftOver(): boolean {
+    return this.#open?.journal.mustKeep ?? this.#host.exists();
+  }
+
+  /** A leftover journal cannot be retired, because a log may need it. Each log must leave it. */
+  #checkFiles(actor: string): void {
+    if (this.#open?.journal.mustKeep !== false) {
+      const corruption = this.#host.findCorruption(actor);
+      if (corruption !== undefined) throw corruption;
+    } else if (this.#corruptionOf(this.#open) !== undefined) this.#checkpointNow(() => {});
+  }
+
+  #corruptionOf({ journal }: OpenJournal): Error | undefined {
+    const found = journal.corruption ?? this.#host.findCorruption();
+    if (found !== undefined) journal.stop(found);
+    return found;
+  }
+
+  #checkpointNow(done: () => void): void {
+    this.#whenIdle(this.#checkpoint);
+    this.#whenIdle(done);
   }
 
   /** Call once the log is closed. After `done`, its directory is complete and may be moved. */
@@ -91,6 +136,8 @@ export class ThreadJournal {
       else this.#stop(done);
     };
     if (this.#open === undefined) released();
+    // The log's repair is complete only when no corrupt journal lists it.
+    else if (this.#corruptionOf(this.#open) !== undefined) this.#checkpointNow(released);
     else this.#open.journal.release(actor, released);
   }
 
@@ -120,12 +167,15 @@ export class ThreadJournal {
   }
 
   #close(open: OpenJournal): void {
+    const corruption = this.#corruptionOf(open);
     this.#open = undefined;
     this.#members.clear();
     this.#recorded = undefined;
     try {
       open.close();
-      if (!open.journal.mustKeep) this.#host.remove();
+      if (open.journal.mustKeep) return;
+      if (corruption === undefined) this.#host.remove();
+      else this.#host.retire(corruption);
     } catch {
       // The next start of the process replays the journal and removes it.
     }
@@ -138,11 +188,16 @@ export class ThreadJournal {
   }
 
   readonly #checkpoint = (): void => {
+    this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    if (this.#open === undefined) return;
+    const open = this.#open;
+    if (open === undefined) return;
+    // A corrupt journal takes no more copies, so this checkpoint covers all of them.
+    const isLast = this.#corruptionOf(open) !== undefined;
     const waiting: (() => void)[] = [];
     this.#waiting = waiting;
-    this.#open.journal.checkpoint(() => {
+    open.journal.checkpoint(() => {
+      if (isLast) this.#close(open);
       this.#waiting = undefined;
       for (const run of waiting) this.#whenIdle(run);
     });

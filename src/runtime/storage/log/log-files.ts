@@ -52,8 +52,11 @@ export interface LogFiles {
   removeSoon(name: string): void;
   /** Makes earlier renames and deletions durable. */
   syncDirectory(): void;
-  /** Throws `DATA_MISSING` if one of these published files has been deleted. */
-  assertPresent?(names: readonly string[]): void;
+  /**
+   * Throws `DATA_MISSING` if a published file has been deleted, and `DATA_CORRUPT` if it has fewer
+   * than `bytesMin` bytes. Without this method, a log does not check its files while it is open.
+   */
+  readonly assertPresent?: ((name: string, bytesMin: number) => void) | undefined;
   /** Returns `DATA_MISSING` if the error means that a file or the directory has been deleted. */
   asMissing?(error: unknown): Error | undefined;
   /** A hint that `create` will soon be called with this size. */

@@ -9,6 +9,7 @@
  * After a power failure it can therefore be behind the log, but never ahead. An interrupted write
  * leaves one of the two copies valid.
  */
+import { ConclaveError } from '../../support/errors.js';
 import type { Crc32 } from './crc32.js';
 import { LOG_ID_BYTES, type SegmentHeader } from './log-format.js';
 
@@ -73,14 +74,43 @@ class IdentityBuffer {
 
 /** The file that holds the record. The caller may reuse the bytes that it has written. */
 export interface LogIdentityFile {
-  /** Returns no bytes if the file is empty or missing. */
+  /** The path to use in messages. */
+  readonly path: string;
+  /** The first read of an incarnation. Returns no bytes if the file is empty or missing. */
   read(): Uint8Array;
+  /** A later read. Returns undefined after an error that says nothing about the file. */
+  reread(): Uint8Array | undefined;
   /** Replaces the contents atomically and durably. */
   replace(bytes: Uint8Array): void;
   /** Writes in place, and does not wait for the disk. */
   overwrite(bytes: Uint8Array): void;
   /** Tries to make `overwrite` durable. Never throws. */
   sync(): void;
+}
+
+/** The record of a log that is still being prepared. */
+export class MemoryIdentityFile implements LogIdentityFile {
+  readonly path: string = 'the log identity';
+  protected bytes: Uint8Array = new Uint8Array(0);
+
+  read(): Uint8Array {
+    return this.bytes.slice();
+  }
+
+  reread(): Uint8Array {
+    return this.read();
+  }
+
+  replace(bytes: Uint8Array): void {
+    this.overwrite(bytes);
+    this.sync();
+  }
+
+  overwrite(bytes: Uint8Array): void {
+    this.bytes = bytes.slice();
+  }
+
+  sync(): void {}
 }
 
 /**
@@ -149,6 +179,17 @@ export class LogIdentityRecorder {
       this.#batchesToSkip = this.#backoffBatches;
       this.#backoffBatches = Math.min(2 * this.#backoffBatches + 1, BACKOFF_BATCHES_MAX);
     }
+  }
+
+  /** Throws `DATA_CORRUPT` if the file has lost this log's record. */
+  assertPresent(): void {
+    const bytes = this.#file.reread();
+    if (bytes === undefined) return;
+    const found = decodeLogIdentity(bytes, this.#crc);
+    const isOwn = found?.logId.every((byte, at) => byte === this.#latest?.[0].logId[at]);
+    if (isOwn || found?.segment === ANY_LOG.segment) return;
+    const problem = `${this.#file.path} was deleted or overwritten while in use`;
+    throw new ConclaveError('DATA_CORRUPT', problem);
   }
 
   /** Call at a clean stop. Also writes a record that has failed, or was not allowed earlier. */

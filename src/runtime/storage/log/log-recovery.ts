@@ -30,6 +30,8 @@ export interface OpenSegment {
   readonly name: string;
   readonly header: SegmentHeader;
   readonly seed: number;
+  /** The end of the last batch. It is set once the log has moved on to a later segment. */
+  endOffset?: number;
 }
 
 /** The position for the next batch. */
@@ -143,6 +145,7 @@ export function* recoverRecords(
         if (sequence < end) reader.assertNothingFollows();
         // Without a synced end, the next segment is reported, so that a repair removes it.
         reader.assertReaches(Math.min(end, options.syncedEnd ?? 0));
+        segment.endOffset = reader.offset;
         continue;
       }
       reader.assertReaches(options.syncedEnd ?? 0);
@@ -431,6 +434,25 @@ export class CorruptLogError extends ConclaveError {
     this.path = path;
     this.offset = offset;
   }
+}
+
+/** The error for a file that has lost its end while it was open. */
+export function truncated(path: string, bytesMin: number): ConclaveError {
+  const problem = `${path} was truncated to less than ${bytesMin} bytes while in use`;
+  return new ConclaveError('DATA_CORRUPT', problem + CORRUPTION_ADVICE);
+}
+
+/**
+ * Throws `DATA_CORRUPT` if a segment was truncated before `offset`, which is the end of its header
+ * or of a batch. The file's size cannot show that, because a later write extends the file again.
+ * The hole reads as zeros, though, and a batch never ends with a zero.
+ */
+export function assertDataBefore(file: SegmentFile, offset: number, crc: Crc32): void {
+  const isThere =
+    offset === SEGMENT_HEADER_BYTES
+      ? decodeSegmentHeader(file.read(0, offset), crc) !== 'damaged'
+      : file.read(offset - 1, 1)[0] !== 0;
+  if (!isThere) throw truncated(file.path, offset);
 }
 
 function corrupt({ path }: SegmentFile, offset: number, what: string): CorruptLogError {

@@ -28,6 +28,7 @@ import {
 } from './log-format.js';
 import type { LogIdentityRecorder } from './log-identity.js';
 import {
+  assertDataBefore,
   type LogEnd,
   type OpenSegment,
   openSegments,
@@ -47,8 +48,9 @@ const PREPARE_BELOW_BYTES = 32 * 1024;
 const PREPARE_FROM_BYTES = 64 * 1024;
 
 /**
- * Before a batch counts as durable, the log checks that its files still exist. These are the least
- * intervals between the checks of the current segment, and of all files. They bound the cost.
+ * Before a batch counts as durable, the log checks that the batch before it is still there, and
+ * that its files still exist. These are the least intervals between the checks of the current
+ * segment's name, and of all files. They bound the cost.
  */
 const CHECK_MICROS = { current: 1_000, all: 250_000 } as const;
 
@@ -76,6 +78,8 @@ export interface LogJournal {
   commit(batch: WrittenBatch, done: (isDurable: boolean) => void): void;
   /** Reports a failed sync, which may have dropped earlier batches from the segment. */
   keep(): void;
+  /** Checks the journal's files. Throws if they are corrupt, and the log cannot do without them. */
+  checkFiles?(): void;
 }
 
 export interface SegmentedLogOptions {
@@ -144,7 +148,7 @@ export class SegmentedLog implements ActorLog {
   #batchesBefore = 0;
   #flushedBytes = 0;
   #failure: Error | undefined;
-  readonly #checkAt = { current: 0, all: 0 };
+  #checkAt = { current: 0, all: 0 };
   /** The snapshot files that this log's records refer to. They are checked with the segments. */
   snapshots: { assertPresent(): void } | undefined;
   readonly #stats = { ...(NO_STATS as { -readonly [K in keyof LogStats]: number }) };
@@ -269,7 +273,7 @@ export class SegmentedLog implements ActorLog {
       throw new Error('settle() was called during a background sync');
     this.#attempt('sync', () => {
       this.#settle();
-      this.#assertPresent();
+      this.#assertPresent(this.#lastOffset);
       this.#recordEnd(this.#flushedEnd);
     });
     this.#inFlight = false;
@@ -322,6 +326,22 @@ export class SegmentedLog implements ActorLog {
   hasSegmentBefore(sequence: number): boolean {
     const next = this.#segments[1];
     return next !== undefined && next.header.firstSequence <= sequence;
+  }
+
+  /**
+   * Checks the presence and length of all files now, without reading their contents. Throws
+   * `DATA_MISSING` or `DATA_CORRUPT`. An idle log makes no check on its own. The log must be
+   * recovered and open, but may have failed.
+   */
+  checkFiles(): void {
+    this.#checkAt = { current: 0, all: 0 };
+    this.#attempt('check its files', () => {
+      this.#assertPresent(this.#offset);
+      // The write of a batch in flight may have extended the file beyond a hole.
+      const isExtended = this.#inFlight && this.#unpublished === undefined;
+      if (isExtended) this.#assertPresent(this.#offset - this.#flushedBytes);
+      this.#journal?.checkFiles?.();
+    });
   }
 
   secure(): void {
@@ -498,6 +518,7 @@ export class SegmentedLog implements ActorLog {
     if (background?.isPublished !== true) this.#files.publish(file, segment.name);
     this.#unpublished = undefined;
     this.#file?.close();
+    (this.#segments.at(-1) as OpenSegment).endOffset = this.#offset;
     this.#file = file;
     this.#offset = SEGMENT_HEADER_BYTES + this.#flushedBytes;
     this.#lastOffset = SEGMENT_HEADER_BYTES;
@@ -520,16 +541,21 @@ export class SegmentedLog implements ActorLog {
     }
   }
 
-  #assertPresent(): void {
-    if (this.#files.assertPresent === undefined) return;
-    const now = this.#files.nowMicros();
+  /** `offset` is the end of a batch, or of the header, in the last segment. */
+  #assertPresent(offset: number): void {
+    const files = this.#files;
+    if (files.assertPresent === undefined) return;
+    const file = this.#file as SegmentFile;
+    assertDataBefore(file, offset, this.#crc);
+    const now = files.nowMicros();
     if (now < this.#checkAt.current) return;
     this.#checkAt.current = now + CHECK_MICROS.current;
-    this.#file?.assertPresent?.();
+    file.assertPresent?.();
     if (now < this.#checkAt.all) return;
     this.#checkAt.all = now + CHECK_MICROS.all;
-    this.#files.assertPresent(this.#segments.map(({ name }) => name));
+    for (const { name, endOffset = offset } of this.#segments) files.assertPresent(name, endOffset);
     this.snapshots?.assertPresent();
+    this.#identity?.assertPresent();
   }
 
   #prepareFor(batchBytes: number): void {

@@ -70,7 +70,8 @@ export class StoredSnapshots implements SnapshotFiles {
   readonly #files: LogFiles;
   readonly #crc: Crc32;
   readonly #options: StoredSnapshotsOptions;
-  #names: string[];
+  /** The published files, oldest first, with their sizes. A size is 0 until the file is opened. */
+  readonly #sizes: Map<string, number>;
   #number: number;
 
   /** Deletes unpublished files. Throws `STORAGE`. */
@@ -78,8 +79,9 @@ export class StoredSnapshots implements SnapshotFiles {
     this.#files = options.files;
     this.#crc = options.crc;
     this.#options = options;
-    this.#names = this.#guard('list', () => [...this.#files.list()]);
-    this.#number = Number.parseInt(this.#names.at(-1) ?? '0', 10);
+    const names = this.#guard('list', () => this.#files.list());
+    this.#sizes = new Map(names.map((name) => [name, 0]));
+    this.#number = Number.parseInt(names.at(-1) ?? '0', 10);
   }
 
   create(canWait = false): SnapshotWriter {
@@ -157,7 +159,7 @@ export class StoredSnapshots implements SnapshotFiles {
   open(expected: SnapshotFile): SnapshotSource & { close(): void } {
     const name = expected.file;
     const path = `${this.#files.path}/${name}`;
-    if (!this.#names.includes(name)) throw damaged(path, 0, 'the file is missing');
+    if (!this.#sizes.has(name)) throw damaged(path, 0, 'the file is missing');
     const file = this.#guard('open', () => this.#files.open(name));
     try {
       return this.#sourceOf(file, expected);
@@ -168,7 +170,7 @@ export class StoredSnapshots implements SnapshotFiles {
     }
   }
 
-  #sourceOf(file: SegmentFile, { sizeBytes, headerCrc }: SnapshotFile) {
+  #sourceOf(file: SegmentFile, { file: name, sizeBytes, headerCrc }: SnapshotFile) {
     const { path } = file;
     const header = this.#guard('read', () => file.read(0, HEADER_BYTES));
     const blockBytes = checkHeader(path, header, this.#crc);
@@ -179,6 +181,7 @@ export class StoredSnapshots implements SnapshotFiles {
     const wanted = HEADER_BYTES + blocks * BLOCK_HEADER_BYTES + sizeBytes;
     const found = file.sizeBytes();
     if (found < wanted) throw damaged(path, found, `it should have ${wanted} bytes`);
+    this.#sizes.set(name, wanted);
     const read = (number: number): Uint8Array => {
       const at = HEADER_BYTES + number * (BLOCK_HEADER_BYTES + blockBytes);
       const length = Math.min(blockBytes, sizeBytes - number * blockBytes);
@@ -199,9 +202,9 @@ export class StoredSnapshots implements SnapshotFiles {
     };
   }
 
-  /** Throws `DATA_MISSING` if a snapshot that the log may refer to has been deleted. */
+  /** Throws if a snapshot that the log may refer to has been deleted or truncated. */
   assertPresent(): void {
-    this.#files.assertPresent?.(this.#names);
+    for (const [name, sizeBytes] of this.#sizes) this.#files.assertPresent?.(name, sizeBytes);
   }
 
   /** Closes all open snapshots. */
@@ -210,9 +213,11 @@ export class StoredSnapshots implements SnapshotFiles {
   }
 
   keepOnly(names: readonly string[]): void {
-    const obsolete = this.#names.filter((name) => !names.includes(name));
-    this.#names = this.#names.filter((name) => names.includes(name));
-    for (const name of obsolete) this.#files.removeSoon(name);
+    for (const name of this.#sizes.keys()) {
+      if (names.includes(name)) continue;
+      this.#sizes.delete(name);
+      this.#files.removeSoon(name);
+    }
   }
 
   #nextName(): string {
@@ -228,7 +233,7 @@ export class StoredSnapshots implements SnapshotFiles {
       } else if (published.error !== null) throw published.error;
       file.close();
     });
-    this.#names.push(name);
+    this.#sizes.set(name, 0);
     return name;
   }
 

@@ -5,6 +5,7 @@
 
 import type { RecordArchive } from '../../../../actors/ports.js';
 import { limit } from '../../../../machines/limits.js';
+import type { SegmentFile } from './log-files.js';
 import { SEGMENT_HEADER_BYTES } from './log-format.js';
 import { type Disk, type OpenSegment, SegmentReader } from './log-recovery.js';
 import type { PendingBatch } from './pending-batches.js';
@@ -89,7 +90,7 @@ export class StoredRecords implements RecordArchive {
     for (const [at, segment] of segments.entries()) {
       if (segment.header.firstSequence > to) return;
       const end = segments[at + 1]?.header.firstSequence ?? this.#end;
-      const file = this.#disk.files.open(segment.name);
+      const file = this.#open(segment);
       try {
         const reader = new SegmentReader(file, segment, this.#disk.crc);
         if (segment === mark.segment) reader.beginAt(mark.offset, mark.sequence);
@@ -103,6 +104,15 @@ export class StoredRecords implements RecordArchive {
       } finally {
         file.close();
       }
+    }
+  }
+
+  #open({ name }: OpenSegment): SegmentFile {
+    const { files } = this.#disk;
+    try {
+      return files.open(name);
+    } catch (error) {
+      throw files.asMissing?.(error) ?? error;
     }
   }
 

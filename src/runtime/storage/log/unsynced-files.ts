@@ -20,6 +20,7 @@ export interface SyncMark {
 
 export class UnsyncedFiles implements LogFiles {
   readonly path: string;
+  readonly assertPresent: LogFiles['assertPresent'];
   readonly #files: LogFiles;
   readonly #mark: SyncMark;
   /** The names of the files that may have unsynced writes. */
@@ -28,6 +29,7 @@ export class UnsyncedFiles implements LogFiles {
 
   constructor(files: LogFiles, mark: SyncMark) {
     this.path = files.path;
+    this.assertPresent = files.assertPresent?.bind(files);
     this.#files = files;
     this.#mark = mark;
     this.#isMarked = mark.read() === false;
@@ -71,10 +73,6 @@ export class UnsyncedFiles implements LogFiles {
   syncDirectory(): void {
     this.#syncAll();
     this.#files.syncDirectory();
-  }
-
-  assertPresent(names: readonly string[]): void {
-    this.#files.assertPresent?.(names);
   }
 
   asMissing(error: unknown): Error | undefined {

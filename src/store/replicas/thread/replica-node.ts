@@ -30,7 +30,10 @@ export interface ReplicaParts {
   readonly machine: StateMachine;
   /** Background work that the replica does while it is the leader. */
   readonly work?: LeaderWork;
-  /** Answers `SELF_CHECK` with plain data, once all committed entries have been applied. */
+  /**
+   * Returns the reason why a snapshot would lose state, or null. It answers `SELF_CHECK`, once all
+   * committed entries have been applied.
+   */
   readonly selfCheck?: (() => unknown) | undefined;
   /** See `ReplicaMemory.watcherCount`. */
   readonly watcherCount?: () => number | undefined;
@@ -78,6 +81,7 @@ export function workingReplicaBinding(
         replay: { snapshotBytes, allowanceBytes: () => allowanceBytes, random: THREAD_LOOP.random },
         ...(clockWatch && { readClock: (now: number) => clockWatch.read(now) }),
         clusterVersion: context.thread?.clusterVersion,
+        canSnapshot: () => (selfCheck?.() ?? null) === null,
         ...work,
       } satisfies RsmHost;
       const pace = {

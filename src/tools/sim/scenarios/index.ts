@@ -1,4 +1,5 @@
 /** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
+
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { Scenario } from '../scenario.js';
 import { entriesScenario } from './entries/entries.js';
@@ -8,6 +9,7 @@ import { kvScenario } from './kv/kv.js';
 import { kvLab } from './kv/lab.js';
 import { mapReduceLab, mapReduceScenario, replicatedMapReduceScenario } from './mapreduce.js';
 import { pipelineScenario } from './pipeline.js';
+import { raftWithBadFiles } from './raft/bad-files.js';
 import { raftElection } from './raft/election.js';
 import { raftFailover } from './raft/failover.js';
 import { raftLab } from './raft/lab.js';
@@ -51,6 +53,7 @@ export const LABS: readonly Scenario[] = [
   identityScenario,
   raftElection,
   remoteFailover,
+  raftWithBadFiles,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

@@ -8,6 +8,7 @@ import { decode, encode } from '../../../../../actors/codec/positional.js';
 import { Backlog } from '../../../../../actors/raft/backlog.js';
 import type { SnapshotTaken } from '../../../../../actors/raft/inbox.js';
 import type { RaftService } from '../../../../../actors/raft/raft-actor.js';
+import type { AppliedState } from '../../../../../actors/raft/save-state.js';
 import { SnapshotStore, type StoredSnapshot } from '../../../../../actors/raft/snapshot-store.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import { smallLog } from '../small-log.js';
@@ -38,6 +39,8 @@ export interface ServicePlan {
   readonly retainedBytesMax?: number | undefined;
   /** Restores snapshots and catches up in slices, as on worker threads. */
   readonly isPaced?: boolean;
+  /** Does not give its state to a repair, like the service of a `RaftCluster`. */
+  readonly hidesState?: boolean;
 }
 
 /** Returns the number of entries between two snapshots of the node. */
@@ -108,6 +111,7 @@ export function hashService(checker: RaftChecker, plan: ServicePlan): SimPorts {
         if (plan.isPaced === true) restoreInSlices(index, term);
         else own.restore(index, term, bytes);
       },
+      appliedState: () => (plan.hidesState === true ? undefined : own.appliedState()),
       elected: (term) => own.elected(term),
       resigned: () => own.resigned(),
     };
@@ -148,6 +152,13 @@ class HashService implements RaftService {
     this.#snapshotAt = index;
   }
 
+  appliedState(): AppliedState & { readonly bytes: Uint8Array } {
+    const { plan, context } = this.#parts;
+    const mark = foldEntry(this.#state, context.incarnation, nameBytes(context.name)) & 0xff;
+    const bytes = encode([this.#state, mark, new Uint8Array(plan.snapshotBytes).fill(mark)]);
+    return { index: this.appliedAt, bytes };
+  }
+
   elected(term: number): void {
     this.ledTerm = term;
   }
@@ -173,10 +184,9 @@ class HashService implements RaftService {
   #take(): void {
     const index = this.appliedAt;
     if (this.#every === 0 || index - this.#snapshotAt < this.#every || this.#isTaking) return;
-    const { plan, context, snapshots } = this.#parts;
+    const { context, snapshots } = this.#parts;
     this.#snapshotAt = index;
-    const mark = foldEntry(this.#state, context.incarnation, nameBytes(context.name)) & 0xff;
-    const bytes = encode([this.#state, mark, new Uint8Array(plan.snapshotBytes).fill(mark)]);
+    const { bytes } = this.appliedState();
     const writer = bytes.byteLength > RECORD_BYTES_MAX ? snapshots.begin() : undefined;
     if (writer === undefined) {
       this.#finish(index, bytes);
