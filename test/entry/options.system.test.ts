@@ -128,7 +128,7 @@ test('options: a call with an unknown option still works, and warns once', async
   t.same(await Promise.all(['k'].map(clerk.get as never, clerk)), ['v'], 'an index is no option');
   conclave.checkLinearizable([], conclave.models.kv, extra({ limit: 1 }));
   server.network.setLink('a', 'b', extra({ loss: 1 }));
-  await clerk.atomic({ puts: [entry] });
+  await clerk.atomic({ puts: [{ key: 'k', value: 'v', ...extra({ lease: 1 }) }] });
   const found = await takeWarnings();
   t.match(found, [
     /^startReplicated has no option 'groups'/,
@@ -137,7 +137,7 @@ test('options: a call with an unknown option still works, and warns once', async
     /^get has no option 'timeout' .* did you mean 'timeoutMs'/,
     /^checkLinearizable has no option 'limit'/,
     /^setLink has no option 'loss'/,
-    /^a put of atomic has no option 'revision' and ignores it; its options are: key, value, ttlMs/,
+    /^a put of atomic has no option 'lease' and ignores it; its options are: key, value, ttlMs/,
   ]);
   t.equal(found.length, 7);
 });

@@ -4,6 +4,7 @@
  */
 import { ConclaveError } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { CONDITIONS } from '../../store/clients/conditions.js';
 import { byteStringOf } from './entries/keys.js';
 
 /** A value to store: bytes, or a string, which is stored as UTF-8. */
@@ -30,14 +31,16 @@ export function checkOptions<T extends object>(where: string, options: T, names:
   refuseMisspelt(where, options, names);
 }
 
-const CONDITIONAL = 'use atomic with checks: [{ key, revision }]';
 const RANGE = 'use prefix, or after and leave the loop at the last key that you need';
 const EXPIRING = 'use atomic with puts: [{ key, value, ttlMs }]';
 
-/** The options that other stores have in these methods, and the calls that replace them here. */
+/**
+ * The options that other stores have in these methods, and the calls that replace them here. Unlike
+ * `refuseConditions`, this table also refuses a `revision` that is false or empty.
+ */
 const MISPLACED_OPTIONS = {
-  put: { revision: CONDITIONAL },
-  delete: { revision: CONDITIONAL },
+  put: { revision: CONDITIONS.revision },
+  delete: { revision: CONDITIONS.revision },
   list: { start: RANGE, end: RANGE },
   putIf: { ttlMs: EXPIRING },
   atomic: { ttlMs: EXPIRING },

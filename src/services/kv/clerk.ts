@@ -34,6 +34,7 @@ import {
   type RequestOptions,
   withCloseReason,
 } from '../../store/clients/base-client.js';
+import { refuseConditions } from '../../store/clients/conditions.js';
 import { type CapacityCheck, shortageError } from '../../store/replicas/shortage.js';
 import {
   bytesOf,
@@ -234,6 +235,7 @@ export class Clerk {
     options?: RequestOptions,
   ): Promise<PutIfResult> {
     return tryAsync(this.#Promise, () => {
+      refuseConditions('putIf', options);
       refuseMisplaced('putIf', options);
       const bytes = encodePutIf(this.#writable(key), bytesOf(value), checkedVersion(version));
       const limits = limitsOf('putIf', options, this.#options.timeoutMs);
@@ -328,6 +330,7 @@ export class Clerk {
   ): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('atomic');
+      refuseConditions('atomic', options);
       refuseMisplaced('atomic', options);
       warnOfUnknownOptions('atomic', options, ATOMIC_OPTIONS);
       const { returnRevision, timeoutMs } = options ?? {};
@@ -407,6 +410,7 @@ export class Clerk {
   ): Promise<KeptKey | undefined> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('keepAlive');
+      refuseConditions('keepAlive', options, { except: 'ifMissing' });
       if (options?.ifMissing) this.#assertUpgraded('ifMissing', '0.5.0');
       const context = this.#lockContext(this.#writable(key));
       const accepted = (result: Uint8Array) => this.#accepted(result);
@@ -417,6 +421,7 @@ export class Clerk {
   /** Returns a handle to the named lock, without acquiring it. */
   lock(name: string): Lock;
   lock(name: string, misplaced?: object): Lock {
+    refuseConditions('lock', misplaced);
     warnOfUnknownOptions('lock', misplaced, {});
     return new Lock(checkedName(name), this.#lockContext(name));
   }
@@ -424,6 +429,7 @@ export class Clerk {
   /** Returns a handle to the named election, without campaigning. */
   election(name: string): Election;
   election(name: string, misplaced?: object): Election {
+    refuseConditions('election', misplaced);
     warnOfUnknownOptions('election', misplaced, {});
     return new Election(checkedName(name), this.#lockContext(name));
   }
@@ -487,6 +493,7 @@ export class Clerk {
   }
 
   #putCommand(key: string, value: Value, options: PutOptions | undefined): Uint8Array {
+    refuseConditions('put', options);
     refuseMisplaced('put', options);
     if (options) warnOfUnknownOptions('put', options, PUT_OPTIONS);
     const ttlMs = options?.ttlMs ?? undefined;
@@ -556,6 +563,7 @@ export class Clerk {
     decode: (result: Uint8Array) => T,
   ): Promise<T> {
     try {
+      if (kind === 'once') refuseConditions(method, options);
       const bytes = encode();
       const limits = limitsOf(method, options, this.#options.timeoutMs);
       return this.#router.of(key).result(kind, bytes, decode, limits[0], limits[1]);

@@ -11,6 +11,7 @@ import type { EventLoop } from '../../runtime/support/event-loop.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { type AsyncBody, awaited, runAsync, tryAsync } from '../../runtime/support/promises.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
+import { refuseConditions } from '../../store/clients/conditions.js';
 import type { ContactOptions } from './entries/contact-monitor.js';
 import { byteStringOf } from './entries/keys.js';
 import type { Source } from './entries/query.js';
@@ -85,6 +86,7 @@ export class Election {
   /** Waits until this candidate becomes the leader. */
   campaign(options: CampaignOptions): Promise<Leadership> {
     return tryAsync(this.#context.runtime.Promise, () => {
+      refuseConditions('campaign', options);
       refuseMisspelt('campaign', options, { value: true, ttlMs: true, signal: true });
       const { value, ttlMs = TTL_MS, signal } = options;
       if (typeof value !== 'string') throw usage(`value must be a string, not ${typeof value}`);
@@ -151,6 +153,7 @@ export class Leadership implements Leader {
   readonly #held: HeldLock;
   readonly #renewer: Renewer;
   readonly #signal: AbortSignal;
+  readonly #Promise: PromiseConstructor;
 
   /** The leadership ends when `client` closes. */
   constructor(
@@ -163,6 +166,7 @@ export class Leadership implements Leader {
     this.token = held.token;
     this.lock = held.lock;
     this.#held = held;
+    this.#Promise = runtime.Promise;
     const { loop } = runtime;
     const renew = (done: (isHeld: boolean) => void): void => {
       void runAsync(runtime.Promise, this.#renew(ttlMs, done));
@@ -198,8 +202,11 @@ export class Leadership implements Leader {
 
   /** Steps down, so that the next candidate becomes leader. */
   resign(options?: RequestOptions): Promise<void> {
-    this.#renewer.end('it has resigned');
-    return this.#held.release(options).then(() => {});
+    return tryAsync(this.#Promise, () => {
+      refuseConditions('resign', options);
+      this.#renewer.end('it has resigned');
+      return this.#held.release(options).then(() => {});
+    });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

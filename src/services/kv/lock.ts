@@ -16,6 +16,7 @@ import { hasCode } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { tryAsync } from '../../runtime/support/promises.js';
 import { type BaseClient, limitsOf, type RequestOptions } from '../../store/clients/base-client.js';
+import { refuseConditions } from '../../store/clients/conditions.js';
 import { ttlMicrosOf } from './arguments.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
 import { GUARANTEED_SHARE } from './entries/renewer.js';
@@ -137,6 +138,7 @@ export class Lock {
   }
 
   #attempt(options: AcquireOptions, isWaiting: boolean, timeoutMs = Number.POSITIVE_INFINITY) {
+    refuseConditions('a lock', options);
     refuseMisspelt('a lock', options, OPTIONS);
     const { ttlMs = TTL_MS, owner = this.#owner, releaseOnClose = true } = options;
     const { storeClient: client, session, runtime } = this.#context;
@@ -171,6 +173,7 @@ export class Lock {
       },
       renew: (nextMs = ttlMs, options?: RequestOptions): Promise<boolean> =>
         this.#try(() => {
+          refuseConditions('renew', options);
           const askedMs = runtime.elapsedMs();
           const command = encodeRenew(this.name, token, ttlMicrosOf(nextMs));
           const limits = limitsOf('renew', options, this.renewalMs());
@@ -183,6 +186,7 @@ export class Lock {
         }),
       release: (options?: RequestOptions): Promise<boolean> =>
         this.#try(() => {
+          refuseConditions('release', options);
           const limits = limitsOf('release', options, timeoutMs);
           return client.result('once', release, decodeWasHeld, ...limits).then((wasHeld) => {
             session.delete(claim);

@@ -10,6 +10,7 @@ import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js
 import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
+import { refuseConditions } from '../../store/clients/conditions.js';
 import { bytesOf, checkedKey, checkOptions, expiryOf, type Value } from './arguments.js';
 import { hashTagOf, keyTextOf, shardOfKey } from './entries/keys.js';
 import { type Entry, entryIn, type ReadValue, type ValueOptions } from './entries/listing.js';
@@ -67,6 +68,9 @@ export interface EntryOptions<Bytes extends boolean = false>
 
 const NOT_A_CHECK =
   'is not an entry, a held lock or a leadership; for a missing key, use { key, revision: null }';
+const PUT_ADVICE =
+  'put the condition into the checks of atomic, as { key, revision }, with null for a missing ' +
+  'key; to write without a condition, pass only { key, value }';
 const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: 0 };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
@@ -75,6 +79,7 @@ export function atomicOperation(
   transaction: Transaction<KeyCheck | LockCheck>,
   { returnRevision }: AtomicOptions,
 ): AtomicOperation {
+  refuseConditions('a transaction', transaction, { except: 'checks' });
   checkOptions('atomic', transaction, { checks: 0, puts: 0, deletes: 0 });
   // A promise has no lists, so it would succeed as an empty transaction.
   if (transaction instanceof Promise) throw usage('atomic was given a promise: await it first');
@@ -94,14 +99,17 @@ export function atomicOperation(
       const expiry = expiryOf(it?.ttlMs, it?.keepTtl);
       return { key: checkedKey(it?.key), value: bytesOf(it.value), ...expiry };
     }),
-    deletes: checkedList('deletes', deletes).map(checkedKey),
+    deletes: checkedList('deletes', deletes).map((key) => {
+      refuseConditions('a delete of atomic', key);
+      return checkedKey(key);
+    }),
   } as const;
   const written = new Set<string>();
   for (const key of [...puts.map((it) => it.key), ...deletes]) {
     if (written.has(key)) throw usage(`a transaction may write '${key}' only once`);
     written.add(key);
   }
-  checkPutFields(puts, keyChecks);
+  checkPutFields(puts, keyChecks, new Set(deletes));
   const isExtended =
     returnRevision || operation.locks.length > 0 || operation.puts.some((put) => put.keepsTtl);
   return { type: isExtended ? 'transaction' : 'atomic', ...operation };
@@ -127,11 +135,24 @@ function isKeyCheck(check: KeyCheck | LockCheck): check is KeyCheck {
   return !isLockCheck(check) || 'key' in check;
 }
 
-/** A put may be a changed `Entry`, but its `revision` is no condition unless `checks` has it. */
-function checkPutFields(puts: Required<Transaction>['puts'], checks: readonly KeyCheck[]): void {
-  const checked = new Set<unknown>(checks.map((it) => it.revision));
+/**
+ * A put may be a changed `Entry`, if `checks` has that entry. Under another key, it must be a copy
+ * or a move of the entry. An equal revision is not enough, because keys can share a revision.
+ */
+function checkPutFields(
+  puts: Required<Transaction>['puts'],
+  checks: readonly (KeyCheck & { readonly value?: unknown })[],
+  deletes: ReadonlySet<string>,
+): void {
   for (const put of puts) {
-    const isChecked = 'revision' in put && checked.has(put.revision);
+    const isChecked =
+      'revision' in put &&
+      checks.some(({ key, value, revision }) => {
+        const isSource = revision !== null && (value === put.value || deletes.has(key));
+        return revision === put.revision && (key === put.key || isSource);
+      });
+    const except = isChecked ? 'revision' : undefined;
+    refuseConditions('a put of atomic', put, { except, advice: PUT_ADVICE });
     refuseMisspelt('a put of atomic', put, isChecked ? ENTRY_FIELDS : PUT_FIELDS);
   }
 }

@@ -39,6 +39,7 @@ import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt, warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import { queueMicrotask, unixMs } from '../../runtime/support/timers.js';
 import { NETWORK_OPTIONS } from '../../runtime/system/system-names.js';
+import { IN_STATE_MACHINE, refuseConditions } from '../../store/clients/conditions.js';
 import { retryAdminRequest } from '../../store/replicas/admin-retry.js';
 import { nodeNames } from '../../store/replicas/options.js';
 import { Replicas, withCodeOfCause } from '../../store/replicas/replicas.js';
@@ -186,6 +187,7 @@ export class RaftCluster {
    * command's index and term. This does not guarantee that the command will commit.
    */
   async start(node: NodeRef, command: Command, options: Waiting = {}): Promise<ProposeResult> {
+    refuseConditions('start', options, IN_STATE_MACHINE);
     return this.#within('start', options, async ({ totalMs, signal }) => {
       const name = await node;
       signal?.throwIfAborted();
@@ -201,6 +203,7 @@ export class RaftCluster {
    */
   async propose(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
+    refuseConditions('propose', options, IN_STATE_MACHINE);
     return this.#within('propose', options, (deadline) => this.#propose(bytes, deadline));
   }
 
@@ -230,6 +233,7 @@ export class RaftCluster {
    */
   async submit(command: Command, options: Waiting = {}): Promise<Placed> {
     const bytes = bytesOf(command);
+    refuseConditions('submit', options, IN_STATE_MACHINE);
     return this.#within('submit', options, async (deadline) => {
       for (;;) {
         const placed = await this.#propose(bytes, deadline);

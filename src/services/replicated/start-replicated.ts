@@ -15,6 +15,7 @@ import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js'
 import { moduleUrl } from '../../runtime/support/user-module.js';
 import { JOIN_OPTIONS, type JoinOptions } from '../../store/bootstrap/join-check.js';
 import { type BaseClient, limitsOf } from '../../store/clients/base-client.js';
+import { IN_STATE_MACHINE, refuseConditions } from '../../store/clients/conditions.js';
 import { timeWithDisk } from '../../store/clients/disk-time.js';
 import type { CapacityMonitor } from '../../store/replicas/capacity.js';
 import { defaultMaxBytes, machineBytes } from '../../store/replicas/memory-space.js';
@@ -198,6 +199,7 @@ export class ReplicatedMachine extends StoreHandle {
     operation: Operation,
     options: OperationOptions = {},
   ): Promise<Result> {
+    refuseConditions('submit', options, IN_STATE_MACHINE);
     const bytes = bytesOf(operation, 'operation');
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();
