@@ -30,6 +30,10 @@ export type Partitioning =
 /** Values of an app's own options, such as `pattern` of `grep`. */
 export type AppOptions = Readonly<Record<string, string | number | boolean>>;
 
+/** An output line is `key value`, `["key","value"]`, or the value alone. */
+export const OUTPUT_FORMATS = ['text', 'jsonl', 'values'] as const;
+export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
+
 /** The job's configuration, which never changes. Each worker requests it once (`WorkerConfig`). */
 export interface JobSpec {
   /** Unique among the jobs that use one output directory. */
@@ -39,7 +43,7 @@ export interface JobSpec {
   /** The number of reduce tasks, which is also the number of output files. At least 1. */
   readonly reduces: number;
   readonly partitioning: Partitioning;
-  readonly format: 'text' | 'jsonl';
+  readonly format: OutputFormat;
   /** Whether to run the app's combiner. */
   readonly combine: boolean;
   /** The app processes independent records, so files can be split and records skipped. */

@@ -8,6 +8,7 @@
 import '../runtime/host/refuse-bundling.js';
 import { createRequire } from 'node:module';
 import type * as Conclave from '../index.js';
+import { copyEnvironment } from '../services/mapreduce/job-environment.js';
 
 export * from './common.js';
 
@@ -58,9 +59,15 @@ export const recover: typeof Conclave.recover = lazily(
   async () => (await import('../services/recovery/recover.js')).recover,
 );
 
-export const mapReduce: typeof Conclave.mapReduce = lazily(
-  async () => (await import('../services/mapreduce/job/job.js')).mapReduce,
-);
+/** Copies the environment at once too, for the same reason as the options. */
+export const mapReduce: typeof Conclave.mapReduce = async (options) => {
+  const environment = copyEnvironment(options);
+  const run = lazily(async () => {
+    const { mapReduceWith } = await import('../services/mapreduce/job/job.js');
+    return mapReduceWith.bind(undefined, environment);
+  });
+  return await run(options);
+};
 
 export const simulate: typeof Conclave.simulate = (options) => {
   const simulator: Pick<typeof Conclave, 'simulate'> = createRequire(import.meta.url)(

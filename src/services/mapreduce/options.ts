@@ -40,9 +40,10 @@ export interface MapReduceOptions {
    */
   readonly memoryBytes?: number | undefined;
   /**
-   * `text` writes `key value` lines, and `jsonl` writes `["key","value"]` lines. Default `text`.
+   * `text` writes `key value` lines, `jsonl` writes `["key","value"]` lines, and `values` writes
+   * the values alone. Default `text`.
    */
-  readonly format?: 'text' | 'jsonl' | undefined;
+  readonly format?: 'text' | 'jsonl' | 'values' | undefined;
   /** Replaces the output of an earlier job instead of failing with `OUTPUT`; default false. */
   readonly force?: boolean | undefined;
   /**
@@ -54,6 +55,8 @@ export interface MapReduceOptions {
   readonly encoding?: string | undefined;
   /** The JavaScript regular expression (flag `u`) that `grep` searches for. */
   readonly pattern?: string | undefined;
+  /** Variables for a module, in addition to a copy of `process.env` from the time of the call. */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** Faults and delays of the network between the job's actors; default: reliable. */
   readonly network?: ActorSystemOptions['network'] | undefined;
   /** The `epochMicros` of another actor system, to share its clock; default: a new clock. */
@@ -85,6 +88,7 @@ export const JOB_OPTIONS: NamesOf<MapReduceOptions> = {
   force: 0,
   replicatedCoordinator: 0,
   pattern: 0,
+  env: 0,
   network: 0,
   epochMicros: 0,
   signal: 0,

@@ -34,6 +34,10 @@ export function outputName(partition: number): string {
   return `mr-out-${partition}`;
 }
 
+export function isOutputName(name: string): boolean {
+  return OUTPUT_NAME.test(name);
+}
+
 /** Returns true for the names that jobs create in their output directory. */
 export function isNameOfJob(name: string): boolean {
   return OUTPUT_NAME.test(name) || JOB_DIRECTORY.test(name) || name === LOCK;

@@ -40,7 +40,7 @@ export async function runFilter(invocation: MapReduceInvocation): Promise<ExitCo
   const { pattern, encoding, combine, format, memoryBytes } = values;
   const options: FilterOptions = {
     ...{ app, pattern, encoding, combine, memoryBytes, signal },
-    format: format === 'jsonl' ? 'jsonl' : 'text',
+    format,
     write: resultWriter(signal),
     warn: (message) => output.warn(message),
   };

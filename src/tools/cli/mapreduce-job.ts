@@ -137,16 +137,25 @@ function summaryOf(report: MapReduceReport, output: Output): string {
     `${report.app}: ${plural(inputs, 'file')}, ${formatBytes(map.bytesIn)}, ` +
     `${plural(workers, 'worker')}, ${formatDuration(report.wallSeconds * 1000)}`;
   const skipped = report.skippedRecordsCount;
-  // A glob lists mr-out-10 before mr-out-2.
-  const names = files.length > 10 ? `mr-out-{0..${files.length - 1}}` : 'mr-out-*';
+  const globs = outputGlobs(files.length).map((glob) => `${where}/${glob}`);
   const tail =
-    `${plural(reduce.pairsOut, 'line')} in ${plural(files.length, 'file')}: ${where}/${names}` +
+    `${plural(reduce.pairsOut, 'line')} in ${plural(files.length, 'file')}: ${globs.join(' ')}` +
     (skipped === 0 ? '' : `; ${plural(skipped, 'record')} skipped`);
   const table = renderTable(COLUMNS, [row('map', map), row('reduce', reduce)], output.colours);
   const hints = (report.hints ?? []).map((hint) => `hint: ${hint}`);
   return [output.colours.bold(escapeControls(head)), table, ...hints, escapeControls(tail)].join(
     '\n',
   );
+}
+
+/**
+ * Returns globs that list the output files in order, in any POSIX shell. `mr-out-*` lists mr-out-10
+ * before mr-out-2, so more than ten files need one glob for each number of digits.
+ */
+function outputGlobs(count: number): string[] {
+  if (count <= 10) return ['mr-out-*'];
+  const digits = String(count - 1).length;
+  return Array.from({ length: digits }, (_, at) => `mr-out-${'?'.repeat(at + 1)}`);
 }
 
 function row(name: string, phase: PhaseReport): string[] {

@@ -64,7 +64,7 @@ test('inputs: files, directories and globs, each file once, in the order of byte
   t.same(found(join(cwd, 'd/a')), [join(cwd, 'd/a/z.txt')]);
   write(cwd, { 'out/notes.txt': 'mine', 'out/deep/mr-out-1': 'mine', 'out/.conclave-x': 'mine' });
   t.same(found('out'), ['out/deep/mr-out-1', 'out/notes.txt'], 'only job output is excluded');
-  t.same(found('out/.conclave-x', 'out/mr-out-0', 'e.txt'), ['e.txt', 'out/.conclave-x']);
+  t.same(found('out/.conclave-x', 'e.txt'), ['e.txt', 'out/.conclave-x']);
   rmSync(join(cwd, 'out/notes.txt'));
   rmSync(join(cwd, 'out/deep'), { recursive: true });
   const fails = (args: string[], message: RegExp) =>
@@ -80,7 +80,9 @@ test('inputs: files, directories and globs, each file once, in the order of byte
   fails([`d/${'x'.repeat(300)}`], /cannot read .*xx/);
   fails(['gone.txt'], /no file or directory gone.txt/);
   fails(['*.md'], /no file matches \*.md/);
-  fails(['out'], /no input/);
+  fails(['out'], /only this job's earlier output/);
+  mkdirSync(join(cwd, 'empty'));
+  fails(['empty'], /no input/);
   fails(['d', 'gone'], /gone/);
   t.end();
 });
@@ -158,7 +160,7 @@ test('plan: options of the wrong type are refused with a typed error', async (t)
   await refused({ inputs: [new URL('file:///a')] }, /inputs must be an array/);
   await refused({ out: '' }, /out must be the path/);
   await refused({ out: new URL('file:///a') }, /out must be the path/);
-  await refused({ format: 'xml' }, /format must be 'text' or 'jsonl', not 'xml'/);
+  await refused({ format: 'xml' }, /format must be 'text', 'jsonl' or 'values', not 'xml'/);
   await refused({ app: 'grep', pattern: 'x', skipBadRecords: true }, /-records$/);
   t.notOk(existsSync(out));
 });

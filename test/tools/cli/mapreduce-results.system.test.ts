@@ -1,5 +1,6 @@
 /** The environment that a job's tasks get, and the advice that the command prints. */
-import { readFileSync, statSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { jobsIn } from '../../../src/services/mapreduce/output-directory.js';
@@ -43,9 +44,8 @@ test('mapreduce: more than ten output files are suggested in their order', async
   const lines = Array.from({ length: 240 }, (_, i) => `${1000 + i}\n`);
   const cwd = workshop(t, { 'in/a': lines.toReversed().join('') });
   const ended = await conclave('mapreduce sort in --reduces 12 --workers 1'.split(' '), { cwd });
-  t.match(ended.stdout, /^240 lines in 12 files: mr-out\/mr-out-\{0\.\.11\}$/m);
-  const texts = Array.from({ length: 12 }, (_, i) => readFileSync(join(cwd, `mr-out/mr-out-${i}`)));
-  t.equal(texts.join(''), lines.join(''));
+  const [, globs] = /^240 lines in 12 files: (.*)$/m.exec(ended.stdout) ?? [];
+  t.equal(execFileSync('sh', ['-c', `cat ${globs}`], { cwd, encoding: 'utf8' }), lines.join(''));
 });
 
 test('mapreduce: reports ignored options, a null count and a missing combiner', async (t) => {
@@ -56,7 +56,7 @@ test('mapreduce: reports ignored options, a null count and a missing combiner', 
   const run = (line: string) => conclave(['mapreduce', ...line.split(' '), ...SMALL], { cwd });
   t.match(await run('./plain.mjs in --pattern x --split-size 1M'), {
     stderr: /^--pattern is ignored.*\n--split-size is ignored.*\n$/,
-    stdout: /^hint: .*combine = 'sum'.*\nhint: .*splittable = true/m,
+    stdout: /^hint: .*combine = 'sum'.* not values\.length or a mean.*\nhint: .*splittable = true/m,
   });
   const stderr = /^warning: .*"k", a value that is null, which combine = 'sum' counted as 0.*\n$/;
   t.match(await run('./sum.mjs in --force --quiet'), { code: 0, stderr });
@@ -70,6 +70,6 @@ test('mapreduce: a failed map suggests skipping, and its input is escaped', asyn
     export function map(file, text) { throw new Error(text); }`;
   const cwd = workshop(t, { 'in/a': 'clear \x1b[2J', 'app.mjs': app });
   const job = ['mapreduce', './app.mjs', 'in', '--max-attempts', '1', ...SMALL];
-  const stderr = /clear \\u001b\[2J; to skip the lines on which map fails, add --skip-bad-records/;
+  const stderr = /clear \\u001b\[2J \(at app\.mjs:2\); to skip the lines .* add --skip-bad-records/;
   t.match(await conclave(job, { cwd }), { code: 1, stderr });
 });

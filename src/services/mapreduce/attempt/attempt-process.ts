@@ -8,6 +8,7 @@
 import type { TaskAttempt } from '../../../../actors/mapreduce/tasks-port.js';
 import { STOP_SIGNALS } from '../../../runtime/platform/system.js';
 import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
+import { withUserLine } from '../user-line.js';
 import { AttemptPool } from './attempt-pool.js';
 import { makeProgressBuffer, reportMillis } from './attempt-progress.js';
 import type { WorkerReply } from './attempt-worker.js';
@@ -49,7 +50,10 @@ async function handle({ attempt }: ProcessRequest): Promise<WorkerReply> {
   const reply = await pool.run(attempt, buffer).ended;
   clearInterval(timer);
   report();
-  return reply;
+  if (reply.type !== 'failed') return reply;
+  const { failure } = reply;
+  const message = await withUserLine(failure.message, failure.stack);
+  return { ...reply, failure: { ...failure, message } };
 }
 
 // Send the output of user code to the actor. The real standard error is for V8's crash reports.

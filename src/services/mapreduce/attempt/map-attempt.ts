@@ -237,7 +237,7 @@ class MapRunner {
     if (isUtf8(bytes)) return bytes;
     const { app, job } = this.#context;
     if (job.options['encoding'] !== undefined) return Buffer.from(bytes.toString('utf8'));
-    if (app.output === 'keys' && job.format === 'text') return bytes;
+    if (app.output === 'keys' && job.format !== 'jsonl') return bytes;
     throw new BadInputError(
       `the line at byte ${offset + firstBadLine(bytes).offset} is not UTF-8; give the file's ` +
         'encoding, such as --encoding windows-1252, or use --encoding utf-8 to replace invalid ' +

@@ -20,6 +20,7 @@ import type { AttemptEvent } from '../../../../machines/mapreduce/mr-worker.js';
 import type { PortContext } from '../../../runtime/host/binding.js';
 import { removeFile, removeTree } from '../../../runtime/storage/files/held-files.js';
 import { clearInterval, setInterval } from '../../../runtime/support/timers.js';
+import type { JobEnvironment } from '../job-environment.js';
 import { type FrequentKey, withFrequentKey } from '../sort/frequent-key.js';
 import { positionPath, resultPath, scratchPath } from './attempt-files.js';
 import { AttemptPool, type AttemptRunner, type RunningAttempt } from './attempt-pool.js';
@@ -38,13 +39,21 @@ interface Current {
 /** The context of an actor, or the subset that a standalone task provides. */
 type TasksContext = Pick<PortContext, 'complete' | 'onStop'> & Partial<PortContext>;
 
+interface TasksOptions {
+  /** The environment of a user module; default: that of this thread. */
+  readonly environment?: JobEnvironment;
+  /** Called if no thread or process can be started. By default it throws. */
+  readonly notStarted?: (message: string) => void;
+}
+
+function crash(message: string): never {
+  throw new Error(message);
+}
+
 export class PiscinaTasks implements TasksPort {
   readonly #context: TasksContext;
   readonly #notStarted: (message: string) => void;
-  readonly #pools: Readonly<Record<JobSpec['app']['type'], AttemptRunner>> = {
-    builtin: new AttemptPool(),
-    module: new ProcessPool(),
-  };
+  readonly #pools: Readonly<Record<JobSpec['app']['type'], AttemptRunner>>;
   /**
    * The directory of each attempt. It is kept so that the attempt's files can be removed if the
    * attempt is aborted after it has ended.
@@ -54,15 +63,10 @@ export class PiscinaTasks implements TasksPort {
   #queue: TaskAttempt[] = [];
   #current: Current | undefined;
 
-  /** `notStarted` is called if no thread or process can be started. By default it throws. */
-  constructor(
-    context: TasksContext,
-    notStarted: (message: string) => void = (message) => {
-      throw new Error(message);
-    },
-  ) {
+  constructor(context: TasksContext, { environment, notStarted = crash }: TasksOptions = {}) {
     this.#context = context;
     this.#notStarted = notStarted;
+    this.#pools = { builtin: new AttemptPool(), module: new ProcessPool(environment) };
     context.onStop(() => this.stop());
   }
 

@@ -15,6 +15,7 @@ import { startFailure } from '../../../runtime/host/start-failure.js';
 import { signalBehind } from '../../../runtime/platform/system.js';
 import { clearTimeout, setTimeout } from '../../../runtime/support/timers.js';
 import { typescriptFlags } from '../../../runtime/support/user-module.js';
+import type { JobEnvironment } from '../job-environment.js';
 import { positionPath } from './attempt-files.js';
 import {
   type AttemptRunner,
@@ -33,10 +34,15 @@ const DUMP_MILLIS_MAX = 200;
 const UP_MILLIS_MAX = 20_000;
 
 export class ProcessPool implements AttemptRunner {
+  readonly #environment: JobEnvironment;
   #process: AttemptProcess | undefined;
 
+  constructor(environment: JobEnvironment = process.env) {
+    this.#environment = environment;
+  }
+
   run(attempt: TaskAttempt, progress: SharedArrayBuffer): RunningAttempt {
-    if (this.#process?.isUsable !== true) this.#process = new AttemptProcess();
+    if (this.#process?.isUsable !== true) this.#process = new AttemptProcess(this.#environment);
     const process = this.#process;
     const memory = memoryMessage(heapMebibytes(attempt));
     const cells = new Float64Array(progress);
@@ -70,9 +76,10 @@ class AttemptProcess {
   #startError: Error | undefined = new Error('it exited during startup');
   isDead = false;
 
-  constructor() {
+  constructor(env: JobEnvironment) {
     // Pass no other flags of the parent, because --eval or --inspect would apply to the child.
     this.#child = fork(new URL('./attempt-process.js', import.meta.url), [], {
+      env,
       execArgv: typescriptFlags(),
       serialization: 'advanced',
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],

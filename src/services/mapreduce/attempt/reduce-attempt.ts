@@ -2,9 +2,9 @@
  * Runs one reduce attempt: merges the sections of its partition, calls the app for each key in the
  * order of the keys' bytes, and writes the output file.
  */
-import type { ReduceAttempt } from '../../../../machines/mapreduce/job-spec.js';
+import type { OutputFormat, ReduceAttempt } from '../../../../machines/mapreduce/job-spec.js';
 import { valueKind } from '../app.js';
-import { requireText } from '../output-line.js';
+import { requireText, requireUnicode } from '../output-line.js';
 import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { copy, textOf } from '../sort/byte-block.js';
 import { Groups } from '../sort/groups.js';
@@ -78,9 +78,9 @@ async function reduceAll(
 }
 
 class LineWriter extends SectionFile {
-  readonly #format: 'text' | 'jsonl';
+  readonly #format: OutputFormat;
 
-  constructor(path: string, format: 'text' | 'jsonl') {
+  constructor(path: string, format: OutputFormat) {
     super(path);
     this.#format = format;
   }
@@ -89,6 +89,11 @@ class LineWriter extends SectionFile {
   write(groups: Groups, key: string, value: string): void {
     if (this.#format === 'jsonl') {
       this.#writeText(`${JSON.stringify([key, value])}\n`);
+      return;
+    }
+    if (this.#format === 'values') {
+      // A value may span lines, as a row of CSV does.
+      this.#writeText(`${requireUnicode(value, 'value', key)}\n`);
       return;
     }
     requireText(value, 'value', key);
@@ -100,6 +105,7 @@ class LineWriter extends SectionFile {
     this.endRecord(at);
   }
 
+  /** An app that outputs only keys has no values, so `values` writes the same lines as `text`. */
   writeKey({ block, keyStart, keyEnd }: RecordStream): void {
     if (this.#format === 'jsonl') {
       this.#writeText(`${JSON.stringify([textOf(block, keyStart, keyEnd), ''])}\n`);

@@ -6,23 +6,30 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AppOptions, JobSpec, MapAttempt } from '../../../../machines/mapreduce/job-spec.js';
+import type {
+  AppOptions,
+  JobSpec,
+  MapAttempt,
+  OutputFormat,
+} from '../../../../machines/mapreduce/job-spec.js';
 import { removeTree } from '../../../runtime/storage/files/held-files.js';
-import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import { ConclaveError } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import { type App, traitsOf, valueKind } from '../app.js';
 import { findApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
 import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
+import { failureOf } from '../attempt-errors.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import { ignoredOptions } from '../job/job-advice.js';
-import { quoted, requireText } from '../output-line.js';
+import { quoted, requireText, requireUnicode } from '../output-line.js';
 import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
+import { withUserLine } from '../user-line.js';
 import { loadFilterApp } from './filter-app.js';
 import { mapInputName, refuseCombiner } from './filter-engine.js';
 import { rulesOf, USE_MAP_OUTPUT } from './filter-rules.js';
@@ -41,7 +48,7 @@ export interface FilterOptions {
   readonly encoding?: string | undefined;
   /** Default: true if the app has a combiner. */
   readonly combine?: boolean | undefined;
-  readonly format: 'text' | 'jsonl';
+  readonly format: OutputFormat;
   readonly memoryBytes?: number | undefined;
   readonly signal: AbortSignal;
   /** Writes output. The promise provides backpressure. */
@@ -156,7 +163,10 @@ async function callApp<T>({ name }: App, call: () => T | Promise<T>): Promise<T>
     return await call();
   } catch (cause) {
     if (cause instanceof ConclaveError) throw cause;
-    throw new ConclaveError('APP', `${name} failed: ${messageOf(cause)}`, { cause });
+    const { message, stack } = failureOf(cause);
+    throw new ConclaveError('APP', `${name} failed: ${await withUserLine(message, stack)}`, {
+      cause,
+    });
   }
 }
 
@@ -191,6 +201,7 @@ async function mapAndWrite(
 /** Formats a line like a job's output. `value` is undefined for apps that output only keys. */
 function lineOf({ format }: JobSpec, key: string, value?: string): string {
   if (format === 'jsonl') return `${JSON.stringify([key, value ?? ''])}\n`;
+  if (format === 'values') return `${requireUnicode(value ?? key, 'value', key)}\n`;
   requireText(key, 'key');
   return value === undefined ? `${key}\n` : `${key} ${requireText(value, 'value', key)}\n`;
 }

@@ -131,7 +131,7 @@ function openTasks(job: JobSpec, signal: AbortSignal) {
   const unsubscribe = onAbort(signal, () => emitter.emit('error', signal.reason));
   const tasks = new PiscinaTasks(
     { complete: (_, event) => emit(event), onStop: () => {} },
-    (message) => emitter.emit('error', new ConclaveError('ACTOR_FAILED', message)),
+    { notStarted: (message) => emitter.emit('error', new ConclaveError('ACTOR_FAILED', message)) },
   );
   const nextEvent = async (): Promise<AttemptEvent | Tick> => (await queue.next()).value[0];
   const close = (): Promise<void> => {

@@ -23,7 +23,7 @@ import {
   slashed,
 } from '../../../runtime/platform/system.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import { isNameOfJob } from '../output-directory.js';
+import { isNameOfJob, isOutputName } from '../output-directory.js';
 
 export interface InputFile {
   /** The path that the app sees: the argument and any names below it, joined with `/`. */
@@ -45,7 +45,7 @@ export interface InputOptions {
    * are.
    */
   readonly out: string;
-  /** Called at most once, with a message that names the skipped files of Hadoop or Spark. */
+  /** Called with a message that names skipped files: earlier output, or Hadoop's and Spark's. */
   readonly onNotice?: (message: string) => void;
 }
 
@@ -69,20 +69,23 @@ const STANDARD_INPUT: InputFile = {
 
 /**
  * Lists all input files. Throws `INPUT` if an argument is missing or unreadable, if a glob matches
- * nothing, or if there are no files at all.
+ * nothing, if an argument has only earlier output, or if there are no files at all.
  */
 export function findInputs(args: readonly string[], options: InputOptions): readonly InputFile[] {
   const finder = new InputFinder(options);
   for (const arg of args) finder.add(slashed(arg));
   const files = finder.sorted();
-  const [first, ...others] = finder.skipped();
-  if (first !== undefined) {
+  const earlierOutput = finder.earlierOutput();
+  if (earlierOutput.length > 0) for (const arg of args) refuseOnlyOutput(arg, options);
+  const notifySkipped = ([first, ...others]: readonly string[], why: string): void => {
     const more = others.length === 0 ? '' : ` and ${others.length} more`;
-    options.onNotice?.(
-      `skipped ${first}${more}: unfinished output or metadata of Hadoop or Spark; to read such ` +
-        'a path, name it as an input',
-    );
-  }
+    if (first !== undefined) options.onNotice?.(`skipped ${first}${more}: ${why}`);
+  };
+  notifySkipped(earlierOutput, "this job's earlier output; to read it, choose another --out");
+  notifySkipped(
+    finder.skipped(),
+    'unfinished output or metadata of Hadoop or Spark; to read such a path, name it as an input',
+  );
   if (files.length > 0) return files;
   if (args.length === 0) {
     throw new ConclaveError('INPUT', 'no input: name files, directories or globs after the app');
@@ -90,6 +93,23 @@ export function findInputs(args: readonly string[], options: InputOptions): read
   throw new ConclaveError(
     'INPUT',
     `no input: ${args.join(' ')} contains no files (dot-files and job output are ignored)`,
+  );
+}
+
+/**
+ * An argument with nothing but earlier output shows that the user wants that output as input. If
+ * the job skipped it and then replaced it, its data would be lost.
+ */
+function refuseOnlyOutput(arg: string, options: InputOptions): void {
+  // Each argument gets its own finder, because a finder skips what other arguments have reached.
+  const finder = new InputFinder(options);
+  finder.add(slashed(arg));
+  if (finder.sorted().length > 0 || finder.earlierOutput().length === 0) return;
+  throw new ConclaveError(
+    'INPUT',
+    `the input ${arg} has only this job's earlier output, which a job cannot both read and ` +
+      'replace; choose another --out, or leave that input out. If your shell expanded a *, ' +
+      "quote it ('*'), and the job skips its earlier output",
   );
 }
 
@@ -108,6 +128,8 @@ class InputFinder {
   readonly #linked: Entry[] = [];
   /** The paths, as reached, that were left out because they match `ENGINE_FILE`. */
   readonly #skipped = new Set<string>();
+  /** Earlier output that was left out. A file is listed each time that it is reached. */
+  readonly #earlierOutput: Entry[] = [];
 
   constructor(options: InputOptions) {
     this.#cwd = options.cwd ?? process.cwd();
@@ -147,13 +169,20 @@ class InputFinder {
     });
   }
 
+  /** Lists the earlier output that the arguments reach. Call `sorted` first. */
+  earlierOutput(): string[] {
+    const files = new Map(this.#earlierOutput.map(({ reached, path }) => [path, reached]));
+    return [...files.values()].sort();
+  }
+
   /** Names the matches as a shell would, keeping the literal prefix of the pattern unchanged. */
   #addGlob(pattern: string): void {
     const { base, wildcards } = dividePattern(pattern, this.#cwd);
     const cwd = resolve(this.#cwd, base);
     const matches = glob(escapeNames(wildcards, cwd), cwd);
     const named = wildcards.split('/');
-    const before = this.#found.size + this.#linked.length;
+    const count = (): number => this.#found.size + this.#linked.length + this.#earlierOutput.length;
+    const before = count();
     let isKnown = false;
     for (const match of matches.map(withoutSlash)) {
       const parts = match.split('/');
@@ -168,7 +197,7 @@ class InputFinder {
       if (leadsThroughLink(cwd, match)) this.#linked.push(entry);
       else this.#addEntry(entry);
     }
-    if (this.#found.size + this.#linked.length > before || isKnown) return;
+    if (count() > before || isKnown) return;
     throw new ConclaveError('INPUT', `no file matches ${pattern}`);
   }
 
@@ -224,7 +253,12 @@ class InputFinder {
 
   #addFile(file: string, path: string, kind: 'file' | 'other' = 'file'): void {
     const key = keyOf(path);
-    if (this.#found.has(key) || this.#isOutput(path)) return;
+    if (this.#found.has(key)) return;
+    if (this.#isOutput(path)) {
+      const real = realPath(path);
+      if (isOutputName(basename(real))) this.#earlierOutput.push({ reached: file, path: real });
+      return;
+    }
     try {
       accessSync(path, constants.R_OK);
       // Treat `/dev/stdin` as a stream even if it is a file, because tasks run in other processes.

@@ -4,14 +4,15 @@
  */
 
 import type { CoordinatorInput } from '../../../../actors/mapreduce/coordinator-actor.js';
-import type { MrWorkerSpawn } from '../../../../actors/mapreduce/mr-worker-actor.js';
 import { encodeWorkerId } from '../../../../actors/mapreduce/wire.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { Endpoint } from '../../../runtime/host/endpoint.js';
 import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import { ActorSystem } from '../../../runtime/system/actor-system.js';
+import type { JobEnvironment } from '../job-environment.js';
 import type { JobControl, MapReduceOptions } from '../options.js';
+import type { WorkerInput } from './mr-worker.js';
 import { ReplicatedCoordinator } from './replicated-coordinator.js';
 
 const COORDINATOR = 'mr-coordinator';
@@ -27,6 +28,7 @@ export class JobActors implements JobControl {
   /** Rejects if the job cannot continue because the coordinator or all workers have died. */
   readonly lost: Promise<never>;
   readonly #alive = new Set<Address>();
+  readonly #environment: JobEnvironment;
   readonly #onEvent: OnEvent;
   #fail: (error: Error) => void = () => {};
   #workersCount = 0;
@@ -36,6 +38,7 @@ export class JobActors implements JobControl {
   static async start(
     input: CoordinatorInput,
     workersCount: number,
+    environment: JobEnvironment,
     options: MapReduceOptions,
   ): Promise<JobActors> {
     let actors: JobActors | undefined;
@@ -45,7 +48,7 @@ export class JobActors implements JobControl {
       ...(epochMicros !== undefined && { epochMicros }),
       onEvent: (event) => actors?.handleSystemEvent(event),
     });
-    actors = new JobActors(system, options.onEvent ?? (() => {}));
+    actors = new JobActors(system, environment, options.onEvent ?? (() => {}));
     try {
       // Start the coordinator first, so that its mailbox can queue the workers' first requests.
       const isReplicated = options.replicatedCoordinator === true;
@@ -58,9 +61,10 @@ export class JobActors implements JobControl {
     }
   }
 
-  private constructor(system: ActorSystem, onEvent: OnEvent) {
+  private constructor(system: ActorSystem, environment: JobEnvironment, onEvent: OnEvent) {
     this.system = system;
     this.client = system.endpoint(CLIENT);
+    this.#environment = environment;
     this.#onEvent = onEvent;
     this.lost = new Promise<never>((_, reject) => {
       this.#fail = reject;
@@ -77,7 +81,7 @@ export class JobActors implements JobControl {
   readonly addWorker = async (): Promise<string> => {
     this.#workersCount += 1;
     const name = `mr-worker-${this.#workersCount}`;
-    const input: MrWorkerSpawn = { coordinator: COORDINATOR };
+    const input: WorkerInput = { coordinator: COORDINATOR, environment: this.#environment };
     await this.system.spawn({ name, module: new URL('./mr-worker.js', import.meta.url), input });
     return name;
   };

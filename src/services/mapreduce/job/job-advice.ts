@@ -42,8 +42,9 @@ export function speedHints(
   const needsCombiner = !spec.combine && pairs >= COMBINER_PAIRS_MIN && aggregates;
   if (needsCombiner) {
     hints.push(
-      `reduce received about ${Math.round(pairs / keys)} values per key; if it adds them up, ` +
-        "export const combine = 'sum' to run faster",
+      `reduce received about ${Math.round(pairs / keys)} values per key; to count or add ` +
+        "integers faster, export const combine = 'sum'. reduce then receives only the total, so " +
+        'it must return the sum of its values, not values.length or a mean; to count, emit 1',
     );
   }
   const hasLargeFile = tasks.some(({ bytes }) => bytes > WHOLE_FILE_BYTES_MAX);

@@ -5,7 +5,12 @@
  */
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { AppOptions, JobSpec, MapTask } from '../../../../machines/mapreduce/job-spec.js';
+import {
+  type AppOptions,
+  type JobSpec,
+  type MapTask,
+  OUTPUT_FORMATS,
+} from '../../../../machines/mapreduce/job-spec.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import type { AppTraits } from '../app.js';
@@ -15,6 +20,7 @@ import { findInputs, type InputFile } from '../input/inputs.js';
 import { sampleBounds } from '../input/sample.js';
 import { planMapTasks } from '../input/splits.js';
 import { requireWholeTexts } from '../input/text-limit.js';
+import type { JobEnvironment } from '../job-environment.js';
 import type { MapReduceOptions } from '../options.js';
 import { newJobId, OutputDirectory } from '../output-directory.js';
 import { prepareApp } from '../prepare-app.js';
@@ -43,7 +49,10 @@ export interface JobPlan {
  * Prepares a job. The caller must `close()` the plan's output directory. Throws `USAGE`, `APP`,
  * `INPUT` and `OUTPUT`.
  */
-export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
+export async function planJob(
+  options: MapReduceOptions,
+  environment?: JobEnvironment,
+): Promise<JobPlan> {
   requireTypes(options);
   const numbers = readNumbers(options);
   const { pattern, signal } = options;
@@ -52,7 +61,7 @@ export async function planJob(options: MapReduceOptions): Promise<JobPlan> {
     ...(pattern !== undefined && { pattern }),
     ...(encoding !== undefined && { encoding }),
   };
-  const { reference, traits } = await prepareApp(options.app, appOptions, signal);
+  const { reference, traits } = await prepareApp(options.app, appOptions, { signal, environment });
   const appName = reference.type === 'builtin' ? reference.name : fileURLToPath(reference.url);
   requireTraits({ name: appName, isModule: reference.type === 'module' }, options, traits);
   const out = options.out ?? DEFAULT_OUT;
@@ -117,8 +126,8 @@ function requireTypes({ inputs, out, format }: MapReduceOptions): void {
   if (out !== undefined && (typeof out !== 'string' || out === '')) {
     throw usage(`out must be the path of a directory, not '${String(out)}'`);
   }
-  if (format !== undefined && format !== 'text' && format !== 'jsonl') {
-    throw usage(`format must be 'text' or 'jsonl', not '${String(format)}'`);
+  if (format !== undefined && !OUTPUT_FORMATS.includes(format)) {
+    throw usage(`format must be 'text', 'jsonl' or 'values', not '${String(format)}'`);
   }
 }
 

@@ -14,6 +14,7 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../../runtime/support/misspelt.js';
 import { performance, sleep } from '../../../runtime/support/timers.js';
+import { copyEnvironment, type JobEnvironment } from '../job-environment.js';
 import {
   JOB_OPTIONS,
   type JobProgress,
@@ -48,16 +49,24 @@ const PROGRESS_MILLIS = 100;
  * console.log(report.files); // the absolute paths of mr-out-0 to mr-out-9
  */
 export async function mapReduce(options: MapReduceOptions): Promise<MapReduceReport> {
+  return await mapReduceWith(copyEnvironment(options), options);
+}
+
+/** Runs a job in an environment that the caller has copied. It ignores `options.env`. */
+export async function mapReduceWith(
+  environment: JobEnvironment,
+  options: MapReduceOptions,
+): Promise<MapReduceReport> {
   refuseMisspelt('mapReduce', options, JOB_OPTIONS);
   throwIfAborted(options.signal);
   const startedAt = performance.now();
-  const plan = await planJob(options).catch((error: unknown) => {
+  const plan = await planJob(options, environment).catch((error: unknown) => {
     throwIfAborted(options.signal);
     throw error;
   });
   try {
     throwIfAborted(options.signal);
-    return await runJob(plan, options, startedAt);
+    return await runJob(plan, environment, options, startedAt);
   } finally {
     plan.output.close();
   }
@@ -65,11 +74,12 @@ export async function mapReduce(options: MapReduceOptions): Promise<MapReduceRep
 
 async function runJob(
   plan: JobPlan,
+  environment: JobEnvironment,
   options: MapReduceOptions,
   startedAt: number,
 ): Promise<MapReduceReport> {
   const input = { spec: plan.spec, plan: plan.tasks };
-  const actors = await JobActors.start(input, plan.workersCount, options);
+  const actors = await JobActors.start(input, plan.workersCount, environment, options);
   const client: ClientState = { files: undefined, isStopped: false };
   let stopListening = (): void => {};
   const interruption = new Promise<never>((_, reject) => {

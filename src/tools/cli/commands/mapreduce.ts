@@ -1,4 +1,5 @@
 /** `conclave mapreduce`: runs a MapReduce job over files. */
+import { OUTPUT_FORMATS } from '../../../../machines/mapreduce/job-spec.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import {
   bytes,
@@ -59,8 +60,8 @@ export const MAPREDUCE_OPTIONS = {
     shown: '64M per worker',
   }),
   format: oneOf('--format <format>', {
-    text: 'text: \'key value\' lines; jsonl: ["key","value"] lines',
-    words: ['text', 'jsonl'],
+    text: 'text: \'key value\' lines; jsonl: ["key","value"] lines; values: the values alone',
+    words: OUTPUT_FORMATS,
     initial: 'text',
   }),
   pattern: text('--pattern <expression>', {
