@@ -7,6 +7,8 @@
 import type { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { ConclaveError } from '../support/errors.js';
 import { unixMs } from '../support/timers.js';
 import {
@@ -37,6 +39,8 @@ export const APPLICATION_USAGE = '2.25.271737381819094160654955135714780444781';
 
 /** @internal */
 export class Certificates extends TlsFiles {
+  readonly #contexts = new WeakMap<TlsContents, SecureContext>();
+
   /** Throws `INPUT` if a file is missing, is invalid or does not match the others. */
   constructor(directory: string, stem: 'server' | 'app' = 'server') {
     assertPath(directory);
@@ -54,6 +58,13 @@ export class Certificates extends TlsFiles {
   /** The options of `node:tls` for the next connection. */
   get credentials(): TlsContents['pem'] & typeof PEER_TLS {
     return { ...this.current.pem, ...PEER_TLS };
+  }
+
+  /** The context for dialling with this version of the files. Creating one parses all of them. */
+  contextOf(contents: TlsContents): SecureContext {
+    return getOrAdd(this.#contexts, contents, () =>
+      createSecureContext({ ...contents.pem, ...PEER_TLS }),
+    );
   }
 
   /** Returns a warning if a certificate expires within 30 days of `now` (Unix milliseconds). */

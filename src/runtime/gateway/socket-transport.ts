@@ -4,12 +4,12 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';
-import { type PeerCertificate, type TLSSocket, connect as tlsConnect } from 'node:tls';
+import { type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { ConnectionLimit } from '../platform/connection-limit.js';
 import { ConclaveError } from '../support/errors.js';
 import { isTlsHandshake, TlsAcceptor } from '../tls/tls-acceptor.js';
 import { certificateNames, type TlsContents } from '../tls/tls-files.js';
-import { TrustWatch } from '../tls/trust-watch.js';
+import { peerCertificate, TrustWatch } from '../tls/trust-watch.js';
 import {
   type Certificates,
   describeCertificateError,
@@ -22,6 +22,7 @@ import type {
   Accepted,
   Connection,
   ConnectionHandler,
+  DialHandler,
   Listener,
   Place,
   Transport,
@@ -55,7 +56,7 @@ export class SocketTransport implements Transport {
     this.#trust = certificates && new TrustWatch(certificates);
   }
 
-  dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection {
+  dial(place: Place, handler: DialHandler): Connection {
     const { host, port } = place;
     this.#knownHosts.add(host);
     const where = { host, port, noDelay: true, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS };
@@ -64,28 +65,39 @@ export class SocketTransport implements Transport {
     socket.once('connect', () => {
       if (socket.localPort === port && socket.localAddress === socket.remoteAddress) {
         connection.abortSelfConnection();
-      } else if (this.#certificates === undefined) handler.opened();
-      else {
-        const contents = this.#certificates.current;
-        const secure = tlsConnect({
-          socket,
-          host,
-          // Server Name Indication allows host names only, not IP addresses.
-          ...(isIP(host) === 0 && { servername: host }),
-          ...contents.pem,
-          ...PEER_TLS,
-          // Explicit, because NODE_TLS_REJECT_UNAUTHORIZED=0 changes the default.
-          rejectUnauthorized: true,
-          checkServerIdentity: (_, certificate) => hostMismatch(certificate, host),
-        });
-        secure.once('secureConnect', () => {
-          this.#trust?.add(secure, contents);
-          handler.opened();
-        });
-        connection.use(secure);
+        return;
       }
+      handler.reached?.({ host: socket.remoteAddress ?? host, port });
+      if (socket.destroyed) return;
+      if (this.#certificates === undefined) handler.opened();
+      else connection.use(this.#startTls(socket, host, this.#certificates, handler));
     });
     return connection;
+  }
+
+  #startTls(socket: Socket, host: string, files: Certificates, handler: DialHandler): TLSSocket {
+    const contents = files.current;
+    let peer: X509Certificate | undefined;
+    const secure = tlsConnect({
+      socket,
+      host,
+      // Server Name Indication allows host names only, not IP addresses.
+      ...(isIP(host) === 0 && { servername: host }),
+      secureContext: files.contextOf(contents),
+      // Node.js takes these from the context. Other runtimes may not.
+      ...contents.pem,
+      ...PEER_TLS,
+      // Explicit, because NODE_TLS_REJECT_UNAUTHORIZED=0 changes the default.
+      rejectUnauthorized: true,
+      checkServerIdentity: (_, { raw }) => {
+        peer = new X509Certificate(raw);
+        return hostMismatch(peer, host);
+      },
+    });
+    return secure.once('secureConnect', () => {
+      this.#trust?.add(secure, contents, peer);
+      handler.opened();
+    });
   }
 
   async listen(place: Place, accept: Accept): Promise<Listener> {
@@ -122,16 +134,23 @@ export class SocketTransport implements Transport {
     return (tcp: Socket): void =>
       acceptor.accept(tcp, {
         secured: (socket, contents) => {
-          const caller = tlsCaller(socket, contents, this.#knownHosts);
+          // Node.js sets `authorized` for a resumed TLS 1.3 session even if the client never had a
+          // certificate. Servers and clients do not resume sessions, so all of those are refused.
+          const peer = socket.isSessionReused() ? undefined : peerCertificate(socket);
+          if (peer === undefined) {
+            take(socket, rejectedCaller(NEEDS_CERTIFICATE), accept);
+            return;
+          }
+          const caller = tlsCaller(socket, peer, contents, this.#knownHosts);
           if (caller.refusal === undefined) {
             limit.markAuthenticated(tcp);
-            this.#trust?.add(socket, contents);
+            this.#trust?.add(socket, contents, peer);
           }
           const admitClient = (): string | undefined => {
-            const refusal = whyNotClient(socket, contents);
+            const refusal = whyNotApplication(peer, contents.authorities);
             if (refusal !== undefined) return refusal;
             limit.remove(tcp);
-            this.#trust?.add(socket, contents);
+            this.#trust?.add(socket, contents, peer);
             return undefined;
           };
           take(socket, { ...caller, admitClient }, accept);
@@ -161,45 +180,30 @@ function rejectedCaller(reason: string): Caller {
   return { refusal: reason, checkHost: () => reason };
 }
 
-function tlsCaller(socket: TLSSocket, contents: TlsContents, knownHosts: Iterable<string>): Caller {
-  const certificate = socket.getPeerCertificate();
-  const untrusted = whyUntrusted(socket, certificate);
-  if (untrusted !== undefined) return rejectedCaller(untrusted);
-  if (
-    !isServerCertificate(new X509Certificate(certificate.raw), contents.certificate, knownHosts)
-  ) {
+function tlsCaller(
+  socket: TLSSocket,
+  peer: X509Certificate,
+  contents: TlsContents,
+  knownHosts: Iterable<string>,
+): Caller {
+  if (!socket.authorized) {
+    const subject = "it says that this server's certificate";
+    return rejectedCaller(describeCertificateError(subject, String(socket.authorizationError)));
+  }
+  if (!isServerCertificate(peer, contents.certificate, knownHosts)) {
     return rejectedCaller(NOT_A_SERVER);
   }
   return {
     refusal: undefined,
     checkHost: (host) => {
-      if (hostMismatch(certificate, host) === undefined) return undefined;
+      if (certificateNames(peer, host)) return undefined;
       return `it knows this server at ${host}, which the certificate here does not name`;
     },
   };
 }
 
-/**
- * `authorized` alone is not enough: Node sets it for a resumed TLS 1.3 session even if the client
- * never had a certificate. Servers do not resume sessions, so every resumed session is refused.
- */
-function whyUntrusted(socket: TLSSocket, certificate: PeerCertificate | null): string | undefined {
-  if (certificate?.raw === undefined || socket.isSessionReused()) return NEEDS_CERTIFICATE;
-  if (socket.authorized) return undefined;
-  return describeCertificateError(
-    "it says that this server's certificate",
-    String(socket.authorizationError),
-  );
-}
-
-function whyNotClient(socket: TLSSocket, { authorities }: TlsContents): string | undefined {
-  const raw = socket.getPeerCertificate()?.raw;
-  if (raw === undefined || socket.isSessionReused()) return NEEDS_CERTIFICATE;
-  return whyNotApplication(new X509Certificate(raw), authorities);
-}
-
-function hostMismatch(certificate: PeerCertificate, host: string): Error | undefined {
-  if (certificateNames(new X509Certificate(certificate.raw), host)) return undefined;
+function hostMismatch(certificate: X509Certificate, host: string): Error | undefined {
+  if (certificateNames(certificate, host)) return undefined;
   const error = new Error(`the certificate does not name ${host}`);
   return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }

@@ -38,6 +38,17 @@ export interface ConnectionHandler {
   closed(reason: string | undefined): void;
 }
 
+/** Receives the events of an outgoing connection. */
+export interface DialHandler extends ConnectionHandler {
+  /**
+   * TCP has connected to this IP address and port. Nothing has been sent yet, so closing the
+   * connection here costs the peer no TLS handshake.
+   */
+  reached?(endpoint: Place): void;
+  /** Called before any data, once the peer is authenticated. */
+  opened(): void;
+}
+
 /** An incoming connection. */
 export interface Accepted {
   readonly connection: Connection;
@@ -63,8 +74,7 @@ export interface Listener {
 }
 
 export interface Transport {
-  /** Connects to a server. `opened` is called before any data, once the peer is authenticated. */
-  dial(place: Place, handler: ConnectionHandler & { opened(): void }): Connection;
+  dial(place: Place, handler: DialHandler): Connection;
   /** Rejects with `LISTEN` if the address cannot be bound. */
   listen(place: Place, accept: (accepted: Accepted) => ConnectionHandler): Promise<Listener>;
   /** The number of connections that failed before they reached `accept`. */

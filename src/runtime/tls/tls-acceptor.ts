@@ -2,10 +2,14 @@
  * Runs the server side of the TLS handshake on accepted TCP connections, always with the current
  * certificate files. It waits for the first bytes before it starts TLS, so idle connections are
  * cheap and a client without TLS can be sent a readable error.
+ *
+ * A handshake takes milliseconds of CPU time, and a failed server's clients all arrive at once.
+ * The acceptor starts one handshake in each turn of the event loop, so that they do not delay the
+ * thread's open connections, which include those of Raft.
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import { clearTimeout, setTimeout } from '../support/timers.js';
+import { clearTimeout, setImmediate, setTimeout } from '../support/timers.js';
 import type { TlsContents, TlsFiles } from './tls-files.js';
 
 /** Exactly one of these is called for each connection. */
@@ -29,6 +33,9 @@ export class TlsAcceptor {
   #contents: TlsContents;
   /** The callbacks of the handshakes in flight, by `endpointsOf`. */
   readonly #pending = new Map<string, (socket: TLSSocket) => void>();
+  /** Each function starts a handshake. Oldest first. The port's connection limit bounds the set. */
+  readonly #queued = new Set<() => void>();
+  #isScheduled = false;
 
   /** A client has `timeoutMs` to start its handshake, and then as long again to finish it. */
   constructor(files: TlsFiles, options: TlsOptions, timeoutMs: number) {
@@ -50,32 +57,55 @@ export class TlsAcceptor {
     const key = endpointsOf(tcp);
     const destroy = (): void => void tcp.destroy();
     // This is a deadline. Node's `handshakeTimeout` restarts whenever a byte arrives.
-    const timer = setTimeout(destroy, this.#timeoutMs).unref();
+    let timer = setTimeout(destroy, this.#timeoutMs).unref();
+    let start = (): void => {};
     const finish = (): void => {
       clearTimeout(timer);
+      this.#queued.delete(start);
       this.#pending.delete(key);
       tcp.off('close', fail).off('end', destroy);
     };
     const fail = (): void => {
-      const hasStarted = this.#pending.has(key);
+      const hasStarted = this.#pending.has(key) || this.#queued.has(start);
       finish();
       handler.failed(hasStarted);
     };
     tcp.on('error', () => {}).once('close', fail);
     tcp.once('end', destroy).once('data', (bytes: Buffer) => {
-      tcp.pause().unshift(bytes);
+      tcp.pause();
       if (!isTlsHandshake(bytes)) {
+        tcp.unshift(bytes);
         finish();
         handler.plain();
         return;
       }
-      timer.refresh();
-      const contents = this.#reload();
-      this.#pending.set(key, (socket) => {
-        finish();
-        handler.secured(socket, contents);
-      });
-      this.#server.emit('connection', tcp);
+      clearTimeout(timer);
+      start = (): void => {
+        if (tcp.destroyed) return;
+        timer = setTimeout(destroy, this.#timeoutMs).unref();
+        const contents = this.#reload();
+        this.#pending.set(key, (socket) => {
+          finish();
+          handler.secured(socket, contents);
+        });
+        // Until now the socket had no unread bytes, so it could report that its client has left.
+        tcp.unshift(bytes);
+        this.#server.emit('connection', tcp);
+      };
+      this.#queued.add(start);
+      this.#scheduleStart();
+    });
+  }
+
+  #scheduleStart(): void {
+    if (this.#isScheduled || this.#queued.size === 0) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      const [start] = this.#queued;
+      if (start !== undefined) this.#queued.delete(start);
+      this.#isScheduled = false;
+      this.#scheduleStart();
+      start?.();
     });
   }
 

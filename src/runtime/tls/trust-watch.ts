@@ -24,14 +24,10 @@ export class TrustWatch {
     this.#files = files;
   }
 
-  /** Watches a connection whose other end was verified against `contents`. */
-  add(socket: TLSSocket, contents: TlsContents): void {
-    if (socket.destroyed) return;
-    const chain = chainOf(socket);
-    const issuers = contents.authorities.filter((authority) => {
-      return chain.some((it) => it.issuer === authority.subject && it.verify(authority.publicKey));
-    });
-    this.#issuers.set(socket, issuers);
+  /** Watches a connection whose other end, with the certificate `peer`, was verified. */
+  add(socket: TLSSocket, contents: TlsContents, peer = peerCertificate(socket)): void {
+    if (socket.destroyed || peer === undefined) return;
+    this.#issuers.set(socket, issuersOf(socket, peer, contents));
     // The files may have changed during the handshake.
     if (contents !== this.#checked) this.#checked = undefined;
     this.#stopChecks ??= periodically(CHECK_MS, () => this.#check());
@@ -54,6 +50,27 @@ export class TrustWatch {
       if (!issuers.every(isTrusted)) socket.destroy(new Error(REMOVED));
     }
   }
+}
+
+/** Parses the other end's certificate. That is slow, so call it once for each connection. */
+export function peerCertificate(socket: TLSSocket): X509Certificate | undefined {
+  const raw = socket.getPeerCertificate()?.raw;
+  return raw && new X509Certificate(raw);
+}
+
+function issuersOf(
+  socket: TLSSocket,
+  peer: X509Certificate,
+  { authorities }: TlsContents,
+): readonly X509Certificate[] {
+  const signersOf = (chain: readonly X509Certificate[]): readonly X509Certificate[] =>
+    authorities.filter((authority) => {
+      return chain.some((it) => it.issuer === authority.subject && it.verify(authority.publicKey));
+    });
+  const direct = signersOf([peer]);
+  // Reading the chain parses each of its certificates again. Only an intermediate CA requires that.
+  const isFromRoot = direct.length > 0 && direct.every((it) => it.issuer === it.subject);
+  return isFromRoot ? direct : signersOf(chainOf(socket));
 }
 
 /** The other end's certificate and its issuers. A root certificate is its own issuer. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { connect } from 'node:tls';
+import { connect, TLSSocket } from 'node:tls';
 import { t as file, type Test, test } from 'tap';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
 import { askPlace, questionFrame } from '../../../src/runtime/gateway/questions.js';
@@ -65,6 +65,22 @@ test('a resumed session is no substitute for a client certificate', withOpenssl,
     socket.write(questionFrame({}));
     t.match((await socket.toArray()).join(''), /"refused":"it requires a client certificate/);
   }
+});
+
+test('a connection reads each certificate once, and reuses the context', withOpenssl, async (t) => {
+  const certs = issuer(t)('ours');
+  const place = await listen(t, certs);
+  const certificates = new Certificates(certs);
+  const reads = t.capture(
+    TLSSocket.prototype,
+    'getPeerCertificate',
+    TLSSocket.prototype.getPeerCertificate,
+  );
+  await askPlace(new SocketTransport(certificates), place, {}, 600_000);
+  t.equal(reads().length, 2, 'once by each end');
+  const { current } = certificates;
+  t.equal(certificates.contextOf(current), certificates.contextOf(current));
+  t.not(certificates.contextOf({ ...current }), certificates.contextOf(current), 'changed files');
 });
 
 test('environment variables do not weaken the checks', withOpenssl, async (t) => {
