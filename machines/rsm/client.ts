@@ -60,7 +60,7 @@ export type RsmClientEvent =
   | { readonly type: 'backoffTimer' }
   /** The progress timer fired, and a reply has arrived since the timer was set. */
   | { readonly type: 'progressed' }
-  /** The progress timer fired, and requests are waiting without a reply. */
+  /** Requests are waiting without a reply, and the progress timer fired or a route is new. */
   | { readonly type: 'stalled' }
   /** The progress timer fired, and no request is waiting. */
   | { readonly type: 'drained' };

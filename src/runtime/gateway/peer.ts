@@ -37,6 +37,9 @@ export interface PeerStats {
 /** Long enough for the connections of a dead process to time out. */
 const DUPLICATE_TICKS = 2 * (SILENT_TICKS + 1);
 
+/** A peer pings at each of its ticks. One tick without a ping may be a matter of phase. */
+const MISSED_PINGS = 2;
+
 /** About 5 s. A peer that we have reached dials back within this time if it can. */
 const ONE_WAY_TICKS = 15;
 /**
@@ -62,6 +65,8 @@ export class Peer {
   #suspect:
     | { readonly of: IncomingConnection; readonly onDuplicate: () => void; ticks: number }
     | undefined;
+  /** `controlBytes` at the last tick, and the number of ticks for which it has not changed. */
+  #inbound = { bytes: 0, silentTicks: 0 };
   #oneWayTicks = 0;
   #isConnected = false;
   #wasEverConnected = false;
@@ -114,7 +119,9 @@ export class Peer {
   get silentTicks(): number | undefined {
     const { control, log } = this.#lanes;
     if (control.silentTicks > 0) return control.silentTicks;
-    return this.#isConnected && log.silentTicks === 0 ? undefined : 0;
+    // Replies arrive on the peer's own connections, which can fail while this server's work.
+    const isReceiving = this.#inbound.silentTicks < MISSED_PINGS;
+    return this.#isConnected && log.silentTicks === 0 && isReceiving ? undefined : 0;
   }
 
   /** The bytes received on the peer's control connection, which show that the peer is alive. */
@@ -162,6 +169,9 @@ export class Peer {
   tick(): void {
     const { control, log, bulk } = this.#lanes;
     control.tick();
+    const { bytes, silentTicks } = this.#inbound;
+    const isSilent = this.controlBytes === bytes && this.#isConnected;
+    this.#inbound = { bytes: this.controlBytes, silentTicks: isSilent ? silentTicks + 1 : 0 };
     // An earlier release closes each connection on which it receives nothing.
     const isCurrent = (this.options.self.protocol ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
     const isCovered = isCurrent && this.#isConnected && control.silentTicks === 0;

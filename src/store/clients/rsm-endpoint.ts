@@ -30,6 +30,8 @@ export interface RsmEndpointOptions {
   readonly isDead?: (node: string) => boolean;
   /** Whether other callers may send requests soon (see `FlushScheduler`); default false. */
   readonly isMoreNear?: () => boolean;
+  /** Whether the owner calls `Client.searchNow` after each election; default false. */
+  readonly reportsElections?: boolean;
   /** See `ClientHost.requestEnded`. */
   readonly requestEnded?: ClientHost['requestEnded'];
   /** Default: the event loop of this thread. */
@@ -130,7 +132,8 @@ class ThreadClientHost implements ClientHost {
     const { nodes, sessionTtlMicros, requestTimeoutMs, loop = THREAD_LOOP } = options;
     const timeout =
       requestTimeoutMs === undefined ? {} : { callTimeoutMicros: 1000 * requestTimeoutMs };
-    const backoff = { ...BACKOFF, ...(endpoint.onNotice && SLOW_SEARCH) };
+    const isNotified = endpoint.onNotice !== undefined || options.reportsElections === true;
+    const backoff = { ...BACKOFF, ...(isNotified && SLOW_SEARCH) };
     this.client = new Client({ nodes, sessionTtlMicros, ...backoff, ...timeout }, this);
     this.endpoint = endpoint;
     this.now = now;

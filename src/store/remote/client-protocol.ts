@@ -100,6 +100,8 @@ const STATUS = struct({
   heartbeatMs: appended(count, HEARTBEAT_MS),
   /** See `CapacityMonitor.fullShards`. Empty while `shortages` has an item. */
   fullShards: appended(list(struct({ message: text, shards: list(u32) })), []),
+  /** Whether another server may serve some of `unservedNodes`. Release 0.5.0 does not send it. */
+  mayPeerServeMore: appended(flag, false),
 });
 
 export const TO_CLIENT = union('a server message', {

@@ -13,6 +13,7 @@ import type { Notice } from '../../runtime/host/notices.js';
 import { serverAddress, splitAddress } from '../../runtime/router/server-address.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { fallbackReply } from '../clients/configuration-fallback.js';
+import { BrokenLinkWatch } from './broken-link-watch.js';
 import { CallCombiner } from './call-combiner.js';
 import { ClientConnection } from './client-connection.js';
 import {
@@ -57,6 +58,7 @@ export class ClientRelay {
   #heartbeat: Timer | undefined;
   #tickCount = 0;
   readonly #quorums: QuorumWatch;
+  readonly #links: BrokenLinkWatch;
   #elections = 0;
   /** The urgent fields of the last status; see `#reportChange`. */
   #reported = urgentFieldsOf({ shortages: [], elections: 0, unservedNodes: [] });
@@ -71,6 +73,7 @@ export class ClientRelay {
     this.#endpoint.onMessage = (message) => this.#notify(message);
     this.#combiner = new CallCombiner(this.#endpoint, ports.loop);
     this.#quorums = new QuorumWatch(replicas, ports.loop);
+    this.#links = new BrokenLinkWatch(replicas, this.#endpoint, ports.loop);
     this.#endpoint.onNotice((notice) => this.#handleNotice(notice));
     replicas.addDeathListener(this.#endpoint);
     replicas.health.collectors.push({
@@ -143,7 +146,10 @@ export class ClientRelay {
   #status(): ServerStatus {
     const { layout, system, capacity } = this.#store.replicas;
     const { peers } = this.#store.topology;
-    const unserved = peers ? [...peers.unservedNodes, ...this.#quorums.nodesWithoutQuorum] : [];
+    const servedElsewhere = this.#links.unservedNodes;
+    const unserved = peers
+      ? [...peers.unservedNodes, ...this.#quorums.nodesWithoutQuorum, ...servedElsewhere]
+      : [];
     return {
       nodes: (layout.controllers ?? layout.nodes).map(layout.addressOf),
       clusterVersion: system.clusterVersion,
@@ -155,6 +161,8 @@ export class ClientRelay {
       elections: this.#elections,
       heartbeatMs: HEARTBEAT_MS,
       fullShards: capacity?.shortage ? [] : (capacity?.fullShards ?? []),
+      mayPeerServeMore:
+        unserved.length > 0 && (servedElsewhere.length > 0 || this.#quorums.isInMinority),
     };
   }
 
@@ -168,7 +176,13 @@ export class ClientRelay {
 
   #handleNotice(notice: Notice): void {
     if (notice.type === 'elected') this.#elections++;
-    else if (notice.type === 'suspect') this.#quorums.suspect(notice);
+    else if (notice.type === 'suspect') {
+      const { topology, replicas } = this.#store;
+      this.#quorums.suspect(notice);
+      // The servers of an earlier cluster version have no relay to ask.
+      const hasRelays = replicas.system.clusterVersion > CLUSTER_VERSION_2;
+      if (hasRelays && topology.description.cluster !== undefined) this.#links.suspect(notice.node);
+    }
     this.#reportChange();
   }
 
@@ -249,6 +263,7 @@ export class ClientRelay {
     const text = stringOf(payload);
     const [to = ''] = text.split(' ', 1);
     const ticket = text.slice(to.length + 1);
+    if (this.#links.receive(from, to, ticket)) return;
     if (to === ACCEPTED) {
       for (const client of this.#clients) client.isElsewhere ||= client.address === ticket;
       return;

@@ -12,7 +12,7 @@ import type { EventLoop } from '../../runtime/support/event-loop.js';
 import type { RelayStore } from './relay-store.js';
 
 /** The gateway repeats its notice at each tick for as long as the peer is silent. */
-const SUSPICION_MS = 2 * TICK_MS;
+export const SUSPICION_MS = 2 * TICK_MS;
 
 type WatchedReplicas = Pick<RelayStore['replicas'], 'layout' | 'isDead'>;
 
@@ -34,17 +34,27 @@ export class QuorumWatch {
 
   /** All replicas of the groups in which at least half of the voters are silent or down. */
   get nodesWithoutQuorum(): readonly string[] {
-    const { layout, isDead } = this.#replicas;
-    const sinceMs = this.#loop.elapsedMs() - SUSPICION_MS;
-    const isAway = (address: Address): boolean =>
-      isDead(address) || (this.#suspectedMs.get(serverOf(address)) ?? -Infinity) > sinceMs;
-    return layout.voters
-      .filter((nodes) => 2 * nodes.map(layout.addressOf).filter(isAway).length >= nodes.length)
+    const { voters, addressOf } = this.#replicas.layout;
+    return voters
+      .filter((nodes) => 2 * nodes.map(addressOf).filter(this.#isAway).length >= nodes.length)
       .flat();
   }
+
+  /** Whether most servers are silent or down. They may still reach each other. */
+  get isInMinority(): boolean {
+    const { voters, addressOf } = this.#replicas.layout;
+    const nodes = voters.flat().map(addressOf);
+    const present = nodes.filter((it) => !this.#isAway(it));
+    return 2 * new Set(present.map(serverOf)).size < new Set(nodes.map(serverOf)).size;
+  }
+
+  readonly #isAway = (address: Address): boolean => {
+    const suspectedMs = this.#suspectedMs.get(serverOf(address)) ?? -Infinity;
+    return this.#replicas.isDead(address) || suspectedMs > this.#loop.elapsedMs() - SUSPICION_MS;
+  };
 }
 
 /** An address without a server part counts as a server of its own. */
-function serverOf(address: Address): Address {
+export function serverOf(address: Address): Address {
   return splitAddress(address)?.server ?? address;
 }

@@ -50,6 +50,7 @@ export class RemoteStore implements StoreAccess {
         for (const listener of this.#listeners) listener.notified(ticket);
       },
       rerouted: () => {
+        for (const { client } of this.#clients) client.searchNow();
         for (const listener of this.#listeners) listener.rerouted();
       },
       expectsNotifications: () => this.#listeners.length > 0,
@@ -135,7 +136,8 @@ export class RemoteStore implements StoreAccess {
       openCount: 0,
     };
     const isDead = (node: string): boolean => pool.connectionTo(node)?.listener === undefined;
-    const options = { nodes: this.#status.nodes, sessionTtlMicros, isDead, loop };
+    const { nodes } = this.#status;
+    const options = { nodes, sessionTtlMicros, isDead, loop, reportsElections: true };
     const client = new RsmEndpoint(endpoint, () => Math.floor(1000 * loop.elapsedMs()), options);
     this.#clients.add(client);
     if (this.#isDisconnected || this.#closeReason) client.close(this.#closeReason);

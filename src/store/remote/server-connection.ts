@@ -1,5 +1,6 @@
 /** A client's connection to one server: the handshake, the heartbeats and the calls in flight. */
 import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
+import { placeText } from '../../runtime/gateway/place.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
@@ -46,6 +47,8 @@ export interface ServerListener {
 
 export interface Handshake {
   readonly hello: Omit<Extract<ToServer, { type: 'hello' }>, 'type'>;
+  /** The connection has an `endpoint`. Closing it now costs the server no TLS handshake. */
+  reached(): void;
   /** Must either set the connection's `listener`, or close the connection. */
   welcomed(welcome: Welcome, status: ServerStatus): void;
   /** The server has not answered within `STALLED_TICKS`. The handshake continues. */
@@ -59,9 +62,16 @@ interface PendingCall {
   done(reply?: Uint8Array): void;
 }
 
+/** The callback of a call that has moved to another connection. */
+const MOVED = (): void => {};
+
 export class ServerConnection {
   /** The client sets this once it has accepted the server's welcome. */
   listener: ServerListener | undefined;
+  /** The address that the client has dialled. */
+  readonly place: string;
+  /** The IP address and port behind `place`, or '' until TCP has connected. */
+  endpoint = '';
   readonly #connection: Connection;
   readonly #reader = new FrameReader((body) => this.#handle(body));
   readonly #inFlight = new Map<number, PendingCall>();
@@ -84,6 +94,7 @@ export class ServerConnection {
     loop: EventLoop,
     handshake: Handshake,
   ) {
+    this.place = placeText(place);
     this.#loop = loop;
     this.#handshake = handshake;
     this.#helloMs = loop.elapsedMs();
@@ -95,7 +106,13 @@ export class ServerConnection {
       silenceChanged: () => this.listener?.silenceChanged(),
     });
     this.#connection = transport.dial(place, {
+      reached: (endpoint) => {
+        this.endpoint = placeText(endpoint);
+        handshake.reached();
+      },
       opened: () => {
+        // A server that has completed the TLS handshake is busy at worst.
+        this.#silentTicks = 0;
         this.#helloMs = loop.elapsedMs();
         this.#send({ type: 'hello', ...handshake.hello });
       },
@@ -143,12 +160,18 @@ export class ServerConnection {
     }
   }
 
-  /** Removes the unanswered calls, oldest first. The connection must then be closed. */
-  takeCalls(): readonly PendingCall[] {
-    const pending = [...this.#inFlight.values(), ...this.#queued];
-    this.#inFlight.clear();
-    this.#queued.clear();
-    return pending;
+  /**
+   * Returns the unanswered calls to the selected replicas, oldest first, and ignores their replies.
+   * A call in flight stays in the send window, because the server still counts it.
+   */
+  takeCalls(isSelected: (node: string) => boolean = () => true): readonly PendingCall[] {
+    const all = [...this.#inFlight.values(), ...this.#queued];
+    const taken = all.filter(({ call, done }) => done !== MOVED && isSelected(call.to));
+    for (const pending of taken) {
+      const { call } = pending;
+      if (!this.#queued.delete(pending)) this.#inFlight.set(call.id, { call, done: MOVED });
+    }
+    return taken;
   }
 
   close(reason = 'the client was closed', isFinal = false): void {

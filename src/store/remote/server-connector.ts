@@ -12,13 +12,21 @@ import { CLIENT_PROTOCOL, type Welcome } from './client-protocol.js';
 import type { RemotePorts } from './remote-ports.js';
 import { type ForeignServer, whyReplaced } from './replaced-cluster.js';
 import { ServerConnection, type ServerListener } from './server-connection.js';
-import { type PooledServer, ServerPool } from './server-pool.js';
+import { mayBeBalancer, type PooledServer, ServerPool } from './server-pool.js';
 
 const BACKOFF_MS = { min: 20, max: 500 };
 /** The longest backoff of a client that has a connection, and looks for a better one. */
 const SEARCH_MS = 3_000;
 /** How often a round dials a load balancer again after a stalled handshake. */
 const BALANCER_RETRIES = 2;
+/**
+ * How often the client dials a load balancer again at once, if it has led to a server of the pool.
+ * After that, the client dials it once in each round.
+ */
+const BALANCER_REPEATS = 8;
+/** A member that accepts no TCP connection within this time may be hidden by a load balancer. */
+const HIDDEN_MEMBER_MS = 100;
+const DUPLICATE = 'the client already has a connection to that server';
 
 /** A server to try. Only an attach port has a `token` and a `proof`. */
 export interface Candidate extends Place {
@@ -75,6 +83,8 @@ export class ServerConnector {
   #timer: Timer | undefined;
   /** Whether the pool has lost a server or a group since the last round began. */
   #hasDegraded = false;
+  /** The rest of `BALANCER_REPEATS` since the pool last became worse. */
+  #balancerRepeats = BALANCER_REPEATS;
   /** Describes the time since the client last made a connection, or needed none. */
   #outage = { rounds: 0, hasWarned: false };
   /** The addresses that have failed since they last accepted the client, the latest one last. */
@@ -111,26 +121,47 @@ export class ServerConnector {
       done,
     };
     this.#round = round;
-    // The members' own addresses may be unreachable behind a load balancer. The balancer's address
-    // may also be just another name of the failed server. The client therefore dials both.
-    const dialsBoth = !this.#usesMemberAddresses && !this.#mayBeBalancer(untried[0]);
+    if (!this.#usesMemberAddresses && !this.#mayBeBalancer(untried[0])) {
+      this.#timer = this.#ports.loop.after(HIDDEN_MEMBER_MS, () => this.#dialBalancer(round));
+    }
     this.#dialNext(round);
-    const at = dialsBoth ? round.untried.findIndex((it) => this.#mayBeBalancer(it)) : -1;
+  }
+
+  #mayBeBalancer(candidate: Candidate | undefined): boolean {
+    return candidate !== undefined && mayBeBalancer(this.#members, placeText(candidate));
+  }
+
+  /**
+   * A round starts with a member if the balancer's address has failed, because that address may be
+   * just another name of the failed server. Dialling both at once could reach one server twice.
+   */
+  #dialBalancer(round: DialRound): void {
+    if ([...round.handshakes].some(({ endpoint }) => endpoint !== '')) return;
+    const at = round.untried.findIndex((it) => this.#mayBeBalancer(it));
     if (at >= 0) this.#dial(round, round.untried.splice(at, 1)[0] as Candidate);
   }
 
-  /** An address that is not a member's may lead to a different server each time. */
-  #mayBeBalancer(candidate: Candidate | undefined): boolean {
-    const members = this.#members;
-    return candidate !== undefined && members.length > 1 && !members.includes(placeText(candidate));
-  }
-
   /** A load balancer may have chosen a frozen server. Its other addresses are tried first. */
-  #retryIfBalancer(round: DialRound, candidate: Candidate): void {
-    const hasOther = round.untried.some((it) => this.#mayBeBalancer(it));
-    if (hasOther || !this.#mayBeBalancer(candidate) || round.balancerRetries === 0) return;
+  #retryIfBalancer(round: DialRound, candidate: Candidate, { endpoint }: ServerConnection): void {
+    const members = this.#members;
+    if (round.balancerRetries === 0 || round.untried.some((it) => this.#mayBeBalancer(it))) return;
+    // With as many other addresses as there are members, each address leads to one server.
+    const aliases = round.places.filter((it) => !members.includes(it));
+    if (aliases.length >= members.length) return;
+    if (!mayBeBalancer(members, placeText(candidate), endpoint)) return;
     round.balancerRetries--;
     round.untried.unshift(candidate);
+  }
+
+  /**
+   * Whether the client has also reached this endpoint by the member's address or by an alias. Two
+   * members, or two aliases, can share the endpoint of a proxy that routes by host name.
+   */
+  #isDuplicate(round: DialRound, { place, endpoint }: ServerConnection): boolean {
+    const isMember = (address: string): boolean => this.#members.includes(address);
+    return [...round.handshakes, ...this.pool.connections].some((other) => {
+      return other.endpoint === endpoint && isMember(other.place) !== isMember(place);
+    });
   }
 
   /** Makes the current round fail now. */
@@ -172,12 +203,19 @@ export class ServerConnector {
     try {
       const connection: ServerConnection = new ServerConnection(transport, candidate, loop, {
         hello: { protocol: CLIENT_PROTOCOL, role, secret, token, routesByGroup: true },
+        reached: (): void => {
+          if (this.#isDuplicate(round, connection)) connection.close(DUPLICATE);
+        },
         welcomed: (welcome, status): void => {
           if (welcome.proof !== proof) connection.close('it does not own the data directory');
-          else this.#checkWelcome(round, { place, connection, status }, welcome);
+          else if (status.member !== '' && this.pool.hasAnswering(status.member)) {
+            if (this.pool.needsRoute && this.#balancerRepeats-- > 0)
+              round.untried.unshift(candidate);
+            connection.close(DUPLICATE);
+          } else this.#checkWelcome(round, { place, connection, status }, welcome);
         },
         stalled: () => {
-          this.#retryIfBalancer(round, candidate);
+          this.#retryIfBalancer(round, candidate, connection);
           tryNext();
         },
         failed: (error) => {
@@ -220,6 +258,7 @@ export class ServerConnector {
 
   #endRound(round: DialRound, failure: ConclaveError | undefined): void {
     this.#round = undefined;
+    this.#ports.loop.cancel(this.#timer);
     for (const connection of [...round.handshakes]) connection.close();
     const reason = this.#whyReplaced(round);
     if (reason !== undefined) this.#fail(new ConclaveError('REFUSED', reason));
@@ -243,7 +282,10 @@ export class ServerConnector {
         server.status = status;
         this.#serverChanged(server);
         if (status.elections !== before.elections) this.#owner.rerouted();
-        if (status.unservedNodes.length > before.unservedNodes.length) this.#degraded();
+        const hasLostGroup = status.unservedNodes.length > before.unservedNodes.length;
+        if (!hasLostGroup && (before.mayPeerServeMore || !status.mayPeerServeMore)) return;
+        this.#recordFailure(place);
+        this.#degraded();
       },
       silenceChanged: () => {
         this.#serverChanged(server);
@@ -285,6 +327,7 @@ export class ServerConnector {
 
   #degraded(): void {
     this.#hasDegraded = true;
+    this.#balancerRepeats = BALANCER_REPEATS;
     this.#stayConnected();
   }
 

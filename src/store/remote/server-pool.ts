@@ -30,21 +30,39 @@ export class ServerPool {
     return this.primary !== undefined && unservedCount(this.primary) === 0;
   }
 
+  /** Whether no server of the pool serves some group, and another server may. */
+  get needsRoute(): boolean {
+    const isUnserved = (node: string): boolean => this.#serving(node) === undefined;
+    return this.#servers.some(({ status }) => {
+      return status.mayPeerServeMore && status.unservedNodes.some(isUnserved);
+    });
+  }
+
+  get connections(): readonly ServerConnection[] {
+    return this.#servers.map(({ connection }) => connection);
+  }
+
+  /** Whether the pool has a connection to this member that is not silent. */
+  hasAnswering(member: string): boolean {
+    return this.#servers.some((it) => it.status.member === member && !it.connection.isSilent);
+  }
+
   /** Whether dialling this address could only reach a server that the pool already has. */
   has(address: string): boolean {
     return this.#servers.some(({ place, connection, status: { member, members } }) => {
-      // An address that is not a member's may be a load balancer, which knows other servers.
-      const mayLeadElsewhere = members.length > 1 && !members.includes(place);
-      return (
-        address === member || (address === place && !(connection.isSilent && mayLeadElsewhere))
-      );
+      const needsAnother = connection.isSilent || this.needsRoute;
+      const mayRedial = needsAnother && mayBeBalancer(members, place, connection.endpoint);
+      return address === member || (address === place && !mayRedial);
     });
   }
 
   /** The connection for a call to this replica. */
   connectionTo(node: string): ServerConnection | undefined {
-    const serving = this.#servers.find(({ status }) => !status.unservedNodes.includes(node));
-    return (serving ?? this.primary)?.connection;
+    return (this.#serving(node) ?? this.primary)?.connection;
+  }
+
+  #serving(node: string): PooledServer | undefined {
+    return this.#servers.find(({ status }) => !status.unservedNodes.includes(node));
   }
 
   /** Adds a server, or takes its new status or its silence into account. */
@@ -53,6 +71,13 @@ export class ServerPool {
     this.#servers = all.toSorted((a, b) => unservedCount(a) - unservedCount(b));
     const answering = this.#servers.filter(({ connection }) => !connection.isSilent);
     if (answering.length > 0) this.#closeFrom(this.isSufficient ? 1 : answering.length);
+    if (this.#servers.length === 1) return;
+    // These calls would otherwise wait for their timeout, which is too late for a lease.
+    for (const { connection, status } of this.#servers) {
+      const isServedElsewhere = (node: string): boolean =>
+        status.unservedNodes.includes(node) && this.#serving(node) !== undefined;
+      this.#moveCalls(connection, isServedElsewhere);
+    }
   }
 
   remove(server: PooledServer): void {
@@ -67,15 +92,24 @@ export class ServerPool {
     const surplus = this.#servers.slice(index);
     this.#servers = this.#servers.slice(0, index);
     for (const { connection } of surplus) {
-      // If the calls failed, the client would take that for a failure of their replicas.
-      for (const { call, done } of connection.takeCalls()) {
-        const next = this.connectionTo(call.to);
-        if (next === undefined) done();
-        else next.call(call, done);
-      }
+      this.#moveCalls(connection);
       connection.close();
     }
   }
+
+  /** If the calls failed instead, the client would take that for a failure of their replicas. */
+  #moveCalls(from: ServerConnection, isSelected?: (node: string) => boolean): void {
+    for (const { call, done } of from.takeCalls(isSelected)) {
+      const next = this.connectionTo(call.to);
+      if (next === undefined) done();
+      else next.call(call, done);
+    }
+  }
+}
+
+/** An address that does not resolve to a member's may lead to a different server each time. */
+export function mayBeBalancer(members: readonly string[], place: string, endpoint = ''): boolean {
+  return members.length > 1 && !members.includes(place) && !members.includes(endpoint);
 }
 
 /** The number of replicas that a server cannot serve. A silent server serves none. */

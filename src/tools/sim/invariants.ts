@@ -139,7 +139,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   L20: ['silence detected', 'Both ends close a silent connection in time, and the client redials.'],
   L30: [
     'client failover',
-    'Writes and watches soon leave a frozen or cut-off server, and no lease ends.',
+    'Writes and watches soon leave a server that cannot serve them, and no lease ends.',
   ],
 
   // MapReduce.

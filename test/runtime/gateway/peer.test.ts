@@ -1,9 +1,11 @@
 import { test } from 'tap';
 import { frameOf, HELLO, receivedFrame } from '../../../src/runtime/gateway/frames.js';
 import { encodeGreeting } from '../../../src/runtime/gateway/hello.js';
+import type { IncomingConnection } from '../../../src/runtime/gateway/incoming-connection.js';
 import { Peer } from '../../../src/runtime/gateway/peer.js';
 import { REFUSED, type Transport } from '../../../src/runtime/gateway/transport.js';
 import { TICK_MS } from '../../../src/runtime/gateway/watch.js';
+import { LANES } from '../../../src/runtime/router/lanes.js';
 
 const IDENTITY = { cluster: 'shop', server: 'b', instance: '2' };
 
@@ -40,6 +42,35 @@ test('peer: a new server suspects the firewall only after DNS caches have expire
   t.notMatch(reasons.join(), /firewall/);
   answerFor(30_000);
   t.match(reasons.at(-1), /firewall/);
+  t.end();
+});
+
+test('peer: it is suspected if only its own connections to this server fail', (t) => {
+  const handlers: Parameters<Transport['dial']>[1][] = [];
+  const dial: Transport['dial'] = (_, handler) => {
+    handlers.push(handler);
+    return { write: () => {}, end: () => {}, destroy: () => {}, waitingBytes: 0 };
+  };
+  const peer = new Peer({
+    server: 'b',
+    place: { host: 'b', port: 1 },
+    self: { ...IDENTITY, server: 'a', instance: '1' },
+    transport: { dial } as Transport,
+    now: () => 0,
+    authenticate: () => undefined,
+    onDown: () => {},
+    onChange: () => {},
+  });
+  for (const it of handlers) it.received(Buffer.from(frameOf(HELLO, encodeGreeting(IDENTITY))));
+  const incoming = LANES.map((lane) => ({ hello: { lane }, receivedBytes: 0 }));
+  for (const it of incoming) peer.addIncoming(it as IncomingConnection);
+  const silence = [5, 0, 5, 0, 0, 5].map((pingBytes) => {
+    for (const it of incoming) it.receivedBytes += pingBytes;
+    for (const it of handlers) it.received(Buffer.from(receivedFrame(0, 0)));
+    peer.tick();
+    return peer.silentTicks;
+  });
+  t.same(silence, [undefined, undefined, undefined, undefined, 0, undefined]);
   t.end();
 });
 

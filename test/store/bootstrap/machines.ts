@@ -2,11 +2,15 @@
  * Three machines, `a.test`, `b.test` and `c.test`, each a network namespace with one `conclave
  * serve`, certificates and the usual ports. The test is their router; see `own-network.ts`.
  */
+import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Test } from 'tap';
+import { makeClientCertificate } from '../../../src/runtime/gateway/make-certificates.js';
 import { configure, filter, setHosts } from '../../own-network.js';
 import { Authority } from '../../runtime/gateway/certificates.js';
 import { type Shown, WireClient } from '../../services/redis/wire-client.js';
+import { MAIN } from '../../tools/cli/child.js';
 import { askOn, ServerProcess } from './fleet.js';
 
 export const NAMES = ['a', 'b', 'c'] as const;
@@ -84,11 +88,20 @@ export class Machines {
     return join(this.#folder, name);
   }
 
+  /** Creates the `certs` folder of a remote client. */
+  async appCertificates(): Promise<string> {
+    const folder = join(this.#folder, 'app');
+    await makeClientCertificate(join(this.#folder, 'ca'), folder, { name: 'app', days: 1 }, 'app');
+    return folder;
+  }
+
   start(name: Name): ServerProcess {
     const path = (file: string): string => join(this.#folder, file);
+    const redis = ['--host', '0.0.0.0', '--password-file', path('password')];
     const words = [
       ...['--join', 'a.test,b.test,c.test', '--name', name, '--certs', path(`certs-${name}`)],
-      ...['--host', '0.0.0.0', '--password-file', path('password')],
+      // Only the Redis server has a password.
+      ...(this.#words.includes('--store') ? [] : redis),
       ...(name === 'd' ? ['--advertise', 'd.test'] : []),
       ...['--data', this.dataOf(name), '--no-http', ...this.#words],
     ];
@@ -114,6 +127,12 @@ export class Machines {
   /** See `askOn`. */
   async ask(name: Name, ...words: string[]): Promise<Shown> {
     return askOn(await this.connect(name), words);
+  }
+
+  /** The output of `conclave admin` on the machine of a server with `--store`. */
+  async admin(name: Name, ...words: string[]): Promise<string> {
+    const command = ['netns', 'exec', name, process.execPath, MAIN, 'admin', ...words];
+    return (await promisify(execFile)('ip', command)).stdout;
   }
 
   /** Whether one server says that it is connected to another. */

@@ -5,9 +5,11 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
-import { encodeQueries } from '../../../actors/rsm/wire.js';
+import type { Envelope } from '../../../actors/ports.js';
+import { encodeQueries, encodeRefused, encodeResults } from '../../../actors/rsm/wire.js';
 import { encodeAsk } from '../../../actors/shards/group-commands.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import type { Waiter } from '../../../src/runtime/host/endpoint.js';
 import type { Notice } from '../../../src/runtime/host/notices.js';
 import { openAttachPort, readAttachPort } from '../../../src/store/remote/attach-port.js';
 import {
@@ -66,9 +68,13 @@ function startRelay(topology = {}) {
   const loop = new ManualLoop();
   const events = new EventEmitter();
   const calls: object[] = [];
+  const waiters: Waiter[] = [];
   const forwarded: object[] = [];
   const endpoint = {
-    call: (it: object) => calls.push(it),
+    call: (it: object, waiter: Waiter) => {
+      calls.push(it);
+      waiters.push(waiter);
+    },
     send: (it: object) => forwarded.push(it),
     onMessage: (_: object) => {},
     onNotice: (listener: (notice: Notice) => void) => events.on('notice', listener),
@@ -109,7 +115,19 @@ function startRelay(topology = {}) {
     loop.advance();
     return received;
   };
-  return { relay, store, replicas, loop, calls, forwarded, endpoint, send, setLifecycle, stop };
+  return {
+    relay,
+    store,
+    replicas,
+    loop,
+    calls,
+    waiters,
+    forwarded,
+    endpoint,
+    send,
+    setLifecycle,
+    stop,
+  };
 }
 
 test('relay: an invalid message ends the connection for good, and reaches no replica', async (t) => {
@@ -210,6 +228,47 @@ test('relay: clients learn at once of the groups whose majority is silent', asyn
   t.same(unserved(), VOTERS.flat());
   loop.advance(1000);
   t.same(unserved(), []);
+});
+
+/** Server `a` suspects `c` for two ticks. The replica `g1@c` gives these replies to `a` and `b`. */
+function probeThroughPeer(replies: { readonly a?: Uint8Array; readonly b?: Uint8Array }) {
+  const [a, b] = [startRelay(CLUSTER), startRelay(CLUSTER)];
+  const received = a.send(HELLO);
+  const tick = (): void => {
+    a.replicas.events.emit('notice', { type: 'suspect', node: '@c', silentMicros: 0 });
+  };
+  a.forwarded.length = 0;
+  tick();
+  for (const it of a.forwarded) b.endpoint.onMessage({ ...it, from: 'remote-clients@a' });
+  replyToProbe(b, replies.b);
+  for (const it of b.forwarded) a.endpoint.onMessage({ ...it, from: 'remote-clients@b' });
+  replyToProbe(a, replies.a);
+  a.loop.advance(350);
+  tick();
+  const status = () => received.flatMap((it) => ('status' in it ? [it.status] : [])).at(-1);
+  return { status, tick, loop: a.loop };
+}
+
+function replyToProbe(
+  { waiters }: ReturnType<typeof startRelay>,
+  payload: Uint8Array | undefined,
+): void {
+  if (payload !== undefined) waiters[0]?.resolve({ payload } as Envelope);
+}
+
+test('relay: a group is unserved if its leader answers only another server', async (t) => {
+  const [leader, follower] = [encodeResults([]), encodeRefused('notLeader', null)];
+  const served = { unservedNodes: [], mayPeerServeMore: false };
+  t.has(probeThroughPeer({}).status(), served, 'a failed server');
+  t.has(probeThroughPeer({ b: follower }).status(), served, 'a link to a follower');
+  t.has(probeThroughPeer({ a: leader, b: leader }).status(), served, 'a paused leader');
+  for (const cause of ['the link works again', 'the leader is gone']) {
+    const { status, tick, loop } = probeThroughPeer({ b: leader });
+    t.has(status(), { unservedNodes: VOTERS[0], mayPeerServeMore: true });
+    loop.advance(1400);
+    if (cause === 'the leader is gone') tick();
+    t.has(status(), served, cause);
+  }
 });
 
 test('relay: it passes notifications on once their client has missed a ping', async (t) => {

@@ -75,7 +75,7 @@ test('client failover: the only server keeps its calls until the connection time
 test('client failover: it knows its server by both addresses, and retries a load balancer', async (t) => {
   const servers = await calling({ balancer: ALL.a }, { balancer: ALL.b });
   servers.loop.advance(300);
-  t.same(servers.dialled, ['balancer', 'b', 'balancer', 'c']);
+  t.same(servers.dialled, ['balancer', 'b', 'c', 'balancer']);
   t.equal(servers.connections.size, 1);
   servers.restart({ balancer: ALL.c });
   t.same(servers.dialled.slice(4), ['balancer']);
@@ -85,13 +85,104 @@ test('client failover: unreachable members do not delay the way through a load b
   const hidden = { a: FROZEN, b: FROZEN, c: FROZEN };
   const movesWithin = async (ms: number, first: Greeting): Promise<boolean> => {
     const servers = await calling({ balancer: ALL.a }, { ...hidden, balancer: first });
-    servers.loop.advance(300);
+    servers.loop.advance(400);
     servers.greetings = { ...hidden, balancer: ALL.b };
-    servers.loop.advance(ms - 300);
+    servers.loop.advance(ms - 400);
     return servers.calls.filter(({ id }) => id !== PROBE.id).length === 2;
   };
-  t.ok(await movesWithin(300, ALL.b));
-  t.ok(await movesWithin(1300, FROZEN), 'the balancer first chose the frozen server');
+  t.ok(await movesWithin(400, ALL.b));
+  t.ok(await movesWithin(1400, FROZEN), 'the balancer first chose the frozen server');
+});
+
+test('client failover: it does not dial a load balancer and a reachable member at once', async (t) => {
+  const servers = await calling({ balancer: ALL.a }, { ...ALL, b: FROZEN, balancer: ALL.b });
+  servers.endpoints = { b: 'b' };
+  servers.loop.advance(1200);
+  t.same(servers.dialled, ['balancer', 'b']);
+  servers.loop.advance(100);
+  t.same(servers.connected, ['c'], 'a stalled handshake still leads to another server');
+});
+
+test('client failover: it has one handshake with a server that has two addresses', async (t) => {
+  const servers = new ScriptedServers({ alias: ALL.a });
+  await servers.connect();
+  servers.endpoints = { alias: 'a', a: 'a', b: 'b', c: 'c' };
+  servers.restart({ alias: FROZEN, a: FROZEN, b: FROZEN, c: FROZEN });
+  servers.loop.advance(3000);
+  t.same(servers.connected, ['alias', 'b', 'c']);
+  t.equal(servers.connections.size, 3);
+});
+
+test('client failover: one address for each server is not taken for a load balancer', async (t) => {
+  const servers = new ScriptedServers({ x: ALL.a, y: ALL.b, z: ALL.c });
+  await servers.connect();
+  servers.restart({ y: FROZEN, z: FROZEN });
+  servers.loop.advance(3000);
+  t.equal(servers.connections.size, 2);
+});
+
+const NO_LEADER = { members, member: 'a:1', unservedNodes: ['n1'] };
+const statusOf = (fields: Partial<ServerStatus>): Buffer =>
+  frameOf({ type: 'status', status: { ...STATUS, ...fields } });
+
+test('client failover: it dials a load balancer until it gets a server with a leader', async (t) => {
+  const status = { ...NO_LEADER, mayPeerServeMore: true };
+  const hidden = { b: FROZEN, c: FROZEN };
+  const servers = await calling({ balancer: ALL.a }, { ...hidden, balancer: welcome(status) });
+  const dialCount = (): number => servers.dialled.filter((it) => it === 'balancer').length;
+  servers.loop.advance();
+  servers.send(statusOf(status));
+  servers.loop.advance(100);
+  t.equal(dialCount(), 10, 'the repeats are bounded');
+  servers.greetings = { ...hidden, balancer: ALL.b };
+  const [first] = servers.connections;
+  for (let beat = 0; beat < 60 && first && servers.connections.has(first); beat++) {
+    first.received(statusOf(status));
+    first.received(PROBE_REPLY);
+    servers.loop.advance(100);
+  }
+  t.same([servers.connected, servers.connections.size], [['balancer'], 1]);
+  t.equal(dialCount(), 11, 'the next round reaches another server');
+});
+
+test('client failover: it does not dial a load balancer if no server is better', async (t) => {
+  const servers = new ScriptedServers({ balancer: ALL.a });
+  await servers.connect();
+  for (let beat = 0; beat < 40; beat++) {
+    servers.send(statusOf(NO_LEADER));
+    servers.loop.advance(500);
+  }
+  t.same(
+    servers.dialled.filter((it) => it === 'balancer'),
+    ['balancer'],
+  );
+});
+
+test('client failover: a call moves to a server that lacks only another group', async (t) => {
+  const b = server('b', { unservedNodes: ['other'] });
+  const servers = await calling({ a: ALL.a }, { b });
+  servers.loop.advance();
+  servers.sendFrom('a', statusOf(NO_LEADER));
+  servers.sendFrom('a', statusOf(NO_LEADER));
+  t.same(servers.connected.slice(0, 2), ['a', 'b']);
+  t.equal(servers.calls.length, 2, 'it is sent once to each server');
+});
+
+test('client failover: it searches for a leader slowly, but at once after an election', async (t) => {
+  const servers = await calling(ALL);
+  const refuseAll = (): number => {
+    const calls = servers.calls.splice(0);
+    for (const { id } of calls) servers.send(frameOf({ type: 'reply', id, payload: FROZEN }));
+    return calls.length;
+  };
+  let callCount = 0;
+  for (let ms = 0; ms < 1000; ms++) {
+    servers.loop.advance(1);
+    callCount += refuseAll();
+  }
+  t.ok(callCount <= 40, `${callCount} calls in a second`);
+  servers.send(statusOf({ members, elections: 1 }));
+  t.equal(refuseAll(), 1);
 });
 
 test('client failover: an earlier pause does not delay the next reconnection', async (t) => {

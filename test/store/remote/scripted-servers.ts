@@ -32,6 +32,7 @@ export const STATUS: ServerStatus = {
   elections: 0,
   heartbeatMs: 500,
   fullShards: [],
+  mayPeerServeMore: false,
 };
 const WELCOME: Welcome = {
   address: 'me',
@@ -68,6 +69,8 @@ export class ScriptedServers {
   greetings: Record<string, Greeting>;
   /** The hosts that the client has dialled, in order. */
   readonly dialled: string[] = [];
+  /** The host at which TCP connects, by dialled host. Other hosts report no endpoint. */
+  endpoints: Record<string, string> = {};
   readonly #latest = new Map<string, ConnectionHandler>();
 
   constructor(greetings: Record<string, Greeting>, options: Partial<RemoteOptions> = {}) {
@@ -87,6 +90,8 @@ export class ScriptedServers {
     this.#latest.set(host, client);
     this.connections.add(client);
     this.loop.soon(() => {
+      const endpoint = this.endpoints[host];
+      if (endpoint !== undefined) client.reached?.({ host: endpoint, port: 1 });
       if (typeof greeting === 'string') client.closed(greeting);
       else client.received(greeting);
     });

@@ -43,6 +43,7 @@ function welcomeFrom(status: ServerStatus): Promise<ServerStatus> {
         resolve(received);
         connection.close();
       },
+      reached: () => {},
       stalled: () => {},
       failed,
     });
@@ -64,6 +65,7 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
     elections: 1,
     heartbeatMs: 500,
     fullShards: [],
+    mayPeerServeMore: true,
   };
 }
 

@@ -3,6 +3,7 @@ import { LENGTH_BYTES } from '../../../../runtime/gateway/frames.js';
 import type { Transport } from '../../../../runtime/gateway/transport.js';
 import type { Notice } from '../../../../runtime/host/notices.js';
 import type { BaseClient } from '../../../../store/clients/base-client.js';
+import { LEADER_CONFIRMED, PROBE_REQUEST } from '../../../../store/remote/broken-link-watch.js';
 import {
   messageIn,
   PROBE,
@@ -17,12 +18,15 @@ export interface RemoteParts {
   dial(correct: Transport['dial'], process: RemoteProcess): Transport['dial'];
   relayHandler(correct: StreamHandler): StreamHandler;
   client(correct: BaseClient): Pick<BaseClient, 'requestWithin'>;
+  /** A notification from one relay to another. */
+  peerNotification(correct: string): string;
 }
 
 export const CORRECT_PARTS: RemoteParts = {
   dial: (correct) => correct,
   relayHandler: (correct) => correct,
   client: (correct) => correct,
+  peerNotification: (correct) => correct,
 };
 
 interface RemoteBug {
@@ -121,6 +125,16 @@ export const FAILOVER_BUGS: Readonly<Record<string, FailoverBug>> = {
     caughtBy: ['L30'],
     parts: {},
     ignores: 'elected',
+  },
+  'hides-broken-link': {
+    what: 'A server does not ask its peers whether they reach a leader that it cannot reach.',
+    caughtBy: ['L30'],
+    parts: { peerNotification: (text) => text.replace(PROBE_REQUEST, 'ignored') },
+  },
+  'confirms-without-probe': {
+    what: 'A server sends its clients away from a silent leader that no other server reaches.',
+    caughtBy: ['S110'],
+    parts: { peerNotification: (text) => text.replace(PROBE_REQUEST, LEADER_CONFIRMED) },
   },
   'moves-without-session': {
     what: 'A client moves a write without a session, so the old copy executes too.',

@@ -72,7 +72,10 @@ export class CheckedConnection {
     this.#clientReader.limitBytes = Infinity;
     this.#serverReader.limitBytes = Infinity;
     this.client = new StreamEnd(sim, random, process, {
-      connected: () => handler.opened(),
+      connected: () => {
+        this.#receivedAt.client = sim.now;
+        handler.opened();
+      },
       writing: () => options.beforeWrite(this.client),
       receiving: (bytes, deliver) => {
         this.#receivedAt.client = sim.now;

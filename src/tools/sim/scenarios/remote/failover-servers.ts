@@ -30,7 +30,7 @@ import type { RelayedReplicas } from './replicas.js';
 
 const RSM = { epochMicros: EPOCH_MICROS, maxRaftState: -1, sessionTtlMicros: 3_600 * SECOND };
 
-export type ServerFault = 'freezes' | 'is cut off';
+export type ServerFault = 'freezes' | 'is cut off' | 'loses its link to the leader';
 
 export class FailoverServers {
   readonly cluster: RemoteCluster;
@@ -63,31 +63,45 @@ export class FailoverServers {
     return this.cluster.relays[this.#nodes.indexOf(node)] as RelayHost;
   }
 
-  /** The messages from and to the server arrive when the fault ends. */
+  /** The messages on the failed links arrive when the fault ends. */
   fail(relay: RelayHost, fault: ServerFault, micros: Micros): void {
     const sim = this.#sim;
+    const { relays } = this.cluster;
     const node = this.#nodeOf(relay);
-    const own = [relay.name, node];
-    const others = this.cluster.targets.network.filter((it) => !own.includes(it));
+    const peers =
+      fault === 'loses its link to the leader'
+        ? [this.relayOf(this.leader.node)]
+        : relays.filter((it) => it !== relay);
     sim.kernel.choices.require('fault', relay.name, fault);
     sim.mark(`${relay.name} ${fault}`);
-    for (const inside of own) {
-      for (const outside of others) {
-        sim.clog(inside, outside, sim.now + micros);
-        sim.clog(outside, inside, sim.now + micros);
-      }
+    for (const peer of peers) {
+      this.#cutLink(relay, peer, micros);
+      this.#cutLink(peer, relay, micros);
     }
-    relay.isIsolated = true;
     this.#failure = { relay, fault, at: sim.now };
     if (fault === 'freezes') {
       relay.process.freeze(micros);
       sim.pause(node);
     }
     sim.after(micros, () => {
-      relay.isIsolated = false;
+      for (const { unreachable } of relays) unreachable.clear();
       this.#failure = undefined;
       if (fault === 'freezes') sim.resume(node);
     });
+  }
+
+  /** Whether the server reaches none of its peers. */
+  isIsolated({ unreachable }: RelayHost): boolean {
+    return unreachable.size === this.#nodes.length - 1;
+  }
+
+  #cutLink(from: RelayHost, to: RelayHost, micros: Micros): void {
+    const sim = this.#sim;
+    from.unreachable.add(to);
+    for (const sender of [from.name, this.#nodeOf(from)]) {
+      for (const receiver of [to.name, this.#nodeOf(to)])
+        sim.clog(sender, receiver, sim.now + micros);
+    }
   }
 
   #nodeOf(relay: RelayHost): string {
@@ -117,7 +131,8 @@ export class FailoverServers {
     if (leader === null || term <= this.leader.term) return;
     this.leader = { node, term, electedAt: this.#sim.now };
     for (const relay of this.cluster.relays) {
-      if (!relay.isIsolated) this.#notice(relay, { type: 'elected', node, term });
+      if (relay.unreachable.has(this.relayOf(node))) continue;
+      this.#notice(relay, { type: 'elected', node, term });
     }
   }
 
@@ -129,8 +144,7 @@ export class FailoverServers {
     if (failure === undefined || (failure.relay === relay && failure.fault === 'freezes')) return;
     const silentMicros = sim.now - failure.at;
     if (silentMicros < TICK_MS * MILLI) return;
-    for (const peer of this.cluster.relays) {
-      if (peer.isIsolated === relay.isIsolated) continue;
+    for (const peer of relay.unreachable) {
       this.#notice(relay, { type: 'suspect', node: this.#nodeOf(peer), silentMicros });
     }
   }

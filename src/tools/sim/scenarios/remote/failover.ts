@@ -2,9 +2,10 @@
  * Scenario `remote-failover`: how soon remote clients change servers, with the default options of a
  * cluster. A run has three steps:
  *
- * 1. One server after another freezes or is cut off from its peers. Writes and watches must resume
- *    in time, and no lease may end (L30). The server then forwards its old copies of the calls,
- *    which must have no effect (S15).
+ * 1. One server after another freezes, is cut off from its peers, or loses its link to the leader.
+ *    Writes and watches must resume in time, and no lease may end (L30). The clients of the other
+ *    servers must not dial (S110). The server then forwards its old copies of the calls, which must
+ *    have no effect (S15).
  * 2. A call or a link is slow, or a client pauses. The clients must keep their connections, and
  *    send no call twice (S110).
  * 3. Some time later, a server fails again. The clients must be as quick as in the first step.
@@ -21,12 +22,20 @@ import { WatchingClient, WritingClient } from './failover-clients.js';
 import { FailoverServers, type ServerFault } from './failover-servers.js';
 import { MILLI, SECOND } from './plan.js';
 import { FAST_LINK } from './process.js';
+import type { RelayHost } from './relay-host.js';
 
 /** The longest gap in a client's progress. A watcher first waits for a missing heartbeat. */
 const GAP_MICROS = {
   freezes: { writer: 450 * MILLI, watcher: 650 * MILLI },
   'is cut off': { writer: 900 * MILLI, watcher: 900 * MILLI },
+  'loses its link to the leader': { writer: 1_250 * MILLI, watcher: 1_250 * MILLI },
 } as const;
+const FAULTS: readonly ServerFault[] = [
+  'freezes',
+  'freezes',
+  'is cut off',
+  'loses its link to the leader',
+];
 /** If an election takes longer, the clients must resume within this time after it. */
 const AFTER_ELECTION_MICROS = 300 * MILLI;
 /** Without a failover, a lease would end within this time. */
@@ -37,7 +46,7 @@ const POLL_MICROS = 10 * MILLI;
 
 export const remoteFailover: Scenario = {
   name: 'remote-failover',
-  description: 'Remote clients whose server freezes, is cut off, or is only slow.',
+  description: 'Remote clients whose server freezes, loses links, or is only slow.',
   defaultNodes: 3,
   drawNodes: (random) => random.pick([3, 5] as const),
   ...injectedBugs(FAILOVER_BUGS),
@@ -73,7 +82,7 @@ class ClientFailoverRun {
   *#script(): Coroutine {
     const { sim, random, nodes } = this.#world;
     // With fewer than three servers, the others have no majority.
-    const faults = nodes < 3 ? [] : (['freezes', 'freezes', 'is cut off'] as const);
+    const faults = nodes < 3 ? [] : FAULTS;
     yield* sleep(sim, 3 * SECOND);
     for (const fault of random.shuffle(faults)) yield* this.#failServer(fault);
     for (const delay of random.shuffle([this.#slowCall, this.#slowLink, this.#pauseClients])) {
@@ -96,18 +105,29 @@ class ClientFailoverRun {
     const servers = this.#servers;
     const used = this.#clients.flatMap(({ machine }) => machine.connection?.relay ?? []);
     const failedAt = sim.now;
-    servers.fail(random.pick([...used, servers.relayOf(servers.leader.node)]), fault, FAULT_MICROS);
+    const leader = servers.relayOf(servers.leader.node);
+    const isFollower = (relay: RelayHost): boolean => relay !== leader;
+    const followers = (used.some(isFollower) ? used : servers.cluster.relays).filter(isFollower);
+    const relay = random.pick(
+      fault === 'loses its link to the leader' ? followers : [...used, leader],
+    );
+    const others = this.#clients.filter(({ machine }) => machine.connection?.relay !== relay);
+    const dialCounts = (): string => others.map(({ machine }) => machine.dialCount).join();
+    const before = dialCounts();
+    servers.fail(relay, fault, FAULT_MICROS);
     for (; sim.now < failedAt + FAULT_MICROS; yield* sleep(sim, POLL_MICROS)) {
       this.#checkGap(fault, failedAt);
     }
     yield* sleep(sim, random.uniform(SECOND, 2 * SECOND));
+    if (dialCounts() === before) return;
+    sim.violate('remote.S110', `a client of another server dialled after ${relay.name} ${fault}`);
   }
 
   #checkGap(fault: ServerFault, failedAt: Micros): void {
     const { sim } = this.#world;
     const { node, electedAt } = this.#servers.leader;
     // The servers' own failover has its own checks, in `raft-silence`.
-    if (this.#servers.relayOf(node).isIsolated) return;
+    if (this.#servers.isIsolated(this.#servers.relayOf(node))) return;
     for (const client of this.#clients) {
       const role = client === this.#writer ? 'writer' : 'watcher';
       const dueAt = Math.max(failedAt + GAP_MICROS[fault][role], electedAt + AFTER_ELECTION_MICROS);

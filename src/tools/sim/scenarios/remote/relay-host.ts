@@ -1,6 +1,7 @@
 /** A machine that runs the production relay, and a model of the server around that relay. */
 import { CLIENTS } from '../../../../../actors/client-address.js';
 import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
+import { bytesOf, stringOf } from '../../../../../actors/codec/byte-strings.js';
 import type { Envelope } from '../../../../../actors/ports.js';
 import { PEER_PORT } from '../../../../runtime/gateway/place.js';
 import type { Notice } from '../../../../runtime/host/notices.js';
@@ -46,8 +47,8 @@ interface ServerIncarnation {
 export class RelayHost {
   readonly name: string;
   readonly silence: Silence = { deafUntil: 0, muteUntil: 0 };
-  /** While set, no notification passes between this server and the others. */
-  isIsolated = false;
+  /** No notification passes between this server and these others. */
+  readonly unreachable = new Set<RelayHost>();
   readonly #world: RelayWorld;
   #onNotice: (notice: Notice) => void = () => {};
   readonly #random: Prng;
@@ -206,8 +207,9 @@ export class RelayHost {
       },
       send: ({ to, payload }) => {
         const peer = this.#world.relays.find(({ name }) => to === `${CLIENTS}@${name}`);
-        if (this.isIsolated || peer?.isIsolated) return;
-        peer?.notify(`${CLIENTS}@${this.name}`, payload as Uint8Array);
+        if (peer === undefined || this.unreachable.has(peer)) return;
+        const text = this.#world.parts.peerNotification(stringOf(payload as Uint8Array));
+        peer.notify(`${CLIENTS}@${this.name}`, bytesOf(text));
       },
       onMessage: () => {},
       onNotice: (listener) => {
