@@ -8,7 +8,7 @@ import { outputOf, workshop } from '../../tools/cli/workshop.js';
 
 file.setTimeout(0);
 
-const REFUSAL = /has only this job's earlier output.* another --out.* quote it \('\*'\)/;
+const REFUSAL = /matches only this job's earlier output.* another --out.* quote it \('\*'\)/;
 
 function withEarlierOutput(t: Test): string {
   const cwd = workshop(t, { 'in/new.txt': 'apples\n' });

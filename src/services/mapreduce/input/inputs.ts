@@ -69,7 +69,7 @@ const STANDARD_INPUT: InputFile = {
 
 /**
  * Lists all input files. Throws `INPUT` if an argument is missing or unreadable, if a glob matches
- * nothing, if an argument has only earlier output, or if there are no files at all.
+ * nothing, if an argument matches only earlier output, or if there are no files at all.
  */
 export function findInputs(args: readonly string[], options: InputOptions): readonly InputFile[] {
   const finder = new InputFinder(options);
@@ -107,8 +107,8 @@ function refuseOnlyOutput(arg: string, options: InputOptions): void {
   if (finder.sorted().length > 0 || finder.earlierOutput().length === 0) return;
   throw new ConclaveError(
     'INPUT',
-    `the input ${arg} has only this job's earlier output, which a job cannot both read and ` +
-      'replace; choose another --out, or leave that input out. If your shell expanded a *, ' +
+    `the input ${arg} matches only this job's earlier output, which a job cannot both read ` +
+      'and replace; choose another --out, or leave that input out. If your shell expanded a *, ' +
       "quote it ('*'), and the job skips its earlier output",
   );
 }

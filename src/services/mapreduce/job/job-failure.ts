@@ -17,6 +17,8 @@ export function asJobFailed(failure: JobFailure | null, job: JobSpec): ConclaveE
 function skippingAdvice(cause: AttemptFailure | undefined, job: JobSpec): string {
   if (job.app.type !== 'module' || job.skipBadRecords || cause?.file === undefined) return '';
   if (cause.kind !== 'exception' && cause.kind !== 'exit') return '';
-  const first = job.splittable ? '' : 'export splittable and ';
-  return `; to skip the lines on which map fails, ${first}add --skip-bad-records`;
+  const advice = '; to skip the lines on which map fails, ';
+  if (job.splittable) return `${advice}add --skip-bad-records`;
+  const condition = 'but only if map needs no other line, such as a header row';
+  return `${advice}export splittable and add --skip-bad-records, ${condition}`;
 }

@@ -67,7 +67,7 @@ export async function planJob(
   const out = options.out ?? DEFAULT_OUT;
   const onNotice = (message: string) => options.onEvent?.({ level: 'warn', message });
   for (const notice of ignoredOptions(options, reference, traits)) onNotice(notice);
-  const files = findInputs(options.inputs, { out, onNotice });
+  const files = findInputs(options.inputs, { out, onNotice: options.onEvent ? onNotice : warn });
   if (traits.takesWholeTexts) requireWholeTexts(files);
   const jobId = newJobId();
   const output = await OutputDirectory.open({ out, jobId, force: options.force ?? false });
@@ -170,4 +170,9 @@ function requireTraits(
       `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
     );
   }
+}
+
+/** Skipped input changes the result, so a caller without `onEvent` must learn of it too. */
+function warn(message: string): void {
+  process.emitWarning(message, { type: 'ConclaveWarning', code: 'CONCLAVE_SKIPPED_INPUT' });
 }
