@@ -109,7 +109,7 @@ export function atomicOperation(
     if (written.has(key)) throw usage(`a transaction may write '${key}' only once`);
     written.add(key);
   }
-  checkPutFields(puts, keyChecks, new Set(deletes));
+  checkPutFields(puts, keyChecks);
   const isExtended =
     returnRevision || operation.locks.length > 0 || operation.puts.some((put) => put.keepsTtl);
   return { type: isExtended ? 'transaction' : 'atomic', ...operation };
@@ -136,21 +136,16 @@ function isKeyCheck(check: KeyCheck | LockCheck): check is KeyCheck {
 }
 
 /**
- * A put may be a changed `Entry`, if `checks` has that entry. Under another key, it must be a copy
- * or a move of the entry. An equal revision is not enough, because keys can share a revision.
+ * A put may be a changed `Entry`, also under another key, if `checks` has its revision. Every
+ * missing key has the revision null, so that revision needs a check of the same key.
  */
-function checkPutFields(
-  puts: Required<Transaction>['puts'],
-  checks: readonly (KeyCheck & { readonly value?: unknown })[],
-  deletes: ReadonlySet<string>,
-): void {
+function checkPutFields(puts: Required<Transaction>['puts'], checks: readonly KeyCheck[]): void {
   for (const put of puts) {
     const isChecked =
       'revision' in put &&
-      checks.some(({ key, value, revision }) => {
-        const isSource = revision !== null && (value === put.value || deletes.has(key));
-        return revision === put.revision && (key === put.key || isSource);
-      });
+      checks.some(
+        (it) => it.revision === put.revision && (it.revision !== null || it.key === put.key),
+      );
     const except = isChecked ? 'revision' : undefined;
     refuseConditions('a put of atomic', put, { except, advice: PUT_ADVICE });
     refuseMisspelt('a put of atomic', put, isChecked ? ENTRY_FIELDS : PUT_FIELDS);
