@@ -18,6 +18,13 @@ export const IN_STATE_MACHINE = {
   advice: 'put the condition into the command that you submit, and test it in your state machine',
 };
 
+/** The advice of the writes of durable statecharts. */
+export const IN_INSTANCE = {
+  advice:
+    'use create for an instance that must be new; otherwise send an event with the condition, ' +
+    'and test it in a guard of the machine',
+};
+
 const NAMES = Object.keys(CONDITIONS) as Condition[];
 
 interface ConditionRules {

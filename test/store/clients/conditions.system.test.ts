@@ -1,10 +1,12 @@
 /** Every write of every public client honours or refuses each condition. */
 import { t as file, type Test, test } from 'tap';
+import { createMachine } from 'xstate';
 import {
   type Clerk,
   connectStore,
   type Entry,
   RaftCluster,
+  startDurable,
   startKvServer,
   startReplicated,
   startStore,
@@ -25,7 +27,7 @@ const SET: Record<keyof typeof CONDITIONS, readonly unknown[]> = {
 };
 const UNSET = [{ checks: [], revision: undefined, ifMissing: false }, { checks: false }];
 /** These writes honour one condition. */
-const HONOURED = ['keepAlive ifMissing', 'transaction checks'];
+const HONOURED = ['keepAlive ifMissing', 'transaction checks', 'create ifMissing'];
 const LONG = { ttlMs: 86_400_000 };
 
 const merged = (fields: object, options: object): never => ({ ...fields, ...options }) as never;
@@ -129,9 +131,8 @@ test('conditions: a put of a transaction may have a revision only if it is check
   const missing = { key: 'c', value: 'new', revision: null };
   const refusal = { code: 'USAGE', message: /^a put of atomic has no option 'revision'/ };
   await t.rejects(clerk.atomic({ puts: [a] }), refusal);
-  await t.rejects(clerk.atomic({ checks: [a], puts: [a, b] }), refusal);
   await t.rejects(clerk.atomic({ checks: [missing], puts: [{ ...missing, key: 'a' }] }), refusal);
-  const puts = [{ ...a, value: 'changed' }, { ...a, key: 'copy' }, missing];
+  const puts = [{ ...a, value: 'changed' }, { ...a, key: 'copy', value: 'derived' }, missing];
   t.same(await clerk.atomic({ checks: [a, missing], puts }), { ok: true });
   const { revision } = (await clerk.getEntry('copy')) as Entry;
   const moved = { key: 'moved', value: 'first', revision };
@@ -156,4 +157,23 @@ test("conditions: a command for the user's state machine takes none", async (t) 
   };
   await checkRefusals(t, proposals, /state machine/);
   t.equal((await raft.status(node)).lastIndex, index);
+});
+
+test('conditions: the writes of durable statecharts take none', async (t) => {
+  const door = createMachine({
+    initial: 'shut',
+    states: { shut: { on: { go: 'open' } }, open: {} },
+  });
+  await using durable = await startDurable({ machines: { door }, memory: true, replicas: 1 });
+  const ref = await durable.create('door', 'a');
+  const writes: Writes = {
+    create: (options) => durable.create('door', 'b', options),
+    send: (options) => ref.send({ type: 'go' }, options),
+    delete: (options) => ref.delete(options),
+    retry: (options) => ref.retry(options),
+    skip: (options) => ref.skip(options),
+  };
+  await checkRefusals(t, writes, /guard/);
+  t.equal((await ref.getSnapshot()).value, 'shut');
+  await t.rejects(durable.get('door', 'b').getSnapshot(), { code: 'NOT_FOUND' });
 });

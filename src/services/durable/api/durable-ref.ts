@@ -15,6 +15,7 @@ import { idOf, machineOf, READ, shardOf, type View } from '../../../../actors/du
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
 import { type RequestOptions, withCloseReason } from '../../../store/clients/base-client.js';
+import { IN_INSTANCE, refuseConditions } from '../../../store/clients/conditions.js';
 import { leavesOf, type PromiseRetry } from '../definition.js';
 import { type Backend, call, limited, query, readerOf } from '../host/calls.js';
 import type { Subscriber } from '../instance/subscribers.js';
@@ -132,6 +133,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
     options?: SendOrCreateOptions<InputFrom<Machine>>,
   ): Promise<SnapshotFrom<Machine>> {
     return call(this.#backend, this.#key, options, () => {
+      refuseConditions('send', options, IN_INSTANCE);
       if (options !== undefined) warnOfUnknownOptions('send', options, SEND_OPTIONS);
       checkEvent(event);
       this.#backend.assertCapacity((shards) => shardOf(this.#key, shards));
@@ -156,8 +158,11 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
 
   /** Deletes the instance, cancels its timers and stops its jobs. No exit action runs. */
   delete(options?: RequestOptions): Promise<void> {
-    warnOfUnknownOptions('delete', options, CALL_OPTIONS);
-    return call(this.#backend, this.#key, options, () => ({ type: 'delete' }));
+    return call(this.#backend, this.#key, options, () => {
+      refuseConditions('delete', options, IN_INSTANCE);
+      warnOfUnknownOptions('delete', options, CALL_OPTIONS);
+      return { type: 'delete' };
+    });
   }
 
   /** Resolves with the reason why the instance is suspended, or with undefined if it is not. */
@@ -179,6 +184,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * actions. Rejects if a step fails again. Any other instance stays as it is.
    */
   async retry(options?: RequestOptions): Promise<SnapshotFrom<Machine>> {
+    refuseConditions('retry', options, IN_INSTANCE);
     warnOfUnknownOptions('retry', options, CALL_OPTIONS);
     await call(this.#backend, this.#key, options, () => ({ type: 'retry' }));
     return this.#snapshotAfter('retry', options);
@@ -190,6 +196,7 @@ export class DurableRef<Machine extends AnyStateMachine = AnyStateMachine> {
    * succeeded, the call rejects with `REFUSED`, unless `force` is set.
    */
   async skip(options?: SkipOptions): Promise<SnapshotFrom<Machine>> {
+    refuseConditions('skip', options, IN_INSTANCE);
     warnOfUnknownOptions('skip', options, { ...CALL_OPTIONS, force: 0 });
     const { record } = await this.#read(options);
     if (!isSkippable(headerOf(record), stateOf(record) !== '')) {

@@ -12,6 +12,7 @@ import type { BackupInfo } from '../../../store/backup/backup-file.js';
 import type { BackupDestination } from '../../../store/backup/save-backup.js';
 import { observeClient } from '../../../store/client-health.js';
 import { type RequestOptions, TIMEOUT_MS_MAX } from '../../../store/clients/base-client.js';
+import { IN_INSTANCE, refuseConditions } from '../../../store/clients/conditions.js';
 import { directoryIdOf } from '../../../store/remote/attach-port.js';
 import {
   CONNECT_OPTIONS,
@@ -317,6 +318,7 @@ export class Durable<M extends Machines = Machines> {
     this.#checkMachine(machine);
     const key = checkedKey(machine, id);
     const given = options as CreateOptions<AnyStateMachine> | undefined;
+    refuseConditions('create', given, { ...IN_INSTANCE, except: 'ifMissing' });
     warnOfUnknownOptions('create', given, { ...CALL_OPTIONS, input: 0, idempotencyKey: 0 });
     const snapshot = await call(this.#backend, key, given, () => {
       this.#backend.assertCapacity((shards) => shardOf(key, shards));
