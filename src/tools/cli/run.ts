@@ -2,8 +2,10 @@
  * Parses the command line, runs the command and turns the outcome into an exit code. This is the
  * only place that exits the process. On a normal exit it flushes the output first.
  */
+
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { SENDS_SIGNALS } from '../../runtime/platform/system.js';
+import { isCorruption } from '../../runtime/storage/corruption.js';
 import { exitCodeOf, type Invocation } from './command.js';
 import { COMMANDS } from './commands.js';
 import { Interruption } from './interruption.js';
@@ -68,6 +70,11 @@ export async function runToExit(words: readonly string[], specs = COMMANDS): Pro
   }
 
   function reportFailure(error: unknown): number {
+    // A signal's exit code would hide that the shutdown has lost data.
+    if (isCorruption(error)) {
+      output.fail(error);
+      return exitCodeOf(error);
+    }
     const { signal, exitCode } = interruption;
     // An abort without a signal means that the reader closed standard output. That is no error.
     if (signal.aborted && exitCode === undefined) return 0;

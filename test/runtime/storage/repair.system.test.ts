@@ -198,12 +198,12 @@ test('a replica on another file system stays there', { skip: NO_SHM }, async (t)
   cpSync(link, target, { recursive: true });
   remove(link);
   symlinkSync(target, link);
-  const store = await startStore({ dataDir, onEvent: () => {} });
+  const store = await startStore({ dataDir, replicas: 1, onEvent: () => {} });
   await store.clerk().put('key', 'value');
   empty(join(link, '00000001.log'));
   await store.close();
   t.equal(readlinkSync(link), target);
-  await using again = await startStore({ dataDir });
+  await using again = await startStore({ dataDir, replicas: 1 });
   t.equal(await again.clerk().get('key'), 'value');
 });
 
@@ -219,7 +219,7 @@ test("a repair does not replace the log with a user's stub of a snapshot", async
   await group.submit('add');
   remove(join(options.dataDir, 'log-ids'));
   await group.close();
-  await using again = await startReplicated(options);
+  await using again = await startReplicated({ ...options, replicas: 1 });
   t.equal(await again.submit('add'), 2);
 });
 
