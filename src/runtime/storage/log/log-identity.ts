@@ -88,7 +88,10 @@ export interface LogIdentityFile {
   sync(): void;
 }
 
-/** The record of a log that is still being prepared. */
+/**
+ * The record of a log that is still being prepared.
+ * @internal
+ */
 export class MemoryIdentityFile implements LogIdentityFile {
   readonly path: string = 'the log identity';
   protected bytes: Uint8Array = new Uint8Array(0);
