@@ -12,7 +12,7 @@ const BUILDERS = [
   /^[a-z-]+\.ts$/,
   /\/bugs(\/|\.ts$)/,
   /^(raft|kv|redis|shards)\/(raft|kv|redis|shards|service|clients?|plan|options|lab|reserve)\.ts$/,
-  /^raft\/(checked-group|election|election-trial|failover)\.ts$/,
+  /^raft\/(bad-files|checked-group|election|election-trial|failover)\.ts$/,
   /^(kv|shards)\/(replica|checked-rsm|operations|schedules|move-replayer|members|operator)\.ts$/,
   /^shards\/sharded-store\.ts$/,
   /^entries\/(entries|client|process|replicas|workload)\.ts$/,
