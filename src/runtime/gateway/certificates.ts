@@ -93,15 +93,17 @@ export function isServerCertificate(
 }
 
 /**
- * Verifies an application's certificate, and returns the reason for refusing it. The handshake has
- * only proved that the client has the key. An authority must have signed the certificate directly.
+ * Verifies an application's certificate. Returns the authorities that signed it, or the reason for
+ * refusing it. The handshake has only proved that the client has the key. An authority must have
+ * signed the certificate directly.
  */
-export function whyNotApplication(
+export function verifyApplication(
   peer: X509Certificate,
   authorities: readonly X509Certificate[],
-): string | undefined {
-  const refusal = (problem: string): string =>
-    `the client's certificate ${problem}: create one with 'conclave cert app NAME'`;
+): { readonly issuers: readonly X509Certificate[] } | { readonly refusal: string } {
+  const refusal = (problem: string) => ({
+    refusal: `the client's certificate ${problem}: create one with 'conclave cert app NAME'`,
+  });
   const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
     Date.parse(validFrom) <= unixMs() && unixMs() <= Date.parse(validTo);
   const issuers = authorities.filter(
@@ -109,7 +111,7 @@ export function whyNotApplication(
   );
   if (issuers.length === 0) return refusal("is not from an authority in the server's ca.crt");
   if (!peer.keyUsage?.includes(APPLICATION_USAGE)) return refusal('is not for an application');
-  if (isCurrent(peer) && issuers.some(isCurrent)) return undefined;
+  if (isCurrent(peer) && issuers.some(isCurrent)) return { issuers };
   return refusal('or its authority has expired, or is not valid yet');
 }
 

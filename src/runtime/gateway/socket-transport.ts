@@ -2,7 +2,7 @@
  * The transport over TCP. With certificates, both ends authenticate with mutual TLS. Without them
  * the connections are plain TCP, and callers allow only loopback addresses.
  */
-import { X509Certificate } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';
 import { type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { ConnectionLimit } from '../platform/connection-limit.js';
@@ -15,7 +15,7 @@ import {
   describeCertificateError,
   isServerCertificate,
   PEER_TLS,
-  whyNotApplication,
+  verifyApplication,
 } from './certificates.js';
 import { describeSocketError, SocketConnection } from './socket-connection.js';
 import type {
@@ -28,8 +28,14 @@ import type {
   Transport,
 } from './transport.js';
 
-/** The maximum number of incoming connections, authenticated or not. Each peer opens three. */
-const CONNECTIONS_MAX = 256;
+/**
+ * The maximum number of incoming connections, apart from admitted clients. Each peer opens three,
+ * and a failed server's clients all wait for their handshakes at once. A full port evicts the
+ * oldest connection. This many TLS handshakes take about as long as a client waits for one.
+ */
+export const CONNECTIONS_MAX = 1_024;
+/** The port refuses resumed sessions, so encrypting session tickets would only cost CPU time. */
+const ACCEPTOR_TLS = { ...PEER_TLS, secureOptions: constants.SSL_OP_NO_TICKET };
 const HANDSHAKE_TIMEOUT_MS = 2_000;
 /** Connect timeout per address of a host. Node's default of 250 ms is too short across regions. */
 const ADDRESS_TIMEOUT_MS = 1_500;
@@ -130,7 +136,7 @@ export class SocketTransport implements Transport {
 
   /** Returns the handler for new TCP connections on a TLS port. */
   #tlsAcceptor(certificates: Certificates, limit: ConnectionLimit, accept: Accept) {
-    const acceptor = new TlsAcceptor(certificates, PEER_TLS, HANDSHAKE_TIMEOUT_MS);
+    const acceptor = new TlsAcceptor(certificates, ACCEPTOR_TLS, HANDSHAKE_TIMEOUT_MS);
     return (tcp: Socket): void =>
       acceptor.accept(tcp, {
         secured: (socket, contents) => {
@@ -147,10 +153,10 @@ export class SocketTransport implements Transport {
             this.#trust?.add(socket, contents, peer);
           }
           const admitClient = (): string | undefined => {
-            const refusal = whyNotApplication(peer, contents.authorities);
-            if (refusal !== undefined) return refusal;
+            const result = verifyApplication(peer, contents.authorities);
+            if ('refusal' in result) return result.refusal;
             limit.remove(tcp);
-            this.#trust?.add(socket, contents, peer);
+            this.#trust?.add(socket, contents, peer, result.issuers);
             return undefined;
           };
           take(socket, { ...caller, admitClient }, accept);

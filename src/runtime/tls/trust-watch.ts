@@ -24,10 +24,18 @@ export class TrustWatch {
     this.#files = files;
   }
 
-  /** Watches a connection whose other end, with the certificate `peer`, was verified. */
-  add(socket: TLSSocket, contents: TlsContents, peer = peerCertificate(socket)): void {
+  /**
+   * Watches a connection whose other end, with the certificate `peer`, was verified. A caller that
+   * has checked the signature itself passes the CAs that signed `peer` as `signers`.
+   */
+  add(
+    socket: TLSSocket,
+    contents: TlsContents,
+    peer = peerCertificate(socket),
+    signers?: readonly X509Certificate[],
+  ): void {
     if (socket.destroyed || peer === undefined) return;
-    this.#issuers.set(socket, issuersOf(socket, peer, contents));
+    this.#issuers.set(socket, issuersOf(socket, signers ?? signersOf([peer], contents), contents));
     // The files may have changed during the handshake.
     if (contents !== this.#checked) this.#checked = undefined;
     this.#stopChecks ??= periodically(CHECK_MS, () => this.#check());
@@ -58,19 +66,24 @@ export function peerCertificate(socket: TLSSocket): X509Certificate | undefined 
   return raw && new X509Certificate(raw);
 }
 
-function issuersOf(
-  socket: TLSSocket,
-  peer: X509Certificate,
+function signersOf(
+  chain: readonly X509Certificate[],
   { authorities }: TlsContents,
 ): readonly X509Certificate[] {
-  const signersOf = (chain: readonly X509Certificate[]): readonly X509Certificate[] =>
-    authorities.filter((authority) => {
-      return chain.some((it) => it.issuer === authority.subject && it.verify(authority.publicKey));
-    });
-  const direct = signersOf([peer]);
+  return authorities.filter((authority) => {
+    return chain.some((it) => it.issuer === authority.subject && it.verify(authority.publicKey));
+  });
+}
+
+/** Returns the CAs of the whole chain. `direct` are those that signed its first certificate. */
+function issuersOf(
+  socket: TLSSocket,
+  direct: readonly X509Certificate[],
+  contents: TlsContents,
+): readonly X509Certificate[] {
   // Reading the chain parses each of its certificates again. Only an intermediate CA requires that.
   const isFromRoot = direct.length > 0 && direct.every((it) => it.issuer === it.subject);
-  return isFromRoot ? direct : signersOf(chainOf(socket));
+  return isFromRoot ? direct : signersOf(chainOf(socket), contents);
 }
 
 /** The other end's certificate and its issuers. A root certificate is its own issuer. */

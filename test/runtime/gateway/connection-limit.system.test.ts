@@ -6,7 +6,7 @@ import { t as file, type Test, test } from 'tap';
 import type { ServerEvent } from '../../../src/index.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
 import { askPlace } from '../../../src/runtime/gateway/questions.js';
-import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
+import { CONNECTIONS_MAX, SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import { startServer } from '../../../src/services/redis/index.js';
 import { openHealthPort } from '../../../src/store/telemetry/health-port.js';
 import { LivePage } from '../../../src/tools/live/live-page.js';
@@ -19,16 +19,16 @@ import { serverOf } from './pair.js';
 file.setTimeout(0);
 
 const host = '127.0.0.1';
-/** More than any port's limit. */
+/** More than the limit of any port but the peer port. */
 const FLOOD = 300;
 
 /** Opens connections that send `text` and then nothing more. */
-async function flood(t: Test, port: number, text = ''): Promise<void> {
+async function flood(t: Test, port: number, text = '', count = FLOOD): Promise<void> {
   const sockets: Socket[] = [];
   t.teardown(() => {
     for (const socket of sockets) socket.destroy();
   });
-  while (sockets.length < FLOOD) {
+  while (sockets.length < count) {
     const socket = connect(port, host).on('error', () => {});
     sockets.push(socket.resume());
     await once(socket, 'connect');
@@ -77,6 +77,39 @@ test('the Redis port evicts only unauthenticated clients', async (t) => {
   t.equal(await early.ask('PING'), 'PONG');
 });
 
+/** Whether the first of `count` connections to a peer port stays open. Each has sent a byte. */
+async function keepsFirst(t: Test, count: number, { areAdmitted }: { areAdmitted: boolean }) {
+  const transport = new SocketTransport(undefined);
+  const listener = await transport.listen({ host, port: 0 }, ({ connection, admitClient }) => {
+    if (areAdmitted) admitClient?.();
+    return { received: (bytes) => connection.write([bytes]), drained: () => {}, closed: () => {} };
+  });
+  const sockets: Socket[] = [];
+  const echoes = (socket: Socket): Promise<boolean> =>
+    new Promise((resolve) => {
+      socket.once('data', () => resolve(true)).write('x', (error) => error && resolve(false));
+      socket.once('close', () => resolve(false));
+    });
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy();
+    listener.close();
+  });
+  while (sockets.length < count) {
+    const socket = connect(listener.port, host).on('error', () => {});
+    sockets.push(socket);
+    await echoes(socket);
+  }
+  return echoes(sockets[0] as Socket);
+}
+
+test("the peer port has space for the handshakes of a failed server's clients", async (t) => {
+  t.ok(await keepsFirst(t, 500, { areAdmitted: false }));
+});
+
+test('the peer port does not count the clients that it has admitted', async (t) => {
+  t.ok(await keepsFirst(t, CONNECTIONS_MAX + 1, { areAdmitted: true }));
+});
+
 for (const isTls of [false, true]) {
   const name = `the peer port ${isTls ? 'with' : 'without'} TLS accepts and keeps peers in a flood`;
   test(name, { skip: isTls && NO_OPENSSL }, async (t) => {
@@ -93,7 +126,7 @@ for (const isTls of [false, true]) {
     servers.answerer = async () => ({ isAnswer: true });
     const transport = new SocketTransport(certs === undefined ? certs : new Certificates(certs));
     for (const text of ['', '\x16']) {
-      await flood(t, servers.port, text);
+      await flood(t, servers.port, text, CONNECTIONS_MAX + 1);
       t.same(await askPlace(transport, { host, port: servers.port }, {}, 600_000), {
         isAnswer: true,
       });

@@ -50,18 +50,18 @@ function issuer(t: Test) {
     ({ ours, theirs })[by].issue(join(folder, `${count++}`), { names });
 }
 
-test('a resumed session is no substitute for a client certificate', withOpenssl, async (t) => {
+test('an earlier session is no substitute for a client certificate', withOpenssl, async (t) => {
   const certs = issuer(t)('ours');
   const place = await listen(t, certs);
   const { ca } = new Certificates(certs).credentials;
   let session: Buffer | undefined;
-  for (const isResumed of [false, true]) {
+  for (const attempt of ['without a session', 'with the session']) {
     const socket = connect({ ...place, ca, session });
     socket.on('session', (ticket) => {
       session = ticket;
     });
     await once(socket, 'secureConnect');
-    t.equal(socket.isSessionReused(), isResumed);
+    t.notOk(socket.isSessionReused(), attempt);
     socket.write(questionFrame({}));
     t.match((await socket.toArray()).join(''), /"refused":"it requires a client certificate/);
   }

@@ -48,7 +48,6 @@ test('connectStore: a server limits its clients, and forgets them when they go',
   });
   const hasClients = async (count: number) =>
     new RegExp(`^conclave_remote_clients\\S* ${count}$`, 'm').test(await telemetry.metrics());
-  // These are more than the 256 connections that the port allows for other servers.
   const clients = [];
   while (clients.length < 300) clients.push(await open(t, servers));
   await Promise.all(clients.map((it) => it.clerk().append('k', 'x')));
