@@ -1,6 +1,7 @@
 /**
- * The link between the leader's server and one other server fails. The file runs alone, because a
- * lease leaves 2.3 s of real time for the detection and the clients' TLS handshakes.
+ * The link between the leader's server and one other server fails. The scenario `remote-failover`
+ * checks how soon clients move with the default options. This test checks that they move between
+ * real servers, at any speed.
  */
 import { t as file, test } from 'tap';
 import { connectStore, type KvStore } from '../../../src/entry/lazy.js';
@@ -11,12 +12,16 @@ import { Machines, NAMES, type Name } from '../bootstrap/machines.js';
 const skip = enterOwnNetwork() || NO_OPENSSL;
 file.setTimeout(0);
 
-/** The default of `keepAlive` and of an election. */
-const TTL_MS = 5_000;
+/**
+ * A server that does not ask its peers reports an unreachable leader only after five times this
+ * election timeout, which is long after `CALL_TIMEOUT_MS`.
+ */
+const SLOW_ELECTIONS = ['--election', '60000', '--heartbeat', '100'];
+const CALL_TIMEOUT_MS = 120_000;
+const TTL_MS = 600_000;
 
-test('broken link: clients leave the server, and lose no lease', { skip }, async (t) => {
-  // With a fixed election timeout, a slow leader is not replaced by one that all servers reach.
-  const words = ['--store', '--shards', '2', '--groups', '1', '--election', '1500'];
+test('broken link: clients move with their calls, watches and leases', { skip }, async (t) => {
+  const words = ['--store', '--shards', '2', '--groups', '1', ...SLOW_ELECTIONS];
   const machines = new Machines(t, { words });
   const certs = await machines.appCertificates();
   await machines.startAll();
@@ -37,18 +42,17 @@ test('broken link: clients leave the server, and lose no lease', { skip }, async
   const clerks = await Promise.all([1, 2, 3].map(() => connect(own)));
   const leases = await Promise.all(
     clerks.flatMap((clerk, at) => [
-      clerk.keepAlive(`services/${at}`, 'address'),
-      clerk.election(`election${at}`).campaign({ value: 'me' }),
+      clerk.keepAlive(`services/${at}`, 'address', { ttlMs: TTL_MS }),
+      clerk.election(`election${at}`).campaign({ value: 'me', ttlMs: TTL_MS }),
     ]),
   );
-  const changes = (await connect(own)).watch({ prefix: 'clock' });
+  const changes = (await connect(own)).watch({ prefix: 'news' });
   t.equal((await changes.next()).value?.type, 'synced');
 
   machines.cut(`${leader}${own}`, `${own}${leader}`);
-  await Promise.all(clerks.map((it) => it.append('log', 'x')));
-  // When this key expires, each lease that was not renewed has expired too.
-  await other.put('clock', 'v', { ttlMs: TTL_MS });
-  for await (const { type } of changes) if (type === 'delete') break;
+  await Promise.all(clerks.map((it) => it.append('log', 'x', { timeoutMs: CALL_TIMEOUT_MS })));
+  await other.put('news', 'v');
+  for await (const { type } of changes) if (type === 'put') break;
   t.same(
     leases.flatMap(({ signal }) => signal.reason ?? []),
     [],
