@@ -102,6 +102,8 @@ const STATUS = struct({
   fullShards: appended(list(struct({ message: text, shards: list(u32) })), []),
   /** Whether another server may serve some of `unservedNodes`. Release 0.5.0 does not send it. */
   mayPeerServeMore: appended(flag, false),
+  /** Whether another server has confirmed that it reaches a leader among `unservedNodes`. */
+  hasPeerConfirmedLeader: appended(flag, false),
 });
 
 export const TO_CLIENT = union('a server message', {

@@ -41,7 +41,10 @@ const ACCEPTED = 'accepted';
 /** Checks a client's token, and returns the server's proof. Undefined refuses the client. */
 type Authenticate = (token: string) => string | undefined;
 
-type UrgentField = 'shortages' | 'elections' | 'unservedNodes';
+type UrgentStatus = Pick<
+  ServerStatus,
+  'shortages' | 'elections' | 'unservedNodes' | 'mayPeerServeMore'
+>;
 
 type ClientAbilities = Pick<ClientConnection, 'routesByGroup'>;
 
@@ -61,7 +64,12 @@ export class ClientRelay {
   readonly #links: BrokenLinkWatch;
   #elections = 0;
   /** The urgent fields of the last status; see `#reportChange`. */
-  #reported = urgentFieldsOf({ shortages: [], elections: 0, unservedNodes: [] });
+  #reported = urgentFieldsOf({
+    shortages: [],
+    elections: 0,
+    unservedNodes: [],
+    mayPeerServeMore: false,
+  });
 
   constructor(store: RelayStore, check: OperationCheck, ports: RemotePorts) {
     const { replicas } = store;
@@ -150,6 +158,7 @@ export class ClientRelay {
     const unserved = peers
       ? [...peers.unservedNodes, ...this.#quorums.nodesWithoutQuorum, ...servedElsewhere]
       : [];
+    const hasPeerConfirmedLeader = servedElsewhere.length > 0;
     return {
       nodes: (layout.controllers ?? layout.nodes).map(layout.addressOf),
       clusterVersion: system.clusterVersion,
@@ -162,7 +171,8 @@ export class ClientRelay {
       heartbeatMs: HEARTBEAT_MS,
       fullShards: capacity?.shortage ? [] : (capacity?.fullShards ?? []),
       mayPeerServeMore:
-        unserved.length > 0 && (servedElsewhere.length > 0 || this.#quorums.isInMinority),
+        unserved.length > 0 && (hasPeerConfirmedLeader || this.#quorums.isInMinority),
+      hasPeerConfirmedLeader,
     };
   }
 
@@ -291,10 +301,7 @@ export class ClientRelay {
   }
 }
 
-function urgentFieldsOf({
-  shortages,
-  elections,
-  unservedNodes,
-}: Pick<ServerStatus, UrgentField>): string {
-  return [shortages.length, elections, ...unservedNodes].join();
+function urgentFieldsOf(status: UrgentStatus): string {
+  const { shortages, elections, mayPeerServeMore, unservedNodes } = status;
+  return [shortages.length, elections, mayPeerServeMore, ...unservedNodes].join();
 }

@@ -51,7 +51,7 @@ export interface Handshake {
   reached(): void;
   /** Must either set the connection's `listener`, or close the connection. */
   welcomed(welcome: Welcome, status: ServerStatus): void;
-  /** The server has not answered within `STALLED_TICKS`. The handshake continues. */
+  /** The server has not answered within `STALLED_TICKS`. Called once; the handshake continues. */
   stalled(): void;
   /** The connection has ended before it had a listener. See `ServerListener.ended`. */
   failed(cause: ConclaveError): void;
@@ -83,6 +83,7 @@ export class ServerConnection {
   readonly #detector: SilenceDetector;
   #helloMs: number;
   #hasEnded = false;
+  #hasStalled = false;
   #lastId = 0;
   #inFlightBytes = 0;
   #silentTicks = 0;
@@ -228,7 +229,9 @@ export class ServerConnection {
   #tick(): void {
     if (++this.#silentTicks > SILENT_TICKS_MAX) this.close('it does not answer');
     else if (this.listener === undefined) {
-      if (this.#silentTicks === STALLED_TICKS) this.#handshake.stalled();
+      if (this.#hasStalled || this.#silentTicks < STALLED_TICKS) return;
+      this.#hasStalled = true;
+      this.#handshake.stalled();
     } else if (this.#loop.elapsedMs() >= this.#nextPingMs) {
       this.#nextPingMs = this.#loop.elapsedMs() + PING_INTERVAL_MS;
       this.#send({ type: 'ping' });

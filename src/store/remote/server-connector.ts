@@ -20,8 +20,8 @@ const SEARCH_MS = 3_000;
 /** How often a round dials a load balancer again after a stalled handshake. */
 const BALANCER_RETRIES = 2;
 /**
- * How often the client dials a load balancer again at once, if it has led to a server of the pool.
- * After that, the client dials it once in each round.
+ * How often the client dials a load balancer again at once, if it has led to a server of the pool
+ * and another server is known to serve more. After that, the client uses backoff.
  */
 const BALANCER_REPEATS = 8;
 /** A member that accepts no TCP connection within this time may be hidden by a load balancer. */
@@ -137,8 +137,29 @@ export class ServerConnector {
    */
   #dialBalancer(round: DialRound): void {
     if ([...round.handshakes].some(({ endpoint }) => endpoint !== '')) return;
-    const at = round.untried.findIndex((it) => this.#mayBeBalancer(it));
-    if (at >= 0) this.#dial(round, round.untried.splice(at, 1)[0] as Candidate);
+    this.#preferBalancer(round);
+    if (this.#mayBeBalancer(round.untried[0])) this.#dialNext(round);
+  }
+
+  /** Makes a load balancer the next candidate, if the round has one left. */
+  #preferBalancer({ untried }: DialRound): void {
+    const at = untried.findIndex((it) => this.#mayBeBalancer(it));
+    if (at >= 0) untried.unshift(...untried.splice(at, 1));
+  }
+
+  /** A load balancer has led to a server of the pool. Another attempt may reach a better server. */
+  #repeatBalancer(round: DialRound, candidate: Candidate): void {
+    const { loop } = this.#ports;
+    if (this.pool.hasConfirmedRoute && this.#balancerRepeats-- > 0) {
+      round.untried.unshift(candidate);
+    } else if (this.pool.needsRoute) {
+      // The next round may be too late for a lease: hidden members keep this one open for seconds.
+      loop.cancel(this.#timer);
+      this.#timer = loop.after(backoffMs(this.#outage.rounds++, loop, SEARCH_MS), () => {
+        round.untried.push(candidate);
+        this.#dialBalancer(round);
+      });
+    }
   }
 
   /** A load balancer may have chosen a frozen server. Its other addresses are tried first. */
@@ -209,13 +230,15 @@ export class ServerConnector {
         welcomed: (welcome, status): void => {
           if (welcome.proof !== proof) connection.close('it does not own the data directory');
           else if (status.member !== '' && this.pool.hasAnswering(status.member)) {
-            if (this.pool.needsRoute && this.#balancerRepeats-- > 0)
-              round.untried.unshift(candidate);
+            this.#repeatBalancer(round, candidate);
             connection.close(DUPLICATE);
           } else this.#checkWelcome(round, { place, connection, status }, welcome);
         },
         stalled: () => {
-          this.#retryIfBalancer(round, candidate, connection);
+          // A transparent proxy accepts TCP connections even for members that it cannot reach.
+          const mayBeHidden = !this.#usesMemberAddresses && this.#members.includes(place);
+          if (mayBeHidden) this.#preferBalancer(round);
+          else this.#retryIfBalancer(round, candidate, connection);
           tryNext();
         },
         failed: (error) => {

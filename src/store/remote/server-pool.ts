@@ -32,10 +32,18 @@ export class ServerPool {
 
   /** Whether no server of the pool serves some group, and another server may. */
   get needsRoute(): boolean {
-    const isUnserved = (node: string): boolean => this.#serving(node) === undefined;
+    return this.#servers.some(({ status }) => status.mayPeerServeMore && this.#lacksGroup(status));
+  }
+
+  /** Like `needsRoute`, but another server has confirmed that it reaches the group's leader. */
+  get hasConfirmedRoute(): boolean {
     return this.#servers.some(({ status }) => {
-      return status.mayPeerServeMore && status.unservedNodes.some(isUnserved);
+      return status.hasPeerConfirmedLeader && this.#lacksGroup(status);
     });
+  }
+
+  #lacksGroup({ unservedNodes }: ServerStatus): boolean {
+    return unservedNodes.some((node) => this.#serving(node) === undefined);
   }
 
   get connections(): readonly ServerConnection[] {

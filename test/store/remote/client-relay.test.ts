@@ -230,6 +230,16 @@ test('relay: clients learn at once of the groups whose majority is silent', asyn
   t.same(unserved(), []);
 });
 
+test('relay: clients learn at once that their server is in a minority', async (t) => {
+  const peers = { ...CLUSTER.peers, unservedNodes: VOTERS.flat() };
+  const { send, replicas } = startRelay({ ...CLUSTER, peers });
+  const received = send(HELLO);
+  for (const node of ['@b', '@c']) {
+    replicas.events.emit('notice', { type: 'suspect', node, silentMicros: 1 });
+  }
+  t.has(received.at(-1), { status: { mayPeerServeMore: true, hasPeerConfirmedLeader: false } });
+});
+
 /** Server `a` suspects `c` for two ticks. The replica `g1@c` gives these replies to `a` and `b`. */
 function probeThroughPeer(replies: { readonly a?: Uint8Array; readonly b?: Uint8Array }) {
   const [a, b] = [startRelay(CLUSTER), startRelay(CLUSTER)];
@@ -265,6 +275,7 @@ test('relay: a group is unserved if its leader answers only another server', asy
   for (const cause of ['the link works again', 'the leader is gone']) {
     const { status, tick, loop } = probeThroughPeer({ b: leader });
     t.has(status(), { unservedNodes: VOTERS[0], mayPeerServeMore: true });
+    t.has(status(), { hasPeerConfirmedLeader: true });
     loop.advance(1400);
     if (cause === 'the leader is gone') tick();
     t.has(status(), served, cause);

@@ -100,7 +100,30 @@ test('client failover: it does not dial a load balancer and a reachable member a
   servers.loop.advance(1200);
   t.same(servers.dialled, ['balancer', 'b']);
   servers.loop.advance(100);
-  t.same(servers.connected, ['c'], 'a stalled handshake still leads to another server');
+  t.same(servers.dialled, ['balancer', 'b', 'balancer'], 'until the handshake stalls');
+});
+
+test('client failover: a proxy that accepts every connection costs only one stall', async (t) => {
+  const servers = await calling({ balancer: ALL.a }, { b: FROZEN, c: FROZEN, balancer: ALL.b });
+  servers.endpoints = { b: 'b', c: 'c' };
+  servers.loop.advance(1300);
+  t.same(servers.connected, ['balancer']);
+  t.equal(servers.calls.filter(({ id }) => id !== PROBE.id).length, 2, 'the call has moved');
+});
+
+test('client failover: a handshake that stalls twice starts only one more', async (t) => {
+  const servers = new ScriptedServers(ALL);
+  await servers.connect();
+  servers.restart({ a: FROZEN, b: FROZEN, c: FROZEN });
+  const [slow] = servers.connections;
+  servers.loop.advance(1000);
+  const [, second] = servers.connections;
+  // Both TLS handshakes finish late, and only the first has stalled before.
+  slow?.opened();
+  servers.loop.advance(600);
+  second?.opened();
+  servers.loop.advance(500);
+  t.equal(servers.connections.size, 2);
 });
 
 test('client failover: it has one handshake with a server that has two addresses', async (t) => {
@@ -126,14 +149,14 @@ const statusOf = (fields: Partial<ServerStatus>): Buffer =>
   frameOf({ type: 'status', status: { ...STATUS, ...fields } });
 
 test('client failover: it dials a load balancer until it gets a server with a leader', async (t) => {
-  const status = { ...NO_LEADER, mayPeerServeMore: true };
+  const status = { ...NO_LEADER, mayPeerServeMore: true, hasPeerConfirmedLeader: true };
   const hidden = { b: FROZEN, c: FROZEN };
   const servers = await calling({ balancer: ALL.a }, { ...hidden, balancer: welcome(status) });
   const dialCount = (): number => servers.dialled.filter((it) => it === 'balancer').length;
   servers.loop.advance();
   servers.send(statusOf(status));
   servers.loop.advance(100);
-  t.equal(dialCount(), 10, 'the repeats are bounded');
+  t.equal(dialCount(), 10, 'the immediate repeats are bounded');
   servers.greetings = { ...hidden, balancer: ALL.b };
   const [first] = servers.connections;
   for (let beat = 0; beat < 60 && first && servers.connections.has(first); beat++) {
@@ -142,8 +165,26 @@ test('client failover: it dials a load balancer until it gets a server with a le
     servers.loop.advance(100);
   }
   t.same([servers.connected, servers.connections.size], [['balancer'], 1]);
-  t.equal(dialCount(), 11, 'the next round reaches another server');
+  t.equal(dialCount(), 11, 'the next attempt reaches another server');
 });
+
+for (const [name, others] of Object.entries({ dead: {}, hidden: { b: FROZEN, c: FROZEN } })) {
+  test(`client failover: it backs off in a minority, with ${name} members`, async (t) => {
+    const status = { ...NO_LEADER, mayPeerServeMore: true };
+    const servers = new ScriptedServers({ balancer: ALL.a });
+    await servers.connect();
+    const redialCount = (): number => servers.dialled.filter((it) => it === 'balancer').length - 1;
+    servers.greetings = { ...others, balancer: welcome(status) };
+    servers.send(statusOf(status));
+    t.ok(redialCount() <= 1, `${redialCount()} attempts at once`);
+    servers.loop.advance(200);
+    t.ok(redialCount() <= 5, `${redialCount()} attempts in 200 ms`);
+    const [first] = servers.connections;
+    servers.greetings = { ...others, balancer: ALL.b };
+    servers.loop.advance(700);
+    t.notOk(first && servers.connections.has(first), 'it still finds a better server in time');
+  });
+}
 
 test('client failover: it does not dial a load balancer if no server is better', async (t) => {
   const servers = new ScriptedServers({ balancer: ALL.a });

@@ -1,11 +1,7 @@
 /** Servers without sockets or replicas. A test decides what each one sends to its client. */
 
 import { FrameReader } from '../../../src/runtime/gateway/frames.js';
-import type {
-  Connection,
-  ConnectionHandler,
-  Transport,
-} from '../../../src/runtime/gateway/transport.js';
+import type { Connection, DialHandler, Transport } from '../../../src/runtime/gateway/transport.js';
 import {
   clientFrame,
   messageIn,
@@ -33,6 +29,7 @@ export const STATUS: ServerStatus = {
   heartbeatMs: 500,
   fullShards: [],
   mayPeerServeMore: false,
+  hasPeerConfirmedLeader: false,
 };
 const WELCOME: Welcome = {
   address: 'me',
@@ -62,7 +59,7 @@ export type Greeting = Buffer | string;
 export class ScriptedServers {
   readonly loop = new ManualLoop();
   readonly warnings: string[] = [];
-  readonly connections = new Set<ConnectionHandler>();
+  readonly connections = new Set<DialHandler>();
   readonly calls: RelayedCall[] = [];
   readonly store: RemoteStore;
   /** By host name. The client is given the hosts that are listed at first. */
@@ -71,7 +68,7 @@ export class ScriptedServers {
   readonly dialled: string[] = [];
   /** The host at which TCP connects, by dialled host. Other hosts report no endpoint. */
   endpoints: Record<string, string> = {};
-  readonly #latest = new Map<string, ConnectionHandler>();
+  readonly #latest = new Map<string, DialHandler>();
 
   constructor(greetings: Record<string, Greeting>, options: Partial<RemoteOptions> = {}) {
     const { loop } = this;

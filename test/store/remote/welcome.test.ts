@@ -66,6 +66,7 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
     heartbeatMs: 500,
     fullShards: [],
     mayPeerServeMore: true,
+    hasPeerConfirmedLeader: true,
   };
 }
 
