@@ -59,6 +59,7 @@ export class TlsAcceptor {
     // This is a deadline. Node's `handshakeTimeout` restarts whenever a byte arrives.
     let timer = setTimeout(destroy, this.#timeoutMs).unref();
     let start = (): void => {};
+    let hasStarted = false;
     const finish = (): void => {
       clearTimeout(timer);
       this.#queued.delete(start);
@@ -66,7 +67,6 @@ export class TlsAcceptor {
       tcp.off('close', fail).off('end', destroy);
     };
     const fail = (): void => {
-      const hasStarted = this.#pending.has(key) || this.#queued.has(start);
       finish();
       handler.failed(hasStarted);
     };
@@ -80,6 +80,7 @@ export class TlsAcceptor {
         return;
       }
       clearTimeout(timer);
+      hasStarted = true;
       start = (): void => {
         if (tcp.destroyed) return;
         timer = setTimeout(destroy, this.#timeoutMs).unref();
