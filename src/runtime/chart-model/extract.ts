@@ -25,6 +25,8 @@ export const ANONYMOUS_ID = '(machine)';
 /** Deeper data is treated as code. The limit also ends the search in cyclic data. */
 const DATA_DEPTH_MAX = 12;
 const EXPRESSION_LENGTH_MAX = 48;
+/** The comment of the plugin `IMPORT_NAMES`, followed by the compiler's name for an import. */
+const RENAMED_IMPORT = /\/\*import:([\w$]+)\*\/ ?(0, ?)?[\w$]+\.[\w$]+/g;
 
 /**
  * Extracts the model of an XState 5 machine, or of one of Conclave's `CHARTS`. Throws a `TypeError`
@@ -200,11 +202,13 @@ function expressionOf(guard: unknown): string | undefined {
   if (typeof guard !== 'function' || !['', 'guard'].includes(guard.name)) return undefined;
   const source = String(guard)
     .replaceAll(/^\s*\/\/.*/gm, '')
-    .replaceAll(/\s+/g, ' ');
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(RENAMED_IMPORT, '$2$1')
+    .replaceAll(/\b__meta\b/g, 'import.meta');
   const body = /^(?:[\w ]*\([^()]*\)|[\w$]+) ?(?:=> ?|(?=\{))(.*)/.exec(source)?.[1] ?? '';
   const returned = body.startsWith('{') ? /^\{ ?return\b ?(.*?);? ?\}$/.exec(body)?.[1] : body;
   // A compiler turns the call of an imported function into `(0, _module.name)(…)`.
-  const text = [...(returned ?? '').replaceAll(/\(0, ?[\w$]+\.([\w$]+)\)\(/g, '$1(')];
+  const text = [...(returned ?? '').replaceAll(/\(0, ?(?:[\w$]+\.)?([\w$]+)\)\(/g, '$1(')];
   const cut = text.length > EXPRESSION_LENGTH_MAX ? '…' : '';
   return text.slice(0, EXPRESSION_LENGTH_MAX).join('') + cut;
 }

@@ -6,16 +6,17 @@ export const ASSET =
 /** Only a bundler can extract the script of such a file. */
 export const COMPONENT_FILE = /\.(vue|svelte)$/;
 
-let areIgnored = false;
+/** True in a thread that loads a module only to draw its machines. */
+export let isDrawing = false;
 
 /**
  * Makes each such import in this thread return its specifier. This is only for drawing a machine:
  * a job or a simulation that used the specifier as data would give a wrong result.
  */
-export function ignoreAssets(): void {
-  areIgnored = true;
+export function loadForDrawing(): void {
+  isDrawing = true;
 }
 
 export function isIgnoredAsset(path: string): boolean {
-  return areIgnored && ASSET.test(path);
+  return isDrawing && ASSET.test(path);
 }

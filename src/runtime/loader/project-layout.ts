@@ -12,6 +12,7 @@ const WORKSPACE_DEPTH_MAX = 4;
 interface Manifest {
   readonly folder: string;
   readonly name?: string;
+  readonly version?: string;
   readonly workspaces?: unknown;
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly devDependencies?: Readonly<Record<string, string>>;

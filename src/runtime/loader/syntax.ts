@@ -39,6 +39,7 @@ export interface SyntaxPath {
   isReferenced(): boolean;
   isReferencedIdentifier(): boolean;
   findParent(test: (path: SyntaxPath) => boolean): SyntaxPath | null;
+  addComment(side: 'leading', text: string): void;
   replaceWith(node: object): void;
   getFunctionParent(): SyntaxPath | null;
   traverse(visitor: { enter(path: SyntaxPath): void; exit?(path: SyntaxPath): void }): void;
@@ -54,6 +55,22 @@ interface Binding {
   /** The assignments. */
   readonly constantViolations: readonly SyntaxPath[];
 }
+
+/**
+ * The compiler renames an imported `Tier` to `_kinds.Tier`. This plugin adds the user's name as a
+ * comment, from which the label of a guard restores it.
+ */
+export const IMPORT_NAMES = {
+  pre({ path: program }: { path: SyntaxPath }): void {
+    const enter = (path: SyntaxPath): void => {
+      const { name } = path.node;
+      const binding = path.isReferencedIdentifier() ? path.scope.getBinding(name) : undefined;
+      const isRenamed = /^Import(Default)?Specifier$/.test(binding?.path.node.type ?? '');
+      if (isRenamed) path.addComment('leading', `import:${name}`);
+    };
+    program.traverse({ enter });
+  },
+};
 
 /** The argument of a plugin. */
 export interface Babel {

@@ -7,8 +7,9 @@ import { createRequire } from 'node:module';
 import { isModuleNamespaceObject } from 'node:util/types';
 import { createJiti, type Jiti, type JitiOptions } from 'jiti';
 import { localPath } from '../support/user-module.js';
-import { isIgnoredAsset } from './assets.js';
+import { isDrawing, isIgnoredAsset } from './assets.js';
 import { importInOrder } from './import-order.js';
+import { IMPORT_NAMES } from './syntax.js';
 
 type Exports = Record<string, unknown>;
 type Import = (...given: unknown[]) => Promise<Exports>;
@@ -32,7 +33,9 @@ export function jitiFor(path: string): Jiti {
     interopDefault: false,
     virtualModules: { [WRAPPER]: wrapLoaders },
     transform: (input) => {
-      const result = compile({ ...input, interopDefault: true });
+      const plugins = [...(input.babel?.['plugins'] ?? []), IMPORT_NAMES];
+      const babel = { ...input.babel, ...(isDrawing && { plugins }) };
+      const result = compile({ ...input, babel, interopDefault: true });
       return { ...result, code: PRELUDE + result.code.replace(/^#!/, '//') };
     },
   };

@@ -1,22 +1,16 @@
 /** Finds the charts that the operands of `conclave charts` name: built-ins, modules and JSON. */
 import { existsSync, statSync } from 'node:fs';
 import { parse, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { CHARTS } from '../../../machines/charts.js';
 import { ANONYMOUS_ID, chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
-import { ASSET, COMPONENT_FILE } from '../../runtime/loader/assets.js';
-import { inspectModule } from '../../runtime/loader/inspect.js';
-import { TIMEOUT_VARIABLE } from '../../runtime/loader/protocol.js';
-import { ConclaveError, codeOf, messageOf } from '../../runtime/support/errors.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { browserGlobals } from '../viz/play/browser-globals.js';
 import type { FoundChart } from '../viz/play/exports.js';
-import { gapsText, replacementLines } from '../viz/play/stand-in-report.js';
 import { machineFromJson } from './chart-json.js';
 import { readInputText } from './input-text.js';
-import type { Output } from './output.js';
+import type { LoadOptions } from './player/load-charts.js';
 
 export interface NamedChart extends FoundChart {
   readonly name: string;
@@ -24,15 +18,8 @@ export interface NamedChart extends FoundChart {
   readonly operand: string;
 }
 
-export interface LoadOptions {
-  readonly signal: AbortSignal;
-  readonly output: Output;
-}
-
 /** After this time, the command says that a file is still loading. */
 const SLOW_MS = 2000;
-/** These failures of the first load say no more than the list of stand-ins does. */
-const EXPECTED_FAILURE = /Cannot find (module|package)|exports no XState machine/;
 
 /** The name of a built-in chart has no dot or slash. */
 export function isPath(operand: string): boolean {
@@ -65,7 +52,8 @@ export async function chartsNamed(
       found.push({ ...chart, name: model.name, isBuiltIn, operand });
     }
   }
-  return found;
+  // The first of two charts with the same name gets that name for its file.
+  return found.sort((a, b) => Number(a.isFurther ?? false) - Number(b.isFurther ?? false));
 }
 
 function builtIn(name: string): ChartModel {
@@ -84,58 +72,10 @@ export function requireFile(file: string): void {
   }
 }
 
-async function chartsIn(file: string, { signal, output }: LoadOptions): Promise<FoundChart[]> {
+async function chartsIn(file: string, options: LoadOptions): Promise<FoundChart[]> {
   requireFile(file);
   if (/\.json$/i.test(file)) return [{ model: modelInJson(file) }];
-  let cause = '';
-  try {
-    if (!COMPONENT_FILE.test(file)) return await exportedCharts(file, signal);
-  } catch (error) {
-    if (!(await mayLoadWithStandIns(file, error))) throw error;
-    // Stand-ins can hide a mistake, such as a wrong call of `node:fs`, so the user gets this error.
-    if (!EXPECTED_FAILURE.test(messageOf(error))) {
-      cause = messageOf(error).replace(`cannot draw '${file}':`, 'without stand-ins,');
-    }
-  }
-  const { chartsWithStandIns } = await import('./player/stand-in-charts.js');
-  const charts = await chartsWithStandIns(file, signal);
-  const lines = replacementLines(charts[0]?.standIns?.replaced ?? []);
-  if (cause !== '') output.warn(cause);
-  if (lines.length > 0) output.warn([`'${file}' runs with stand-ins for:`, ...lines].join('\n  '));
-  for (const chart of charts) {
-    const gaps = gapsText(chart);
-    if (gaps !== undefined) output.warn(`the chart '${chart.model.name}' ${gaps}`);
-  }
-  return charts;
-}
-
-/** Stand-ins do not help with another version of XState, an endless loop or an unrelated file. */
-async function mayLoadWithStandIns(file: string, error: unknown): Promise<boolean> {
-  if (codeOf(error) !== 'INPUT' || /an XState \d machine/.test(messageOf(error))) return false;
-  const { firstUserFrame } = await import('../../runtime/loader/diagnosis.js');
-  const { sourceText } = await import('../../runtime/loader/sources.js');
-  const { message, stack = '' } = (error as Error).cause as Error;
-  // In a bundle, a misspelled import is undefined, and a transition would lose its guard.
-  const exporter = /module '(\..*|xstate)' does not provide an export/.exec(message)?.[1];
-  if (exporter && !ASSET.test(exporter) && !/\?|\.json$/.test(exporter)) return false;
-  const isLoop = message.includes(TIMEOUT_VARIABLE) && firstUserFrame(stack) !== undefined;
-  return !isLoop && /machine|xstate|export .* from/i.test(sourceText(file));
-}
-
-async function exportedCharts(file: string, signal: AbortSignal): Promise<FoundChart[]> {
-  const inspectWith = (inspector: URL): Promise<FoundChart[]> => {
-    const prefix = `cannot draw '${file}'`;
-    const url = pathToFileURL(file).href;
-    return inspectModule(url, { inspector, prefix, code: () => 'INPUT', signal });
-  };
-  try {
-    return await inspectWith(new URL('./chart-module.js', import.meta.url));
-  } catch (error) {
-    // Only a module that needs the globals gets them, because they make libraries assume a browser.
-    const names = Object.keys(browserGlobals()).join('|');
-    if (!new RegExp(`failed to load.*\\b(${names})\\b`, 's').test(messageOf(error))) throw error;
-    return await inspectWith(new URL('./chart-front-end.js', import.meta.url));
-  }
+  return await (await import('./player/load-charts.js')).loadCharts(file, options);
 }
 
 function modelInJson(file: string): ChartModel {

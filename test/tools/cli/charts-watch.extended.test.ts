@@ -49,13 +49,18 @@ test('viz FILE: replays the run after each save, and shows errors', inChromium, 
   await shows('.build-error', '<b>markup</b>');
   await shows('main', 'paid');
   const looping = watch(join(cwd, 'in.txt'));
-  save("require('node:fs').writeFileSync('in.txt', 'looping'); for (;;) {}");
+  save("require('node:fs').writeFileSync('in.txt', 'looping'); for (;;) require('node:os').EOL;");
   await once(looping, 'change');
   looping.close();
   save("export * from './later';");
-  await shows('details.player-notice', './later (not found)');
+  await shows('.player details', './later (not found)');
   save(wordIs('shipped'), 'lib/later.ts');
   await shows('main', 'shipped');
+  save(
+    "import { createMachine } from 'xstate'; createMachine({ on: { go: { cond: 'a' } } });",
+    'order.ts',
+  );
+  await shows('.build-error b', 'The player needs XState 5.');
   rmSync(join(cwd, 'order.ts'));
   await shows('.build-error', 'there is no file');
   save(moduleWith(wordIs('returned'), 'word'), 'order.ts');

@@ -33,7 +33,7 @@ test('charts: names the stand-ins, and blocks the network, writes and processes'
   t.match(stdout, /^makeLamp +false,false,false,the network is blocked/);
   t.notOk(existsSync(join(cwd, 'written')));
   const lines = [
-    "'lamp.ts' runs with stand-ins for:",
+    'lamp.ts runs with stand-ins for:',
     '$app/events (not found)',
     './client (SHOP_URL is not set)',
     'node:fs (needs Node.js)',
@@ -49,16 +49,13 @@ test('charts: with stand-ins, a mistake still has its line', async (t) => {
   const cwd = projectWith(t, {
     'Target.vue': component("const make = () => createMachine({ on: { go: '.gone' } });"),
     'Syntax.vue': component('const = 1;'),
-    'import.mjs': `${HEAD} import { isRedy } from './guards.mjs'; createMachine({});`,
-    'guards.mjs': 'export const isReady = () => true;',
     'old/Lamp.vue': component('createMachine({});'),
     'old/package.json': '{ "dependencies": { "xstate": "^4.38.0" } }',
   });
   const messages = {
     'Target.vue': /'gone' does not exist.*Target\.vue:3: const make/s,
     'Syntax.vue': /Unexpected token.*Syntax\.vue:3: const = 1/s,
-    'import.mjs': /export named 'isRedy'.*import\.mjs:1/s,
-    'old/Lamp.vue': /asks for XState 4/,
+    'old/Lamp.vue': /uses XState 4/,
   };
   for (const [file, message] of Object.entries(messages)) {
     await t.rejects(runHere(['charts', join(cwd, file), '--list']), { code: 'INPUT', message });

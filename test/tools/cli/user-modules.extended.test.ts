@@ -44,7 +44,8 @@ test('modules: only a drawing ignores the import of an image', async (t) => {
 });
 
 test('modules: one signal stops a command whose module is in an endless loop', async (t) => {
-  const files = { 'app.mjs': "console.log('pid', process.pid); for (;;) {}" };
+  // The restricted load of `charts` replaces the global `process`.
+  const files = { 'app.mjs': "console.log('pid', Function('return process.pid')()); for (;;) {}" };
   const ended = await runAll(files, {
     cwd: projectWith(t, files),
     env: { CONCLAVE_LOAD_SECONDS: '1000' },
@@ -97,7 +98,7 @@ test('modules: charts draws a default export and UTF-16 JSON, and keeps its inpu
 test('modules: only a drawing replaces a missing import', async (t) => {
   const files = { 'app.ts': moduleWith("import 'gone';") };
   const [charts, ...others] = await runAll(files, { cwd: projectWith(t, files) });
-  t.match(charts, { code: 0, stderr: /gone \(not found\)/ });
+  t.match(charts, { code: 0, stderr: /^(Still loading.*\n)?$/ });
   for (const ended of others) t.match(ended, { code: 1, stdout: /Cannot find module 'gone'/ });
 });
 
@@ -117,6 +118,6 @@ test("modules: the player's imports resolve without the resolver's binary", asyn
     'names.ts': "export const id = 'imported';",
   });
   const env = { NODE_OPTIONS: '--no-addons' };
-  const ended = await conclave(['charts', 'Lamp.vue', '--list'], { cwd, env });
+  const ended = await conclave(['charts', 'Lamp.vue', '--list', '--verbose'], { cwd, env });
   t.match(ended, { code: 0, stdout: /^imported/, stderr: /gone \(not found\)/ });
 });

@@ -8,7 +8,7 @@ import { ProjectLayout } from '../../../runtime/loader/project-layout.js';
 import { ImportResolver } from '../../../runtime/loader/resolver.js';
 import { isLibrary } from '../../../runtime/loader/sources.js';
 import { licenseNotices } from '../../bundling/license-notices.js';
-import { type Bundle, type BundledFile, providedPackage } from '../../viz/play/bundle.js';
+import { type Bundle, type BundledFile, CONCLAVE_ID, XSTATE_ID } from '../../viz/play/bundle.js';
 import { type CompiledFile, compileFile } from './compile-file.js';
 
 /** The limit on source text. With stand-ins, the most distant files beyond it are replaced. */
@@ -69,7 +69,8 @@ class Bundler {
         code = `throw new SyntaxError(${JSON.stringify(message)})`;
       }
       const imports = this.#importsOf(compiled, job);
-      files.push({ code, ...imports, isOwn, isAsync: job.isAsync && compiled.isModule });
+      const { isModule } = compiled;
+      files.push({ code, ...imports, isOwn, isModule, isAsync: job.isAsync && isModule });
     }
     const notices = licenseNotices(this.#paths.filter(isLibrary));
     return files.map((it, at) => (at === 0 ? { ...it, code: it.code + notices } : it));
@@ -98,7 +99,7 @@ class Bundler {
       return { missing: 'needs Node.js' };
     };
     const result = { imports: {}, missing: {} };
-    for (const id of [...imports].filter((it) => !providedPackage(it))) {
+    for (const id of [...imports].filter((it) => !XSTATE_ID.test(it) && !CONCLAVE_ID.test(it))) {
       const target = targetOf(id);
       if (typeof target === 'object') Object.assign(result.missing, { [id]: target.missing });
       else Object.assign(result.imports, { [id]: target });

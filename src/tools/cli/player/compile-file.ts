@@ -1,7 +1,12 @@
 /** Compiles one file of a bundle to CommonJS, and lists its imports. */
 import { createJiti, type TransformResult } from 'jiti';
 import { COMPONENT_FILE } from '../../../runtime/loader/assets.js';
-import type { Babel, SyntaxNode, SyntaxPath } from '../../../runtime/loader/syntax.js';
+import {
+  type Babel,
+  IMPORT_NAMES,
+  type SyntaxNode,
+  type SyntaxPath,
+} from '../../../runtime/loader/syntax.js';
 import { TYPESCRIPT_FILE } from '../../../runtime/support/user-module.js';
 import { markFactories } from './mark-factories.js';
 
@@ -61,7 +66,7 @@ function compile(job: CompileJob): CompiledFile {
   if (path.endsWith('.json')) return { ...file, code: `module.exports = ${source}` };
   const isKept = (): boolean => !isOwn && !TYPESCRIPT_FILE.test(path) && !file.isModule;
   const scanner = (babel: Babel): object => importScanner(babel, file, isKept);
-  const plugins = hasStandIns ? [scanner, decoratorRemover] : [scanner];
+  const plugins = hasStandIns ? [scanner, decoratorRemover, IMPORT_NAMES] : [scanner];
   const { code = '', error } = runBabel(job, source, plugins) ?? {};
   if (!error) return isKept() ? file : { ...file, code };
   const message = String(error.message).replace(/^.*?: | \(\d+:\d+\).*|\n.*/gs, '');
@@ -80,7 +85,7 @@ function runBabel(job: CompileJob, source: string, plugins: object[]): Transform
     ts,
     jsx: (!ts || filename.endsWith('x')) && { runtime: 'automatic' },
     babel: {
-      comments: false,
+      shouldPrintComment: (text: string) => /^import:\S+$/.test(text),
       sourceType: job.isOwn ? 'module' : 'unambiguous',
       parserOpts: { allowReturnOutsideFunction: true },
       plugins,

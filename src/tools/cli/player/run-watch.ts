@@ -101,8 +101,12 @@ async function watch(invocation: Invocation, contents: Pages, address: string): 
       output.note(`Drew ${charts.map(({ name }) => name).join(', ')}.`);
     } catch (error) {
       if (outdated.aborted) return;
-      publishStatus({ title: 'The file does not load. Fix it and save.', text: messageOf(error) });
-      output.warn(messageOf(error));
+      const text = messageOf(error);
+      const advice = /\bXState (?!5)\d/.test(text)
+        ? 'The player needs XState 5.'
+        : 'Fix it and save.';
+      publishStatus({ title: `The file does not load. ${advice}`, text });
+      output.warn(text);
     }
   };
   publishStatus();

@@ -96,7 +96,7 @@ export class ChartViewer {
   #isFollowing = true;
   readonly #fillsWindow: boolean;
 
-  /** With `fillsWindow`, a chart is laid out for the element's shape, and opens whole. */
+  /** With `fillsWindow`, a chart is laid out for the element's shape. */
   constructor({ fillsWindow = false } = {}) {
     this.#fillsWindow = fillsWindow;
     const sheet = this.#viewport.element;
@@ -197,7 +197,7 @@ export class ChartViewer {
     const drawing = await this.#redraw(change);
     if (drawing === undefined || this.#chart === undefined) return undefined;
     const { active } = this.#marks;
-    this.#viewport.camera = { zoom: this.#isFitted() ? 'window' : 'auto', left: 0, top: 0 };
+    this.#viewport.camera = { zoom: this.#fillsWindow ? 'window' : 'auto', left: 0, top: 0 };
     this.#revealInnermost(active.length > 0 ? active : initialPaths(this.#chart.model.root));
     return drawing;
   }

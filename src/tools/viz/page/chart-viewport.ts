@@ -9,17 +9,15 @@ export const ZOOM_STEP = 1.3;
 const ZOOM_MAX = 3;
 /** Until the user zooms, the scale stays in this range, which keeps the text readable. */
 const AUTO_SCALE = { min: 0.7, overflowing: 0.92, max: 1.35 } as const;
-const WINDOW_SCALE = { min: 0.3, max: 1.7 } as const;
+/** At the lower limit, the labels of an overview have 10 pixels. */
+const WINDOW_SCALE = { min: 0.84, max: 1.7 } as const;
 /** A mouse that moves fewer pixels than this clicks instead of dragging. */
 const DRAG_PIXELS_MIN = 4;
 const WHEEL_PIXELS_PER_STEP = 40;
 const MARGIN = 16;
 
 export interface Camera {
-  /**
-   * `auto` fits the drawing if its text stays readable, and `window` if its states can still be
-   * told apart. `whole` fits it at any scale.
-   */
+  /** `auto` and `window` fit the drawing within their range of scales, and `whole` at any scale. */
   readonly zoom: number | 'auto' | 'window' | 'whole';
   readonly left: number;
   readonly top: number;
@@ -62,7 +60,8 @@ export class ChartViewport {
     const frameHeight = (this.element.parentElement as HTMLElement).clientHeight;
     const fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
     const auto = fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
-    const window = exact >= WINDOW_SCALE.min ? Math.min(exact, WINDOW_SCALE.max) : auto;
+    const window =
+      exact >= WINDOW_SCALE.min ? Math.min(exact, WINDOW_SCALE.max) : AUTO_SCALE.overflowing;
     this.#scale =
       typeof zoom === 'number' ? clamp(zoom, whole / 2, ZOOM_MAX) : { auto, window, whole }[zoom];
     svg.style.width = `${width * this.#scale}px`;

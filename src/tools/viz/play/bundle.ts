@@ -1,6 +1,5 @@
 /** Runs the code that `bundleModule` has bundled. */
-import { browserGlobals } from './browser-globals.js';
-import { XSTATE_WITHOUT_EFFECTS } from './without-effects.js';
+import { outsideProject, used } from './stand-in.js';
 
 /** The first file is the entry point. */
 export type Bundle = readonly BundledFile[];
@@ -11,33 +10,22 @@ export interface BundledFile {
   /** The index of each imported file, by specifier. A module that is not for browsers is empty. */
   readonly imports: Readonly<Record<string, number | 'asset' | 'empty'>>;
   /** The reason for each import that is not in the bundle. */
-  readonly missing?: Readonly<Record<string, string>>;
+  readonly missing: Readonly<Record<string, string>>;
   /** False for a file of an installed package. */
   readonly isOwn: boolean;
+  /** True for an ES module, whose text names all of its exports. */
+  readonly isModule: boolean;
   readonly isAsync: boolean;
 }
 
-/** Scripts for Deno and for browsers import XState with a prefix or by URL. */
-const XSTATE_ID = /^(npm:|https:.*\/)?xstate(@\^?5[\d.]*)?(\/(actions|actors|guards|\+esm))?$/;
-
+/**
+ * The player relies on the internals of its own XState, so that package is not bundled. Scripts for
+ * Deno and for browsers import XState with a prefix or by URL.
+ */
+export const XSTATE_ID =
+  /^(npm:|https:.*\/)?xstate(@\^?5[\d.]*)?(\/(actions|actors|guards|\+esm))?$/;
 /** A durable machine imports Conclave for its actors, which the player does not run. */
-const CONCLAVE = new Proxy(
-  {},
-  {
-    get(_, name): unknown {
-      if (name === 'then') return undefined;
-      return () => {
-        throw new Error(`${String(name)} needs Node.js`);
-      };
-    },
-  },
-);
-
-/** Returns a package that is not bundled. The player relies on the internals of its own XState. */
-export function providedPackage(id: string): object | undefined {
-  if (XSTATE_ID.test(id)) return XSTATE_WITHOUT_EFFECTS;
-  return /^conclave(\/durable)?$/.test(id) ? CONCLAVE : undefined;
-}
+export const CONCLAVE_ID = /^conclave(\/durable)?$/;
 
 /** The environment in which a bundle runs. */
 export interface BundleHost {
@@ -45,17 +33,10 @@ export interface BundleHost {
   provide(id: string): object | undefined;
   /** Returns an object whose fields hide the real globals from a file. */
   globalsOf(file: BundledFile): object;
-  /** Returns the exports for an import that has failed. Without this method, the import throws. */
-  replace?(importer: BundledFile, id: string, error: unknown, exports: unknown): unknown;
-  /** Gets the exports of each import that has succeeded. */
-  complete?(exports: unknown): void;
-}
-
-function strictHost(): BundleHost {
-  const env = { NODE_ENV: 'production' };
-  const all = { process: { env }, global: globalThis, __meta: { env, url: 'file:///module.js' } };
-  const own = { ...all, ...browserGlobals(), setInterval: () => 0 };
-  return { provide: providedPackage, globalsOf: ({ isOwn }) => (isOwn ? own : all) };
+  /** Returns the exports for an import that has failed, or throws. */
+  replace(importer: BundledFile, id: string, error: unknown, exports: unknown): unknown;
+  /** Gets the exports of each bundled file that an import has loaded. */
+  complete(importer: BundledFile, id: string, target: BundledFile, exports: object): void;
 }
 
 interface Module {
@@ -65,17 +46,17 @@ interface Module {
 }
 
 /** Runs all files again on each call, so a replay starts with fresh module variables. */
-export async function runBundle(bundle: Bundle, host = strictHost()): Promise<unknown> {
+export async function runBundle(bundle: Bundle, host: BundleHost): Promise<unknown> {
   const modules = new Map<number, Module>();
   const load = ({ imports, missing }: BundledFile, id: string): Module => {
     const exports = host.provide(id);
     if (exports !== undefined) return { exports };
     const target = imports[id];
-    if (typeof target === 'number') return run(target);
+    if (typeof target === 'number') {
+      return bundle[target]?.isOwn ? run(target) : outsideProject(() => run(target));
+    }
     if (typeof target === 'string') return { exports: target === 'asset' ? id : {} };
-    const reason = missing?.[id] ?? 'imported on demand';
-    const error = new Error(host.replace ? reason : `it imports ${id}`);
-    return { exports: {}, failure: { error } };
+    return { exports: {}, failure: { error: new Error(missing[id] ?? 'imported on demand') } };
   };
   const run = (at: number): Module => {
     const known = modules.get(at);
@@ -85,9 +66,11 @@ export async function runBundle(bundle: Bundle, host = strictHost()): Promise<un
     const module: Module = { exports: {} };
     modules.set(at, module);
     const exportsOf = (id: string, { exports, failure }: Module): unknown => {
-      if (failure && host.replace) return host.replace(file, id, failure.error, exports);
-      if (failure) throw failure.error;
-      host.complete?.(exports);
+      const target = bundle[Number(file.imports[id])];
+      // The rest of a project's file may have changed what other files export.
+      if (failure && target?.isOwn) used(id, undefined);
+      if (failure) return host.replace(file, id, failure.error, exports);
+      if (target !== undefined) host.complete(file, id, target, Object(exports));
       return exports;
     };
     const require = (id: string): unknown => exportsOf(id, load(file, id));

@@ -8,39 +8,44 @@ import { isMachine } from '../../../runtime/chart-model/extract.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { type Bundle, runBundle } from './bundle.js';
 import { ConfigRepair, GUARD_CREATORS } from './config-repair.js';
-import { candidatesIn } from './exports.js';
+import { exportedMachines, type FoundMachine } from './exports.js';
 import { repeatably } from './repeatably.js';
-import { isStandIn, standIn, standInUses, used } from './stand-in.js';
+import { isStandIn, outsideProject, standIn, standInUses, unknownValue, used } from './stand-in.js';
 import { type Replacement, StandInHost } from './stand-in-host.js';
 import type { ChartGaps } from './stand-in-report.js';
+import { createActor } from './without-effects.js';
 
 /** How long an asynchronous function may take to create its machine. */
 const FACTORY_MS = 1000;
 
-interface WatchedMachine {
-  /** Identifies the machine in each run of the same bundle. */
-  readonly key: string;
-  /** The name of its export, variable or function. */
-  readonly name: string;
-  readonly machine: AnyStateMachine;
+export interface WatchedMachine extends FoundMachine, ChartGaps {
+  /** True if the file exports other machines, but not this one. */
+  readonly isFurther: boolean;
+  /** The error message if the machine uses a name that a file of the project does not export. */
+  readonly missingExport: string | undefined;
 }
 
 export interface WatchResult {
-  readonly machines: readonly (WatchedMachine & ChartGaps)[];
+  readonly machines: readonly WatchedMachine[];
   readonly replaced: readonly Replacement[];
+  /** Each names a call of `createMachine` that has created no machine. */
+  readonly warnings: readonly string[];
+  /** The first stand-in or environment variable that the project has used while it loaded. */
+  readonly firstUse: string | undefined;
 }
 
 export class MachineWatch {
   readonly uses = standInUses;
   readonly #host: StandInHost;
   /** The machines of each call of `createMachine` in the file's text, by the call's number. */
-  readonly #sites = new Map<number, WatchedMachine[]>();
+  readonly #sites = new Map<number, FoundMachine[]>();
   /** The machines that an imported function has created for the file. */
-  readonly #indirect: WatchedMachine[] = [];
+  readonly #indirect: FoundMachine[] = [];
   readonly #factories: { readonly sites: Set<number>; call(): unknown }[] = [];
-  readonly #unknown = new Map<unknown, string[]>();
-  /** The lines in which a stand-in has decided a part of the configuration, by site. */
-  readonly #uncertainLines = new Map<number, Set<number>>();
+  /** By the machine's configuration. */
+  readonly #gaps = new Map<unknown, ChartGaps>();
+  /** By site, the lines in which a stand-in has decided a part of the configuration. */
+  readonly #uncertainLines = new Map<number, Map<number, unknown>>();
   #siteLines: readonly number[] = [];
   /** The errors that XState has thrown for an invalid configuration. */
   readonly #mistakes = new Set<unknown>();
@@ -55,7 +60,9 @@ export class MachineWatch {
     const xstate = {
       ...GUARD_CREATORS,
       createMachine: this.#watched(createMachine),
-      setup: (given: object) => this.#watchedSetup(setup(given)),
+      setup: (given: object) => this.#watchedSetup(outsideProject(() => setup(given))),
+      createActor,
+      interpret: createActor,
       // An actor never ends here, because its promises and delays do not run.
       toPromise: standIn('toPromise'),
       waitFor: standIn('waitFor'),
@@ -65,37 +72,43 @@ export class MachineWatch {
 
   /** Rejects if the file itself has a mistake. */
   static async run(bundle: Bundle): Promise<WatchResult> {
-    standInUses.count = 0;
+    Object.assign(standInUses, { count: 0, first: undefined, iterated: new Set() });
     const watch = new MachineWatch(bundle);
-    const exports = await runBundle(bundle, watch.#host);
-    const exported = Object.entries({ default: exports, ...Object(exports) })
-      .sort(([a], [b]) => Number(a === 'default') - Number(b === 'default'))
-      .flatMap(([name, value]) => {
-        const machines = isStandIn(value) ? [] : candidatesIn(value).filter(isMachine);
-        return machines.map((machine, at) => ({ key: `${name} ${at}`, name, machine }));
-      });
-    const errors = await watch.#callFactories();
+    const exports = Object(await runBundle(bundle, watch.#host));
+    // As in Node.js, `module.exports` is the default export, whose fields also count as exports.
+    const named = exports.__esModule ? exports : { default: exports };
+    const layers = [named, named.default].filter((it) => it && !isStandIn(it));
+    const exported = exportedMachines(layers.flatMap((it) => Object.entries(it)));
+    const firstUse = standInUses.first;
+    const errors = await watch.#callFactories({ mayFail: exported.length > 0 });
     watch.#host.isLoading = false;
     // The largest machine is usually the parent of the others.
-    const sizeOf = (it: WatchedMachine): number => Reflect.get(it.machine, 'idMap').size;
+    const sizeOf = (it: FoundMachine): number => Reflect.get(it.machine, 'idMap').size;
     const created = [...watch.#sites.values()].flat().sort((a, b) => sizeOf(b) - sizeOf(a));
     const own = [...exported, ...created];
     // The file may have caught XState's error itself.
-    if (watch.#siteLines.length > 0) errors.push(...watch.#mistakes);
-    if (own.length === 0 && errors.length > 0) throw errors[0];
-    const machines = (own.length > 0 ? own : watch.#indirect)
-      .filter(({ machine }, at, all) => {
-        return all.findIndex((it) => it.machine.config === machine.config) === at;
-      })
-      .map((it) => ({ ...it, ...watch.#gapsOf(it.machine) }));
-    return { machines, replaced: [...watch.#host.replaced.values()] };
+    const thrown = watch.#siteLines.length > 0 ? [...errors.values(), ...watch.#mistakes] : [];
+    if (own.length === 0 && thrown.length > 0) throw thrown[0];
+    const isNew = ({ machine }: FoundMachine, at: number, all: FoundMachine[]): boolean =>
+      at < exported.length || all.findIndex((it) => it.machine.config === machine.config) === at;
+    const machines = (own.length > 0 ? own : watch.#indirect).filter(isNew).map((it) => {
+      return { ...watch.#checked(it), isFurther: exported.length > 0 && !exported.includes(it) };
+    });
+    const warnings = watch.#siteLines.flatMap((line, site) => {
+      const why = errors.has(site) ? messageOf(errors.get(site)) : 'its line has not run';
+      return watch.#sites.has(site) ? [] : `the machine in line ${line} is not shown: ${why}`;
+    });
+    return { machines, replaced: [...watch.#host.replaced.values()], warnings, firstUse };
   }
 
-  #gapsOf({ config }: AnyStateMachine): ChartGaps {
+  #checked(found: FoundMachine): Omit<WatchedMachine, 'isFurther'> {
+    const { config } = found.machine;
     const lines = [...this.#uncertainLines]
       .filter(([site]) => this.#sites.get(site)?.some((it) => it.machine.config === config))
       .flatMap(([, all]) => [...all]);
-    return { unknown: this.#unknown.get(config) ?? [], uncertainLines: lines };
+    const gaps = this.#gaps.get(config);
+    const missingExport = this.#host.missingExports.usedBy(found.machine, [gaps, lines]);
+    return { ...found, ...gaps, uncertainLines: lines.map(([line]) => line), missingExport };
   }
 
   /**
@@ -109,7 +122,7 @@ export class MachineWatch {
     for (const [name, line, read] of globals) {
       this.#host.globalLines.set(name, line);
       try {
-        read();
+        outsideProject(read);
       } catch {
         // A forgotten import from XState throws again in the line that uses it.
       }
@@ -118,12 +131,14 @@ export class MachineWatch {
 
   /** Checks a value that decides the states or transitions of these sites. */
   decision<T>(sites: readonly number[], line: number, usesBefore: number, value: T): T {
-    if (isStandIn(value) || usesBefore !== standInUses.count) this.#noteUncertain(sites, line);
+    if (isStandIn(value) || usesBefore !== standInUses.count)
+      this.#noteUncertain(sites, line, value);
     return value;
   }
 
-  #noteUncertain(sites: readonly number[], line: number): void {
-    for (const site of sites) getOrAdd(this.#uncertainLines, site, () => new Set()).add(line);
+  #noteUncertain(sites: readonly number[], line: number, value?: unknown): void {
+    for (const site of sites)
+      getOrAdd(this.#uncertainLines, site, () => new Map()).set(line, value);
   }
 
   /** Names an unknown delay after its code. Two keys that are NaN would overwrite each other. */
@@ -147,9 +162,12 @@ export class MachineWatch {
   }
 
   /** The fields that have a default are left undefined. */
-  argument(name: string, optional: readonly string[]): object {
+  argument(name: string, optional: readonly string[]): object | undefined {
     this.#host.note(name, 'argument');
-    return used(standIn(name, Object.fromEntries(optional.map((key) => [key, undefined]))));
+    return used(
+      name,
+      unknownValue(name, Object.fromEntries(optional.map((key) => [key, undefined]))),
+    );
   }
 
   /** Returns the object for a method. If the constructor throws, the fields are stand-ins. */
@@ -157,7 +175,7 @@ export class MachineWatch {
     try {
       return construct();
     } catch {
-      const fields = this.argument('this', []);
+      const fields = Object(this.argument('this', []));
       const get = (own: object, key: string) => Reflect.get(key in own ? own : fields, key);
       return new Proxy(Object.create(type.prototype), { get });
     }
@@ -199,8 +217,8 @@ export class MachineWatch {
     return usesBefore === standInUses.count;
   }
 
-  /** Returns the errors of the functions that have not created their machine. */
-  async #callFactories(): Promise<unknown[]> {
+  /** Returns the errors of the calls, by site. Unless `mayFail`, a mistake is thrown instead. */
+  async #callFactories({ mayFail }: { readonly mayFail: boolean }): Promise<Map<number, unknown>> {
     const errors = new Map<number, unknown>();
     // A call registers the functions inside the called one, and the loop visits those too.
     for (const { sites, call } of this.#factories) {
@@ -214,26 +232,25 @@ export class MachineWatch {
             await Promise.race([result, new Promise((end) => setTimeout(end, FACTORY_MS))]);
           }
         } catch (error) {
-          if (!this.#sites.has(site) && this.#isMistake(error, this.#usesBeforeCall)) throw error;
+          if (this.#sites.has(site)) continue;
+          if (!mayFail && this.#isMistake(error, this.#usesBeforeCall)) throw error;
           errors.set(site, error);
         }
       }
     }
     this.#wanted = -1;
-    for (const [site, line] of this.#siteLines.entries()) {
-      const reason = errors.has(site) ? `: ${messageOf(errors.get(site))}` : '';
-      if (this.#sites.has(site)) errors.delete(site);
-      else this.#host.note(`the machine in line ${line}`, `not created${reason}`);
-    }
-    return [...errors.values()];
+    return errors;
   }
 
   #watched(create: (config: never, implementations: never) => AnyStateMachine): unknown {
     return (given: object, implementations: never) => {
       try {
-        const { config, unknown } = new ConfigRepair(given);
-        const machine = create(config as never, implementations);
-        this.#unknown.set(machine.config, [...unknown]);
+        const { config, unknown } = outsideProject(() => new ConfigRepair(given));
+        const machine = outsideProject(() => create(config as never, implementations));
+        this.#gaps.set(machine.config, {
+          unknown: [...unknown],
+          iterated: [...standInUses.iterated],
+        });
         this.#indirect.push({ key: String(this.#indirect.length), name: 'default', machine });
         return machine;
       } catch (error) {

@@ -1,10 +1,11 @@
 /** Runs a bundle with stand-ins for the imports and globals that it lacks, and lists them. */
+import * as xstate from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { browserGlobals, realGlobal } from './browser-globals.js';
-import { type BundledFile, type BundleHost, providedPackage } from './bundle.js';
-import { isStandIn, STAND_IN_TEXT, standIn, used } from './stand-in.js';
-import { XSTATE_WITHOUT_EFFECTS } from './without-effects.js';
+import { type BundledFile, type BundleHost, CONCLAVE_ID, XSTATE_ID } from './bundle.js';
+import { MissingExports } from './missing-exports.js';
+import { isStandIn, STAND_IN_TEXT, standIn, standInUses, unknownValue, used } from './stand-in.js';
 
 /** The globals that do no I/O, and that both Node.js and browsers have. */
 const REAL_GLOBALS = new RegExp(
@@ -28,6 +29,7 @@ export interface Replacement {
 
 export class StandInHost implements BundleHost {
   readonly replaced = new Map<string, Replacement>();
+  readonly missingExports = new MissingExports();
   /** The first line of the machine's file that uses each global. */
   readonly globalLines = new Map<string, number>();
   /** Timers run only while the file loads, so that an `await` of a delay can end. */
@@ -36,36 +38,40 @@ export class StandInHost implements BundleHost {
   readonly #xstate: object;
   readonly #browser = browserGlobals();
   readonly #globals: Record<string, unknown>;
-  readonly #env = { NODE_ENV: 'production' };
+  readonly #env = { NODE_ENV: standInUses.isReversed ? 'development' : 'production' };
   readonly #standIns = new Map<string, unknown>();
 
   /** `xstate` and `globals` are added to the usual ones. */
   constructor(entry: BundledFile | undefined, given: Record<'xstate' | 'globals', object>) {
     this.#entry = entry;
-    this.#xstate = { ...XSTATE_WITHOUT_EFFECTS, ...given.xstate };
+    this.#xstate = { ...xstate, ...given.xstate };
     this.#globals = Object.assign(Object.create(null), given.globals, {
       JSON: { stringify: JSON.stringify, parse: passingStandIns(JSON.parse) },
       structuredClone: passingStandIns(structuredClone),
-      setTimeout: (run: () => void) => setTimeout(() => this.isLoading && run()),
+      setTimeout: (run: (...given: unknown[]) => void, _: number, ...given: unknown[]) =>
+        setTimeout(() => this.isLoading && run(...given)),
     });
   }
 
   provide(id: string): object | undefined {
-    const provided = providedPackage(id);
-    return provided === XSTATE_WITHOUT_EFFECTS
-      ? this.#xstate
-      : provided && standIn(id, {}, { isModule: true });
+    if (XSTATE_ID.test(id)) return this.#xstate;
+    return CONCLAVE_ID.test(id) ? standIn(id, {}, { isModule: true }) : undefined;
   }
 
   globalsOf(file: BundledFile): object {
     // The real variables are left out, because a secret could become part of a stand-in's name.
-    // Reading an unset variable counts as the use of a stand-in.
+    // Reading a variable counts as the use of a stand-in.
     const env = new Proxy(this.#env, {
       get: (known, name) => {
-        if (typeof name === 'symbol' || name in known) return Reflect.get(known, name);
-        if (file.isOwn) this.note(name, 'environment variable, left unset', file);
-        return used(undefined);
+        const value = Reflect.get(known, name);
+        // Most packages read NODE_ENV, but only to choose their checks and messages.
+        if (typeof name === 'symbol' || (name in known && !file.isOwn)) return value;
+        if (file.isOwn) this.note(name, `environment variable, ${value ?? 'left unset'}`, file);
+        const unset = standInUses.isReversed ? 'true' : undefined;
+        return used(`process.env.${name}`, value ?? unset);
       },
+      has: (known, name) => used('process.env', name in known),
+      ownKeys: (known) => used('process.env', Reflect.ownKeys(known)),
     });
     const meta = { env, url: 'file:///module.js', main: false, vitest: false };
     const read = (name: string | symbol): unknown => {
@@ -73,16 +79,21 @@ export class StandInHost implements BundleHost {
       if (name in this.#globals) return this.#globals[name];
       if (name === 'process') return this.#partial(name, { env, argv: [], versions: {} }, file);
       if (name === '__meta') return this.#partial('import.meta', meta, file);
+      // Code that tests for a global can do without it, and may then create another machine.
+      const isTested = file.isOwn && file.code.includes(`typeof ${name} `);
+      if (/^(window|self)$/.test(name) && isTested) return used(name, scope);
       if (/^(window|self|global|globalThis)$/.test(name)) return scope;
       if (REAL_GLOBALS.test(name) && name in globalThis) return realGlobal(name);
-      // Code that tests for a global can do without it.
-      const isOptional = !file.isOwn || file.code.includes(`typeof ${name} `);
-      if (isOptional) return this.#browser[name];
+      if (!file.isOwn) return this.#browser[name];
+      if (isTested) return used(name, this.#browser[name]);
       const isKnown = name in this.#browser || name in globalThis;
       const line = file === this.#entry && !isKnown && this.globalLines.get(name);
       if (line) this.note(`${name} in line ${line}`, UNDECLARED);
       else this.note(name, 'global', file);
-      return used(this.#browser[name] ?? getOrAdd(this.#standIns, name, () => standIn(name)));
+      return used(
+        name,
+        this.#browser[name] ?? getOrAdd(this.#standIns, name, () => unknownValue(name)),
+      );
     };
     const scope: object = new Proxy(this.#globals, {
       // A forgotten import from XState is a mistake, and must throw.
@@ -105,18 +116,19 @@ export class StandInHost implements BundleHost {
     return id.startsWith('.') ? create() : Object(getOrAdd(this.#standIns, `/${id}`, create));
   }
 
-  /** After `export * from` a stand-in, a module may export any name. */
-  complete(exports: unknown): void {
-    if (isStandIn(exports) || !Object(exports).__esModule) return;
-    const key = Object.keys(Object(exports)).find((it) => STAND_IN_TEXT.test(it));
-    if (key) Reflect.setPrototypeOf(Object(exports), standIn('default', {}, { isModule: true }));
+  complete(importer: BundledFile, id: string, target: BundledFile, exports: object): void {
+    if (isStandIn(exports) || !('__esModule' in exports)) return;
+    // After `export * from` a stand-in, a module may export any name.
+    if (Object.keys(exports).some((it) => STAND_IN_TEXT.test(it))) {
+      Reflect.setPrototypeOf(exports, standIn('default', {}, { isModule: true }));
+    } else if (target.isOwn && target.isModule) this.missingExports.add(importer, id, exports);
   }
 
   #partial(name: string, known: object, file: BundledFile): object {
     const get = (_: object, key: string | symbol): unknown => {
       if (typeof key === 'symbol' || key in known) return Reflect.get(known, key);
       this.note(`${name}.${key}`, 'global', file);
-      return used(standIn(`${name}.${key}`));
+      return used(`${name}.${key}`, standIn(`${name}.${key}`));
     };
     return new Proxy(known, { get });
   }

@@ -10,13 +10,10 @@ export function replacementLines(replaced: readonly Replacement[], max = ITEMS_M
   const rank = (it: Replacement): number => Number(it.isDirect) + Number(it.reason === UNDECLARED);
   const sorted = replaced.toSorted((a, b) => rank(b) - rank(a));
   const groups = [...groupsOf(sorted, (it) => it.reason)];
-  const lines = groups.map(
-    ([reason, all]) =>
-      `${listOf(
-        all.map((it) => it.name),
-        max,
-      )} (${reason})`,
-  );
+  const lines = groups.map(([reason, all]) => {
+    const names = all.map((it) => it.name);
+    return `${listOf(names, max)} (${reason})`;
+  });
   const more = lines.splice(max).length;
   return more === 0 ? lines : [...lines, `and ${more} more`];
 }
@@ -27,23 +24,30 @@ export interface ChartGaps {
   readonly unknown?: readonly string[] | undefined;
   /** The lines in which a stand-in has decided which states or transitions exist. */
   readonly uncertainLines?: readonly number[] | undefined;
+  /** The stand-ins that any file has iterated over before the machine was created. */
+  readonly iterated?: readonly string[] | undefined;
+  /** True if the states or transitions change when stand-ins reverse the conditions of any file. */
+  readonly isConditional?: boolean | undefined;
 }
 
-/** Continues a sentence whose subject is the chart. Returns undefined for a chart without gaps. */
-export function gapsText({ unknown = [], uncertainLines = [] }: ChartGaps): string | undefined {
+/** Returns the warning about a chart, or undefined for a chart without gaps. */
+export function gapsText(name: string, gaps: ChartGaps): string | undefined {
+  const { unknown = [], uncertainLines = [], iterated = [], isConditional } = gaps;
+  const lines = uncertainLines.toSorted((a, b) => a - b).map(String);
+  const place = `${lines.length > 1 ? 'lines' : 'line'} ${listOf(lines)}`;
+  const differs = 'may differ from the real machine, because';
+  const problem = [
+    unknown.length > 0 && `is incomplete, because states or events come from ${listOf(unknown)}`,
+    lines.length > 0 && `${differs} of a stand-in in ${place}`,
+    iterated.length > 0 && `${differs} a loop or a calculation uses ${listOf(iterated, 3)}`,
+    isConditional && `${differs} a stand-in or an environment variable decides a condition`,
+  ].find(Boolean);
   const advice =
     'Install the missing packages, or export a machine that is created with real arguments.';
-  if (unknown.length > 0) {
-    const names = listOf(unknown, ITEMS_MAX);
-    return `is incomplete, because states or events come from ${names}. ${advice}`;
-  }
-  if (uncertainLines.length === 0) return undefined;
-  const lines = uncertainLines.toSorted((a, b) => a - b).map(String);
-  const place = `${lines.length > 1 ? 'lines' : 'line'} ${listOf(lines, ITEMS_MAX)}`;
-  return `may differ from the real machine, because of a stand-in in ${place}. ${advice}`;
+  return problem ? `the chart '${name}' ${problem}. ${advice}` : undefined;
 }
 
-function listOf(names: readonly string[], max: number): string {
+function listOf(names: readonly string[], max = ITEMS_MAX): string {
   const more = names.length - max;
   return names.slice(0, max).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }

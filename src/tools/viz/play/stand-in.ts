@@ -8,10 +8,36 @@ const ITEMS = 3;
 /** A stand-in is truthy, so a loop such as `while (queue.next())` would never end. */
 const USES_MAX = 200_000;
 
+/** Reading one of these fields starts a loop over a list. */
+const LOOP_FIELD =
+  /^(length|forEach|map|flatMap|filter|reduce|find|some|every|entries|keys|values)$/;
+
 const standIns = new WeakSet<object>();
 
-/** Counts the uses of all stand-ins. Compare the count to learn whether some code has used one. */
-export const standInUses = { count: 0 };
+/** The uses of stand-ins and environment variables since the bundle has started to load. */
+export const standInUses = {
+  /** Compare the count to learn whether some code has used a stand-in. */
+  count: 0,
+  /** The name of the first one that the project's code has used. */
+  first: undefined as string | undefined,
+  /** The stand-ins that the project's code has iterated over, or has used as a number. */
+  iterated: new Set<string>(),
+  /** The stand-ins that any code has called or looked into. Others may have decided a condition. */
+  inspected: new Set<string>(),
+  /** Reverses such conditions: the other stand-ins are undefined, and all variables are set. */
+  isReversed: false,
+};
+
+/** Runs code that is not the project's. */
+export function outsideProject<T>(run: () => T): T {
+  const { first, iterated } = standInUses;
+  standInUses.iterated = new Set();
+  try {
+    return run();
+  } finally {
+    Object.assign(standInUses, { first, iterated });
+  }
+}
 
 export function isStandIn(value: unknown): boolean {
   return standIns.has(value as object);
@@ -24,14 +50,25 @@ export function isStandIn(value: unknown): boolean {
 export function standIn(name: string, known: object = {}, { isModule = false } = {}): object {
   const text = `‹${name.replaceAll('.', '·')}›`;
   const fields = new Map<PropertyKey, unknown>(Object.entries(known));
-  const derived = (suffix: string): object => standIn((name + suffix).slice(-NAME_LENGTH_MAX));
+  const derived = (suffix: string) => unknownValue((name + suffix).slice(-NAME_LENGTH_MAX));
+  const use = <T>(result: T, { isLoop = false } = {}): T => {
+    standInUses.inspected.add(name);
+    if (isLoop) standInUses.iterated.add(text);
+    return used(name, result);
+  };
   const fieldOf = (key: string | symbol): unknown => {
-    if (key === Symbol.toPrimitive) return (hint: string) => (hint === 'number' ? NaN : text);
+    if (key === Symbol.toPrimitive) {
+      return (hint: string) => (hint === 'number' ? use(NaN, { isLoop: true }) : text);
+    }
     if (key === Symbol.iterator) {
-      return () => Array.from({ length: ITEMS }, (_, at) => Reflect.get(proxy, at)).values();
+      return function* () {
+        for (let at = 0; at < ITEMS; at++) yield Reflect.get(proxy, at);
+        // Destructuring stops before this line.
+        use(undefined, { isLoop: true });
+      };
     }
     if (typeof key === 'symbol') return undefined;
-    if (isModule) return key === 'then' ? undefined : standIn(key === 'default' ? name : key);
+    if (isModule) return unknownValue(key === 'default' ? name : key);
     if (key === 'toJSON' || key === 'toString') return () => text;
     if (key === 'forEach') return (visit: (...given: unknown[]) => void) => visit(proxy, 0, proxy);
     return key === 'then' ? thenOf(name) : derived(`.${key}`);
@@ -41,17 +78,20 @@ export function standIn(name: string, known: object = {}, { isModule = false } =
   for (const key of ['name', 'length']) Reflect.deleteProperty(target, key);
   const proxy: object = new Proxy(target, {
     get(_, key): unknown {
-      if (Object.hasOwn(target, key)) return used(Reflect.get(target, key));
+      // An import reads these fields, even if the file never uses the module.
+      if (isModule && (key === 'then' || key === '__esModule')) return key !== 'then' || undefined;
+      if (Object.hasOwn(target, key)) return use(Reflect.get(target, key));
       if (!fields.has(key)) fields.set(key, fieldOf(key));
-      return used(fields.get(key));
+      return use(fields.get(key), { isLoop: LOOP_FIELD.test(String(key)) });
     },
     // The receiver differs for an instance of a class that extends a stand-in.
     set: (_, key, value, receiver) =>
       receiver === proxy ? Boolean(fields.set(key, value)) : Reflect.set({}, key, value, receiver),
-    apply: (_, __, given) => used(derived(`(${given.filter((it) => typeof it === 'string')})`)),
-    construct: (_, __, type) => used(type === proxy ? derived('') : Object.create(type.prototype)),
-    has: (_, key) => used(Object.hasOwn(target, key)),
-    ownKeys: () => used(Reflect.ownKeys(target)),
+    apply: (_, __, given) => use(derived(`(${given.filter((it) => typeof it === 'string')})`)),
+    construct: (_, __, type) => use(type === proxy ? standIn(name) : Object.create(type.prototype)),
+    has: (_, key) => use(Object.hasOwn(target, key)),
+    // `export *` lists the keys of a module.
+    ownKeys: () => use(Reflect.ownKeys(target), { isLoop: !isModule }),
   });
   // A spread copies this key, which shows that the copy is incomplete.
   Reflect.set(target, text, proxy);
@@ -59,8 +99,15 @@ export function standIn(name: string, known: object = {}, { isModule = false } =
   return proxy;
 }
 
+/** Returns a stand-in for a value that a condition may test. See `standInUses.isReversed`. */
+export function unknownValue(name: string, known?: object): object | undefined {
+  const { isReversed, inspected } = standInUses;
+  return isReversed && !inspected.has(name) ? undefined : standIn(name, known);
+}
+
 /** Counts one use of a stand-in, and returns the result of that use. */
-export function used<T>(result: T): T {
+export function used<T>(name: string, result: T): T {
+  standInUses.first ??= name;
   if (++standInUses.count % USES_MAX === 0) throw new Error('a loop over a stand-in does not end');
   return result;
 }

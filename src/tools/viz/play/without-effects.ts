@@ -26,7 +26,8 @@ export function removeEffects(actor: Internals, onSkip: (action: Action) => void
   scope.actionExecutor = (action) => (INTERNAL_ACTION.test(action.type) ? execute : onSkip)(action);
 }
 
-function createActor(logic: xstate.AnyActorLogic, options?: object): xstate.AnyActorRef {
+/** The `createActor` that a user's module gets from `xstate`. */
+export function createActor(logic: xstate.AnyActorLogic, options?: object): xstate.AnyActorRef {
   const actor = xstate.createActor(logic, {
     ...options,
     clock: { setTimeout: () => 0, clearTimeout: () => {} },
@@ -38,19 +39,3 @@ function createActor(logic: xstate.AnyActorLogic, options?: object): xstate.AnyA
   actor.subscribe({ error: () => {} });
   return actor;
 }
-
-/** Stubs and delays never end, so a module that awaited such an actor would never load. */
-function withoutWaiting<A extends unknown[]>(wait: (...given: A) => Promise<unknown>): typeof wait {
-  return (...given) => {
-    return Promise.race([wait(...given), Promise.reject(new Error('it waits for an actor'))]);
-  };
-}
-
-/** The exports that a user's module gets from `xstate`. */
-export const XSTATE_WITHOUT_EFFECTS: object = {
-  ...xstate,
-  createActor,
-  interpret: createActor,
-  toPromise: withoutWaiting(xstate.toPromise),
-  waitFor: withoutWaiting(xstate.waitFor),
-};

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
 import { bundleModule } from '../../../../src/tools/cli/player/bundle-module.js';
-import { runBundle } from '../../../../src/tools/viz/play/bundle.js';
+import { type Bundle, runBundle } from '../../../../src/tools/viz/play/bundle.js';
+import { StandInHost } from '../../../../src/tools/viz/play/stand-in-host.js';
+import { createActor } from '../../../../src/tools/viz/play/without-effects.js';
 import { type Files, projectWith } from '../../cli/user-project.js';
 
-const STARTS_ACTOR = `import { createActor, createMachine, fromPromise, toPromise } from 'xstate';
+const STARTS_ACTOR = `import { createActor, createMachine, fromPromise } from 'xstate';
   export const effects = [];
   const child = createMachine({ invoke: { src: fromPromise(async () => effects.push('actor')) } });
   export const actor = createActor(createMachine({
@@ -13,19 +15,18 @@ const STARTS_ACTOR = `import { createActor, createMachine, fromPromise, toPromis
   })).start();
   actor.send({ type: 'go' });`;
 
+function run(bundle: Bundle): Promise<unknown> {
+  return runBundle(bundle, new StandInHost(bundle[0], { xstate: { createActor }, globals: {} }));
+}
+
 async function load(t: Test, files: Files): Promise<unknown> {
-  return runBundle(await bundleModule(join(projectWith(t, files), 'main.ts')));
+  return run(await bundleModule(join(projectWith(t, files), 'main.ts')));
 }
 
 test('an actor that the module starts changes state without side effects', async (t) => {
   const { effects, actor } = Object(await load(t, { 'main.ts': STARTS_ACTOR }));
   t.same(effects, []);
   t.equal(actor.getSnapshot().value, 'b');
-});
-
-test('a module that waits for such an actor fails instead of hanging', async (t) => {
-  const files = { 'main.ts': `${STARTS_ACTOR} await toPromise(actor);` };
-  await t.rejects(load(t, files), /it waits for an actor/);
 });
 
 test('an import that looks like a style sheet but resolves to code is bundled', async (t) => {
@@ -50,7 +51,7 @@ test('a bundle has the license of each imported package, as a comment', async (t
   const bundle = await bundleModule(join(project, 'main.ts'));
   t.match(bundle[0]?.code, '/*! theme 1.0.0\n\n/* Copyright Ann * /\nAll rights reserved.\n*/');
   t.match(bundle[0]?.code, '/*! bare 2.0.0\n\nThe package has no license file.');
-  t.equal(Object(await runBundle(bundle)).width, 7);
+  t.equal(Object(await run(bundle)).width, 7);
 });
 
 test('imports resolve as in a bundler for browsers', async (t) => {

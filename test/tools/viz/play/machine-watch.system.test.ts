@@ -170,6 +170,112 @@ test('a guard keeps its code or the name of its stand-in as its label', async (t
   t.equal(label, '‹x·a› and not ‹x·b› and in ‹x·C›');
 });
 
+test("a guard's label has the user's names for imports", async (t) => {
+  const texts = [
+    'it.tier === Tier.Gold',
+    'it.a > rules.MAX + LIMIT',
+    'isOk(it) && check(it)',
+    'it.a instanceof Rule || new Rule().ok',
+    '_own.a > import.meta.env.MIN',
+    'within({ LIMIT })',
+  ];
+  const { machines } = await watch(t, {
+    'main.ts': `import check, { Tier, MAX as LIMIT, isOk, Rule } from './rules';
+      import * as rules from './rules'; const _own = {};
+      createMachine({ on: { go: [${texts.map((it) => `{ guard: (it) => ${it} }`)}] } })`,
+    'rules.ts': `export enum Tier { Gold } export const MAX = 1, isOk = () => true;
+      export class Rule {} export default isOk;`,
+  });
+  const { transitions = [] } = machines[0] ? chartModel(machines[0].machine).root : {};
+  t.same(
+    transitions.map((it) => it.guard),
+    [...texts.slice(0, -1), 'within({ LIMIT: LIMIT })'],
+  );
+});
+
+const PACKAGE = {
+  'node_modules/flags/index.js': `try { require('fs') } catch {} process.env.DEBUG; process.cwd().x;
+    exports.isProduction = () => process.env.NODE_ENV === 'production';
+    exports.isOn = (name) => Boolean(process.env[name]);`,
+};
+
+test('a use of a stand-in or a variable while the project loads is recorded', async (t) => {
+  const uses = {
+    "import fs, { a } from 'node:fs'; import * as os from 'node:os'; import 'gone';": undefined,
+    "import fs from 'node:fs'; const f = () => [fs.a, fetch(process.env.A)]; await 0;": undefined,
+    "import { isProduction } from 'flags'; isProduction();": undefined,
+    'export const make = (api) => createMachine({ context: api.load(process.env.A) });': undefined,
+    "import fs from 'node:fs'; fs.readFileSync('a');": 'node:fs',
+    "export { machine } from 'gone';": 'gone',
+    "import { isOn } from 'flags'; isOn('BETA');": 'process.env.BETA',
+    "import './settings';": 'process.env.NODE_ENV',
+    'const all = { ...process.env };': 'process.env',
+    "const has = 'A' in import.meta.env;": 'process.env',
+    "const isServer = typeof document === 'undefined';": 'document',
+    "const isBrowser = typeof window === 'object';": 'window',
+    'process.cwd();': 'process.cwd',
+    "import './throws';": './throws',
+  };
+  const others = {
+    'settings.ts': 'export const mode = process.env.NODE_ENV;',
+    'throws.ts': 'null.a;',
+  };
+  for (const [code, use] of Object.entries(uses)) {
+    const files = { 'main.ts': `${code} ${LAMP}`, ...others, ...PACKAGE };
+    t.equal((await watch(t, files)).firstUse, use, code);
+  }
+});
+
+test('a loop over a stand-in in any file is recorded', async (t) => {
+  const loops = {
+    'for (const it of x) {}': true,
+    'for (const it in x) {}': true,
+    'for (let at = 0; at < x.length; at++) {}': true,
+    'for (let at = 0; at < x; at++) {}': true,
+    'x.forEach(() => {})': true,
+    'x.filter(Boolean)': true,
+    'Object.entries(x)': true,
+    'Array.from(x)': true,
+    'const [state, send] = x()': false,
+    'x.connect().log(`${x.name}`)': false,
+  };
+  for (const [code, isLoop] of Object.entries(loops)) {
+    const { machines } = await watch(t, {
+      'main.ts': `import { x } from 'x'; import { help } from './help'; help(x); ${LAMP}`,
+      'help.ts': `export function help(x) { ${code} }`,
+    });
+    t.equal(machines[0]?.iterated?.includes('‹x›'), isLoop, code);
+  }
+});
+
+test('a missing export is reported only if the machine uses it', async (t) => {
+  const missingIn = async (code: string): Promise<unknown> => {
+    const { machines } = await watch(t, {
+      'main.ts': `import other, { gone, type Shape, Size } from './names'; export { Size };
+        import * as all from './names'; import { stale } from './index'; import { x } from 'x';
+        import { assign } from 'xstate'; import View from './View.vue'; ${code}`,
+      'names.ts': 'export const here = 1; export type Size = 1; export interface Shape {}',
+      'index.ts': "export { stale, Size } from './names';",
+      'View.vue': '<script setup>import "x";</script>',
+    });
+    return /uses '(\w+)', which '.\/names'/.exec(machines[0]?.missingExport ?? '')?.[1];
+  };
+  const uses = {
+    'createMachine({ on: { go: { guard: gone } } })': 'gone',
+    'createMachine({ on: { go: { guard: () => gone() } } })': 'gone',
+    'createMachine({ on: { [gone.GO]: {} }, entry: x })': 'gone',
+    'createMachine({ entry: assign({ a: () => gone }) })': 'gone',
+    'setup({ guards: { gone } }).createMachine({})': 'gone',
+    'const on = gone ? {} : { go: {} }; createMachine({ on })': 'gone',
+    'createMachine({ after: { [2 * gone]: {} } })': 'gone',
+    'createMachine({ context: { other } })': 'default',
+    'createMachine({ entry: stale })': 'stale',
+    'const unrelated = [gone, () => gone()]; createMachine({})': undefined,
+    'createMachine({ context: { a: all.extra ?? 1, View, x } as Shape | Size })': undefined,
+  };
+  for (const [code, name] of Object.entries(uses)) t.equal(await missingIn(code), name, code);
+});
+
 test('two delays from stand-ins stay two transitions', async (t) => {
   const { machines } = await watch(t, 'createMachine({ after: { [2 * MS]: {}, [3 * MS]: {} } })');
   t.same(Object.keys(machines[0]?.machine.config.after ?? {}), ['‹2 * MS›', '‹3 * MS›']);
@@ -179,8 +285,12 @@ test('undeclared names, environment variables and missing machines are listed', 
   const source = `enum Size { Big } type Read = (a: Other) => void; const url = process.env.SHOP;
     createMachine({ on: { go: { guard: () => (context as Counter).size === Size.Big } } });
     for (const name of []) createMachine({});`;
-  const names = (await watch(t, source)).replaced.map((it) => it.name);
-  t.same(names, ['context in line 2', 'SHOP', 'the machine in line 3']);
+  const { replaced, warnings } = await watch(t, source);
+  t.same(
+    replaced.map((it) => it.name),
+    ['context in line 2', 'SHOP'],
+  );
+  t.same(warnings, ['the machine in line 3 is not shown: its line has not run']);
 });
 
 test('an invalid machine is an error even if the file catches it', async (t) => {

@@ -5,6 +5,7 @@ import type { Page } from 'playwright-core';
 import { type Test, test } from 'tap';
 import type { AnyStateMachine } from 'xstate';
 import { stream } from '../../../../src/runtime/random/prng.js';
+import { PHRASE_SIZE } from '../../../../src/tools/charts/overview-boxes.js';
 import { ROOT } from '../../../docs/documents.js';
 import { projectWith } from '../../cli/user-project.js';
 import { inChromium, openBrowser } from '../chromium.js';
@@ -18,12 +19,18 @@ const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 const GATE = `{ "id": "gate", "initial": "shut",
   "states": { "shut": { "on": { "push": { "guard": "isPaid", "target": "open" } } }, "open": {} } }`;
 
+/** The whole chart fits the window only with small labels. */
+const STEPS = Array.from({ length: 40 }, (_, at) => {
+  return [`step${at}`, { on: { CONTINUE_WITH_THE_NEXT_STEP: `step${(at + 1) % 40}` } }];
+});
+
 const FILES = {
   'machines.ts': readFileSync(join(ROOT, 'test/tools/viz/play/machines.ts')),
   'order.mjs': `${/file=orders\.js\n(.*?)const durable/s.exec(README)?.[1]} export { order };`,
   'gate.json': GATE,
   'server.mjs': `import 'node:fs'; import { createMachine } from 'xstate';
-    export default createMachine({ ...${GATE}, id: 'server', context: { cwd: process.cwd() } },
+    const gate = ${GATE}; if (process.env.PATH) gate.states.broken = {};
+    export default createMachine({ ...gate, id: 'server', context: { cwd: process.cwd() } },
       { guards: { isPaid: () => 'SECRET' } });`,
   'front.mjs': `import './a.css'; import logo from './logo.svg?url'; import { n } from './n';
     import { assign, createMachine } from 'xstate';
@@ -36,6 +43,11 @@ const FILES = {
     const pay = { guard: 'hasFunds', target: 'paid', description: 'As in the app' };
     const till = () => setup({ guards }).createMachine({ initial: 'open',
       states: { open: { on: { pay, [api.ASK]: { guard: 'isOpen' } } }, paid: {} } });</script>`,
+  'tally.ts': `import { randomUUID } from 'node:crypto'; import * as x from 'xstate';
+    const add = { actions: x.assign({ count: ({ context }) => context.count + 1 }) };
+    const close = { actions: x.assign({ receipt: () => randomUUID() }) };
+    export const tally = x.createMachine({ context: { count: 0 }, on: { add, close } });`,
+  'large.json': JSON.stringify({ initial: 'step20', states: Object.fromEntries(STEPS) }),
   'n.ts': `import one from 'one'; import data from './data.json';
     export const n: number = await Promise.resolve(one + data.two);`,
   'data.json': '{ "two": 2 }',
@@ -118,7 +130,8 @@ async function walk(t: Test, page: Page, machine: AnyStateMachine, steps: number
 }
 
 async function playTill(t: Test, page: Page): Promise<void> {
-  t.match(await page.locator('.player-notice').allInnerTexts(), [/incomplete/, /shop \(not found/]);
+  t.match(await page.locator('.player-notice').allInnerTexts(), [/incomplete/]);
+  t.match(await page.textContent('.player details:not([open])'), /shop \(not found/);
   t.ok(await page.getByRole('checkbox', { name: 'isOpen' }).isChecked());
   t.equal(await page.getByRole('textbox').count(), 0, 'empty editors are hidden');
   t.equal(await page.textContent('.blocked .label'), 'pay [hasFunds] “As in the app”');
@@ -144,7 +157,7 @@ async function playTill(t: Test, page: Page): Promise<void> {
 
 test('the player', inChromium, async (t) => {
   const cwd = projectWith(t, FILES);
-  const { address, stderr } = await exportPlayer(t, cwd, Object.keys(FILES).slice(0, 6));
+  const { address, stderr } = await exportPlayer(t, cwd, Object.keys(FILES).slice(0, 8));
   const page = await openPlayer(t, await openBrowser(t), address);
   const open = async (name: string): Promise<Page> => {
     await page.evaluate(`history.replaceState(null, '', '#${name}')`);
@@ -184,7 +197,7 @@ test('the player', inChromium, async (t) => {
 
   await t.test('lets the user choose guards that have no code', async (t) => {
     t.match(stderr, "the page contains the code of 'machines.ts'");
-    t.match(stderr, 'server.mjs imports node:fs');
+    t.match(stderr, "'server' cannot run in a browser");
     const html = readFileSync(new URL(address), 'utf8');
     t.notOk(html.includes('SECRET') || html.includes(cwd));
     for (const name of ['gate', 'server']) {
@@ -195,6 +208,26 @@ test('the player', inChromium, async (t) => {
       await page.click('.enabled .label');
       t.equal(await page.textContent('.player-state'), 'open');
     }
+    t.match(await page.textContent('.player-notice'), 'Node.js runs the file for real');
+  });
+
+  await t.test('runs the code of a machine that imports node:crypto', async (t) => {
+    await open('tally');
+    await press(page, 'add');
+    t.same(await page.locator('ins, del').allInnerTexts(), ['1', '0']);
+    t.equal(await page.locator('.player-notice').count(), 0);
+  });
+
+  await t.test('opens a large chart at a readable size, on its initial state', async (t) => {
+    await open('large');
+    const zoom = Number(
+      await page.evaluate(`document.querySelector('.chart-sheet svg').getScreenCTM().a`),
+    );
+    t.ok(zoom * PHRASE_SIZE >= 10, `zoom ${zoom}`);
+    const sheet = await page.locator('.chart-sheet').boundingBox();
+    const state = await page.locator('[data-state="step20"]').boundingBox();
+    t.ok(sheet && state && state.x >= sheet.x && state.x + state.width <= sheet.x + sheet.width);
+    t.ok(sheet && state && state.y >= sheet.y && state.y + state.height <= sheet.y + sheet.height);
   });
 
   await t.test("plays an application's machine", async (t) => playTill(t, await open('till')));

@@ -1,7 +1,5 @@
 /** Adds the statechart player to a chart of the gallery, if the command has embedded its data. */
 import type { ChartModel } from '../../../../runtime/chart-model/model.js';
-import { runBundle } from '../../play/bundle.js';
-import { machineAt } from '../../play/exports.js';
 import { machineWithoutCode } from '../../play/guard-choices.js';
 import { MachineWatch } from '../../play/machine-watch.js';
 import { PLAYER_DATA_ID, type PlayedChart, type PlayerData } from '../../play/player-data.js';
@@ -51,20 +49,16 @@ export async function mountPlayer(
 
 /** Returns the function that loads the machine, and notices about any code that does not run. */
 async function codeOf(
-  { exported, module, replaced, gaps }: PlayedChart,
+  { key, module, warnings, replaced }: PlayedChart,
   model: ChartModel,
 ): Promise<{ readonly load: LoadMachine; readonly notices: readonly HTMLElement[] }> {
   let load: LoadMachine = async () => machineWithoutCode(model);
-  const lines = replaced ?? [];
-  const texts = gaps === undefined ? [] : [`The chart ${gaps}`];
+  const texts = warnings.map((it) => `${it[0]?.toUpperCase()}${it.slice(1).replace(/\.?$/, '.')}`);
   const bundle = data?.modules[module];
   try {
-    if (typeof bundle === 'string') throw new Error(bundle);
-    if (bundle && exported) {
+    if (bundle && key) {
       const loadCode: LoadMachine = async () => {
-        if (replaced === undefined) return machineAt(await runBundle(bundle), exported);
-        const result = await MachineWatch.run(bundle);
-        const found = result.machines.find((it) => it.key === exported.key);
+        const found = (await MachineWatch.run(bundle)).machines.find((it) => it.key === key);
         if (found === undefined) throw new Error('it does not create this machine');
         return found.machine;
       };
@@ -78,10 +72,9 @@ async function codeOf(
     );
   }
   const notices: HTMLElement[] = texts.map((it) => h('p', { class: 'player-notice' }, it));
-  if (lines.length > 0) {
-    const summary = h('summary', {}, `Stand-ins replace ${lines.join('; ')}`);
-    const items = lines.map((it) => h('p', {}, it));
-    notices.push(h('details', { class: 'player-notice' }, summary, ...items));
+  if (replaced.length > 0) {
+    const items = replaced.map((it) => h('p', {}, it));
+    notices.push(h('details', {}, h('summary', {}, 'Stand-ins'), ...items));
   }
   return { load, notices };
 }
