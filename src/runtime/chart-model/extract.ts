@@ -26,7 +26,7 @@ export const ANONYMOUS_ID = '(machine)';
 const DATA_DEPTH_MAX = 12;
 const EXPRESSION_LENGTH_MAX = 48;
 /** The comment of the plugin `IMPORT_NAMES`, followed by the compiler's name for an import. */
-const RENAMED_IMPORT = /\/\*import:([\w$]+)\*\/ ?(0, ?)?[\w$]+\.[\w$]+/g;
+const RENAMED_IMPORT = /\/\*import:([\w$.]+)\*\/ ?(0, ?)?[\w$]+\.[\w$]+/g;
 
 /**
  * Extracts the model of an XState 5 machine, or of one of Conclave's `CHARTS`. Throws a `TypeError`

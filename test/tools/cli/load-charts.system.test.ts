@@ -1,6 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
+import type { Output } from '../../../src/tools/cli/output.js';
+import { loadCharts } from '../../../src/tools/cli/player/load-charts.js';
 import { conclaveHere } from './in-process.js';
 import { type Files, projectWith } from './user-project.js';
 
@@ -95,6 +97,32 @@ test('charts: a file that fails the restricted load runs for real, with a warnin
   t.same(Object.keys(charts), ['x61']);
 });
 
+test('charts: a variable that a package reads has its real value in the chart', async (t) => {
+  const { stderr, charts } = await draw(t, {
+    'lamp.mjs': `import env from 'env'; const initial = env.hasPath ? 'real' : 'unset';
+      export default createMachine({ initial, states: { [initial]: {} } });`,
+    'node_modules/env/index.js': 'exports.hasPath = Boolean(process.env.PATH);',
+  });
+  t.match(REAL_LOAD.exec(stderr)?.[1], "a package's environment");
+  t.match(charts['lamp'], 'real');
+});
+
+test('the player runs no code of a machine whose real events are different', async (t) => {
+  const cwd = projectWith(t, {
+    'lamp.mjs': `${HEAD} import fs from 'node:fs';
+      const event = fs.readFileSync(new URL('in.txt', import.meta.url), 'utf8').trim();
+      export const other = createMachine({ on: { [event]: {} } });
+      export const same = createMachine({ on: { go: {} }, after: { [event.length]: {} } });`,
+  });
+  const output = { warn() {}, note() {}, detail() {} } as unknown as Output;
+  const { signal } = new AbortController();
+  const charts = await loadCharts(join(cwd, 'lamp.mjs'), { signal, output });
+  t.same(
+    charts.map((it) => it.key),
+    [undefined, 'same 0'],
+  );
+});
+
 test('charts: further machines take no names, and their errors are warnings', async (t) => {
   const files = {
     'shop.ts': `export const spinner = createMachine({}), slow = spinner.provide({});
@@ -118,6 +146,8 @@ const HELPERS = {
   'for (let at = 0; at < x.length; at++) states[x[at]] = {};': /a loop .* uses ‹x›/,
   'if (x.isBeta) states.beta = {};': /a stand-in or an environment variable decides/,
   'if (process.env.BETA) states.beta = {};': /a stand-in or an environment variable decides/,
+  "if ('document' in globalThis) states.web = {};": /a stand-in or an environment variable decides/,
+  "require('./' + 'steps').add(states);": /import uses ‹.\/steps›/,
   'if (x.isBeta || process.env.BETA) x.log();': /^[^\n]*for real[^\n]*\n$/,
 };
 
@@ -141,6 +171,17 @@ test('charts: a machine that uses a missing export is an error', async (t) => {
   });
   t.equal(code, 1);
   t.match(stderr, /^error: .* uses 'isRedy', which '.\/guards' does not export; fix the import\n$/);
+});
+
+test('charts: a missing export that decides a condition in a helper is an error', async (t) => {
+  const { code, stderr } = await draw(t, {
+    'lamp.ts': "import { states } from './states'; createMachine({ initial: 'a', states });",
+    'states.ts': `import { BETA } from './flags';
+      export const states = { a: {} }; if (BETA) states.beta = {};`,
+    'flags.ts': 'export const ALPHA = true;',
+  });
+  t.equal(code, 1);
+  t.match(stderr, /^error: .* uses 'BETA', which '.\/flags' does not export; fix the import\n$/);
 });
 
 test('charts: a misspelled name in a guard is a warning', async (t) => {

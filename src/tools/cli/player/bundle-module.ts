@@ -15,7 +15,8 @@ import { type CompiledFile, compileFile } from './compile-file.js';
 const MEGABYTES_MAX = 5;
 const CODE_FILE = /\.([cm]?[jt]sx?|json|vue|svelte)$/;
 
-type Target = BundledFile['imports'][string] | { readonly missing: string };
+/** Undefined for a file of the project that is beyond the limit. */
+type Target = BundledFile['imports'][string] | { readonly missing: string } | undefined;
 
 export interface BundleOptions {
   /** Prepares the bundle for `MachineWatch`. A file that cannot be bundled throws when it runs. */
@@ -102,7 +103,7 @@ class Bundler {
     for (const id of [...imports].filter((it) => !XSTATE_ID.test(it) && !CONCLAVE_ID.test(it))) {
       const target = targetOf(id);
       if (typeof target === 'object') Object.assign(result.missing, { [id]: target.missing });
-      else Object.assign(result.imports, { [id]: target });
+      else if (target !== undefined) Object.assign(result.imports, { [id]: target });
     }
     return result;
   }
@@ -114,7 +115,7 @@ class Bundler {
     const bytes = this.#bytes + statSync(path).size;
     if (bytes > MEGABYTES_MAX * 1e6) {
       const missing = `over ${MEGABYTES_MAX} MB of code`;
-      if (this.#options.hasStandIns) return { missing };
+      if (this.#options.hasStandIns) return isLibrary(path) ? { missing } : undefined;
       throw new Error(`it imports ${missing}`);
     }
     this.#bytes = bytes;

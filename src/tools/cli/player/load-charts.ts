@@ -35,6 +35,8 @@ const PRECISE_FAILURE = /an XState \d machine|did not finish loading.*\n {2}at /
 export async function loadCharts(file: string, options: LoadOptions): Promise<FoundChart[]> {
   const { signal, output } = options;
   const loaded = await restrictedLoad(file, signal).catch(inputError);
+  // The real load of TypeScript would accept a missing export, and draw a wrong chart.
+  if (!(loaded instanceof Error) && loaded.missingExport) throw refusal(file, loaded.missingExport);
   const notices = loaded instanceof Error ? [] : [...loaded.warnings];
   const reason = COMPONENT_FILE.test(file) ? undefined : reasonForRealLoad(loaded);
   const notice = `Node.js runs the file for real, with your permissions, because ${reason}`;
@@ -65,10 +67,7 @@ export async function loadCharts(file: string, options: LoadOptions): Promise<Fo
 
 /** Returns undefined if the real load cannot improve on the restricted one. */
 function reasonForRealLoad(loaded: RestrictedLoad | Error): string | undefined {
-  // The real load of TypeScript would accept a missing export, and draw a wrong chart.
-  if (loaded instanceof Error) {
-    return /does not export;/.test(loaded.message) ? undefined : 'the restricted load failed';
-  }
+  if (loaded instanceof Error) return 'the restricted load failed';
   // The real load finds only exported machines.
   if (!/\bexports\b/.test(loaded.bundle[0]?.code ?? '')) return undefined;
   return loaded.firstUse && `it uses a stand-in for ${loaded.firstUse} while it loads`;
@@ -110,25 +109,28 @@ async function realLoad(file: string, signal: AbortSignal): Promise<FoundChart[]
   }
 }
 
+function refusal(file: string, why: string): ConclaveError {
+  return new ConclaveError('INPUT', `cannot draw '${file}': ${why}`);
+}
+
 async function restrictedLoad(file: string, signal: AbortSignal): Promise<RestrictedLoad> {
-  const refusal = (why: string) => new ConclaveError('INPUT', `cannot draw '${file}': ${why}`);
   const bundle = await bundleModule(file, { signal, hasStandIns: true }).catch((error) => {
     signal.throwIfAborted();
     const { message, stack = '' } = error.cause ?? { message: messageOf(error) };
     const why = describeLoadFailure(file, { type: 'failed', message, stack });
-    throw refusal(`the module failed to load: ${why}`);
+    throw refusal(file, `the module failed to load: ${why}`);
   });
   // The bundle runs on Conclave's XState, which would misread a machine for another version.
   const version = xstateVersions(file).find((it) => it !== '5');
   if (version && bundle.some((it) => /\(["']xstate["']\)/.test(it.code))) {
-    throw refusal(`its project uses XState ${version}; migrate it to XState 5`);
+    throw refusal(file, `its project uses XState ${version}; migrate it to XState 5`);
   }
   const inspector = new URL('./stand-in-inspector.js', import.meta.url);
   const flags = restrictingFlags();
   const result = await inspect<StandInCharts>(file, { inspector, input: bundle, flags, signal });
-  if (result.charts.length > 0) return { ...result, bundle };
+  if (result.charts.length > 0 || result.missingExport) return { ...result, bundle };
   const why = 'the module creates no XState machine; name the file that calls createMachine()';
-  throw refusal([why, ...result.warnings, ...replacementLines(result.replaced)].join('\n  '));
+  throw refusal(file, [why, ...result.warnings, ...replacementLines(result.replaced)].join('\n  '));
 }
 
 /** Returns the major version that is installed, and the one that package.json asks for. */

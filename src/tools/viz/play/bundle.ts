@@ -1,5 +1,5 @@
 /** Runs the code that `bundleModule` has bundled. */
-import { outsideProject, used } from './stand-in.js';
+import { outsideProject, standInUses, used } from './stand-in.js';
 
 /** The first file is the entry point. */
 export type Bundle = readonly BundledFile[];
@@ -9,7 +9,7 @@ export interface BundledFile {
   readonly code: string;
   /** The index of each imported file, by specifier. A module that is not for browsers is empty. */
   readonly imports: Readonly<Record<string, number | 'asset' | 'empty'>>;
-  /** The reason for each import that is not in the bundle. */
+  /** The reason for each import that cannot be bundled. An import may be in neither table. */
   readonly missing: Readonly<Record<string, string>>;
   /** False for a file of an installed package. */
   readonly isOwn: boolean;
@@ -35,8 +35,8 @@ export interface BundleHost {
   globalsOf(file: BundledFile): object;
   /** Returns the exports for an import that has failed, or throws. */
   replace(importer: BundledFile, id: string, error: unknown, exports: unknown): unknown;
-  /** Gets the exports of each bundled file that an import has loaded. */
-  complete(importer: BundledFile, id: string, target: BundledFile, exports: object): void;
+  /** Gets the exports of each import. In a circular import, they are still incomplete. */
+  complete(bundle: Bundle, importer: BundledFile, id: string, exports: object): void;
 }
 
 interface Module {
@@ -56,7 +56,7 @@ export async function runBundle(bundle: Bundle, host: BundleHost): Promise<unkno
       return bundle[target]?.isOwn ? run(target) : outsideProject(() => run(target));
     }
     if (typeof target === 'string') return { exports: target === 'asset' ? id : {} };
-    return { exports: {}, failure: { error: new Error(missing[id] ?? 'imported on demand') } };
+    return { exports: {}, failure: { error: new Error(missing[id] ?? 'not bundled') } };
   };
   const run = (at: number): Module => {
     const known = modules.get(at);
@@ -66,11 +66,12 @@ export async function runBundle(bundle: Bundle, host: BundleHost): Promise<unkno
     const module: Module = { exports: {} };
     modules.set(at, module);
     const exportsOf = (id: string, { exports, failure }: Module): unknown => {
-      const target = bundle[Number(file.imports[id])];
-      // The rest of a project's file may have changed what other files export.
-      if (failure && target?.isOwn) used(id, undefined);
+      // Project code that has not run may have changed what other files export.
+      const isSkipped = file.isOwn && !(id in file.imports || id in file.missing);
+      if (failure && (isSkipped || bundle[Number(file.imports[id])]?.isOwn)) used(id, undefined);
+      if (failure && isSkipped) standInUses.iterated.add(`‹${id}›`);
       if (failure) return host.replace(file, id, failure.error, exports);
-      if (target !== undefined) host.complete(file, id, target, Object(exports));
+      host.complete(bundle, file, id, Object(exports));
       return exports;
     };
     const require = (id: string): unknown => exportsOf(id, load(file, id));

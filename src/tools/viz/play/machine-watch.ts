@@ -19,8 +19,7 @@ import { createActor } from './without-effects.js';
 const FACTORY_MS = 1000;
 
 export interface WatchedMachine extends FoundMachine, ChartGaps {
-  /** True if the file exports other machines, but not this one. */
-  readonly isFurther: boolean;
+  readonly isExported: boolean;
   /** The error message if the machine uses a name that a file of the project does not export. */
   readonly missingExport: string | undefined;
 }
@@ -32,6 +31,8 @@ export interface WatchResult {
   readonly warnings: readonly string[];
   /** The first stand-in or environment variable that the project has used while it loaded. */
   readonly firstUse: string | undefined;
+  /** The error message for the first missing export that any code has read. */
+  readonly firstMissing: string | undefined;
 }
 
 export class MachineWatch {
@@ -92,16 +93,18 @@ export class MachineWatch {
     const isNew = ({ machine }: FoundMachine, at: number, all: FoundMachine[]): boolean =>
       at < exported.length || all.findIndex((it) => it.machine.config === machine.config) === at;
     const machines = (own.length > 0 ? own : watch.#indirect).filter(isNew).map((it) => {
-      return { ...watch.#checked(it), isFurther: exported.length > 0 && !exported.includes(it) };
+      return { ...watch.#checked(it), isExported: exported.includes(it) };
     });
     const warnings = watch.#siteLines.flatMap((line, site) => {
       const why = errors.has(site) ? messageOf(errors.get(site)) : 'its line has not run';
       return watch.#sites.has(site) ? [] : `the machine in line ${line} is not shown: ${why}`;
     });
-    return { machines, replaced: [...watch.#host.replaced.values()], warnings, firstUse };
+    const replaced = [...watch.#host.replaced.values()];
+    const firstMissing = watch.#host.missingExports.firstRead;
+    return { machines, replaced, warnings, firstUse, firstMissing };
   }
 
-  #checked(found: FoundMachine): Omit<WatchedMachine, 'isFurther'> {
+  #checked(found: FoundMachine): Omit<WatchedMachine, 'isExported'> {
     const { config } = found.machine;
     const lines = [...this.#uncertainLines]
       .filter(([site]) => this.#sites.get(site)?.some((it) => it.machine.config === config))

@@ -1,9 +1,16 @@
 /** Runs a bundle with stand-ins for the imports and globals that it lacks, and lists them. */
 import * as xstate from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { COMPONENT_FILE } from '../../../runtime/loader/assets.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { browserGlobals, realGlobal } from './browser-globals.js';
-import { type BundledFile, type BundleHost, CONCLAVE_ID, XSTATE_ID } from './bundle.js';
+import {
+  type Bundle,
+  type BundledFile,
+  type BundleHost,
+  CONCLAVE_ID,
+  XSTATE_ID,
+} from './bundle.js';
 import { MissingExports } from './missing-exports.js';
 import { isStandIn, STAND_IN_TEXT, standIn, standInUses, unknownValue, used } from './stand-in.js';
 
@@ -38,7 +45,8 @@ export class StandInHost implements BundleHost {
   readonly #xstate: object;
   readonly #browser = browserGlobals();
   readonly #globals: Record<string, unknown>;
-  readonly #env = { NODE_ENV: standInUses.isReversed ? 'development' : 'production' };
+  readonly #isReversed = standInUses.mode === 'reversed';
+  readonly #env = { NODE_ENV: this.#isReversed ? 'development' : 'production' };
   readonly #standIns = new Map<string, unknown>();
 
   /** `xstate` and `globals` are added to the usual ones. */
@@ -67,40 +75,38 @@ export class StandInHost implements BundleHost {
         // Most packages read NODE_ENV, but only to choose their checks and messages.
         if (typeof name === 'symbol' || (name in known && !file.isOwn)) return value;
         if (file.isOwn) this.note(name, `environment variable, ${value ?? 'left unset'}`, file);
-        const unset = standInUses.isReversed ? 'true' : undefined;
-        return used(`process.env.${name}`, value ?? unset);
+        return used(`process.env.${name}`, value ?? (this.#isReversed ? 'true' : undefined));
       },
-      has: (known, name) => used('process.env', name in known),
+      has: (known, name) => used('process.env', name in known || this.#isReversed),
       ownKeys: (known) => used('process.env', Reflect.ownKeys(known)),
     });
     const meta = { env, url: 'file:///module.js', main: false, vitest: false };
+    const process = file.isOwn ? { env } : { env, argv: [], versions: {} };
     const read = (name: string | symbol): unknown => {
       if (typeof name === 'symbol') return undefined;
       if (name in this.#globals) return this.#globals[name];
-      if (name === 'process') return this.#partial(name, { env, argv: [], versions: {} }, file);
+      if (name === 'process') return this.#partial(name, process, file);
       if (name === '__meta') return this.#partial('import.meta', meta, file);
-      // Code that tests for a global can do without it, and may then create another machine.
-      const isTested = file.isOwn && file.code.includes(`typeof ${name} `);
-      if (/^(window|self)$/.test(name) && isTested) return used(name, scope);
-      if (/^(window|self|global|globalThis)$/.test(name)) return scope;
+      if (/^global(This)?$/.test(name)) return globalObject;
       if (REAL_GLOBALS.test(name) && name in globalThis) return realGlobal(name);
-      if (!file.isOwn) return this.#browser[name];
-      if (isTested) return used(name, this.#browser[name]);
-      const isKnown = name in this.#browser || name in globalThis;
+      const value = /^(window|self)$/.test(name) ? globalObject : this.#browser[name];
+      if (!file.isOwn) return value;
+      // Code that tests for a global can do without it, and may then create another machine.
+      if (testsFor(file.code, name)) return used(name, this.#isReversed ? undefined : value);
+      if (value === globalObject) return used(name, value);
+      const isKnown =
+        name in this.#browser || name in globalThis || /^__(dir|file)name$/.test(name);
       const line = file === this.#entry && !isKnown && this.globalLines.get(name);
       if (line) this.note(`${name} in line ${line}`, UNDECLARED);
       else this.note(name, 'global', file);
-      return used(
-        name,
-        this.#browser[name] ?? getOrAdd(this.#standIns, name, () => unknownValue(name)),
-      );
+      return used(name, value ?? getOrAdd(this.#standIns, name, () => unknownValue(name)));
     };
-    const scope: object = new Proxy(this.#globals, {
-      // A forgotten import from XState is a mistake, and must throw.
-      has: (_, name) => !(name in this.#xstate) || name in globalThis,
-      get: (_, name) => read(name),
-    });
-    return scope;
+    const get = (_: object, name: string | symbol): unknown => read(name);
+    const has = (_: object, name: string | symbol): boolean => read(name) !== undefined;
+    const globalObject: object = new Proxy(this.#globals, { get, has });
+    // A forgotten import from XState is a mistake, and must throw.
+    const isDeclared = (name: string | symbol) => !(name in this.#xstate) || name in globalThis;
+    return new Proxy(this.#globals, { get, has: (_, name) => isDeclared(name) });
   }
 
   /** Keeps the constants that the module has exported before it threw. */
@@ -116,19 +122,22 @@ export class StandInHost implements BundleHost {
     return id.startsWith('.') ? create() : Object(getOrAdd(this.#standIns, `/${id}`, create));
   }
 
-  complete(importer: BundledFile, id: string, target: BundledFile, exports: object): void {
-    if (isStandIn(exports) || !('__esModule' in exports)) return;
+  complete(bundle: Bundle, importer: BundledFile, id: string, exports: object): void {
+    if (!(id in importer.imports) || isStandIn(exports) || !('__esModule' in exports)) return;
     // After `export * from` a stand-in, a module may export any name.
     if (Object.keys(exports).some((it) => STAND_IN_TEXT.test(it))) {
       Reflect.setPrototypeOf(exports, standIn('default', {}, { isModule: true }));
-    } else if (target.isOwn && target.isModule) this.missingExports.add(importer, id, exports);
+    } else if (importer.isOwn && !COMPONENT_FILE.test(id)) {
+      // The compiler of a framework adds exports to a component.
+      this.missingExports.add(bundle, importer, id, exports);
+    }
   }
 
   #partial(name: string, known: object, file: BundledFile): object {
     const get = (_: object, key: string | symbol): unknown => {
       if (typeof key === 'symbol' || key in known) return Reflect.get(known, key);
       this.note(`${name}.${key}`, 'global', file);
-      return used(`${name}.${key}`, standIn(`${name}.${key}`));
+      return used(`${name}.${key}`, unknownValue(`${name}.${key}`));
     };
     return new Proxy(known, { get });
   }
@@ -137,6 +146,11 @@ export class StandInHost implements BundleHost {
     const isDirect = user === this.#entry || this.replaced.get(name)?.isDirect === true;
     this.replaced.set(name, { name, reason: reason.trim().split('\n')[0] ?? '', isDirect });
   }
+}
+
+function testsFor(code: string, name: string): boolean {
+  const tests = [`typeof ${name} `, `typeof globalThis.${name} `, `'${name}' in `, `"${name}" in `];
+  return tests.some((it) => code.includes(it));
 }
 
 function passingStandIns<A extends unknown[]>(real: (...given: A) => unknown): typeof real {

@@ -24,7 +24,7 @@ export interface ChartGaps {
   readonly unknown?: readonly string[] | undefined;
   /** The lines in which a stand-in has decided which states or transitions exist. */
   readonly uncertainLines?: readonly number[] | undefined;
-  /** The stand-ins that any file has iterated over before the machine was created. */
+  /** The stand-ins that were in `standInUses.iterated` when the machine was created. */
   readonly iterated?: readonly string[] | undefined;
   /** True if the states or transitions change when stand-ins reverse the conditions of any file. */
   readonly isConditional?: boolean | undefined;
@@ -39,7 +39,7 @@ export function gapsText(name: string, gaps: ChartGaps): string | undefined {
   const problem = [
     unknown.length > 0 && `is incomplete, because states or events come from ${listOf(unknown)}`,
     lines.length > 0 && `${differs} of a stand-in in ${place}`,
-    iterated.length > 0 && `${differs} a loop or a calculation uses ${listOf(iterated, 3)}`,
+    iterated.length > 0 && `${differs} a loop, calculation or import uses ${listOf(iterated, 3)}`,
     isConditional && `${differs} a stand-in or an environment variable decides a condition`,
   ].find(Boolean);
   const advice =

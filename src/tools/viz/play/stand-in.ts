@@ -20,12 +20,15 @@ export const standInUses = {
   count: 0,
   /** The name of the first one that the project's code has used. */
   first: undefined as string | undefined,
-  /** The stand-ins that the project's code has iterated over, or has used as a number. */
+  /** The stand-ins in the project's loops and calculations, and its unbundled imports. */
   iterated: new Set<string>(),
-  /** The stand-ins that any code has called or looked into. Others may have decided a condition. */
+  /** The stand-ins that any code has called, or read a field of. Others may decide a condition. */
   inspected: new Set<string>(),
-  /** Reverses such conditions: the other stand-ins are undefined, and all variables are set. */
-  isReversed: false,
+  /**
+   * A `reversed` run sets all variables, and has undefined for the other stand-ins and for tested
+   * globals. A run `withoutMissing` has undefined for the names that a file does not export.
+   */
+  mode: 'normal' as 'normal' | 'reversed' | 'withoutMissing',
 };
 
 /** Runs code that is not the project's. */
@@ -99,10 +102,10 @@ export function standIn(name: string, known: object = {}, { isModule = false } =
   return proxy;
 }
 
-/** Returns a stand-in for a value that a condition may test. See `standInUses.isReversed`. */
+/** Returns a stand-in for a value that a condition may test. See `standInUses.mode`. */
 export function unknownValue(name: string, known?: object): object | undefined {
-  const { isReversed, inspected } = standInUses;
-  return isReversed && !inspected.has(name) ? undefined : standIn(name, known);
+  const { mode, inspected } = standInUses;
+  return mode === 'reversed' && !inspected.has(name) ? undefined : standIn(name, known);
 }
 
 /** Counts one use of a stand-in, and returns the result of that use. */

@@ -32,11 +32,11 @@ export function transitionsOf({
   return [always, ...transitions.values()].flat();
 }
 
-/** Two charts with the same shape have the same states, and the same arrows in the same order. */
+/** Two charts with the same shape have the same states, events and arrows, in the same order. */
 export function shapeOf({ root }: ChartModel): string {
-  return JSON.stringify(
-    statesOf(root).map((it) => [it.path, it.transitions.map(({ target }) => target)]),
-  );
+  // The event of a delay or an actor has a generated name, which may contain a stand-in.
+  const arrowOf = (it: TransitionModel) => [it.trigger?.type ?? it.event, it.targets ?? it.target];
+  return JSON.stringify(statesOf(root).map((it) => [it.path, it.transitions.map(arrowOf)]));
 }
 
 export function isAmong(

@@ -76,6 +76,19 @@ test('imports resolve as in a bundler for browsers', async (t) => {
   t.same(Object(await load(t, files)).all, [1, 2, 3, 4]);
 });
 
+test("a project's own files resolve as in Node.js", async (t) => {
+  const files = {
+    'main.ts': "import a from '#steps'; import b from './a.js'; export const all = [a, b];",
+    'package.json': JSON.stringify({
+      imports: { '#steps': { node: './a.js', default: './b.js' } },
+      browser: { './a.js': './b.js' },
+    }),
+    'a.js': "export default 'node';",
+    'b.js': "export default 'browser';",
+  };
+  t.same(Object(await load(t, files)).all, ['node', 'node']);
+});
+
 test('a file can import a package that has the name of the file', async (t) => {
   const files = {
     'main.ts': "export { width } from 'main';",

@@ -177,6 +177,7 @@ test("a guard's label has the user's names for imports", async (t) => {
     'isOk(it) && check(it)',
     'it.a instanceof Rule || new Rule().ok',
     '_own.a > import.meta.env.MIN',
+    'rules.isOk(rules.MAX)',
     'within({ LIMIT })',
   ];
   const { machines } = await watch(t, {
@@ -213,12 +214,22 @@ test('a use of a stand-in or a variable while the project loads is recorded', as
     "const has = 'A' in import.meta.env;": 'process.env',
     "const isServer = typeof document === 'undefined';": 'document',
     "const isBrowser = typeof window === 'object';": 'window',
+    "const isBrowser = typeof globalThis.window === 'object';": 'window',
+    "const isBrowser = 'document' in globalThis;": 'document',
+    "const hasMaps = 'Map' in globalThis;": undefined,
+    'const isNode = Boolean(process.versions.node);': 'process.versions',
+    "process.argv.includes('--beta');": 'process.argv',
+    "for (const it of ['a']) await import(`./${it}.js`);": './a.js',
+    "const id = './a.js'; require(id);": './a.js',
+    "await (() => import('./settings'))();": './settings',
+    "import './large';": './large',
     'process.cwd();': 'process.cwd',
     "import './throws';": './throws',
   };
   const others = {
     'settings.ts': 'export const mode = process.env.NODE_ENV;',
     'throws.ts': 'null.a;',
+    'large.ts': ' '.repeat(5_000_001),
   };
   for (const [code, use] of Object.entries(uses)) {
     const files = { 'main.ts': `${code} ${LAMP}`, ...others, ...PACKAGE };
@@ -270,10 +281,40 @@ test('a missing export is reported only if the machine uses it', async (t) => {
     'createMachine({ after: { [2 * gone]: {} } })': 'gone',
     'createMachine({ context: { other } })': 'default',
     'createMachine({ entry: stale })': 'stale',
+    'createMachine({ on: { go: { guard: all.isRedy } } })': 'isRedy',
+    'createMachine({ on: { go: { guard: (it) => all.isRedy(it) } } })': 'isRedy',
+    'createMachine({ entry: all.extra ? [all.extra] : (all) => all.count })': undefined,
     'const unrelated = [gone, () => gone()]; createMachine({})': undefined,
     'createMachine({ context: { a: all.extra ?? 1, View, x } as Shape | Size })': undefined,
   };
   for (const [code, name] of Object.entries(uses)) t.equal(await missingIn(code), name, code);
+});
+
+test('a circular import through a barrel file has no missing exports', async (t) => {
+  for (const id of ['./index', './inner', './guards']) {
+    const { machines } = await watch(t, {
+      'main.ts': `import { isFull } from '${id}'; createMachine({ on: { go: { guard: isFull } } })`,
+      'index.ts': "export * from './inner';",
+      'inner.ts': "export * from './guards'; export * from './limits';",
+      'guards.ts': "import { LIMIT } from './index'; export const isFull = (it) => it.n > LIMIT;",
+      'limits.ts': 'export const LIMIT = 3;',
+    });
+    t.same(
+      machines.map((it) => it.missingExport),
+      [undefined],
+      id,
+    );
+  }
+});
+
+test('the globals of CommonJS are not reported as undeclared', async (t) => {
+  const source = "require('xstate').createMachine({ entry: () => [__dirname, __filename] });";
+  const path = join(projectWith(t, { 'main.cjs': source }), 'main.cjs');
+  const { replaced } = await MachineWatch.run(await bundleModule(path, { hasStandIns: true }));
+  t.same(
+    replaced.map((it) => it.reason),
+    ['global', 'global'],
+  );
 });
 
 test('two delays from stand-ins stay two transitions', async (t) => {
