@@ -143,7 +143,7 @@ test('charts: further machines take no names, and their errors are warnings', as
 });
 
 const HELPERS = {
-  'for (let at = 0; at < x.length; at++) states[x[at]] = {};': /a loop .* uses ‹x›/,
+  'for (let at = 0; at < x.length; at++) states[x[at]] = {};': /a loop, .* uses ‹x›/,
   'if (x.isBeta) states.beta = {};': /a stand-in or an environment variable decides/,
   'if (process.env.BETA) states.beta = {};': /a stand-in or an environment variable decides/,
   "if ('document' in globalThis) states.web = {};": /a stand-in or an environment variable decides/,
