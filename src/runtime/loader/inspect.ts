@@ -29,6 +29,8 @@ export interface InspectOptions {
   readonly signal: AbortSignal | undefined;
   /** The flags for Node.js. By default, the child inherits all but those of the debugger. */
   readonly flags?: readonly string[];
+  /** The child's environment; default: that of this process. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
 /** The default timeout. It includes compiling TypeScript, and any data that the module reads. */
@@ -68,6 +70,7 @@ function runProcess(request: InspectRequest, options: InspectOptions): Promise<I
   const { flags = process.execArgv } = options;
   const child = fork(new URL('./inspect-process.js', import.meta.url), [JSON.stringify(request)], {
     execArgv: flags.filter((it) => !it.startsWith('--inspect')),
+    env: options.env,
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });

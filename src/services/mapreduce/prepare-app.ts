@@ -32,23 +32,13 @@ export async function prepareApp(
       prefix: `cannot run '${String(app)}'`,
       code: (thrown) => thrown ?? 'APP',
       flags: typescriptFlags(),
+      env: environment,
       signal,
     });
   try {
-    return { reference, traits: await startWith(environment, inspect) };
+    return { reference, traits: await inspect() };
   } catch (error) {
     if (codeOf(error) !== 'E2BIG') throw error;
     throw usage('the environment is too large to start a process; pass large data in a file');
-  }
-}
-
-/** The processes that `start` creates before it returns inherit `environment`. */
-function startWith<T>(environment: JobEnvironment, start: () => T): T {
-  const own = process.env;
-  process.env = environment;
-  try {
-    return start();
-  } finally {
-    process.env = own;
   }
 }
