@@ -30,7 +30,7 @@ export function describeLoadFailure(entry: string, failure: LoadFailure): string
   return [failure.message.replace(APPENDED_PATHS, ''), ...lines].join('\n');
 }
 
-function firstUserFrame(stack: string): SourceLine | undefined {
+export function firstUserFrame(stack: string): SourceLine | undefined {
   const frames = [...stack.matchAll(FRAME)].map(([, place = '', line]) => {
     return { path: localPath(place) ?? resolve(place), line: Number(line) };
   });
