@@ -177,7 +177,8 @@ export class Hosted {
         await this.release();
       }
       if (!RENAMES_OPEN_FILES) await sleep(BACKGROUND_WRITES_MS);
-      const outcome = `The replica has saved its state again. ${repair.install()}`;
+      const notice = repair.install();
+      const outcome = `The replica has saved its state again, and lost no data. ${notice}`;
       this.#journal?.forget(basename(this.setup.storageDir as string));
       reportRepair(this.#parts, this.setup.name, { corruption, outcome });
       return repairedError();

@@ -330,7 +330,7 @@ export class Clerk {
   ): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
       this.#assertUpgraded('atomic');
-      refuseConditions('atomic', options);
+      refuseConditions('the second argument of atomic', options);
       refuseMisplaced('atomic', options);
       warnOfUnknownOptions('atomic', options, ATOMIC_OPTIONS);
       const { returnRevision, timeoutMs } = options ?? {};

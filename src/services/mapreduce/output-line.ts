@@ -45,7 +45,7 @@ export function requireText(text: string, what: 'key' | 'value', ofKey?: string)
   const owner = ofKey === undefined ? '' : ` of the key ${quoted(ofKey)}`;
   throw new BadOutputError(
     `the ${what} ${quoted(text)}${owner} contains a line feed, which a line of text output ` +
-      'cannot hold; use --format jsonl, or remove it in the app',
+      'cannot hold; use --format jsonl or values, or remove it in the app',
   );
 }
 

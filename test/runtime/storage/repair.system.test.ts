@@ -116,7 +116,7 @@ async function checkCase(t: Test, servers: Servers, fault: string, end: string):
     await endAll(servers, 'SIGKILL');
   } else t.notOk((await endAll(servers, 'SIGTERM')).some((code) => code !== 0));
   for (const server of servers) {
-    t.match(repairs(server).join(), /The old files stay in .*retired|No files were left/);
+    t.match(repairs(server).join(), /The old files stay in .*retired|Its old directory was gone/);
     t.same(server.logged('thread_failed'), []);
   }
   await startAll(servers);

@@ -23,7 +23,7 @@ export function corruptPath(dataDir: string, entry: string, nowMs: number): stri
  * another file system is only renamed. Returns a sentence for the log that says where it is.
  */
 export function keepCorruptDirectory(dataDir: string, directory: string, nowMs: number): string {
-  if (!existsSync(directory)) return 'No files were left.';
+  if (!existsSync(directory)) return 'Its old directory was gone.';
   let kept = corruptPath(dataDir, basename(directory), nowMs);
   try {
     moveTo(directory, kept);

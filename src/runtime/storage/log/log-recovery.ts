@@ -438,7 +438,7 @@ export class CorruptLogError extends ConclaveError {
 
 /** The error for a file that has lost its end while it was open. */
 export function truncated(path: string, bytesMin: number): ConclaveError {
-  const problem = `${path} was truncated to less than ${bytesMin} bytes while in use`;
+  const problem = `${path} was truncated while in use; it had at least ${bytesMin} bytes`;
   return new ConclaveError('DATA_CORRUPT', problem + CORRUPTION_ADVICE);
 }
 
