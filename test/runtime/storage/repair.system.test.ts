@@ -89,7 +89,7 @@ const SAMPLE = [
 /** The number of replicas and journals that own these paths. */
 function ownerCount(server: Server, paths: readonly string[]): number {
   const owners = paths.map((it) => /actors\/([^/]+)/.exec(it)?.[1]);
-  if (owners.includes(undefined)) return server.paths(/^actors\/[^./]+$/).length;
+  if (owners.includes(undefined)) return ownerCount(server, server.paths(LOGS));
   return new Set(owners).size;
 }
 

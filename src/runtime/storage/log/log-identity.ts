@@ -206,6 +206,8 @@ export class LogIdentityRecorder {
     try {
       if (this.#hasBothCopies) this.#file.overwrite(bytes);
     } catch {
+      // Replacing a deleted file would hide the fault, which may have hit idle replicas too.
+      this.assertPresent();
       this.#hasBothCopies = false;
     }
     return this.#hasBothCopies;
