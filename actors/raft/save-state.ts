@@ -6,6 +6,7 @@
  * never performed. The result is what a crash at that moment would have left on a good disk, except
  * that the step's term and vote are included.
  */
+import { limit } from '../../machines/limits.js';
 import { configurationAt, type Index, termAt } from '../../machines/raft/log-metadata.js';
 import { lastIndexWritten } from '../../machines/raft/persistence.js';
 import type { RaftContext } from '../../machines/raft/state.js';
@@ -31,7 +32,7 @@ export interface NodeMemory {
   readonly applied: AppliedState | undefined;
 }
 
-const COPY_BYTES = 1024 * 1024;
+const COPY_BYTES = limit('repair.copyBytes', 1024 * 1024, [512, 8192]);
 const MISSING = { code: 'DATA_MISSING' } as const;
 
 /** Throws if a needed snapshot or entry is neither in memory nor readable. */
@@ -60,5 +61,5 @@ function storedSnapshot({ context, snapshots: { latest } }: NodeMemory): Applied
 }
 
 function* chunksOf(source: SnapshotSource): Generator<Uint8Array> {
-  for (let at = 0; at < source.sizeBytes; at += COPY_BYTES) yield source.read(at, COPY_BYTES);
+  for (let at = 0; at < source.sizeBytes; at += COPY_BYTES()) yield source.read(at, COPY_BYTES());
 }

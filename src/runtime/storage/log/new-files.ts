@@ -2,12 +2,14 @@
  * Fills an empty log and its snapshot files with an actor's saved state. The code is pure:
  * `replica-repair.ts` gives it real files, and the simulator gives it a disk with faults.
  */
+
 import type { NewFiles } from '../../../../actors/define-actor.js';
 import type { SnapshotFiles } from '../../../../actors/raft/snapshot-store.js';
+import { limit } from '../../../../machines/limits.js';
 import type { ActorLog } from './actor-log.js';
 
 /** A snapshot is written in pieces of at most this size, with a report of progress after each. */
-const PIECE_BYTES = 1024 * 1024;
+const PIECE_BYTES = limit('repair.pieceBytes', 1024 * 1024, [512, 8192]);
 
 /** Calls `ActorBehaviour.save` with the given files. */
 export type SaveState = (files: NewFiles) => void;
@@ -27,8 +29,8 @@ export function writeNewFiles(
     writeSnapshot: (chunks) => {
       const writer = snapshots.create();
       for (const chunk of chunks) {
-        for (let at = 0; at < chunk.byteLength; at += PIECE_BYTES) {
-          writer.append(chunk.subarray(at, at + PIECE_BYTES));
+        for (let at = 0; at < chunk.byteLength; at += PIECE_BYTES()) {
+          writer.append(chunk.subarray(at, at + PIECE_BYTES()));
           onProgress();
         }
       }
