@@ -79,7 +79,11 @@ export function dequeue(
     claims.push(view);
     bytes += bytesOfView(view) + bytesOfAll(events);
   }
-  return { claims, heads: readBacklogs(shard, request, nowMicros) };
+  // Replicas of all releases store this reply, so its ages must keep counting from the commit.
+  const heads = table.backlogHeads(machines).map(({ owner, committedMicros }) => {
+    return { backlog: owner, ageMicros: Math.max(0, nowMicros - committedMicros) };
+  });
+  return { claims, heads };
 }
 
 export function readBacklogs(
@@ -87,8 +91,8 @@ export function readBacklogs(
   { machines }: RequestOf<typeof READ_BACKLOGS>,
   nowMicros: number,
 ): ReplyOf<typeof READ_BACKLOGS> {
-  return table.backlogHeads(machines).map(({ owner, committedMicros }) => {
-    return { backlog: owner, ageMicros: Math.max(0, nowMicros - committedMicros) };
+  return table.backlogHeads(machines).map((row) => {
+    return { backlog: row.owner, ageMicros: Math.max(0, nowMicros - placeOf(row)) };
   });
 }
 

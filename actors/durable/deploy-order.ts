@@ -245,7 +245,7 @@ function add(
  * A new deploy is the latest one, unless its `version` belongs before another one. An edit or
  * another build of an earlier version must not overtake the version that has migrated instances.
  */
-function positionOf(version: string, all: readonly Deploy[]): number {
+export function positionOf(version: string, all: readonly Pick<Deploy, 'version'>[]): number {
   const same = version === '' ? -1 : all.findLastIndex((it) => it.version === version);
   if (same >= 0) return same + 1;
   const higher = all.findIndex((it) => isLowerVersion(version, it.version));

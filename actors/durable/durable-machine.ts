@@ -70,7 +70,7 @@ import {
   WATCH,
 } from './protocol.js';
 import { ROLL, RollCall } from './roll-call.js';
-import { historyOf, NONE } from './rows.js';
+import { historyOf, NONE, viewedInboxOf } from './rows.js';
 import {
   ORDERED_SNAPSHOT,
   QUEUED_SNAPSHOT,
@@ -363,7 +363,8 @@ export class DurableMachine implements StateMachine {
       const times = historyOf(row, offsetMicros);
       const isInRange = filter === undefined || matchesTimes(times, filter);
       if (isInRange && request.states.every((state) => isInState(row.state, state))) {
-        const view = { ...row, nowMicros, isOwner: false, inbox: NONE, idempotencyKeys: NONE };
+        const inbox = viewedInboxOf(row);
+        const view = { ...row, nowMicros, isOwner: false, inbox, idempotencyKeys: NONE };
         items.push({ view, times, position: row.created });
         bytes += bytesOfView(view);
       }

@@ -16,7 +16,7 @@ import { getOrAdd } from '../get-or-add.js';
 import type { ClosingIterator } from '../rsm/closing.js';
 import { FrozenTable } from '../rsm/frozen-table.js';
 import { bufferBytesOf, heapBytesOf, STORED_HISTORY } from './history.js';
-import { HANDED_OVER, isBacklog, isFailing, machineOf, PLACEHOLDER } from './protocol.js';
+import { BY_OWNER, HANDED_OVER, isBacklog, isFailing, machineOf, PLACEHOLDER } from './protocol.js';
 
 /** A stored instance. `COMMIT` in protocol.ts explains the fields that a host provides. */
 const ROW_FIELDS = {
@@ -252,8 +252,17 @@ export class InstanceTable {
     return this.#machines.get(machine)?.owners.has(host) === true;
   }
 
+  /** See `COUNT` and `BY_OWNER`. */
   counts(machine: string): readonly { readonly state: string; readonly count: number }[] {
-    return [...(this.#machines.get(machine)?.states.values() ?? [])];
+    if (!machine.startsWith(BY_OWNER))
+      return [...(this.#machines.get(machine)?.states.values() ?? [])];
+    const name = machine.slice(BY_OWNER.length);
+    const row = this.get(name);
+    if (row !== undefined) return row.hasJobs ? [{ state: row.owner, count: 1 }] : [];
+    return [...(this.#machines.get(name)?.owners ?? [])].map(([state, count]) => ({
+      state,
+      count,
+    }));
   }
 
   /** The rows of a machine whose `created` is greater than `cursor`, in ascending order. */

@@ -518,6 +518,12 @@ export const COUNT = {
   reply: list(struct({ state: text, count: amount })),
 };
 
+/**
+ * With this prefix before a machine's name or an instance's key, `COUNT` counts the instances by
+ * the owner of their jobs instead. Releases up to 0.5.0 find no such machine, and return no items.
+ */
+export const BY_OWNER = '/by-owner ';
+
 /** Returns the number of placeholders of each machine that has any. It needs cluster version 3. */
 export const COUNT_PLACEHOLDERS = {
   code: 21,

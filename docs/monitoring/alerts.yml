@@ -112,6 +112,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} instances of {{ $labels.machine }} wait for retry() or skip()."
+      - alert: ConclaveStatechartsBlocked
+        expr: max without (instance) (conclave_durable_retrying_instances + conclave_durable_set_aside_instances) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} instances of {{ $labels.machine }} cannot handle an event. See `conclave instances list {{ $labels.machine }} --status retrying`, and `--status set-aside`."
       # Raise the threshold if some promises are always being retried.
       - alert: ConclaveStatechartsRetryingPromises
         expr: max without (instance) (conclave_durable_retrying_promise_instances) > 0
@@ -119,6 +125,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} instances of {{ $labels.machine }} retry a failed promise. See `conclave instances list {{ $labels.machine }} --retrying-promise`."
+      # Raise the threshold if long queues are normal.
+      - alert: ConclaveStatechartsQueued
+        expr: max without (instance) (conclave_durable_queued_seconds) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A promise of {{ $labels.machine }} has waited {{ $value | humanizeDuration }} for a free slot. Add workers, or look for promises that hang."
       - alert: ConclaveStatechartsOverdue
         expr: max without (instance) (conclave_durable_overdue_seconds) > 60
         for: 5m

@@ -1,6 +1,4 @@
 /** Runs the code of `docs/guides/durable-recipes.md` with its real libraries. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
@@ -13,19 +11,12 @@ import { type Test, test } from 'tap';
 import { assign, createMachine, fromPromise } from 'xstate';
 import { startDurable } from '../../src/entry/durable.js';
 import { TestCluster } from '../services/durable/test-cluster.js';
-import { ROOT } from './documents.js';
-import { examplesOf } from './examples.js';
+import { importExample } from './examples.js';
 
 const HOUR_MS = 3_600_000;
-const { files } = examplesOf(readFileSync(join(ROOT, 'docs/guides/durable-recipes.md'), 'utf8'));
-
-/** A `data:` module can import only absolute URLs. */
-function recipe(name: string) {
-  const source = files.get(name)?.replace(/(?<=from ')[^']+/g, (it) => import.meta.resolve(it));
-  return import(`data:text/javascript,${encodeURIComponent(source ?? '')}`);
-}
-const { onStep, traced } = await recipe('tracing.js');
-const { scheduleOf } = await recipe('schedule.js');
+const PAGE = 'docs/guides/durable-recipes.md';
+const { onStep, traced } = await importExample(PAGE, 'tracing.js');
+const { scheduleOf } = await importExample(PAGE, 'schedule.js');
 
 test("each step becomes a span, and a send joins its caller's trace", async (t) => {
   const exporter = new InMemorySpanExporter();

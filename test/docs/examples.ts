@@ -2,6 +2,10 @@
  * Extracts runnable examples from Markdown. A fenced block marked `file=name` is a file, and one
  * marked `output=name` is that file's expected output.
  */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ROOT } from './documents.js';
+
 export interface Examples {
   readonly files: ReadonlyMap<string, string>;
   /** File → what it prints, in the order of the document. */
@@ -18,6 +22,13 @@ export function examplesOf(markdown: string): Examples {
     if (output !== undefined) outputs.set(output, body);
   }
   return { files, outputs };
+}
+
+/** Imports one file of a document. A `data:` module can import only absolute URLs. */
+export function importExample(document: string, name: string) {
+  const { files } = examplesOf(readFileSync(join(ROOT, document), 'utf8'));
+  const source = files.get(name)?.replace(/(?<=from ')[^']+/g, (it) => import.meta.resolve(it));
+  return import(`data:text/javascript,${encodeURIComponent(source ?? '')}`);
 }
 
 /** The arguments of every `npm start -- …` in a document, without comments. */

@@ -82,6 +82,8 @@ export interface Definition {
   readonly actors: ReadonlyMap<string, AnyActorLogic>;
   /** The names of all machines of the process. `actors` includes them. */
   readonly machines: readonly string[];
+  /** The definitions of those machines, by name. */
+  readonly peers: ReadonlyMap<string, Definition>;
   readonly constants: Constants;
 }
 
@@ -195,7 +197,7 @@ export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
 /** An instance in backoff has this path in addition to the paths of its states. */
 export const RETRYING = '#retrying';
-/** The same for an instance that has set a delayed event aside after a rollback. */
+/** The same for an instance that has set a delayed event aside; see `handlers.ts`. */
 export const SET_ASIDE = '#set-aside';
 
 /**

@@ -120,23 +120,23 @@ export function messageDropped(key: string): ConclaveError {
   return instanceError(key, 'NOT_FOUND', message);
 }
 
-const ROLLED_BACK_HANDLER = 'whose only handler was rolled back';
+const MISSING_HANDLER = 'whose handler was removed or rolled back';
 const SET_ASIDE_ADVICE =
   'deploy a machine that handles it and call retry() to deliver it, or call skip() to drop it';
 
-export function eventOfRollback(key: string, type: string): ConclaveError {
-  const problem = `${key} has the event '${type}', ${ROLLED_BACK_HANDLER}`;
+export function eventWithoutHandler(key: string, type: string): ConclaveError {
+  const problem = `${key} has the event '${type}', ${MISSING_HANDLER}`;
   const advice = 'deploy a machine that handles it, or call skip() to drop it';
   return instanceError(key, 'INCOMPATIBLE', `${problem}; ${advice}`);
 }
 
-/** Whether the stored error of a failed step is an `eventOfRollback`. */
-export function isRollbackError(message: string): boolean {
-  return message.includes(ROLLED_BACK_HANDLER);
+/** Whether a stored error is an `eventWithoutHandler`, in the words of any release. */
+export function lacksHandler(message: string): boolean {
+  return message.includes(MISSING_HANDLER) || message.includes('only handler was rolled back');
 }
 
 export function eventSetAside(key: string, type: string): ConclaveError {
-  const problem = `${key} has set aside the delayed event '${type}', ${ROLLED_BACK_HANDLER}`;
+  const problem = `${key} has set aside the delayed event '${type}', ${MISSING_HANDLER}`;
   return instanceError(key, 'INCOMPATIBLE', `${problem}; ${SET_ASIDE_ADVICE}`);
 }
 

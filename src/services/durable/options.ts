@@ -5,7 +5,7 @@ import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/dur
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
-import type { Migrate } from './definition.js';
+import type { Definition, Migrate } from './definition.js';
 import type { HostSettings, RetryPolicy } from './ports.js';
 import type { Creation } from './record/address.js';
 import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from './record/history.js';
@@ -173,20 +173,20 @@ export function settingsOf(options: MachineOptions): HostSettings {
   });
   const expireAfterMs = expiriesOf('expireAfterMs', options);
   const leaseMs = integer('leaseMs', options.leaseMs ?? 5_000, 100, 3_600_000);
+  const definitions = new Map<string, Definition>();
+  for (const [name, machine] of entries) {
+    definitions.set(name, {
+      machine,
+      actors,
+      machines: Object.keys(machines),
+      peers: definitions,
+      constants,
+      migrate: migrations.get(name),
+      migrateTimeoutMs: Math.max(MIGRATE_TIMEOUT_MS_MIN, Math.ceil(leaseMs / 2)),
+    });
+  }
   return {
-    definitions: new Map(
-      entries.map(([name, machine]) => [
-        name,
-        {
-          machine,
-          actors,
-          machines: Object.keys(machines),
-          constants,
-          migrate: migrations.get(name),
-          migrateTimeoutMs: Math.max(MIGRATE_TIMEOUT_MS_MIN, Math.ceil(leaseMs / 2)),
-        },
-      ]),
-    ),
+    definitions,
     expireAfterMs,
     expireFailedAfterMs: new Map([...expireAfterMs, ...expiriesOf('expireFailedAfterMs', options)]),
     history: historyOf(options.history ?? false),

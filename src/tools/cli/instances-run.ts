@@ -2,7 +2,7 @@
 import { COUNT_PLACEHOLDERS, type View } from '../../../actors/durable/protocol.js';
 import { abortable } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
-import { readCounts, readOverdue } from '../../services/durable/api/counts.js';
+import { readCounts, readOverdue, readOwner } from '../../services/durable/api/counts.js';
 import {
   type DelegatedCall,
   delegate,
@@ -33,7 +33,8 @@ import type { InstancesInvocation } from './commands/instances.js';
 import {
   checkRetried,
   checkSkipped,
-  hasEventOfRollback,
+  hasEventWithoutHandler,
+  hasWorker,
   printDeleted,
   printIfIgnored,
   printIgnored,
@@ -80,6 +81,10 @@ const VERBS = {
   strict: 'send',
 };
 
+const LOCAL_QUEUE =
+  'a process that has had the store to itself shows its queued promises as running; it returns ' +
+  'them to the store within half of leaseMs, so repeat this command to be sure';
+
 type Repair = Exclude<DelegatedCall, { type: 'send' }>;
 
 export async function runInstances(invocation: InstancesInvocation): Promise<ExitCode> {
@@ -105,7 +110,9 @@ export async function runInstances(invocation: InstancesInvocation): Promise<Exi
       const view = await abortable('show', signal, () => readInstance(store, key));
       const read = () => readHistory(store, key, values.limit);
       const { times, steps } = await abortable('show', signal, read);
-      printInstance(output, view, times, steps);
+      const owner = await abortable('show', signal, () => readOwner(store, key));
+      printInstance(output, view, times, steps, owner);
+      if (owner && hasWorker(owner) && values.data !== undefined) output.note(LOCAL_QUEUE);
     } else await abortable('list', signal, () => list(store, machine, invocation));
     return 0;
   } finally {
@@ -181,9 +188,9 @@ async function continueMany(
       const key = keys[tried++] as string;
       try {
         let view: View | undefined;
-        // A rollback may have left several events in one instance. Each skip drops at least one.
+        // A deploy may have left several events in one instance. Each skip drops at least one.
         do view = await delegate(store, key, call, { ...values, signal });
-        while (call.type === 'skip' && view && hasEventOfRollback(view) && !signal.aborted);
+        while (call.type === 'skip' && view && hasEventWithoutHandler(view) && !signal.aborted);
         if (view !== undefined) (call.type === 'skip' ? checkSkipped : checkRetried)(view);
       } catch (error) {
         errors.set(key, messageOf(error));

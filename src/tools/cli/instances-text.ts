@@ -1,7 +1,15 @@
 /** The output of `conclave instances`, as text and as JSON. */
 import { inspect } from 'node:util';
 import type { StateValue } from 'xstate';
-import { idOf, machineOf, PLACEHOLDER, type View } from '../../../actors/durable/protocol.js';
+import { ROLLBACK_LEASES } from '../../../actors/durable/deploy-order.js';
+import {
+  awaitsWorker,
+  idOf,
+  isBacklog,
+  machineOf,
+  PLACEHOLDER,
+  type View,
+} from '../../../actors/durable/protocol.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { InstanceCounts } from '../../services/durable/api/counts.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
@@ -10,16 +18,31 @@ import type { InstanceTimes, ListedView } from '../../services/durable/api/store
 import { describeRetry, leavesOf } from '../../services/durable/definition.js';
 import {
   eventSetAside,
-  isRollbackError,
+  lacksHandler,
   retryFailure,
 } from '../../services/durable/instance-errors.js';
-import { hasValidLock, headerOf, suspensionOf } from '../../services/durable/record/header.js';
+import {
+  hasValidLock,
+  headerOf,
+  runnable,
+  suspensionOf,
+} from '../../services/durable/record/header.js';
 import { type HistoryStep, readableJson } from '../../services/durable/record/history.js';
-import { contentsOf, promiseRetriesOf } from '../../services/durable/xstate/record.js';
+import {
+  contentsOf,
+  promiseRetriesOf,
+  storedWorkOf,
+} from '../../services/durable/xstate/record.js';
 import { escapeControls } from './control-characters.js';
 import type { Output } from './output.js';
 import { formatDuration } from './quantities.js';
 import { renderTable } from './table.js';
+
+interface ShownJob {
+  readonly actor: string;
+  readonly status: 'running' | 'assigned' | 'queued' | 'unassigned';
+  readonly worker: string | undefined;
+}
 
 const NO_WORKER = 'a message waits for a worker that has this machine; start one, or use delete';
 const ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
@@ -132,10 +155,10 @@ export function checkRetried(view: View): void {
   throw retryFailure(view.key, { code, message: headingOf(instance).replace('\n', ': ') });
 }
 
-/** Whether the next `skip` would drop an event whose handler was rolled back. */
-export function hasEventOfRollback(view: View): boolean {
+/** Whether the next `skip` would drop an event that a deploy has left without a handler. */
+export function hasEventWithoutHandler(view: View): boolean {
   const { status, error = '' } = instanceOf(view);
-  return ['retrying', 'set-aside'].includes(status) && isRollbackError(error);
+  return ['retrying', 'set-aside'].includes(status) && lacksHandler(error);
 }
 
 /** `errors` has a message for the key of each instance whose retry or skip has failed. */
@@ -155,6 +178,13 @@ export function printDeployReport(output: Output, report: DeployReport): void {
   const examples = report.examples.map(({ machine, id, message }) => ({ machine, id, message }));
   output.report({ ...report, examples });
   for (const { message } of examples) output.print(escapeControls(message));
+  for (const machine of report.rollbacks ?? []) {
+    const notice =
+      `'${machine}' returns to an earlier deploy, so this is a rollback. Instances that a ` +
+      `later deploy has written may reject calls for ${ROLLBACK_LEASES} leases after its last ` +
+      `process stops, or until you run 'conclave instances deploys ${machine} --rollback'.`;
+    output.print(escapeControls(notice));
+  }
   output.print(`${total} checked: the deploy would upgrade ${upgraded} and break ${broken}`);
 }
 
@@ -163,19 +193,24 @@ export function printDeleted(output: Output, key: string): void {
   output.print(escapeControls(`${key}: deleted`));
 }
 
+/** `owner` is the owner of the instance's promises and callbacks, if it has any. */
 export function printInstance(
   output: Output,
   view: View,
   times: InstanceTimes,
   history: readonly HistoryStep[],
+  owner?: string,
 ): void {
   const instance = instanceOf(view);
-  output.report({ ...instance, ...times, history });
+  const jobs =
+    owner === undefined || instance.status === 'unreadable' ? undefined : jobsOf(view, owner);
+  output.report({ ...instance, jobs, ...times, history });
   const timers = instance.timers.map(({ event, remainingMs }) => [
     event.type,
     dueText(remainingMs),
   ]);
   const sections = {
+    'Promises and callbacks': jobs?.map((it) => escapeControls(describeJob(it))).join('\n'),
     'Retrying promises': instance.promiseRetries
       ?.map((it) => escapeControls(describeRetry(it)))
       .join('\n'),
@@ -191,6 +226,27 @@ export function printInstance(
   for (const [title, text] of Object.entries(sections)) {
     if (text) output.print(`\n${output.colours.bold(title)}\n${text.replace(/^/gm, '  ')}`);
   }
+}
+
+export function hasWorker(owner: string): boolean {
+  return owner !== '' && !awaitsWorker(owner);
+}
+
+/** All jobs of an instance have one owner: a worker, a backlog, or none. */
+function jobsOf(view: View, owner: string): readonly ShownJob[] {
+  const jobs = runnable(storedWorkOf(view).jobs, headerOf(view.record));
+  // Only the worker knows whether one of several jobs waits there for a slot.
+  const inWorker = jobs.length === 1 ? 'running' : 'assigned';
+  const status = hasWorker(owner) ? inWorker : isBacklog(owner) ? 'queued' : 'unassigned';
+  const worker = hasWorker(owner) ? owner.slice(0, owner.lastIndexOf(' ')) : undefined;
+  return jobs.map(({ name }) => ({ actor: name, status, worker }));
+}
+
+function describeJob({ actor, status, worker }: ShownJob): string {
+  if (status === 'running') return `'${actor}' runs in the worker ${worker}`;
+  if (status === 'assigned')
+    return `'${actor}' runs in the worker ${worker}, or waits there for a slot`;
+  return `'${actor}' waits for ${status === 'queued' ? 'a worker with a free slot' : 'a worker'}`;
 }
 
 function historyText(output: Output, history: readonly HistoryStep[]): string {

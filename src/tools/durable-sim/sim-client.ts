@@ -3,6 +3,7 @@
 import { IDEMPOTENCY_KEYS_MAX, machineOf } from '../../../actors/durable/protocol.js';
 import { ConclaveError, hasCode, usage } from '../../runtime/support/errors.js';
 import type { Request } from '../../services/durable/instance/calls.js';
+import { lacksHandler } from '../../services/durable/instance-errors.js';
 import { checkEvent, checkedKey } from '../../services/durable/options.js';
 import { failureIdOf, headerOf } from '../../services/durable/record/header.js';
 import { copyOf } from '../../services/durable/record/values.js';
@@ -181,9 +182,9 @@ function isTransient({ code }: ConclaveError): boolean {
   return code === 'SUSPENDED' || code === 'TIMEOUT';
 }
 
-/** The process is outdated, or the instance has a message that a rollback has left unhandled. */
+/** The process is outdated, or the instance has a message that a deploy has left unhandled. */
 function isRefusedByDeploy({ deployedSettings }: ClientWorld, error: ConclaveError): boolean {
-  const isBlocked = error.code === 'STEP_FAILED' && error.message.includes('was rolled back');
+  const isBlocked = error.code === 'STEP_FAILED' && lacksHandler(error.message);
   return deployedSettings.size > 0 && (error.code === 'INCOMPATIBLE' || isBlocked);
 }
 

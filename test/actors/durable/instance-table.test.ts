@@ -64,10 +64,10 @@ const withSteps = (...steps: Uint8Array[]) => ({
   history: { isUpdate: true, steps, stepsMax: 2 ** 30, bytesMax: 2 ** 30 },
 });
 
-test('a list has records and times, but no inboxes or idempotency keys', async (t) => {
+test('a list has records, inboxes and times, but no idempotency keys', async (t) => {
   const shard = shardWith({}, { idempotencyKeys: ['k'], jobs: 'new' });
   shard.receive('x');
-  const view = { ...shard.at(1010).view(), inbox: [], idempotencyKeys: [], isOwner: false };
+  const view = { ...shard.at(1010).view(), idempotencyKeys: [], isOwner: false };
   const items = [{ view, times: times(7001, 7001), position: 1 }];
   t.strictSame(shard.run(TRACKED_LIST, EVERYTHING), { items, cursor: Infinity });
   t.strictSame(shard.run(LIST, EVERYTHING), { views: [view], cursor: Infinity });

@@ -8,6 +8,8 @@ import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
 const KEEP = { migrate: { m: ((it) => it) as Migrate } };
+/** Only then does a read commit an upgrade at once. */
+const ALONE = { isOnlyProcess: () => true };
 
 function cart(open: object, actors = {}): AnyStateMachine {
   return createMachine({ initial: 'open', states: { open, expired: {} } }, { actors });
@@ -65,8 +67,9 @@ test('the sweep shortens timers, indexes new child states, and reports refusals'
 });
 
 test('timers() reports a new timer that is really running', async (t) => {
-  const { cluster } = await deployed(cart({}));
-  const ref = cluster.start(cart({ after: { 500: 'expired' } })).get('1');
+  const { cluster, old } = await deployed(cart({}));
+  old.kill();
+  const ref = cluster.start(cart({ after: { 500: 'expired' } }), {}, 'test', ALONE).get('1');
   await ref.timers();
   await cluster.advance(100);
   t.match(await ref.timers(), [{ remainingMs: 400 }]);
@@ -139,7 +142,7 @@ test('migrate overrides a doubtful order of unnamed spawns, once', async (t) => 
   const { cluster } = await deployed(build('e', 't'));
   const next = build('t', 'n');
   await t.rejects(cluster.start(next).get('1').getSnapshot(), { message: /may have moved/ });
-  await cluster.start(next, KEEP).get('1').getSnapshot();
+  await cluster.start(next, KEEP).get('1').send({ type: 'touch' });
   const { context } = await cluster.start(next).get('1').send({ type: 'ask' });
   t.equal(context.refs[0].getSnapshot().context, 0);
 });

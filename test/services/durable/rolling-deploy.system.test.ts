@@ -41,7 +41,7 @@ test('an old remote client cannot add euros to cents, even if it restarts', asyn
     await (await old.create('account', 'ann')).send(DEPOSIT);
     const next = await connect({ machines: account('2', 100), migrate: { account: toCents } });
     await t.resolves(old.get('account', 'ann').send(DEPOSIT), 'before the migration');
-    await next.get('account', 'ann').getSnapshot();
+    await next.get('account', 'ann').send({ type: 'touch' });
     for (const process of [old, await connect({ machines: account('1', 1) })]) {
       await t.rejects(process.get('account', 'ann').send(DEPOSIT), OUTDATED);
     }

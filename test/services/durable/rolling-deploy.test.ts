@@ -257,7 +257,7 @@ test('an old process does not cancel a new timer, or accept the expired offer', 
   const old = await deploy(cluster, offer({}));
   await old.create('1');
   const next = await deploy(cluster, offer({ after: { 3000: 'expired' } }), {}, CALLER);
-  await next.get('1').getSnapshot();
+  await touch(next);
   await t.rejects(old.get('1').getSnapshot(), OUTDATED);
   await cluster.advance(4 * LEASE_MS);
   await t.rejects(old.get('1').send({ type: 'accept' }), OUTDATED);

@@ -130,9 +130,12 @@ class VersionsRun extends DurableRun {
   readonly #setAside = new Set<string>();
   readonly #features = new Map<string, readonly Feature[]>();
   readonly #hasRollback: boolean;
+  /** An injected bug also keeps the senders from knowing the handlers of their messages. */
+  readonly #hasBug: boolean;
 
   constructor(world: World, { deploys }: Plan, wrapPorts?: (ports: HostPorts) => HostPorts) {
     super(world, workflow, wrapPorts);
+    this.#hasBug = wrapPorts !== undefined;
     this.#hasRollback = deploys.some((it) => it.length === 0);
     for (const { address } of this.processes) this.deployedSettings.set(address, this.settings);
     // The checkers read every record with the last machine, which can load all of them.
@@ -196,7 +199,11 @@ class VersionsRun extends DurableRun {
       return;
     }
     this.#features.set(old.address, features);
-    this.deployedSettings.set(old.address, settingsFor(features));
+    const settings = settingsFor(features);
+    for (const it of this.#hasBug ? settings.definitions.values() : []) {
+      Object.assign(it, { peers: new Map() });
+    }
+    this.deployedSettings.set(old.address, settings);
     // A process that is down restarts with the new settings when its fault ends.
     if (!old.isAlive) return;
     old.kill();

@@ -15,7 +15,7 @@ import { Host } from '../../../src/services/durable/host/host.js';
 import { Sweeper } from '../../../src/services/durable/host/sweeper.js';
 import { type MachineOptions, settingsOf } from '../../../src/services/durable/options.js';
 import type { HostPorts } from '../../../src/services/durable/ports.js';
-import { SimStore } from '../../../src/tools/durable-sim/sim-store.js';
+import { SimStore, type SimStoreOptions } from '../../../src/tools/durable-sim/sim-store.js';
 import { withLimitValues } from '../../limit-values.js';
 
 interface Timer {
@@ -46,6 +46,7 @@ export class TestCluster {
   /** The next request with this code executes, but fails as if its session had expired. */
   loseReplyOf: number | undefined;
   onLostReply = (): void => {};
+  onCommit: SimStoreOptions['committed'] = () => {};
   /** Hosts then fetch their notices only with their heartbeats. */
   dropsHints = false;
   /** Whether new processes upgrade instances in the background. */
@@ -71,8 +72,12 @@ export class TestCluster {
       notify: (name, shard) => {
         if (!this.dropsHints) queueMicrotask(() => this.#hosts.get(name)?.notified(shard));
       },
-      committed: () => {},
+      committed: (commit) => this.onCommit(commit),
     });
+  }
+
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   /** Starts a process. Its machine is named `m`, unless the options name other machines. */
@@ -134,7 +139,7 @@ export class TestCluster {
       },
       disconnect: (shard) => {
         heldShard = shard;
-        held = [];
+        held ??= [];
       },
       reconnect: () => {
         const requests = held ?? [];

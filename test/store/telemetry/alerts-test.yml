@@ -33,12 +33,18 @@ tests:
       - { series: 'conclave_durable_failed_instances{instance="b"}', values: "0x30 2x30" }
       - { series: 'conclave_durable_suspended_instances{instance="a"}', values: "0x30 2x30" }
       - { series: 'conclave_durable_suspended_instances{instance="b"}', values: "0x30 2x30" }
+      - { series: 'conclave_durable_retrying_instances{machine="a"}', values: "0x10 1x5 0x13 2x30" }
+      - { series: 'conclave_durable_set_aside_instances{machine="a"}', values: "0x61" }
+      - { series: 'conclave_durable_retrying_instances{machine="b"}', values: "0x61" }
+      - { series: 'conclave_durable_set_aside_instances{machine="b"}', values: "0x30 2x30" }
       - series: 'conclave_durable_retrying_promise_instances{instance="a"}'
         values: "0x10 3x7 0x11 2x30"
       - series: 'conclave_durable_retrying_promise_instances{instance="b"}'
         values: "0x10 3x7 0x11 2x30"
       - { series: 'conclave_durable_overdue_seconds{instance="a"}', values: "2x30 60+60x30" }
       - { series: 'conclave_durable_overdue_seconds{instance="b"}', values: "2x30 60+60x30" }
+      - { series: 'conclave_durable_queued_seconds{instance="a"}', values: "300x30 600+60x30" }
+      - { series: 'conclave_durable_queued_seconds{instance="b"}', values: "300x30 600+60x30" }
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
@@ -64,5 +70,7 @@ tests:
           - { labels: '{alertname="ConclaveCertificateExpiring"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsFailed"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsSuspended"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsBlocked"}', value: 2 }
           - { labels: '{alertname="ConclaveStatechartsRetryingPromises"}', value: 1 }
+          - { labels: '{alertname="ConclaveStatechartsQueued"}', value: 1 }
           - { labels: '{alertname="ConclaveStatechartsOverdue"}', value: 1 }

@@ -73,7 +73,8 @@ test('serve --durable', async (t) => {
     await until(async () => (await metric('overdue_seconds')) === 0);
     t.ok(events.includes('statechart_failed'));
     const names = (await telemetry.metrics()).match(/(?<=^conclave_durable_)\w+/gm);
-    t.same(names, ['active_instances', 'pending_calls']);
+    const own = ['queued_instances', 'queued_seconds', 'active_instances', 'pending_calls'];
+    t.same([...new Set(names)], own);
     t.equal(await telemetry.whyNotReady(), undefined);
     await fleet.killAll();
     await until(async () => (await telemetry.whyNotReady()) !== undefined);

@@ -1,6 +1,17 @@
 /** Adds up the counters that the shards keep. These queries read no instance. */
 import type { AnyStateNode } from 'xstate';
-import { COUNT, CREATING, OVERDUE, type ReplyOf } from '../../../../actors/durable/protocol.js';
+import {
+  BY_OWNER,
+  COUNT,
+  CREATING,
+  HANDED_OVER,
+  isBacklog,
+  isInState,
+  OVERDUE,
+  READ_BACKLOGS,
+  type ReplyOf,
+  shardOf,
+} from '../../../../actors/durable/protocol.js';
 import {
   COMMANDS,
   FAILED,
@@ -9,6 +20,7 @@ import {
   SET_ASIDE,
   SUSPENDED,
 } from '../definition.js';
+import type { QueueLength } from '../jobs/job-pool.js';
 import type { ShardReader } from '../ports.js';
 import { askAllShards } from './shard-reader.js';
 
@@ -41,6 +53,36 @@ export interface InstanceCounts<Path extends string = string> {
 
 export async function readCounts(reader: ShardReader, machine: string): Promise<InstanceCounts> {
   return sumCounts(await askAllShards(reader, COUNT, { machine }));
+}
+
+/** Also counts the instances that have set an event aside, which `InstanceCounts` omits. */
+export async function readAllCounts(
+  reader: ShardReader,
+  machine: string,
+): Promise<{ readonly counts: InstanceCounts; readonly setAside: number }> {
+  const byState = await askAllShards(reader, COUNT, { machine });
+  const setAside = totalOf(byState.filter(({ state }) => isInState(state, SET_ASIDE)));
+  return { counts: sumCounts(byState), setAside };
+}
+
+/** The instances of a machine whose promises wait in the store. It needs cluster version 4. */
+export async function readQueue(reader: ShardReader, machine: string): Promise<QueueLength> {
+  const [byOwner, heads] = await Promise.all([
+    askAllShards(reader, COUNT, { machine: BY_OWNER + machine }),
+    askAllShards(reader, READ_BACKLOGS, { machines: [machine, HANDED_OVER + machine] }),
+  ]);
+  const instances = totalOf(byOwner.filter(({ state }) => isBacklog(state)));
+  return { instances, seconds: Math.max(0, ...heads.map(({ ageMicros }) => ageMicros / 1e6)) };
+}
+
+/** The owner of an instance's jobs. Undefined without jobs, or if its server is too old to say. */
+export async function readOwner(reader: ShardReader, key: string): Promise<string | undefined> {
+  const [found] = await reader.ask(shardOf(key, reader.shards), COUNT, { machine: BY_OWNER + key });
+  return found?.state;
+}
+
+function totalOf(items: ReplyOf<typeof COUNT>): number {
+  return items.reduce((sum, { count }) => sum + count, 0);
 }
 
 export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts {

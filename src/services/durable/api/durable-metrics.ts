@@ -1,40 +1,48 @@
 /** The metrics of durable statecharts. They name machines, but never an instance or a state. */
-import type { Collector } from '../../../store/telemetry/metrics.js';
+import type { AddSample, Collector } from '../../../store/telemetry/metrics.js';
 import { dialectOf } from '../dialect.js';
 import type { Host } from '../host/host.js';
+import type { QueueLength } from '../jobs/job-pool.js';
 import type { ShardReader } from '../ports.js';
-import { type InstanceCounts, readCounts, readOverdue } from './counts.js';
+import { readAllCounts, readOverdue, readQueue } from './counts.js';
 
 /** A query that takes longer is abandoned, and the metrics keep its previous result. */
 export const METRICS_TIMEOUT_MS = 2_000;
 
+const EMPTY_QUEUE: QueueLength = { instances: 0, seconds: 0 };
+
 /**
  * The metrics of the whole cluster, which only processes with replicas export. They cover every
- * machine in the store, and also `ownMachines` while those have no instances.
+ * machine in the store, and also those of this process's host while they have no instances.
  */
 export function instanceMetrics(
   store: { clusterVersion(): number },
   reader: ShardReader,
-  ownMachines: readonly string[] = [],
+  host?: Host,
 ): Collector {
-  const counts = new Map<string, InstanceCounts>();
+  const found = new Map<string, Awaited<ReturnType<typeof readAllCounts>>>();
+  const queues = new Map<string, QueueLength>();
   let overdue: ReadonlyMap<string, number> | undefined;
+  const read = async (machine: string): Promise<void> => {
+    found.set(machine, await readAllCounts(reader, machine));
+    if (dialectOf(store).hasBacklogs) queues.set(machine, await readQueue(reader, machine));
+  };
   return {
     refresh: async () => {
       if (dialectOf(store).listsOverdue) overdue = await readOverdue(reader);
-      const machines = new Set([...ownMachines, ...counts.keys(), ...(overdue?.keys() ?? [])]);
-      const count = async (machine: string) =>
-        counts.set(machine, await readCounts(reader, machine));
-      await Promise.allSettled([...machines].map(count));
+      const machines = [...(host?.machines ?? []), ...found.keys(), ...(overdue?.keys() ?? [])];
+      await Promise.allSettled([...new Set(machines)].map(read));
     },
     collect: (add) => {
-      for (const [machine, { total, failed, suspended, retrying, retryingPromise }] of counts) {
-        add('durable_instances', total, { machine });
-        add('durable_failed_instances', failed, { machine });
-        add('durable_suspended_instances', suspended, { machine });
-        add('durable_retrying_instances', retrying, { machine });
-        add('durable_retrying_promise_instances', retryingPromise, { machine });
+      for (const [machine, { counts, setAside }] of found) {
+        add('durable_instances', counts.total, { machine });
+        add('durable_failed_instances', counts.failed, { machine });
+        add('durable_suspended_instances', counts.suspended, { machine });
+        add('durable_retrying_instances', counts.retrying, { machine });
+        add('durable_retrying_promise_instances', counts.retryingPromise, { machine });
+        add('durable_set_aside_instances', setAside, { machine });
         if (overdue) add('durable_overdue_seconds', overdue.get(machine) ?? 0, { machine });
+        addQueue(add, machine, host?.pool.lengthOf(machine), queues.get(machine));
       }
     },
   };
@@ -48,4 +56,19 @@ export function hostMetrics(host: Host): Collector {
       add('durable_pending_calls', host.usage.pendingCalls);
     },
   };
+}
+
+/** The metrics of a process without replicas. No server knows the promises that wait in it. */
+export function clientMetrics(host: Host): Collector {
+  return {
+    collect: (add) => {
+      hostMetrics(host).collect(add);
+      for (const machine of host.machines) addQueue(add, machine, host.pool.lengthOf(machine));
+    },
+  };
+}
+
+function addQueue(add: AddSample, machine: string, own = EMPTY_QUEUE, stored = EMPTY_QUEUE): void {
+  add('durable_queued_instances', own.instances + stored.instances, { machine });
+  add('durable_queued_seconds', Math.max(own.seconds, stored.seconds), { machine });
 }

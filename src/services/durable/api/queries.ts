@@ -1,19 +1,28 @@
 /** The queries over all instances of a machine: counts, lists, and the dry run of a deploy. */
 import type { AnyMachineSnapshot } from 'xstate';
-import { isInState, READ_DEPLOYS, type View } from '../../../../actors/durable/protocol.js';
+import { positionOf } from '../../../../actors/durable/deploy-order.js';
+import {
+  type DeployStanding,
+  isInState,
+  LIST_DEPLOYS,
+  READ_DEPLOYS,
+  type View,
+} from '../../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
 import type { RequestOptions } from '../../../store/clients/base-client.js';
 import type { Definition } from '../definition.js';
 import type { Dialect } from '../dialect.js';
 import { type Backend, readerOf } from '../host/calls.js';
 import type { Host } from '../host/host.js';
+import { Batch } from '../instance/batch.js';
 import { Draft } from '../instance/draft.js';
-import { loadFailure } from '../instance-errors.js';
+import type { BatchOptions } from '../instance/steps.js';
+import { lacksHandler, loadFailure } from '../instance-errors.js';
+import { compareWithLater, isOutdated } from '../link/own-deploys.js';
 import type { HostSettings, ShardReader } from '../ports.js';
 import { headerOf, indexedStateOf, isBlocked, stateOf } from '../record/header.js';
-import { RolledBackDeploys } from '../xstate/later-deploys.js';
 import { outlineOf } from '../xstate/record.js';
-import { decodeShape, shapeOf } from '../xstate/shape.js';
+import { shapeOf } from '../xstate/shape.js';
 import { type InstanceCounts, readCounts, sumCounts } from './counts.js';
 import {
   type IndexQuery,
@@ -36,6 +45,11 @@ export interface DeployReport {
   readonly broken: number;
   /** The errors of the first ten broken instances. Each has a `machine` and an `id`. */
   readonly examples: readonly ConclaveError[];
+  /**
+   * The machines that return to an earlier deploy, if there are any. The instances that a later
+   * deploy has written then wait for its rollback.
+   */
+  readonly rollbacks?: readonly string[];
 }
 
 export interface MachineQuery {
@@ -48,7 +62,12 @@ export interface MachineQuery {
 
 const EXAMPLES_MAX = 10;
 const KEEP_NAME = "instances are stored under that name, so keep it in 'machines'";
-const NO_HOST = { post: () => {}, fullInboxes: () => [] };
+const NO_HOST = {
+  post: () => {},
+  fullInboxes: () => [],
+  randomName: () => '0',
+  repeatActions: true,
+};
 
 /** The instances that are in all of the given states. */
 export function viewsOf(
@@ -93,68 +112,91 @@ function upgradedStateOf(host: Host, view: View): string {
 /** Upgrades each instance of `machines` in memory, and discards the result with its effects. */
 export async function dryRun(
   reader: ShardReader,
-  { definitions, maxRecordBytes }: HostSettings,
+  { definitions, maxRecordBytes, leaseMs, maxAttempts }: HostSettings,
   machines: readonly string[],
-  { ordersDeploys }: Dialect,
+  dialect: Dialect,
 ): Promise<DeployReport> {
   const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
+  const rollbacks: string[] = [];
   for (const machine of new Set(machines)) {
     const definition = definitions.get(machine);
-    const later =
-      ordersDeploys && definition ? await laterDeploysOf(reader, machine, definition) : undefined;
+    const later = definition ? await laterDeploysOf(reader, machine, definition, dialect) : [];
+    if (definition && isOutdated(compareWithLater(definition, later))) rollbacks.push(machine);
+    // A definition with an earlier place takes the instances of all later deploys by a rollback.
+    const ended = later.map((it) => {
+      return { ...it, rolledBackMicros: Math.min(it.rolledBackMicros, Number.MAX_VALUE) };
+    });
+    const standing = definition && { ...compareWithLater(definition, ended), signature: '' };
+    const deploys = { standing: () => standing, rolledBack: () => standing?.rolledBack };
+    const settings = { ...NO_HOST, ...deploys, maxRecordBytes, leaseMs, maxAttempts };
     for await (const { view } of listInstances(reader, { machine, states: [] })) {
       report.total++;
       try {
         if (definition === undefined)
           throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
-        const given = {
-          key: view.key,
-          definition,
-          maxRecordBytes,
-          rolledBack: () => later,
-          ...NO_HOST,
-        };
-        const draft = new Draft(given, view, { mode: 'postpone' });
-        if (!draft.load()?.retime().isOutdated) continue;
-        const error = draft.migrate('complete');
-        if (error !== undefined) throw error;
-        report.upgraded++;
+        if (tryUpgrade({ ...settings, key: view.key, definition }, view)) report.upgraded++;
       } catch (error) {
         if (report.broken++ < EXAMPLES_MAX) report.examples.push(loadFailure(view.key, error));
       }
     }
   }
-  return report;
+  return rollbacks.length > 0 ? { ...report, rollbacks } : report;
 }
 
-/** A definition that the store knows takes the instances of all later deploys by a rollback. */
+/** Returns whether the instance would change. Throws if it could not continue. */
+function tryUpgrade(options: BatchOptions, view: View): boolean {
+  const draft = new Draft(options, view, { mode: 'postpone' });
+  const isChanged = draft.load()?.retime().isOutdated === true;
+  const error = isChanged ? draft.migrate('complete') : undefined;
+  if (error !== undefined) throw error;
+  if (view.inbox.length === 0 && headerOf(view.record).pending.length === 0) return isChanged;
+  const { lifecycle } = Batch.run(
+    options,
+    view,
+    undefined,
+    [{ type: 'read' }],
+    'postpone',
+    Infinity,
+  );
+  if (lifecycle.blocker && lacksHandler(lifecycle.blocker.message)) throw lifecycle.blocker;
+  return isChanged;
+}
+
+/** The deploys that would follow the definition in the order of the store. */
 async function laterDeploysOf(
   reader: ShardReader,
   machine: string,
   definition: Definition,
-): Promise<RolledBackDeploys> {
+  { ordersDeploys, listsDeploys }: Dialect,
+): Promise<DeployStanding['later']> {
+  const laterThan = async (...ids: string[]) => {
+    const fields = { machine, version: '', shape: '', isChange: false, hasMigrate: false };
+    const deploys = ids.map((id) => ({ ...fields, id, role: 'running' }) as const);
+    const request = { host: '', leaseMicros: 0, revision: 0, deploys };
+    const { standings } = await reader.ask(0, READ_DEPLOYS, request);
+    return standings.find(({ isKnown }) => isKnown)?.later;
+  };
   const own = shapeOf(definition);
-  const fields = { machine, version: '', shape: '', isChange: false, hasMigrate: false };
-  const deploys = [own.earlierId, own.id].map(
-    (id) => ({ ...fields, id, role: 'running' }) as const,
-  );
-  const request = { host: '', leaseMicros: 0, revision: 0, deploys };
-  const { standings } = await reader.ask(0, READ_DEPLOYS, request);
-  const later = standings.find(({ isKnown }) => isKnown)?.later ?? [];
-  return new RolledBackDeploys(
-    own,
-    later.map((it) => ({ ...it, ...decodeShape(it.shape) })),
-  );
+  const known = ordersDeploys ? await laterThan(own.earlierId, own.id) : [];
+  if (known !== undefined || !listsDeploys) return known ?? [];
+  // The place of a new deploy depends on its version.
+  const listed = await reader.ask(0, LIST_DEPLOYS, { sinceMicros: 0 });
+  const all = listed.filter((it) => it.machine === machine);
+  const at = positionOf(String(definition.machine.version ?? ''), all);
+  const previous = all[Math.max(0, at - 1)];
+  if (previous === undefined) return [];
+  const later = (await laterThan(previous.id)) ?? [];
+  const rolledBackMicros = previous.isRolledBack ? 0 : Infinity;
+  const first = { id: previous.id, shape: '', hasMigrate: false, addedMicros: 0, rolledBackMicros };
+  return at > 0 ? later : [first, ...later];
 }
 
 /** The snapshot that the upgrade of a view would commit. Throws `INCOMPATIBLE`. */
 export function previewOf(host: Host, view: View): AnyMachineSnapshot {
   const tree = host.load(view);
-  const { snapshot } = tree;
   try {
-    if (!isBlocked(headerOf(view.record))) tree.completeUpgrade?.();
+    return tree.preview(isBlocked(headerOf(view.record)) ? 'defer' : 'complete');
   } catch (error) {
-    if (tree.plainActions === 0) throw loadFailure(view.key, error);
+    throw loadFailure(view.key, error);
   }
-  return tree.plainActions === 0 ? tree.snapshot : snapshot;
 }

@@ -44,7 +44,12 @@ import type { HostPorts, HostSettings } from '../ports.js';
 import { shapeOf } from '../xstate/shape.js';
 import { addEmptyStates, type InstanceCounts } from './counts.js';
 import { executeCommand } from './delegation.js';
-import { hostMetrics, instanceMetrics, METRICS_TIMEOUT_MS } from './durable-metrics.js';
+import {
+  clientMetrics,
+  hostMetrics,
+  instanceMetrics,
+  METRICS_TIMEOUT_MS,
+} from './durable-metrics.js';
 import { CALL_OPTIONS, DurableRef } from './durable-ref.js';
 import { countsOf, type DeployReport, dryRun, previewOf, viewsOf } from './queries.js';
 import { registerStart } from './reloads.js';
@@ -285,11 +290,11 @@ export class Durable<M extends Machines = Machines> {
     this.#sweeper = inEmptyContext(() => new Sweeper(backend, settings));
     this.announcement = this.#sweeper.announcement;
     // An attached process may take over the replicas, which then need its telemetry.
-    if (telemetry && store.cluster && !attach) observeClient(telemetry, store, hostMetrics(host));
+    if (telemetry && store.cluster && !attach) observeClient(telemetry, store, clientMetrics(host));
     store.withHealth((it) => {
       health = it;
       const reader = readerOf(backend, { timeoutMs: METRICS_TIMEOUT_MS });
-      it.collectors.push(hostMetrics(host), instanceMetrics(store, reader, host.machines));
+      it.collectors.push(hostMetrics(host), instanceMetrics(store, reader, host));
     });
     this.visualizerAddress = visualizer?.address;
     visualizer?.show(this as Durable<Machines>);

@@ -59,6 +59,8 @@ export class Host implements InstanceOwner {
   isClosed = false;
   /** Receives the commands that this host claims. Without it, the host claims none. */
   onCommand: ((view: View) => void) | undefined;
+  /** The sweeper sets this function. Without it, all processes count as having equal machines. */
+  isAgreed: ((machine: string) => boolean) | undefined;
   readonly #settings: HostSettings;
   /** The instances with calls, jobs or subscribers. */
   readonly #active = new Map<string, Instance>();
@@ -207,6 +209,11 @@ export class Host implements InstanceOwner {
     return this.link(shardOf(key, this.ports.shards)).deploys.standingOf(machineOf(key));
   }
 
+  /** Whether processes with another definition of the instance's machine may be running. */
+  isContested(key: string): boolean {
+    return this.isAgreed?.(machineOf(key)) === false && !this.ports.isOnlyProcess?.();
+  }
+
   /** Loads a view without caching it. Throws `INCOMPATIBLE`. */
   load(view: View): ActorTree {
     const { key } = view;
@@ -329,6 +336,7 @@ export class Host implements InstanceOwner {
       post: this.#post,
       observers: new Observers(),
       standing: () => this.standingOf(key),
+      isContested: () => this.isContested(key),
       earlierId: () => deploys.earlierIdOf(machineOf(key)),
       rolledBack: () => this.standingOf(key)?.rolledBack,
       randomName: this.#randomName,

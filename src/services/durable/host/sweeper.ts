@@ -3,7 +3,8 @@
  * machine, and the position of its sweep. At each heartbeat, a host replaces any fingerprint that
  * differs from its own. A fingerprint that lasts for a lease is therefore that of all live hosts,
  * and only then does the sweep run. It needs cluster version 3, because older hosts cannot object.
- * If a deploy can change states, `count` and `list` load every instance until the sweep ends.
+ * Until then, reads commit no upgrade either. A rollback restarts the sweep. If a deploy can change
+ * states, `count` and `list` load every instance until the sweep ends.
  */
 
 import { isCaller } from '../../../../actors/client-address.js';
@@ -21,13 +22,14 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import type { Timer } from '../../../runtime/support/event-loop.js';
 import type { RequestOptions } from '../../../store/clients/base-client.js';
-import { SUSPENDED } from '../definition.js';
+import { type Definition, SUSPENDED } from '../definition.js';
 import { dialectOf } from '../dialect.js';
 import { closedError } from '../instance-errors.js';
 import { HEARTBEATS_PER_LEASE, type HostSettings } from '../ports.js';
 import { headerOf } from '../record/header.js';
 import { decode, encode } from '../record/values.js';
 import { type Fingerprint, fingerprintOf } from '../xstate/fingerprint.js';
+import { shapeOf } from '../xstate/shape.js';
 import { type Backend, query } from './calls.js';
 import type { LoadOutcome } from './load-guard.js';
 
@@ -39,6 +41,12 @@ interface Deploy extends Fingerprint {
   readonly cursor: number;
   /** Whether an instance may be indexed under another state than it has after its upgrade. */
   readonly isIndexStale: boolean;
+  // Earlier releases store none of the remaining fields.
+  /** The id of the host's deploy. The sweep stamps instances, so the hosts must agree on it too. */
+  readonly id?: string;
+  /** The `leaseMs` of the host that stored the fingerprint, and of the host that it replaced. */
+  readonly leaseMs?: number;
+  readonly previousLeaseMs?: number | undefined;
 }
 
 type Deploys = Map<string, Deploy>;
@@ -72,6 +80,11 @@ export class Sweeper {
   /** By machine: when its fingerprint was first seen unconfirmed, or Infinity after the warning. */
   readonly #disputedMicros = new Map<string, number>();
   #nextRecheckMicros = 0;
+  /** The machines whose fingerprints have lasted for a lease. */
+  readonly #agreed = new Set<string>();
+  /** This host's last contact with the record, and the end of its last gap of more than a lease. */
+  #seenMicros = Infinity;
+  #resumedMicros = 0;
   /** By shard and machine: the versions of the suspended instances that have been rechecked. */
   readonly #rechecked = new Map<string, ReadonlySet<number>>();
 
@@ -82,6 +95,7 @@ export class Sweeper {
     this.#shard = shardOf(DEPLOYS_KEY, host.links.length);
     for (const [name, it] of settings.definitions) this.#fingerprints.set(name, fingerprintOf(it));
     this.#unused = this.#findUnused().catch(() => []);
+    host.isAgreed = (it) => this.#agreed.has(it) || !dialectOf(host.ports).hasFingerprints;
     const { loop } = host.ports;
     const announce = () => this.#start('announce', () => this.#announce());
     this.#heartbeat = loop.every(host.leaseMs / HEARTBEATS_PER_LEASE, () => void announce());
@@ -130,13 +144,35 @@ export class Sweeper {
 
   /** Returns the stored deploy if it is this host's, or else the deploy that replaces it. */
   #replacing(machine: string, stored: Deploy | undefined, sinceMicros: number): Deploy {
+    const { leaseMs, links } = this.#backend.host;
+    const definition = this.#settings.definitions.get(machine) as Definition;
     const own = this.#fingerprints.get(machine) as Fingerprint;
-    if (stored?.states === own.states && stored.work === own.work) return stored;
+    const { id } = shapeOf(definition);
+    const writer = { id, sinceMicros, leaseMs, previousLeaseMs: stored?.leaseMs };
+    const later = links[this.#shard]?.deploys.standingOf(machine)?.writers ?? [];
+    const endsMicros = later.map((it) => it.rolledBackMicros).filter(Number.isFinite);
+    if (
+      stored &&
+      !this.#differs(machine, stored) &&
+      stored.sinceMicros >= Math.max(...endsMicros)
+    ) {
+      const isOwn = stored.shard === Infinity || (stored.id ?? id) === id;
+      return isOwn ? stored : { ...stored, ...writer };
+    }
     const isIndexStale =
-      this.#settings.definitions.get(machine)?.migrate !== undefined ||
-      stored?.states !== own.states ||
-      stored.isIndexStale;
-    return { ...own, sinceMicros, shard: 0, cursor: 0, isIndexStale };
+      definition.migrate !== undefined || stored?.states !== own.states || stored.isIndexStale;
+    return { ...own, ...writer, shard: 0, cursor: 0, isIndexStale };
+  }
+
+  #differs(machine: string, { states, work }: Fingerprint): boolean {
+    const own = this.#fingerprints.get(machine) as Fingerprint;
+    return states !== own.states || work !== own.work;
+  }
+
+  /** Whether every other host has had the time to object. None can during an outage. */
+  #hasLasted({ sinceMicros, previousLeaseMs = 0 }: Deploy, nowMicros: number): boolean {
+    const leaseMs = Math.max(this.#backend.host.leaseMs, previousLeaseMs);
+    return nowMicros >= Math.max(sinceMicros, this.#resumedMicros) + 1000 * leaseMs;
   }
 
   /** A shard that cannot be reached now gets the announcement at a later heartbeat. */
@@ -155,15 +191,20 @@ export class Sweeper {
         const own = this.#replacing(machine, stored, view.nowMicros);
         deploys.set(machine, !stored && unused.includes(machine) ? { ...own, ...COMPLETE } : own);
         // A process of release 0.3.0 stores only this fingerprint, and is in no order of deploys.
-        if (stored && stored !== own && ownDeploys.markChanged(machine)) hasFoundChange = true;
+        const isChange = stored !== undefined && this.#differs(machine, stored);
+        if (isChange && ownDeploys.markChanged(machine)) hasFoundChange = true;
       }
     });
+    if (nowMicros > this.#seenMicros + 1000 * leaseMs) this.#resumedMicros = nowMicros;
+    this.#seenMicros = nowMicros;
     // The first call may only join an announcement that is in flight, and that lacks the change.
     if (hasFoundChange) await this.#announceDeploys().then(() => this.#announceDeploys());
     const due = new Map<string, Deploy>();
     for (const machine of machines) {
       const deploy = this.#known.get(machine) as Deploy;
-      const isAgreed = nowMicros >= deploy.sinceMicros + 1000 * leaseMs;
+      const isAgreed = this.#hasLasted(deploy, nowMicros);
+      if (isAgreed) this.#agreed.add(machine);
+      else this.#agreed.delete(machine);
       if (isAgreed) this.#disputedMicros.delete(machine);
       else this.#disputed(machine, nowMicros);
       if (isAgreed && deploy.shard < Infinity) due.set(machine, deploy);
@@ -176,7 +217,7 @@ export class Sweeper {
     }
     if (nowMicros < this.#nextRecheckMicros) return;
     void this.#start('sweep', async () => {
-      for (const machine of machines) {
+      for (const machine of machines.filter((it) => this.#mayRecheck(it))) {
         for (const shard of this.#backend.host.links.keys()) await this.#recheck(machine, shard);
       }
       this.#nextRecheckMicros = nowMicros + 1000 * leaseMs * RECHECK_LEASES;
@@ -193,6 +234,12 @@ export class Sweeper {
         "differently; give all of them the same machine, 'actors' and 'migrate'",
     );
     ports.onError(Object.assign(error, { machine }));
+  }
+
+  /** A new deploy waits for the old hosts to end, but they undo its failed attempts at once. */
+  #mayRecheck(machine: string): boolean {
+    const { deploys } = this.#backend.host.link(this.#shard);
+    return this.#agreed.has(machine) || deploys.isOutdated(machine);
   }
 
   /** A deploy may repair instances without changing a fingerprint, as a restored constant does. */

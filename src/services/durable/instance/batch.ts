@@ -13,7 +13,7 @@ import { failureIdOf, isBlocked, keysOnlyRecord, recordOf, withHeader } from '..
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { DEFERRED } from '../xstate/deferred.js';
 import { encodeCall } from '../xstate/pending-calls.js';
-import { checkLoadable, loadTree } from '../xstate/record.js';
+import { checkLoadable, loadTree, storedWorkOf } from '../xstate/record.js';
 import { deadlineOf } from '../xstate/timers.js';
 import { BATCH_BYTES, type Request, type Result } from './calls.js';
 import { type ActionMode, Draft } from './draft.js';
@@ -106,7 +106,7 @@ export class Batch {
     const [first] = requests;
     if (first?.type === 'delete') return this.#delete();
     const refusal = this.#open(requests, first?.type === 'retry' ? 'retry' : 'run', settledMicros);
-    if (this.needsFlush || this.draft.needsLock) return this;
+    if (this.needsFlush || this.draft.needsLock || this.results.length > 0) return this;
     if (refusal !== undefined) return this.#refuse(requests, refusal);
     // The undo is committed first, because the lock's holder can commit until then.
     if (this.lifecycle.undone.length > 0) return this.#seal();
@@ -183,20 +183,16 @@ export class Batch {
       if (loading && purpose !== 'retry') checkLoadable(this.#options, this.#view.record);
       if (isRevived) this.draft.tree = loadTree(this.#options, beforeFailure, undefined);
       tree = this.draft.load();
-      if (requests[0]?.type === 'upgrade') tree?.retime();
+      tree?.retime(requests[0]?.type === 'upgrade' ? undefined : this.#view.nowMicros);
+      this.#findDeadlines(tree, purpose === 'run' ? settledMicros : Infinity);
+      if (this.needsFlush) return undefined;
+      if (tree && this.#mayNotUpgrade(tree, requests)) return this.#preview(tree, requests);
     } catch (error) {
       return loadFailure(this.#options.key, error);
     }
     if (loading) this.lifecycle.amend({ loading: undefined });
     if (isRevived) this.lifecycle.send({ type: 'retried' });
     else this.firstNewNumber = tree?.nextNumber ?? 0;
-    for (const timer of tree?.timers ?? []) {
-      const deadline = deadlineOf(timer);
-      if (deadline > this.#view.nowMicros) {
-        this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
-      } else if (deadline > settledMicros && purpose === 'run') this.needsFlush = true;
-    }
-    if (this.needsFlush) return undefined;
     // The hosts of an older release cannot take a deferred step.
     const isOld = this.draft.mode === 'postpone';
     const completes = (purpose === 'run' || isOld) && !isBlocked(this.lifecycle.stored);
@@ -209,6 +205,33 @@ export class Batch {
     const isPassive = !tree?.isUpgraded && requests.every(({ type }) => PASSIVE.has(type));
     breakLock(this.steps, hold, isPassive ? 'onlyRead' : 'needInstance');
     return undefined;
+  }
+
+  #findDeadlines(tree: ActorTree | undefined, settledMicros: number): void {
+    for (const timer of tree?.timers ?? []) {
+      const deadline = deadlineOf(timer);
+      if (deadline > this.#view.nowMicros) {
+        this.nextTimerMicros = Math.min(this.nextTimerMicros, deadline);
+      } else if (deadline > settledMicros) this.needsFlush = true;
+    }
+  }
+
+  /** While processes with another machine run, only a step may commit an upgrade. */
+  #mayNotUpgrade(tree: ActorTree, requests: readonly Request[]): boolean {
+    const { loading, hold } = this.header;
+    if (!(tree.isUpgraded || loading?.error) || !this.#options.isContested?.()) return false;
+    if (!requests.every(({ type }) => type === 'read' || type === 'create')) return false;
+    if (this.lifecycle.hasFailed || (hold !== undefined && hold.type !== 'locked')) return true;
+    // The timers that the upgrade has added do not count as due work.
+    const stored = storedWorkOf(this.#view).timers.map(({ number }) => number);
+    return !this.steps.waiting().some((it) => it.type !== 'timer' || stored.includes(it.number));
+  }
+
+  /** Answers the requests from the upgraded tree, and discards that tree. */
+  #preview(tree: ActorTree, requests: readonly Request[]): undefined {
+    this.draft.tree = undefined;
+    const snapshot = tree.preview(isBlocked(this.header) ? 'defer' : 'complete');
+    this.results.push(...requests.map(({ type }) => (type === 'read' ? snapshot : undefined)));
   }
 
   /** A migration may replace a pending timer. Its successors keep its place if they are due. */

@@ -26,6 +26,8 @@ export interface DraftOptions extends TreeOptions {
   isShardFull?(key: string): boolean;
   dialect?(): Dialect;
   standing?(): Standing | undefined;
+  /** See `Host.isContested`. */
+  isContested?(): boolean;
   /** See `DeployLink.earlierIdOf`. */
   earlierId?(): string | undefined;
 }

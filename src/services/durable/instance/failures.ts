@@ -12,16 +12,15 @@ import {
   interruption,
   notFound,
 } from '../instance-errors.js';
-import { type ActorTree, canHandle } from '../xstate/actor-tree.js';
+import type { ActorTree } from '../xstate/actor-tree.js';
+import { canHandle } from '../xstate/handlers.js';
 import { isRejection } from '../xstate/jobs.js';
-import { namesEvent } from '../xstate/later-deploys.js';
 import {
   callerOfRequest,
   decodeCall,
   encodeRejection,
   isSuccessfulResult,
 } from '../xstate/pending-calls.js';
-import { shapeOf } from '../xstate/shape.js';
 import { isSetAside } from '../xstate/timers.js';
 import type { Result } from './calls.js';
 import { marked } from './interrupted.js';
@@ -142,10 +141,7 @@ export function resume(steps: Steps, command: 'retry' | 'skip'): Result {
 /** Makes the delayed events that were set aside due, or drops them. */
 function settleSetAside(steps: Steps, tree: ActorTree, command: 'retry' | 'skip'): Result {
   const { draft, options } = steps;
-  const shape = shapeOf(options.definition);
-  const unknown = tree.timers.filter(isSetAside).find(({ target, event }) => {
-    return !namesEvent(shape, event.type) || !canHandle(target, event);
-  });
+  const unknown = tree.timers.filter(isSetAside).find((it) => !canHandle(it.target, it.event));
   if (command === 'retry' && unknown) return deliveryRefused(options.key, unknown.event.type);
   const failure = draft.step(`${command}()`, (it) => {
     it.timers = it.timers.flatMap((timer) => {

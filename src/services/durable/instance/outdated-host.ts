@@ -1,7 +1,7 @@
 /**
  * The rules for a host whose machine has a newer deploy. In an instance that the newer deploy has
  * written, the host takes only the steps whose structure is unchanged. It rejects other calls, and
- * hands other work over. In all other instances, it leaves only the messages that it would ignore.
+ * hands other work over. In all other instances, it leaves only the messages that it would lose.
  */
 
 import type { View } from '../../../../actors/durable/protocol.js';

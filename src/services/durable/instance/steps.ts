@@ -1,7 +1,7 @@
 /** Applies single steps to a draft: a timer, a message, a call, or a signal from an actor. */
 
-import { createsRecipient } from '../../../../actors/durable/messages.js';
-import type { PendingStep } from '../../../../machines/durable/header.js';
+import { createsRecipient, sentMicrosOf } from '../../../../actors/durable/messages.js';
+import type { PendingCall, PendingStep } from '../../../../machines/durable/header.js';
 import type { FailurePolicy } from '../../../../machines/durable/instance.js';
 import { limit } from '../../../../machines/limits.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
@@ -11,15 +11,17 @@ import {
   eventDropped,
   eventIgnored,
   eventLost,
-  eventOfRollback,
   eventSetAside,
+  eventWithoutHandler,
   messageDropped,
   notFound,
   unhandledFailure,
 } from '../instance-errors.js';
-import { ActorTree, eventTypeOf } from '../xstate/actor-tree.js';
+import { isOutdated } from '../link/own-deploys.js';
+import { ActorTree } from '../xstate/actor-tree.js';
+import { type StoredEvent, wouldBeLost } from '../xstate/handlers.js';
+import type { StoredMessage } from '../xstate/isolated-system.js';
 import { isRejection, rejectionOf } from '../xstate/jobs.js';
-import { isNewEvent } from '../xstate/later-deploys.js';
 import {
   creationOf,
   decodeCall,
@@ -28,14 +30,14 @@ import {
   type StepRequest,
 } from '../xstate/pending-calls.js';
 import { saveTree } from '../xstate/record.js';
-import { shapeOf } from '../xstate/shape.js';
-import { setAside } from '../xstate/timers.js';
+import { deadlineOf, setAside } from '../xstate/timers.js';
 import { BATCH_BYTES } from './calls.js';
 import type { Draft, DraftOptions, StepFailure } from './draft.js';
 import { isMarkedKey, wasInterrupted } from './interrupted.js';
 import type { Lifecycle } from './lifecycle.js';
 import {
   CREATION,
+  describeMessage,
   describeSignal,
   describeStep,
   eventOfStep,
@@ -93,12 +95,21 @@ export class Steps {
 
   /** Takes a waiting step. */
   take(step: PendingStep): StepFailure | undefined {
-    const type = this.#rolledBackEventOf(step);
-    if (type === undefined) return this.#take(step);
-    if (step.type === 'timer') return this.#setAside(step.number, type);
-    // Like a full inbox, the rollback is no fault of the instance, so no attempt is counted.
-    const error = eventOfRollback(this.options.key, type);
-    return { error, ranActions: false, isBackpressure: true };
+    const { draft } = this;
+    if (step.type === 'message') {
+      const failure = this.#receive(step, draft.view.inbox[this.consumed] as string);
+      if (failure === undefined && this.leftMessage === undefined) this.consumed++;
+      return failure;
+    }
+    const type = this.#keptEventOf((it) => eventOfStep(it, step));
+    if (step.type === 'call') return type === undefined ? this.#resume(step) : this.#block(type);
+    const { timers } = draft.load() as ActorTree;
+    const at = timers.findIndex(({ number }) => number === step.number);
+    const timer = timers[at];
+    // An earlier step may have cancelled the timer, and a deploy may have extended it.
+    if (timer === undefined || deadlineOf(timer) > draft.view.nowMicros) return undefined;
+    if (type !== undefined) return this.#setAside(step.number, type);
+    return draft.step(this.describe(step), (it) => it.fire(at));
   }
 
   /** Takes the step of a request, after creating the instance if the request asks for that. */
@@ -166,18 +177,25 @@ export class Steps {
     return this.draft.view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
   }
 
-  /** The machine must not ignore a stored event that a deploy handled before its rollback. */
-  #rolledBackEventOf(step: PendingStep): string | undefined {
-    const deploys = this.options.rolledBack?.();
-    const tree = deploys && this.draft.load();
-    if (deploys === undefined || tree?.isFinished) return undefined;
-    const body = this.draft.view.inbox[this.consumed] as string;
-    // A deploy that a later one has replaced also counts as rolled back.
-    if (step.type === 'message' && this.#isForLaterDeploy(tree, body)) return undefined;
-    const event = eventOfStep(this.codec, step, body);
-    const active = tree?.snapshot._nodes ?? [];
-    const isLeft = event && deploys.isOnlyHandler(event.type, event.storedMicros, active);
-    return isLeft ? event.type : undefined;
+  /** The type of the step's event, if the machine must not ignore it; see `handlers.ts`. */
+  #keptEventOf(eventIn: (tree: ActorTree) => StoredEvent | undefined): string | undefined {
+    const { definition, standing } = this.options;
+    const tree = this.draft.load();
+    if (tree === undefined || tree.isFinished) return undefined;
+    try {
+      const stored = eventIn(tree);
+      const isKept = stored && wouldBeLost(definition, standing?.()?.writers ?? [], stored);
+      return isKept ? stored.event.type : undefined;
+    } catch {
+      // The step reports a message that cannot be decoded.
+      return undefined;
+    }
+  }
+
+  /** Like a full inbox, a missing handler is no fault of the instance, so no attempt is counted. */
+  #block(type: string): StepFailure {
+    const error = eventWithoutHandler(this.options.key, type);
+    return { error, ranActions: false, isBackpressure: true };
   }
 
   #setAside(number: number, type: string): StepFailure | undefined {
@@ -196,32 +214,7 @@ export class Steps {
     return undefined;
   }
 
-  /**
-   * The sender may run a later deploy, even if only this host's deploy has written the recipient.
-   */
-  #isForLaterDeploy(tree: ActorTree | undefined, body: string): boolean {
-    const newer = this.options.standing?.()?.newer ?? [];
-    if (newer.length === 0) return false;
-    return (
-      isNewEvent(shapeOf(this.options.definition), newer, eventTypeOf(body)) ||
-      tree?.ignores(body) === true
-    );
-  }
-
-  #take(step: PendingStep): StepFailure | undefined {
-    const { draft } = this;
-    if (step.type === 'timer') {
-      const { timers } = draft.load() as ActorTree;
-      const at = timers.findIndex(({ number }) => number === step.number);
-      const timer = timers[at];
-      // An earlier step may have cancelled the timer.
-      return timer && draft.step(this.describe(step), (it) => it.fire(at));
-    }
-    if (step.type === 'message') {
-      const failure = this.#receive(step, this.draft.view.inbox[this.consumed] as string);
-      if (failure === undefined && this.leftMessage === undefined) this.consumed++;
-      return failure;
-    }
+  #resume(step: PendingCall): StepFailure | undefined {
     const request = decodeCall(this.codec, step);
     if (request === undefined) return step.isRepeatable ? undefined : this.#lost();
     const failure = this.apply(request);
@@ -238,13 +231,17 @@ export class Steps {
       const failure = this.#create((it) => it.startFor(body));
       if (failure !== undefined) return failure;
     }
-    const { tree } = this.draft;
-    if (tree?.isFinished) return undefined;
-    if (tree !== undefined && this.#isForLaterDeploy(tree, body)) {
-      this.leftMessage = eventTypeOf(body);
-      return undefined;
+    if (this.draft.needsLock || this.draft.tree?.isFinished) return undefined;
+    let message: StoredMessage | undefined;
+    const messageIn = (tree: ActorTree): StoredMessage => (message ??= tree.decodeMessage(body));
+    const type = this.#keptEventOf((it) => it.eventOfMessage(messageIn(it), sentMicrosOf(body)));
+    if (type === undefined) {
+      const what = message ? describeMessage(message[1].type) : this.describe(step);
+      return this.draft.step(what, (it) => it.receive(messageIn(it)));
     }
-    return this.draft.step(this.describe(step), (it) => it.receive(body));
+    if (!isOutdated(this.options.standing?.())) return this.#block(type);
+    this.leftMessage = type;
+    return undefined;
   }
 
   #create(start: (tree: ActorTree) => void): StepFailure | undefined {

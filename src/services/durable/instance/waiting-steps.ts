@@ -2,8 +2,8 @@
 import { sentMicrosOf } from '../../../../actors/durable/messages.js';
 import type { PendingStep, RecordHeader } from '../../../../machines/durable/header.js';
 import type { Signal } from '../definition.js';
-import { ADDRESS } from '../record/address.js';
 import { type ActorTree, eventTypeOf } from '../xstate/actor-tree.js';
+import type { StoredEvent } from '../xstate/handlers.js';
 import { isRejection, JOB_UPDATE } from '../xstate/jobs.js';
 import { decodeCall } from '../xstate/pending-calls.js';
 import { deadlineOf, dueTimersOf, type TimerSchedule } from '../xstate/timers.js';
@@ -44,29 +44,22 @@ function isMessage({ type }: PendingStep): boolean {
   return type === 'message';
 }
 
-/**
- * The event that a step delivers to its own instance, if it delivers one. Only messages and timers
- * record when they were stored.
- */
-export function eventOfStep(
-  tree: ActorTree,
-  step: PendingStep,
-  body = '',
-): { readonly type: string; readonly storedMicros?: number } | undefined {
-  if (step.type === 'message') return { type: eventTypeOf(body), storedMicros: sentMicrosOf(body) };
+/** The event that a timer or a stored call delivers to its own instance, if it delivers one. */
+export function eventOfStep(tree: ActorTree, step: PendingStep): StoredEvent | undefined {
+  if (step.type === 'message') return undefined;
   if (step.type === 'timer') {
     const timer = tree.timers.find(({ number }) => number === step.number);
-    if (timer === undefined || !tree.contains(timer.target[ADDRESS])) return undefined;
-    return { type: timer.event.type, storedMicros: timer.startMicros ?? Infinity };
+    return timer && { ...timer, storedMicros: timer.startMicros ?? Infinity };
   }
   const request = decodeCall(tree, step);
-  if (request?.type === 'signal') return { type: request.signal.event.type };
-  return request?.type === 'send' ? { type: request.event.type } : undefined;
+  if (request?.type === 'send') return { target: tree.root, event: request.event };
+  if (request?.type !== 'signal') return undefined;
+  return { target: tree.actors.get(request.signal.to), event: request.signal.event };
 }
 
 /** `body` is the next message of the inbox. */
 export function describeStep(tree: ActorTree, step: PendingStep, body = ''): string {
-  if (step.type === 'message') return `a message ('${eventTypeOf(body)}') from another instance`;
+  if (step.type === 'message') return describeMessage(eventTypeOf(body));
   if (step.type === 'timer') {
     const timer = tree.timers.find(({ number }) => number === step.number);
     return timer === undefined ? 'a timer' : `a timer ('${timer.event.type}')`;
@@ -75,6 +68,10 @@ export function describeStep(tree: ActorTree, step: PendingStep, body = ''): str
   if (request?.type === 'signal') return describeSignal(tree, request.signal);
   if (request?.type === 'send') return `the event '${request.event.type}'`;
   return tree.actors.size === 0 ? CREATION : 'an event that is not storable';
+}
+
+export function describeMessage(type: string): string {
+  return `a message ('${type}') from another instance`;
 }
 
 export function describeSignal(tree: ActorTree, signal: Signal): string {

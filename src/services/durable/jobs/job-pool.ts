@@ -1,5 +1,6 @@
 /** Starts the jobs of all instances in a host, with the options `concurrency` and `retries`. */
-import type { Job, RunningJob } from '../definition.js';
+import { machineOf } from '../../../../actors/durable/protocol.js';
+import { instanceKeyOf, type Job, type RunningJob } from '../definition.js';
 import type { HostPorts, HostSettings, RetryPolicy } from '../ports.js';
 import { Attempt } from './attempt.js';
 import { JobQueue, type Waiter } from './job-queue.js';
@@ -10,6 +11,12 @@ export interface PooledJob extends RunningJob {
   readonly limitName: string | undefined;
   /** False for a callback, and for a promise that waits for its turn. */
   isRunningPromise(): boolean;
+}
+
+/** The instances whose promises wait for `concurrency`, and the longest of their waits. */
+export interface QueueLength {
+  readonly instances: number;
+  readonly seconds: number;
 }
 
 /** @internal */
@@ -23,6 +30,8 @@ export class JobPool {
   readonly #releases = new Map<string, () => void>();
   /** A promise stays here until its result is committed, or it is aborted. */
   readonly #promises = new Set<Job>();
+  /** The promises that wait for a slot in this process, and the times at which they began to. */
+  readonly #waitingSinceMs = new Map<Job, number>();
   /** Undefined until the host starts to drain. */
   #onDrained: (() => void)[] | undefined;
 
@@ -47,15 +56,27 @@ export class JobPool {
     return optionOf(this.#limits, job);
   }
 
+  /** The part of a machine's queue that is in this process, and not in the store. */
+  lengthOf(machine: string): QueueLength {
+    const own = [...this.#waitingSinceMs].filter(
+      ([it]) => machineOf(it.idempotencyKey) === machine,
+    );
+    const nowMs = this.#ports.loop.elapsedMs();
+    const instances = new Set(own.map(([job]) => instanceKeyOf(job))).size;
+    return { instances, seconds: (nowMs - (own[0]?.[1] ?? nowMs)) / 1000 };
+  }
+
   start(job: Job, checkLease: () => void, waiter: Waiter): PooledJob {
     const { isPromise, idempotencyKey } = job;
     const attempt = new Attempt(this.#ports, job, optionOf(this.#policies, job));
     const start = (): void => {
+      this.#waitingSinceMs.delete(job);
       if (isPromise && this.isDraining) return;
       if (isPromise) this.#promises.add(job);
       attempt.start(checkLease);
     };
     const limit = this.queueOf(job);
+    if (limit) this.#waitingSinceMs.set(job, this.#ports.loop.elapsedMs());
     const release = limit?.acquire(waiter, start);
     if (release === undefined) start();
     else this.#releases.set(idempotencyKey, () => attempt.isSettled && release());
@@ -68,6 +89,7 @@ export class JobPool {
         attempt.stop(reason);
         release?.();
         this.#releases.delete(idempotencyKey);
+        this.#waitingSinceMs.delete(job);
         this.#promises.delete(job);
         this.#reportDrained();
       },

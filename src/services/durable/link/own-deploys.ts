@@ -26,8 +26,20 @@ export interface Standing {
 }
 
 /** Whether a later deploy runs and differs from the host's deploy. */
-export function isOutdated(standing: Standing | undefined): boolean {
+export function isOutdated(standing: Pick<Standing, 'newer'> | undefined): boolean {
   return standing !== undefined && standing.newer.length > 0;
+}
+
+export function compareWithLater(
+  definition: Definition,
+  later: DeployStanding['later'],
+): Omit<Standing, 'signature'> {
+  const own = shapeOf(definition);
+  const all = later.map((it) => ({ ...it, ...decodeShape(it.shape) }));
+  const writers = all.filter((it) => differsFrom(own, it));
+  const newer = writers.filter((it) => it.rolledBackMicros === Infinity);
+  const rolledBack = all.filter((it) => it.rolledBackMicros < Infinity);
+  return { newer, writers, rolledBack: new RolledBackDeploys(own, rolledBack) };
 }
 
 /** The stamp of the later deploy that has written an instance and still keeps it, if any. */
@@ -106,18 +118,15 @@ export class OwnDeploys {
   ): Standing | undefined {
     const signature = later.map((it) => [it.id, it.rolledBackMicros, it.hasMigrate]).join();
     if (signature === (before?.signature ?? '')) return before;
-    const own = shapeOf(this.#definitionOf(machine));
-    const all = later.map((it) => ({ ...it, ...decodeShape(it.shape) }));
-    const newer = all.filter((it) => it.rolledBackMicros === Infinity && differsFrom(own, it));
+    const standing = { ...compareWithLater(this.#definitionOf(machine), later), signature };
+    const { newer } = standing;
     const wasOutdated = isOutdated(before);
     if (newer.length > 0 && !wasOutdated && !this.#outdated.has(machine)) {
       this.#outdated.set(machine, { isReported: false });
     } else if (newer.length === 0 && wasOutdated && this.#outdated.delete(machine)) {
       this.#report(machine, rolledBackMessage(machine));
     }
-    const rolledBack = all.filter((it) => it.rolledBackMicros < Infinity);
-    const writers = all.filter((it) => differsFrom(own, it));
-    return { signature, newer, writers, rolledBack: new RolledBackDeploys(own, rolledBack) };
+    return standing;
   }
 
   /** Reports, once for all shards, that no worker has taken the work that was handed over. */

@@ -10,9 +10,9 @@ import { ADDRESS } from '../record/address.js';
 import { decode, encode, rebind } from '../record/values.js';
 import { DEFERRED, START_CHILD, startChild } from './deferred.js';
 import { retimeDelays } from './delays.js';
+import type { StoredEvent } from './handlers.js';
 import {
   type Actor,
-  isMachine,
   isRunning,
   machineSnapshotOf,
   type Snapshot,
@@ -73,17 +73,36 @@ export class ActorTree extends IsolatedSystem {
     return incarnation === this.incarnation && this.actors.has(to) && !!source && isRunning(source);
   }
 
-  /** Whether a message is for a running machine that would take no transition for it. */
-  ignores(body: string): boolean {
-    const [to, event, incarnation] = this.#decode(payloadOf(body)) as StoredMessage;
-    const target = this.actors.get(to);
-    return !!target && this.accepts({ incarnation, to, event }) && !canHandle(target, event);
+  decodeMessage(body: string): StoredMessage {
+    return this.#decode(payloadOf(body)) as StoredMessage;
   }
 
-  /** Moves the deadlines of the delays whose numbers a deploy has changed; see `delays.ts`. */
-  retime(): this {
-    if (retimeDelays(this)) this.isUpgraded = true;
+  /** The event of a message from an inbox, and the actor that would receive it. */
+  eventOfMessage(message: StoredMessage, sentMicros: number): StoredEvent {
+    const [to, event, incarnation, , , origin] = message;
+    const target = this.accepts({ incarnation, to, event }) ? this.actors.get(to) : undefined;
+    if (typeof origin === 'string') return { target, event, handlers: origin };
+    return { target, event, storedMicros: sentMicros - (origin ?? 0) };
+  }
+
+  /** Moves the deadlines of the delays whose numbers a deploy has changed; see `retimeDelays`. */
+  retime(dueMicros?: number): this {
+    if (retimeDelays(this, dueMicros)) this.isUpgraded = true;
     return this;
+  }
+
+  /**
+   * The snapshot that the upgrade would commit, or the one before its first plain action. The tree
+   * must be discarded. Throws `INCOMPATIBLE`.
+   */
+  preview(deferred: 'complete' | 'defer'): AnyMachineSnapshot {
+    const { snapshot, plainActions } = this;
+    try {
+      if (deferred === 'complete') this.completeUpgrade?.();
+    } catch (error) {
+      if (this.plainActions === plainActions) throw error;
+    }
+    return this.plainActions === plainActions ? this.snapshot : snapshot;
   }
 
   // The methods from here to `#deliver` are steps. If a step throws, the tree must be discarded.
@@ -106,12 +125,11 @@ export class ActorTree extends IsolatedSystem {
 
   /** Starts with the input of a message that creates its recipient. */
   startFor(body: string): void {
-    this.start((this.#decode(payloadOf(body)) as StoredMessage)[4]);
+    this.start(this.decodeMessage(body)[4]);
   }
 
-  /** Handles a message from an inbox. */
-  receive(body: string): void {
-    const [to, event, incarnation, sender] = this.#decode(payloadOf(body)) as StoredMessage;
+  /** Handles a message from an inbox. Another tree of the instance may have decoded it. */
+  receive([to, event, incarnation, sender]: StoredMessage): void {
     this.recorder?.begin('message', this.snapshot.value, event, sender);
     this.signal({ incarnation, to, event });
   }
@@ -136,13 +154,14 @@ export class ActorTree extends IsolatedSystem {
 
   /** Fires the timer at this position in `timers`. */
   fire(at: number): void {
-    const { source, target, event, id } = this.timers[at] as Timer;
+    const timer = this.timers[at] as Timer;
+    const { source, target, event, id } = timer;
     this.recorder?.begin('timer', this.snapshot.value, event, this.#childId(source[ADDRESS].actor));
     this.timers = this.timers.toSpliced(at, 1);
     if (id !== DEFERRED.id) detachTimers(this, source, id);
     if (event.type === START_CHILD) this.step(() => startChild(target, event['id']));
     else if (id === RETRY) this.step(() => endBackoff(target, this.nextNumber++));
-    else this.#deliver(target, event);
+    else this.#deliver(target, event, undefined, timer);
   }
 
   fireAll(matches: (timer: Timer) => boolean): void {
@@ -152,9 +171,9 @@ export class ActorTree extends IsolatedSystem {
   }
 
   /** An event that has waited since before an upgrade may need the children of the new state. */
-  #deliver(target: Actor, event: AnyEventObject, failure?: Snapshot): void {
+  #deliver(target: Actor, event: AnyEventObject, failure?: Snapshot, timer?: Timer): void {
     this.fireAll(startsChild);
-    this.step(() => this.relay(target, event), failure);
+    this.step(() => this.relay(target, event, timer), failure);
   }
 
   /** Starts the timers that the committed steps have added. */
@@ -192,16 +211,6 @@ export function eventTypeOf(body: string): string {
     return (decode(payloadOf(body)) as StoredMessage)[1].type;
   } catch {
     return 'unreadable';
-  }
-}
-
-/** Whether a machine takes a transition for the event now. Other logic always receives it. */
-export function canHandle(actor: Actor, event: AnyEventObject): boolean {
-  try {
-    return !isMachine(actor.logic) || machineSnapshotOf(actor).can(event);
-  } catch {
-    // The step reports the error of the guard.
-    return true;
   }
 }
 

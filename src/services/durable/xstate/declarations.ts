@@ -49,22 +49,17 @@ export function declarationsOf(nodes: readonly AnyStateNode[]): Declarations {
 }
 
 /**
- * The name under which a machine now has the logic of a stored invoke, if an active state gives the
- * invoke an `id`. Inline logic is named by its position, which a deploy may change.
+ * The names under which a machine now has the logic of the active invokes with this `id`. Inline
+ * logic is named by its position, which a deploy may change.
  */
-export function sourceOfInvoke(
-  node: AnyStateNode,
-  value: StateValue,
-  id: string,
-): string | undefined {
-  const at = [node.config.invoke ?? []].flat().findIndex((it) => it.id === id);
-  if (at >= 0) return String(node.invoke[at]?.src);
+export function sourcesOfInvoke(node: AnyStateNode, value: StateValue, id: string): string[] {
+  const configs = [node.config.invoke ?? []].flat();
+  const sources = node.invoke.filter((_, at) => configs[at]?.id === id).map((it) => String(it.src));
   for (const [name, inner] of Object.entries(typeof value === 'string' ? { [value]: {} } : value)) {
     const child = Object.hasOwn(node.states, name) ? node.states[name] : undefined;
-    const found = child && sourceOfInvoke(child, inner ?? {}, id);
-    if (found !== undefined) return found;
+    if (child !== undefined) sources.push(...sourcesOfInvoke(child, inner ?? {}, id));
   }
-  return undefined;
+  return sources;
 }
 
 /** The active states that have completed, and that have an `onDone` with a target. */

@@ -80,7 +80,12 @@ export interface Actor {
   /** How a restore finds logic that has no name, or why it cannot. */
   origin?: Origin | undefined;
   originProblem?: string;
+  /** See `matchDelays`. */
+  retiredDelays?: readonly RetiredDelay[] | undefined;
 }
+
+/** A timer that has fired: the path of its state, its number or name, and its transitions' hash. */
+export type RetiredDelay = readonly [path: string, key: string, digest: number | undefined];
 
 /** The arguments of a transition that spawned actors. A record stores them. */
 export interface Transition {

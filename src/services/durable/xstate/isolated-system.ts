@@ -16,6 +16,8 @@ import { type Definition, type Effect, jobKeyOf, type Signal } from '../definiti
 import { ADDRESS, type Address, addressOf } from '../record/address.js';
 import type { Constants } from '../record/constants.js';
 import { type Convert, encode, flattener, reviver } from '../record/values.js';
+import { forgetExited } from './delays.js';
+import { localHandlersOf, remoteHandlersOf } from './handlers.js';
 import {
   type Actor,
   type ActorOptions,
@@ -61,6 +63,8 @@ export type StoredMessage = readonly [
   incarnation: string | undefined,
   sender?: string,
   input?: unknown,
+  /** See `handlers.ts`. A delayed message without handlers has its delay in microseconds here. */
+  handlers?: string | number | undefined,
 ];
 
 /** @internal */
@@ -226,6 +230,9 @@ export class IsolatedSystem {
       this.#adopt(actorRef);
     } else if (type === '@xstate.microstep') {
       comparison?.microstep(inspection);
+      if (actorRef.retiredDelays && !this.#origins?.isReplaying) {
+        forgetExited(actorRef, inspection._transitions ?? []);
+      }
       if (this.#isStepping && actorRef === this.root) {
         const taken = inspection._transitions ?? [];
         if (taken.some((it) => it.target !== undefined || it.actions.length > 0))
@@ -336,7 +343,17 @@ export class IsolatedSystem {
     system.scheduler = schedulerOf(this);
   }
 
-  protected relay(target: Actor, event: AnyEventObject): void {
+  /** The handlers that this process's code has for an event to the target. */
+  handlersOf(target: Actor, type: string): string | undefined {
+    const { definition } = this.options;
+    const address = addressOf(target);
+    if (address === undefined) return undefined;
+    if (!this.contains(address)) return remoteHandlersOf(definition, address, type);
+    return localHandlersOf(definition, this.actors.get(address.actor) ?? target, type);
+  }
+
+  /** `timer` has delayed the event. Another deploy may have set that timer. */
+  protected relay(target: Actor, event: AnyEventObject, timer?: Timer): void {
     if (this.#origins?.isReplaying) return;
     const address = addressOf(target);
     const isLocal = address !== undefined && this.contains(address);
@@ -353,11 +370,15 @@ export class IsolatedSystem {
       });
     } else if (!isLocal) {
       const { key, actor, incarnation, create } = address;
-      const message: StoredMessage = [actor, event, incarnation, this.options.key, create?.input];
+      const sender = this.options.key;
+      const handlers = timer
+        ? (timer.handlers ?? timer.delayMicros)
+        : this.handlersOf(target, event.type);
+      const message: StoredMessage = [actor, event, incarnation, sender, create?.input, handlers];
       const body = encode(this.flattener()(message));
       this.#effects.push({ type: 'message', key, body, creates: create !== undefined });
     } else if (this.#actions.isInAction)
-      this.#actions.runOutsideAction(this.relay.bind(this, target, event));
+      this.#actions.runOutsideAction(() => this.relay(target, event));
     else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);
   }
 

@@ -16,6 +16,7 @@ import {
   pathOfState,
   type Shape,
   type StateShape,
+  stampOf,
 } from './shape.js';
 
 export interface LaterDeploy extends Shape {
@@ -27,7 +28,7 @@ export interface LaterDeploy extends Shape {
 }
 
 /** The store keeps no shape for a very large or very old deploy, which may contain anything. */
-function isUnknown({ logics }: Shape): boolean {
+export function isUnknown({ logics }: Shape): boolean {
   return logics.size === 0;
 }
 
@@ -49,16 +50,6 @@ export function differsFrom(own: Shape, later: Shape): boolean {
 function isSameOutline(own: StateShape | undefined, later: StateShape | undefined): boolean {
   if (own === undefined || later === undefined) return false;
   return own.delays === later.delays && own.outline === (later.outline ?? own.outline);
-}
-
-/** Whether any state of any machine handles the event, other than with the wildcard `*`. */
-export function namesEvent({ logics }: Shape, type: string): boolean {
-  return [...logics.values()].some(({ states }) => isNamedIn(states.values(), type));
-}
-
-/** Whether the event is, or may be, of a kind that a later deploy has introduced. */
-export function isNewEvent(own: Shape, later: readonly Shape[], type: string): boolean {
-  return !namesEvent(own, type) && later.some((it) => isUnknown(it) || namesEvent(it, type));
 }
 
 /**
@@ -132,7 +123,7 @@ export class StepComparison {
 }
 
 /**
- * Protects the data that deploys have left behind when they were rolled back.
+ * Protects the contexts that deploys have left behind when they were rolled back.
  *
  * @internal
  */
@@ -145,8 +136,9 @@ export class RolledBackDeploys {
     this.#deploys = deploys;
   }
 
-  /** Whether a `migrate` may have converted the contexts that have this version. */
-  hasMigratedTo(machine: AnyStateMachine, version: string | undefined): boolean {
+  /** Whether a `migrate` may have converted a context that has this version and this stamp. */
+  hasMigratedTo(machine: AnyStateMachine, version: string | undefined, stamp?: string): boolean {
+    if (stamp !== undefined && !this.#deploys.some(({ id }) => stampOf(id) === stamp)) return false;
     const name = this.#own.names.get(machine);
     if (name === undefined || version === undefined) return false;
     const versionOf = ({ logics }: Shape): string | undefined => logics.get(name)?.version;
@@ -158,39 +150,9 @@ export class RolledBackDeploys {
       isUnknown(it) ? version !== machine.version : versionOf(it) === version;
     return first >= 0 && this.#deploys.slice(first).some(mayHaveVersion);
   }
-
-  /**
-   * Whether the own machine would ignore an event that one of the deploys handles. A machine that
-   * handles the event in other states ignores it on purpose, so the event then counts only if it
-   * was stored while that deploy ran. `storedMicros` is undefined if that time is unknown.
-   */
-  isOnlyHandler(
-    type: string,
-    storedMicros: number | undefined,
-    active: readonly AnyStateNode[],
-  ): boolean {
-    const anywhere = (shape: Shape): boolean => namesEvent(shape, type);
-    const inActiveState = ({ logics }: Shape): boolean => {
-      const states = active.flatMap((it) => logics.get('')?.states.get(pathOfState(it)) ?? []);
-      return isNamedIn(states, type);
-    };
-    const wasRunning = ({ addedMicros, rolledBackMicros }: LaterDeploy): boolean =>
-      storedMicros === undefined ||
-      (addedMicros <= storedMicros && storedMicros < rolledBackMicros);
-    const running = this.#deploys.filter(wasRunning);
-    // A deploy with an unknown shape may handle any event of the application from its period.
-    const isInDoubt = running.some(isUnknown) && !type.startsWith('xstate.');
-    if (!anywhere(this.#own)) return isInDoubt || this.#deploys.some(anywhere);
-    if (inActiveState(this.#own)) return false;
-    return (isInDoubt && storedMicros !== undefined) || running.some(inActiveState);
-  }
 }
 
-function isNamedIn(states: Iterable<StateShape>, type: string): boolean {
-  return [...states].some(({ events }) => events.some((it) => it !== '*' && handles(it, type)));
-}
-
-function handles(descriptor: string, type: string): boolean {
+export function handles(descriptor: string, type: string): boolean {
   if (descriptor === type || descriptor === '*') return true;
   return descriptor.endsWith('.*') && `${type}.`.startsWith(descriptor.slice(0, -1));
 }

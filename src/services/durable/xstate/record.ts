@@ -13,7 +13,7 @@ import { ADDRESS } from '../record/address.js';
 import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.js';
 import { decode, displayed, encode, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
-import { declarationsOf, sourceOfInvoke } from './declarations.js';
+import { declarationsOf, sourcesOfInvoke } from './declarations.js';
 import { delayDigestsOf } from './delays.js';
 import { migrationOf } from './fingerprint.js';
 import {
@@ -83,6 +83,7 @@ type StoredMachine = readonly [
   invokes: MachineState['invokes'],
   completed: MachineState['completed'],
   delayDigests?: MachineState['delayDigests'],
+  retiredDelays?: Actor['retiredDelays'],
 ];
 
 type StoredTimer = readonly [
@@ -96,6 +97,7 @@ type StoredTimer = readonly [
   /** Undefined if the target is the source. */
   target: unknown,
   isDetached?: boolean,
+  handlers?: string | undefined,
 ];
 
 type Flatten = (value: unknown) => unknown;
@@ -155,8 +157,9 @@ function saveTimer(timer: Timer, flatten: Flatten): StoredTimer {
   const storedEvent = isBare ? undefined : flatten(event);
   const storedTarget = target === source ? undefined : flatten(target);
   const from = source[ADDRESS].actor;
-  const { isDetached = false } = timer;
-  return [number, from, delayMicros, startMicros, id, storedEvent, storedTarget, isDetached];
+  const { isDetached = false, handlers } = timer;
+  const head = [number, from, delayMicros, startMicros, id] as const;
+  return [...head, storedEvent, storedTarget, isDetached, handlers];
 }
 
 function saveActor(tree: ActorTree, actor: Actor, flatten: Flatten, kept: Set<Actor>): StoredActor {
@@ -219,6 +222,7 @@ function saveMachine(
     invokes,
     completed,
     delays.length > 0 ? delayDigestsOf(nodes) : undefined,
+    actor.retiredDelays,
   ];
 }
 
@@ -257,7 +261,7 @@ export function loadTree(
   committedMicros: number | undefined,
 ): ActorTree {
   checkLoadable(options, record);
-  const [format, incarnation, nextNumber, actors, timers, origins] = decode(
+  const [format, incarnation, nextNumber, actors, timers, origins, stamp] = decode(
     stateOf(record),
   ) as StoredRecord;
   if (format !== FORMAT) {
@@ -268,7 +272,7 @@ export function loadTree(
   // One function revives everything, so that objects stay shared between actors.
   const revive = tree.reviver();
   const originOf = origins && new Map(origins);
-  const upgrade = new Upgrade(tree, (actor) => actor.logic === MISSING);
+  const upgrade = new Upgrade(tree, stamp, (actor) => actor.logic === MISSING);
   for (const stored of actors) {
     if (stored[4] !== undefined) followInvokeId(tree, stored, actors);
     // An origin refers only to actors with lower numbers, which already exist.
@@ -281,7 +285,7 @@ export function loadTree(
     const [number, from, delayMicros, startMicros = committedMicros, id, event, target] = stored;
     const source = tree.resolve({ actor: from });
     const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
-    return { number, source, delayMicros, startMicros, id, ...rest } as Timer;
+    return { number, source, delayMicros, startMicros, id, handlers: stored[8], ...rest } as Timer;
   });
   if (options.comparison) for (const it of tree.actors.values()) options.comparison.loaded(it);
   upgrade.finish();
@@ -343,15 +347,19 @@ function retriesIn(actors: readonly StoredActor[]): readonly PromiseRetry[] {
     const retry = wasRunning && KINDS[kind] === 'job' && (state as Snapshot).conclave$retry;
     if (!retry) return [];
     const { attempt, error = '(an earlier release did not store the error)' } = retry;
-    return { actor: src.startsWith('xstate.') ? id : src || id, attempt: attempt - 1, error };
+    return { actor: nameOfJob(id, src), attempt: attempt - 1, error };
   });
+}
+
+function nameOfJob(id: string, src: string): string {
+  return src.startsWith('xstate.') ? id : src || id;
 }
 
 /** The timers and the running jobs of a record. */
 interface StoredWork {
   readonly incarnation: string;
   readonly timers: readonly TimerSchedule[];
-  readonly jobs: readonly { readonly number: number }[];
+  readonly jobs: readonly { readonly number: number; readonly name: string }[];
 }
 
 export function storedWorkOf({ record, committedMicros }: View): StoredWork {
@@ -361,7 +369,9 @@ export function storedWorkOf({ record, committedMicros }: View): StoredWork {
     timers: timers.map(([number, , delayMicros, startMicros = committedMicros]) => {
       return { number, delayMicros, startMicros };
     }),
-    jobs: actors.filter((it) => isRunningJob(it, timers)).map(([number]) => ({ number })),
+    jobs: actors
+      .filter((it) => isRunningJob(it, timers))
+      .map(([number, , , , , id = '', src = '']) => ({ number, name: nameOfJob(id, src) })),
   };
 }
 
@@ -380,7 +390,7 @@ export interface RecordContents extends Snapshot, Pick<MachineState, 'value'> {
     readonly event: { readonly type: string };
     readonly remainingMs: number;
   }[];
-  /** The delayed events that a rollback has left without a handler. */
+  /** The delayed events that a deploy has left without a handler. */
   readonly setAside: readonly { readonly type: string }[];
 }
 
@@ -414,8 +424,13 @@ function followInvokeId(tree: ActorTree, child: StoredActor, actors: readonly St
   const state = actors.find(([it]) => it === parentNumber)?.[3] as StoredMachine;
   const [value, , , , children, , , , invokes] = state;
   const invoke = invokes.find((it) => it[0] === id && it[1] === src);
-  const source = invoke && sourceOfInvoke(parent.logic.root, value, id);
-  if (invoke === undefined || source === undefined || source === src) return;
+  if (invoke === undefined) return;
+  // Parallel regions may share an id. Each of their unchanged invokes keeps its own actor.
+  const sources = sourcesOfInvoke(parent.logic.root, value, id);
+  const [source, other] = sources.filter(
+    (now) => !invokes.some((it) => it[0] === id && it[1] === now),
+  );
+  if (sources.includes(src) || source === undefined || other !== undefined) return;
   const logic = catalogOf(parent.logic).get(source);
   const isInline = [src, source].every((it) => it.startsWith(INLINE));
   if (logic === undefined || kindOf(logic) !== KINDS[kind]) return;
@@ -486,7 +501,8 @@ function restoreMachine(
   upgrade: Upgrade,
 ): void {
   const [value, context, version, result, childNumbers, history, order, ...declared] = stored;
-  const [delays, invokes, completed, delayDigests] = declared;
+  const [delays, invokes, completed, delayDigests, retiredDelays] = declared;
+  if (retiredDelays) actor.retiredDelays = retiredDelays;
   const children = Object.fromEntries(
     childNumbers.map(([id, number]) => [id, tree.resolve({ actor: number })]),
   );

@@ -15,6 +15,8 @@ export interface Timer {
    * and the timer can then no longer be cancelled.
    */
   isDetached?: boolean;
+  /** The handlers that the code which set the timer has for its event; see `handlers.ts`. */
+  readonly handlers?: string | undefined;
   readonly delayMicros: number;
   /** The time of the commit that added the timer, or undefined until then. See also `setAside`. */
   startMicros: number | undefined;
@@ -51,6 +53,7 @@ export function microsOf(delayMs: number): number {
 interface TimerOwner {
   timers: Timer[];
   nextNumber: number;
+  handlersOf(target: Actor, type: string): string | undefined;
 }
 
 /** A scheduler for XState that only edits the owner's list of timers. */
@@ -66,6 +69,7 @@ export function schedulerOf(owner: TimerOwner): System['scheduler'] {
         target,
         event,
         id,
+        handlers: owner.handlersOf(target, event.type),
         delayMicros,
         startMicros: undefined,
       });

@@ -32,7 +32,7 @@ import {
   START_CHILD,
   startChild,
 } from './deferred.js';
-import { renameDelays } from './delays.js';
+import { delayDigestsOf, matchDelays } from './delays.js';
 import {
   type Actor,
   childrenOf,
@@ -64,12 +64,14 @@ export class Upgrade {
   /** The running unnamed actors whose position may now have the logic of a sibling. */
   readonly doubtfulSpawns = new Set<Actor>();
   readonly #tree: ActorTree;
+  readonly #stamp: string | undefined;
   readonly #isMissing: (actor: Actor) => boolean;
   readonly #changed = new Map<Actor, MachineState>();
   readonly #migrated = new Set<Actor>();
 
-  constructor(tree: ActorTree, isMissing: (actor: Actor) => boolean) {
+  constructor(tree: ActorTree, stamp: string | undefined, isMissing: (actor: Actor) => boolean) {
     this.#tree = tree;
+    this.#stamp = stamp;
     this.#isMissing = isMissing;
   }
 
@@ -90,7 +92,8 @@ export class Upgrade {
     const problem = moved ?? this.#problemOf(actor, snapshot, stored);
     const isOutdated = definition.migrate !== undefined && version !== machine.version;
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
-      if (isRunning(actor) && needsUpdate(snapshot, stored)) this.#changed.set(actor, stored);
+      const isChanged = needsUpdate(snapshot, stored) || !hasSameDigests(snapshot, stored);
+      if (isRunning(actor) && isChanged) this.#changed.set(actor, stored);
       return snapshot;
     }
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
@@ -108,6 +111,7 @@ export class Upgrade {
       throw this.#refusal(actor, value, `migrate returned the unusable state ${state}`);
     }
     actor.machineVersion = machine.version;
+    actor.retiredDelays = undefined;
     this.#changed.set(actor, stored);
     this.#migrated.add(actor);
     for (const it of this.doubtfulSpawns) if (it._parent === actor) confirmOrigin(it);
@@ -120,7 +124,7 @@ export class Upgrade {
     const complete = (): void => tree.fireAll(({ id }) => id === DEFERRED.id);
     for (const [actor, found] of this.#changed) {
       const isMigrated = this.#migrated.has(actor);
-      const delays = isMigrated ? found.delays : renameDelays(tree, actor, found);
+      const delays = isMigrated ? found.delays : this.#matchDelays(actor, found);
       const stored = { ...found, delays };
       if (!isMigrated && !needsUpdate(machineSnapshotOf(actor), stored)) continue;
       const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);
@@ -129,7 +133,6 @@ export class Upgrade {
       const send = (event: AnyEventObject): void => this.#defer(actor, event);
       tree.isUpgraded = true;
       tree.completeUpgrade ??= () => this.#guarded(actor, stored.value, complete);
-      if (!isMigrated) this.#refuseFiredDelay(actor, stored);
       const update = (): void => {
         if (!isRunning(actor)) return;
         this.#updateInvokes(actor, stored);
@@ -157,7 +160,8 @@ export class Upgrade {
   /** Versions are compared only for `migrate`, but a rollback must not misread a context. */
   #refuseRolledBackVersion(actor: Actor, machine: AnyStateMachine, stored: MachineState): void {
     const { definition, rolledBack } = this.#tree.options;
-    if (definition.migrate || !rolledBack?.()?.hasMigratedTo(machine, stored.version)) return;
+    if (definition.migrate) return;
+    if (!rolledBack?.()?.hasMigratedTo(machine, stored.version, this.#stamp)) return;
     const problem = `it has the version ${stored.version} of a deploy that was rolled back`;
     throw this.#refusal(actor, stored.value, problem, undefined, 'deploy that version again');
   }
@@ -174,19 +178,13 @@ export class Upgrade {
     return `the change is ambiguous, because the ${what} of '${id}' may have moved`;
   }
 
-  /** A new delay may be the edit of one that has fired already, or a further timer. */
-  #refuseFiredDelay(actor: Actor, stored: MachineState): void {
-    const nodes: readonly AnyStateNode[] = machineSnapshotOf(actor)._nodes;
-    const { delays } = declarationsOf(nodes);
-    const pending = this.#tree.timers.filter((it) => it.source === actor).map((it) => it.id);
-    const fired = stored.delays.filter((it) => !delays.includes(it) && !pending.includes(it));
-    for (const { id, after } of nodes) {
-      const old = fired.find((it) => it.endsWith(`.${id}`));
-      if (!old || after.every((it) => stored.delays.includes(it.eventType))) continue;
-      const problem = `the change is ambiguous, because the replaced timer '${old}' has fired`;
-      const advice = "change 'version' and add 'migrate' to start the new timer";
-      throw this.#refusal(actor, stored.value, problem, advice);
-    }
+  /** Returns the stored delays under their present names. */
+  #matchDelays(actor: Actor, stored: MachineState): readonly string[] {
+    const { delays, ambiguous } = matchDelays(this.#tree, actor, stored);
+    if (ambiguous === undefined) return delays;
+    const problem = `the change is ambiguous, because the replaced timer '${ambiguous}' has fired`;
+    const advice = "change 'version' and add 'migrate' to start the new timer";
+    throw this.#refusal(actor, stored.value, problem, advice);
   }
 
   #isLost(actor: Actor | undefined): boolean {
@@ -274,7 +272,7 @@ export class Upgrade {
     for (const node of nodes as readonly AnyStateNode[]) {
       for (const [id, delay] of new Map(node.after.map((it) => [it.eventType, it.delay]))) {
         if (stored.delays.includes(id)) continue;
-        const old = replacedTimerOf(removed, nodes, node, delay);
+        const old = replacedTimerOf(removed, nodes, node, { delay, value: stored.value });
         const given = typeof delay === 'string' ? machine.implementations.delays[delay] : delay;
         const delayMicros = old?.id?.startsWith(`xstate.after.${delay}.`)
           ? old.delayMicros
@@ -331,23 +329,29 @@ function predecessorOf(
   throw new Error(`it is ambiguous which '${src}' becomes '${id}'; keep the ids of the invokes`);
 }
 
-/** The timer of the same state or, after a rename, of a former state with the same delay. */
+/** The timer of the same state, or else a timer with the same delay that has moved to the state. */
 function replacedTimerOf(
   removed: readonly Timer[],
   active: readonly AnyStateNode[],
   node: AnyStateNode,
-  delay: unknown,
+  { delay, value }: { readonly delay: unknown; readonly value: StateValue },
 ): Timer | undefined {
   const belongsTo = ({ id }: AnyStateNode, timer: Timer) => timer.id?.endsWith(`.${id}`);
   const own = removed.find((it) => belongsTo(node, it));
   if (own !== undefined) return own;
-  const isRelated = (it: AnyStateNode): boolean => {
-    return it.path.every((name, at) => name === (node.path[at] ?? name));
+  const isWithin = (inner: readonly string[], outer: readonly string[]): boolean =>
+    outer.every((name, at) => name === inner[at]);
+  const isNew = !leavesOf(value).some((it) => isWithin(it.split('.'), node.path));
+  // A timer never moves to another region, or to a state that may be younger than the timer.
+  const mayMove = (timer: Timer): boolean => {
+    const from = active.find((it) => belongsTo(it, timer));
+    if (from === undefined) return isNew || node.path.length === 0 || isInFormerChild(timer);
+    return isWithin(from.path, node.path) || (isNew && isWithin(node.path, from.path));
   };
-  // A timer may move to a parent or child state, but not to another parallel region.
+  const isInFormerChild = ({ id = '' }: Timer): boolean => id.includes(`.${node.id}.`);
   const [first, ...others] = removed
     .filter((it) => it.id?.startsWith(`xstate.after.${delay}.`))
-    .filter((it) => active.every((other) => isRelated(other) || !belongsTo(other, it)));
+    .filter(mayMove);
   if (others.every((it) => it.startMicros === first?.startMicros)) return first;
   throw new Error(`it is ambiguous which timer '${node.id}' continues; keep the states' ids`);
 }
@@ -355,6 +359,12 @@ function replacedTimerOf(
 function hasSameDelays(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {
   const { delays } = declarationsOf(snapshot._nodes);
   return delays.length === stored.delays.length && delays.every((it) => stored.delays.includes(it));
+}
+
+/** Two delays may have exchanged their numbers. */
+function hasSameDigests({ _nodes: nodes }: AnyMachineSnapshot, stored: MachineState): boolean {
+  const { delayDigests: before } = stored;
+  return before === undefined || delayDigestsOf(nodes).every((it, at) => it === before[at]);
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {

@@ -338,7 +338,7 @@ test('a sweep copes with instances that change after it has listed them', async 
   const cluster = await stored(only('a'), 6);
   cluster.stall(DAY_MS);
   const process = await start(cluster, only('b'), { ...TO_B, upgradesPerSecond: 1 });
-  await process.get('5').getSnapshot();
+  await process.get('5').send({ type: 'touch' });
   await cluster.advance(LEASE_MS);
   t.same((await process.count()).states, { a: 4, b: 2 }, 'the sweep has waited for a lease');
   overwrite(cluster, '2');

@@ -290,17 +290,20 @@ test('a timer whose delay a deploy changes keeps its place among waiting steps',
   }
 });
 
-test('after a rollback, each waiting event for the instance itself is checked', async (t) => {
-  const entry = sendTo(instanceRef('m', 'other'), GO, { delay: 1 });
-  const it = new Stored({}, { entry }).run(timer('far', 100), timer('a', 10)).wait(10);
-  it.mail('b').commit(send('act'), event('c'));
-  it.edit({ pending: [{ type: 'timer', number: 99 }, ...it.batch.header.pending] });
-  const checked: Record<string, unknown> = {};
-  const isOnlyHandler = (type: string, micros = 0) =>
-    void Object.assign(checked, { [type]: micros });
-  it.options.rolledBack = () => ({ isOnlyHandler });
-  t.equal(it.repair().outcome.notes, 'a,b,act,c');
-  t.same(checked, { a: 1_000_000, b: 1_010_000, act: 0, c: 0 });
+test('after a rollback, an event without handlers is checked at the time of its sending', async (t) => {
+  // Without its shape, the deploy may have handled any event.
+  const period = { addedMicros: 1_000_000, rolledBackMicros: 1_005_000 };
+  const deploy = { id: 'later', logics: new Map(), ...period };
+  for (const [delayMicros, hold] of [
+    [undefined, 'none'],
+    [8_000, 'backoff'],
+  ] as const) {
+    const it = new Stored().wait(10);
+    it.options.standing = () => ({ newer: [], writers: [deploy] });
+    const body = encode([0, { type: 'a' }, undefined, 'm/2', undefined, delayMicros]);
+    it.view.inbox.push(withTime(withEnvelope(body, 0, false), it.view.nowMicros));
+    t.equal(it.run(WAKE).outcome.hold, hold);
+  }
 });
 
 test('limits refuse only the steps that exceed them, and no migration or skip()', async (t) => {

@@ -451,7 +451,10 @@ test('counts and metrics tell failed, suspended and retrying instances apart', a
     'durable_suspended_instances 2',
     'durable_retrying_instances 3',
     'durable_retrying_promise_instances 0',
+    'durable_set_aside_instances 0',
     'durable_overdue_seconds 0',
+    'durable_queued_instances 0',
+    'durable_queued_seconds 0',
     'durable_active_instances 1',
     'durable_pending_calls 2',
   ]);

@@ -176,7 +176,7 @@ test('a rollback keeps an event that was handed over, without counting attempts'
   next.kill();
   old.jobs.sendBack({ type: 'added' });
   await cluster.advance(2 * ROLLBACK_MS);
-  await t.rejects(ref.send(GO), { code: 'STEP_FAILED', message: /'added', whose only handler/ });
+  await t.rejects(ref.send(GO), { code: 'STEP_FAILED', message: /'added', whose handler/ });
   await ref.skip();
   t.equal(await outcomeOf(ref.send(GO)), 'ok');
 });

@@ -172,7 +172,8 @@ test('workers share the instances that need two limits, and pass those that lack
   t.same(ran.sort(), ['encode 2,caption 2', 'encode 3,caption 3']);
 });
 
-test('an instance with two limits starts although its slots are never free together', async (t) => {
+/** The machines `a` and `b` need one slot each, and `both` needs the two. */
+function twoLimits(aMs: number, bMs: number) {
   const cluster = new TestCluster(SHARDS);
   const started: string[] = [];
   const job = (ms: number) =>
@@ -180,15 +181,30 @@ test('an instance with two limits starts although its slots are never free toget
       started.push(self._parent.id);
       return new Promise<void>((done) => process.backend.host.ports.loop.after(ms, done));
     });
-  const actors = { a: job(1_010), b: job(1_130) };
+  const actors = { a: job(aMs), b: job(bMs) };
   const machineOf = (...names: string[]) =>
     untyped.createMachine({ invoke: names.map((src) => ({ src })) }, { actors });
   const machines = { a: machineOf('a'), b: machineOf('b'), both: machineOf('a', 'b') };
   const process: TestProcess = cluster.start(machines.a, { machines, concurrency: { a: 1, b: 1 } });
+  return { cluster, process, started };
+}
+
+test('an instance with two limits starts although its slots are never free together', async (t) => {
+  const { cluster, process, started } = twoLimits(1_010, 1_130);
   for (let at = 0; at < 20; at++) {
     for (const machine of 'ab') await process.create(`${at}`, undefined, machine);
     if (at === 0) await process.create('both', undefined, 'both');
     await cluster.advance(1_000);
+  }
+  t.equal(started.filter((it) => it === 'both').length, 2);
+});
+
+test('new jobs that always find a free slot do not starve an instance with two limits', async (t) => {
+  const { cluster, process, started } = twoLimits(900, 900);
+  for (let at = 0; at < (4 * LEASE_MS) / 500; at++) {
+    await process.create(`${at}`, undefined, at % 2 === 0 ? 'a' : 'b');
+    if (at === 1) await process.create('both', undefined, 'both');
+    await cluster.advance(500);
   }
   t.equal(started.filter((it) => it === 'both').length, 2);
 });

@@ -2,6 +2,7 @@
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { isOutdated } from '../../../../src/services/durable/link/own-deploys.js';
+import { wouldBeLost } from '../../../../src/services/durable/xstate/handlers.js';
 import {
   differsFrom,
   RolledBackDeploys,
@@ -240,15 +241,17 @@ testEdits('differences between the processes of one deploy are no edits', undefi
 });
 
 test('a rollback keeps a stored event only if the later deploy would have handled it', async (t) => {
-  const on = { x: {} };
+  const on = { x: { actions: assign({}) } };
   const cases: [string, Parts, Parts, string][] = [
-    ['new event', {}, { c: { on } }, 'aside'],
-    ['new event of a child', {}, { c: child({ on }) }, 'aside'],
+    ['new event', {}, { root: { on } }, 'aside'],
+    ['new event of another state', {}, { c: { on } }, 'ok'],
+    ['new event of a child', {}, { c: child({ on }) }, 'ok'],
     ['new in this state', { c: { on } }, { b: { on } }, 'aside'],
     ['new in another state', { c: { on } }, { c: nested({ on }) }, 'ok'],
     ['handled by both', { b: { on } }, { b: { on }, c: XY }, 'ok'],
     ['handled by neither', {}, { c: XY }, 'ok'],
-    ['new wildcard', {}, { b: { on: { '*': {} } } }, 'ok'],
+    ['new wildcard', {}, { b: { on: { '*': on.x } } }, 'aside'],
+    ['new empty handler', {}, { b: { on: { x: {} } } }, 'ok'],
   ];
   for (const [name, before, after, outcome] of cases) {
     const cluster = new TestCluster();
@@ -315,19 +318,20 @@ function laterDeploy(config?: object, hasMigrate = false) {
   return { ...shape, id: 'later', hasMigrate, addedMicros: 10, rolledBackMicros: 20 };
 }
 
-test('an event that both deploys know is kept only if the later deploy may have stored it', async (t) => {
-  const on = { x: {} };
-  const own = definitionOf(nested({}, { on }));
-  const keptOf = (type: string, later?: object) => {
-    const deploys = new RolledBackDeploys(shapeOf(own), [laterDeploy(later)]);
-    return [undefined, 9, 10, 19, 20].filter((it) =>
-      deploys.isOnlyHandler(type, it, [own.machine.root]),
-    );
-  };
-  t.strictSame(keptOf('x', { on }), [undefined, 10, 19]);
-  t.strictSame(keptOf('x'), [10, 19]);
-  t.strictSame(keptOf('new'), [undefined, 10, 19]);
-  t.strictSame(keptOf('new', {}), []);
+test('an event without handlers is kept if it is new, or if its deploy ran then', async (t) => {
+  const own = definitionOf(nested({}, { on: { x: {} } }));
+  const target = started(own).root;
+  const times = [undefined, 9, 10, 19, 20];
+  const keptOf = (later?: object, event: Untyped = X) =>
+    times.filter((storedMicros) => {
+      return wouldBeLost(own, [laterDeploy(later)], { target, event, storedMicros });
+    });
+  t.strictSame(keptOf(nested({ on: { x: {} } })), [undefined, 10, 19]);
+  t.strictSame(keptOf(nested({}, { on: { x: {}, y: {} } })), []);
+  t.strictSame(keptOf(nested({ on: { y: {} } }), { type: 'y' }), times);
+  t.strictSame(keptOf(nested({}, { on: { y: {} } }), { type: 'y' }), []);
+  t.strictSame(keptOf(), [undefined, 10, 19]);
+  t.strictSame(keptOf(undefined, { type: 'xstate.done.actor.x' }), []);
 });
 
 test('a version counts as migrated only from the first migration to another version', async (t) => {

@@ -1,0 +1,60 @@
+/** Checks the four guarantees of a deploy on generated histories. `SEEDS` sets their number. */
+import { type Test, test } from 'tap';
+import { seedCount } from '../../repeats.js';
+import { describeHistory, generateHistory, type History, shrink } from './histories/history.js';
+import { FOCUSES, type Focus } from './histories/releases.js';
+import { runHistory } from './histories/run.js';
+
+/** Each of these histories broke a guarantee in release 0.5.0. */
+const SEEDS_OF_FAULTS = {
+  'the check announces a rollback': 7,
+  'the check predicts the stuck instances': 54,
+  'no event is ignored': 56,
+  'no timer fires early': 11,
+  'no timer fires twice': 31,
+  'a change of numbers is accepted': 190,
+  'a read changes no instance': 142,
+  'a message that its sender ignores blocks nothing': 140,
+  'no instance is suspended without a step of another release': 76,
+};
+
+/** Each of these histories needs the edits of its focus. */
+const FOCUSED_SEEDS: readonly (readonly [focus: Focus, seed: number, claim: string])[] = [
+  ['renames', 5, 'a renamed state keeps no event that its sender ignores'],
+  ['guards', 32, 'an edited handler loses no event'],
+  ['timers', 27, 'a new timer does not take the place of a removed one'],
+  ['service', 64, "a rollback loses none of a service's messages"],
+];
+
+async function check(t: Test, seed: number, focus: Focus = 'general'): Promise<void> {
+  const generated = generateHistory(seed, focus);
+  const [found] = await runHistory(generated);
+  const name = `seed ${seed} (${focus})`;
+  if (found === undefined) return void t.pass(name);
+  const violationOf = async (history: History) =>
+    (await runHistory(history)).find(({ kind }) => kind === found.kind);
+  const smallest = await shrink(generated, async (it) => !!(await violationOf(it)));
+  const detail = `${(await violationOf(smallest))?.detail}\n${describeHistory(smallest)}`;
+  t.fail(`${name} breaks guarantee ${found.guarantee}: ${found.kind}`, { detail });
+}
+
+test('sim: generated histories of deploys keep the four guarantees', async (t) => {
+  const first = Number(process.env['FIRST_SEED'] ?? 1_001);
+  const count = seedCount({ system: 24, extended: 200 });
+  for (let seed = first; seed < first + count; seed++)
+    await check(t, seed, FOCUSES[seed % FOCUSES.length]);
+});
+
+for (const [fault, seed] of Object.entries(SEEDS_OF_FAULTS)) {
+  test(`sim: in the history of seed ${seed}, ${fault}`, (t) => check(t, seed));
+}
+
+for (const [focus, seed, claim] of FOCUSED_SEEDS) {
+  test(`sim: in the history of seed ${seed} (${focus}), ${claim}`, (t) => check(t, seed, focus));
+}
+
+test('the shrinker keeps only the steps that a failure needs', async (t) => {
+  const hasEmit = async ({ steps }: History) => steps.some(({ type }) => type === 'emit');
+  const { steps, releases } = await shrink(generateHistory(1), hasEmit);
+  t.same([steps.map(({ type }) => type), releases.flatMap(({ parts }) => parts)], [['emit'], []]);
+});
