@@ -3,7 +3,7 @@
  * half of the schedules contain one of those patterns.
  */
 import type { Prng } from '../../../runtime/random/prng.js';
-import type { Servers } from './fault-injector.js';
+import { EXCHANGE_MILLIS, type Servers } from './fault-injector.js';
 import {
   blackout,
   type Features,
@@ -105,6 +105,25 @@ const divergence: Pattern = ({ all, first, second, voters, spare }, random) => [
 ];
 
 const PATTERNS = [figure8, bareMajority, crashAtReply, comeback, divergence, divergence];
+
+/** The commands in each phase that builds a long log. A larger burst would cost much more. */
+const BURST = 12;
+
+/**
+ * A pattern that starts from a long log, which is committed on all servers, on a bare majority, or
+ * nowhere. A leader that limits its batches to 64, 100 or 128 entries then needs several of them.
+ */
+export function longScheduleOf(random: Prng, all: Servers): Round[] {
+  const cast = castOf(random, all);
+  const { first, voters, spare } = cast;
+  const reach = random.pick([all, all, voters, spare]);
+  const burst = { reach, commands: BURST, millis: EXCHANGE_MILLIS };
+  const bursts = Array.from({ length: random.pick([6, 6, 9, 11]) }, () => burst);
+  return [
+    leadership(first, voters, ...bursts, { reach, commands: 0, millis: SETTLE_MILLIS }),
+    ...random.pick([figure8, divergence, divergence])(cast, random),
+  ];
+}
 
 export function scheduleOf(random: Prng, all: Servers, { hasCommands }: Features): Round[] {
   const randomRounds = (min: number, max: number): Round[] =>

@@ -9,7 +9,7 @@ import type { RaftUnderTest } from '../raft/raft-test.js';
 import { type Script, sleep } from '../script.js';
 import { FaultInjector, type Servers } from './fault-injector.js';
 import type { Features } from './rounds.js';
-import { scheduleOf } from './schedules.js';
+import { longScheduleOf, scheduleOf } from './schedules.js';
 
 const SEARCH = 'Search';
 
@@ -30,6 +30,10 @@ const PARTS: Readonly<Record<string, PartSearch>> = {
 const FAULT_MILLIS = 50_000;
 /** Three times the course's limit, because among many seeds a correct Raft is sometimes unlucky. */
 const RECOVERY_MILLIS = 30_000;
+/** The course accepts a leader that repairs only five entries in a second. */
+const LONG_RECOVERY_MILLIS = 60_000;
+/** One in this many seeds has a long log. Such a run costs as much as several others. */
+const LONG_LOG_ODDS = 12;
 const RETRY_MILLIS = 2000;
 
 export function isSearch({ name }: TestName): boolean {
@@ -69,7 +73,9 @@ function* search(faults: FaultInjector, sim: Simulation, random: Prng, features:
   const all = lab.all();
   // Stories and the visualizer notice a partition only after an event.
   yield* sleep(0);
-  for (const [at, round] of scheduleOf(random, all, features).entries()) {
+  const isLong = features.hasCommands && sim.stream('search.long').bernoulli(1, LONG_LOG_ODDS);
+  const schedule = isLong ? longScheduleOf(random, all) : scheduleOf(random, all, features);
+  for (const [at, round] of schedule.entries()) {
     // Each round has its own random numbers, which the removal of another round does not change.
     const own = stream(random.uint32(), 'round');
     if (lab.world.nowMillis() < FAULT_MILLIS && faults.beginRound(at + 1))
@@ -86,9 +92,10 @@ function* search(faults: FaultInjector, sim: Simulation, random: Prng, features:
     random.bernoulli(1, 3) &&
     sim.allowsFault('repeat', '', 'requests of older terms keep arriving');
   if (isRepeated) lab.go(faults.repeatOutdated(running));
-  const problem = yield* recover(faults, running, features);
+  const millis = isLong ? LONG_RECOVERY_MILLIS : RECOVERY_MILLIS;
+  const problem = yield* recover(faults, running, features, millis);
   const hint = isRepeated ? '. A request of an older term must not restart the election timer' : '';
-  if (problem !== undefined) sim.violate('liveness', `after 30 s, ${problem}${hint}`);
+  if (problem !== undefined) sim.violate('liveness', `after ${millis / 1000} s, ${problem}${hint}`);
 }
 
 /** Waits for one leader, and for a new command on all servers. Returns the problem, if any. */
@@ -96,9 +103,10 @@ function* recover(
   faults: FaultInjector,
   servers: Servers,
   { hasCommands }: Features,
+  millis: number,
 ): Script<string | undefined> {
   const { lab } = faults;
-  const end = lab.world.nowMillis() + RECOVERY_MILLIS;
+  const end = lab.world.nowMillis() + millis;
   const names = (some: Servers): string => some.map((it) => lab.name(it)).join(' and ');
   // Let the calls of the last round arrive.
   yield* sleep(2);

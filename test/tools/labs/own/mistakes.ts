@@ -100,7 +100,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
   'a leader counts replies of an older term': {
     source: 'guide',
     edits: [acceptStale('AppendAccepted')],
-    caught: ['B/Search', 10, 'S4'],
+    caught: ['B/Search', 42, 'S4'],
   },
   'a leader keeps matchIndex from its last term': {
     source: 'paper',
@@ -110,7 +110,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
         'matchIndex: { ...forAllPeers(context, 0), ...context.matchIndex }',
       ],
     ],
-    caught: ['B/Search', 10, 'S4'],
+    caught: ['B/Search', 42, 'S4'],
   },
   'a follower replies before it persists': {
     source: 'paper',
