@@ -2,7 +2,13 @@
 import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { millis } from '../../sim/choices.js';
-import { type Description, described, type Facts, WEIGHT } from '../../sim/story/diagram.js';
+import {
+  type Description,
+  described,
+  type Fact,
+  type Facts,
+  WEIGHT,
+} from '../../sim/story/diagram.js';
 import { entriesText, rangeText } from '../../sim/story/raft-state.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
 import { type Cause, KINDS } from './own-server.js';
@@ -16,6 +22,9 @@ import {
 } from './own-state.js';
 import { brief, fieldsOf, typeOf } from './plain-data.js';
 import type { Effect } from './server-host.js';
+
+/** The type of a reply to a request for a vote. A pre-vote decides nothing. */
+const VOTE_TYPE = /(?<!pre\W?)vote/i;
 
 const stateIn = (snapshot: unknown): OwnState => (snapshot as OwnSnapshot).ownRaft;
 
@@ -52,19 +61,24 @@ function describe(step: Observation, delay: string): Description {
       return delay === '' ? row : { ...row, weight: row.weight + 1 };
     }
     case 'timer':
-      return described(`times out after ${millis(cause.micros)}`, facts);
+      return {
+        ...described(`times out after ${millis(cause.micros)}`, facts),
+        isIdle: facts.length === 0,
+      };
     case 'snapshot':
       return { ...described(`gets snapshot(${cause.index})`, facts), weight: WEIGHT.major };
     case 'start': {
       const { result, command } = cause;
       if (result?.isLeader) facts.unshift([WEIGHT.major, `returns index ${result.index}`]);
       else if (result !== undefined) facts.unshift([WEIGHT.routine, 'refuses it']);
-      return described(`gets start(${brief(command)})`, facts);
+      // The tester tries all servers in turn until one is the leader.
+      const isIdle = result !== undefined && !after.isLeader && facts.length === 1;
+      return { ...described(`gets start(${brief(command)})`, facts), isIdle };
     }
   }
 }
 
-function messageText(message: unknown): string {
+export function messageText(message: unknown): string {
   const fields = fieldsOf(message).map(([name, value]) => {
     const isList = Array.isArray(value) && typeof value[0] === 'object';
     return isList ? `${name} ×${value.length}` : `${name} ${brief(value, 2)}`;
@@ -129,16 +143,22 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
     } else {
       const type = typeOf(effect.message);
       const isToOne = receivers.get(type)?.size === 1;
-      if (isToOne && effect.to === caller) yield [WEIGHT.routine, replyText(effect.message)];
+      if (isToOne && effect.to === caller) yield replyFact(effect.message);
       else yield [WEIGHT.routine, isToOne ? `sends ${type} to ${effect.to}` : `sends ${type}`];
     }
   }
 }
 
-/** A story often omits the arrival of a refusal, because that step changes nothing. */
-function replyText(message: unknown): string {
-  const [name] = fieldsOf(message).find(([, value]) => value === false) ?? [];
-  return name === undefined ? 'replies' : `replies with ${name} false`;
+/**
+ * A story often omits the arrival of a reply, so the sender's row gives the answer. Without
+ * `view()`, only the reply shows that a server has voted.
+ */
+function replyFact(message: unknown): Fact {
+  const flagged = (flag: boolean) => fieldsOf(message).find(([, value]) => value === flag)?.[0];
+  const [refusal, consent] = [flagged(false), flagged(true)];
+  if (refusal !== undefined) return [WEIGHT.minor, `replies with ${refusal} false`];
+  if (!VOTE_TYPE.test(typeOf(message))) return [WEIGHT.routine, 'replies'];
+  return [WEIGHT.major, consent === undefined ? 'replies' : `replies with ${consent} true`];
 }
 
 function logText(log: Log): string {

@@ -15,6 +15,8 @@ export interface Description {
   readonly weight: number;
   /** The sender, if the step is the arrival of a message. */
   readonly from?: Address | undefined;
+  /** The step has no visible consequence, like most ticks of a timer. A story leaves it out. */
+  readonly isIdle?: boolean;
 }
 
 export interface Row extends Description {
@@ -22,6 +24,8 @@ export interface Row extends Description {
   readonly actor: Address;
   /** The symbol in the actor's column. */
   readonly symbol: string;
+  /** The row stands for all repeats of its step in a stall. */
+  readonly isFolded?: boolean;
 }
 
 /** The last rows of the run, and of each suspect, are shown even if they are routine. */
@@ -56,10 +60,16 @@ export function fitted(text: string, margin = 0): string[] {
   });
 }
 
+/** The text of a row without its numbers, which is equal for similar steps. */
+export function shapeOf({ text }: Row): string {
+  return text.replace(/ \(\d+ times\)|\d+|\[.*?\]|\w+ message/g, '');
+}
+
 /**
  * Returns the rows that are worth showing, the most important first. It prefers heavy rows, recent
  * rows, the rows of the `suspects`, which are the actors that the violation names, and rows that
- * mention one of the `subjects`, such as a key. Similar rows count less each time.
+ * mention one of the `subjects`, such as a key. Similar rows count less each time. With
+ * `repeatsMax`, a light row is left out after that many similar ones, even among the last rows.
  */
 export function rankRows(
   rows: readonly Row[],
@@ -76,14 +86,13 @@ export function rankRows(
     const isLast = age < LAST_ROWS || (isSuspect && later < LAST_ROWS);
     laterRows.set(row.actor, later + 1);
     const subject = subjectsOf(row.text).find((it) => subjects.has(it));
-    const shape = row.text.replace(/ \(\d+ times\)|\d+|\[.*?\]|\w+ message/g, '');
     // One kind of fault on many other nodes must not fill the story.
     const actor = row.symbol === '!' && !isSuspect ? '' : row.actor;
-    const pattern = `${actor} ${row.from} ${subject} ${shape}`;
+    const pattern = `${row.isFolded ? '' : `${actor} ${row.from}`} ${subject} ${shapeOf(row)}`;
     const repeated = repeats.get(pattern) ?? 0;
     repeats.set(pattern, repeated + 1);
-    if (!isLast && row.weight <= WEIGHT.normal && repeated > Math.min(row.weight, repeatsMax))
-      continue;
+    const isRepeat = row.weight <= WEIGHT.normal && repeated > Math.min(row.weight, repeatsMax);
+    if (isRepeat && (!isLast || repeatsMax < Infinity)) continue;
     const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0) + (subject ? WEIGHT.major : 0);
     const score = (1 << (row.weight + bonus)) / Math.sqrt(1 + scored.length) / (1 + repeated) ** 2;
     scored.push({ row, score: age === 0 ? Infinity : score });

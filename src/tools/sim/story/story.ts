@@ -29,6 +29,7 @@ import {
 } from './mapreduce-step.js';
 import { glossaryOf, isRaftState, paperRole, raftLegend, stateText } from './raft-state.js';
 import { describeRaftStep, type RaftStep } from './raft-step.js';
+import { foldStall } from './stall.js';
 
 const LINES_MAX = 40;
 /** The story ends with the states of at most this many nodes. */
@@ -38,6 +39,8 @@ const LATE_MICROS = 20_000;
 /** A longer row or violation loses its middle, because the outcome is usually at the end. */
 const ROW_CHARS = 400;
 const VIOLATION_CHARS = 1000;
+/** A transcript has every step, and does not depend on a violation. */
+const NO_FINAL_STEP = -1;
 
 export interface Story {
   readonly lines: readonly string[];
@@ -58,7 +61,10 @@ export interface NodeDescriber {
 
 export interface StoryStyle {
   readonly describer?: NodeDescriber | undefined;
-  /** Describes cut links as a partition where they form one, and shows fewer similar rows. */
+  /**
+   * Describes cut links as a partition where they form one, shows fewer similar rows, and shows the
+   * repeating exchange of a stall once.
+   */
   readonly isTerse?: boolean;
   /** Default: `LINES_MAX`. */
   readonly linesMax?: number;
@@ -72,7 +78,7 @@ export interface StoryStyle {
 export function transcriptOf(options: RunOptions, style: StoryStyle): string[] {
   const recorder = new StoryRecorder(
     { syncs: true, heartbeats: true, replication: true },
-    -1,
+    NO_FINAL_STEP,
     style,
   );
   const watch = (sim: Simulation): void => recorder.watch(sim);
@@ -119,6 +125,8 @@ class StoryRecorder implements Recorder, Narrator {
   #links = ALL_LINKS_WORK;
   /** Whether a message was lost since the links last changed. */
   #hasDropped = false;
+  /** Whether a node's step causes the violation. Otherwise a wait has run out. */
+  #hasFinalStep = false;
   #isOver = false;
 
   constructor(focus: Focus, finalStep: number, style: StoryStyle) {
@@ -170,6 +178,7 @@ class StoryRecorder implements Recorder, Narrator {
   step(actor: Address, step: Observation): void {
     const { before, event, after } = step;
     if (this.#isOver) return;
+    if (this.#isFinal) this.#hasFinalStep = true;
     if (this.#style.describer !== undefined) {
       this.#describedStep(actor, step, this.#style.describer);
       return;
@@ -200,9 +209,10 @@ class StoryRecorder implements Recorder, Narrator {
     // These nodes handle one message in each step, in the order of arrival.
     const sentAt = this.#arrived.get(`${from} ${actor}`)?.sentAt.shift() ?? this.#sim.now;
     const delay = this.#sim.now - sentAt < LATE_MICROS ? '' : `, sent at ${millis(sentAt)}`;
-    const { text, weight } = describer.describe(step, delay);
+    const { text, weight, isIdle } = describer.describe(step, delay);
     this.#states.set(actor, step.after);
-    this.#add(actor, describer.symbolOf(step.after), text, weight, from);
+    if (isIdle && this.#finalStep !== NO_FINAL_STEP && !this.#isFinal) this.#omitted++;
+    else this.#add(actor, describer.symbolOf(step.after), text, weight, from);
   }
 
   transcript(): string[] {
@@ -229,9 +239,7 @@ class StoryRecorder implements Recorder, Narrator {
       ...this.#finalStates(suspects),
       `${headline} at ${millis(atMicros)}: ${sentence}.`,
     ].flatMap((it) => fitted(it));
-    const relevant = this.#hasWorkers
-      ? relevantJobRows(this.#rows, problem, this.#focus)
-      : this.#rows;
+    const relevant = this.#relevantRows(problem);
     const ranked = rankRows(relevant, suspects, subjects, this.#style.isTerse ? 1 : Infinity);
     // The columns, the legend and the line breaks all depend on which rows are shown.
     for (let count = linesMax; ; count--) {
@@ -244,6 +252,11 @@ class StoryRecorder implements Recorder, Narrator {
       const lines = [...legend, ...symbolLegend(rows), `${heading}   ${share}`, ...diagram, ...end];
       if (lines.length <= linesMax || count === 0) return lines;
     }
+  }
+
+  #relevantRows(problem: string): readonly Row[] {
+    if (this.#hasWorkers) return relevantJobRows(this.#rows, problem, this.#focus);
+    return this.#style.isTerse && !this.#hasFinalStep ? foldStall(this.#rows) : this.#rows;
   }
 
   #legend(texts: readonly string[]): string[] {

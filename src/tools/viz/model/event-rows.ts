@@ -1,10 +1,14 @@
 /**
  * Builds the rows of the event list around a moment. Each event becomes a sentence, and consecutive
- * heartbeats and their replies collapse into one row.
+ * heartbeats and their replies collapse into one row. A step of a user's Raft has the sentence of
+ * its story, and collapses only if it changes nothing.
  */
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
+import { decodeOwnMessage } from '../../labs/own/own-server.js';
+import { messageText } from '../../labs/own/own-story.js';
+import { WEIGHT } from '../../sim/story/diagram.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';
@@ -72,7 +76,7 @@ function gather(
     endFold();
     rows.push({
       at,
-      group: groupOf(event),
+      group: groupIn(recording, event),
       actorName: shortName(event.actor),
       text: sentenceOf(recording, event, at),
       count: 1,
@@ -82,20 +86,35 @@ function gather(
   return rows;
 }
 
-function foldOf({ events }: Recording, places: readonly number[]): EventRow {
+function groupIn({ ownSteps }: Recording, event: TraceEvent): EventGroup {
+  const step = ownSteps.of(event);
+  if (step === undefined || groupOf(event) === 'steps') return groupOf(event);
+  if (step.weight > WEIGHT.routine) return 'steps';
+  return step.from === undefined ? 'every step' : 'messages';
+}
+
+function foldOf({ events, flights }: Recording, places: readonly number[]): EventRow {
   const leaders = new Set<string>();
-  for (const at of places) {
+  let last = '';
+  for (const at of places.toSorted((a, b) => a - b)) {
     const event = events[at];
-    if (event?.type === 'send' && event.kind === 'raftAppend') leaders.add(shortName(event.from));
+    if (event?.type !== 'send') continue;
+    const flight = flights.find(event.message, at + 1);
+    const isOwnHeartbeat = flight?.isOwn && familyOf(flight) === 'heartbeat';
+    if (isOwnHeartbeat) last = `; the last is ${wordsOf(flight)}`;
+    if (isOwnHeartbeat || event.kind === 'raftAppend') leaders.add(shortName(event.from));
   }
   const whose = leaders.size === 0 ? '' : ` from ${listText([...leaders])}`;
-  const text = `heartbeats${whose}, and replies`;
+  const text = `heartbeats${whose}, and replies${last}`;
   return { at: Math.max(...places), group: 'messages', actorName: '', text, count: places.length };
 }
 
 function isWanted(recording: Recording, event: TraceEvent, at: number, filter: RowFilter): boolean {
   const { groups, actor, words } = filter;
-  if (!groups.has(groupOf(event)) || isLostAtOnce(recording, event, at)) return false;
+  if (!groups.has(groupIn(recording, event)) || isLostAtOnce(recording, event, at)) return false;
+  // The row of the step that handles the message covers its delivery.
+  if (event.type === 'deliver' && recording.flights.find(event.message, at + 1)?.isOwn)
+    return false;
   if (actor !== undefined && event.actor !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
@@ -117,14 +136,21 @@ function sentenceOf(recording: Recording, event: TraceEvent, at: number): string
 
 function read(recording: Recording, event: TraceEvent, at: number): string {
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
-    return eventText(event);
+    const { text = eventText(event), from } = recording.ownSteps.of(event) ?? {};
+    return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }
   const flight = recording.flights.find(event.message, at + 1);
-  const words = flight === undefined ? event.kind : textOf(flight).title;
+  const words = flight === undefined ? `“${event.kind}”` : wordsOf(flight);
   const [from, to] = [shortName(event.from), shortName(event.to)];
-  if (event.type === 'send') return `sends to ${to}: “${words}”`;
-  if (event.type === 'deliver') return `receives from ${from}: “${words}”`;
-  return `“${words}” from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
+  if (event.type === 'send') return `sends to ${to}: ${words}`;
+  if (event.type === 'deliver') return `receives from ${from}: ${words}`;
+  return `${words} from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
+}
+
+/** The title of a user's message is only its type, so the fields follow it. */
+function wordsOf(flight: Flight): string {
+  const { isOwn, payload } = flight;
+  return isOwn && payload ? messageText(decodeOwnMessage(payload)) : `“${textOf(flight).title}”`;
 }
 
 const LOST: Readonly<Record<string, string>> = {
@@ -133,10 +159,22 @@ const LOST: Readonly<Record<string, string>> = {
   gone: ': the receiver is down',
 };
 
+/** The message of an event, or of a step of a user's Raft that changes nothing and does not fail. */
+function flightOf(recording: Recording, event: TraceEvent, at: number): Flight | undefined {
+  const { flights, ownSteps, events } = recording;
+  if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
+    return flights.find(event.message, at + 1);
+  }
+  const { from, weight } = ownSteps.of(event) ?? {};
+  if (from === undefined || weight !== WEIGHT.routine || events[at + 1]?.type === 'violation') {
+    return undefined;
+  }
+  return flights.lastBetween(from, event.actor, at);
+}
+
 /** True if the event concerns a heartbeat or a reply to one. */
 function isHeartbeatTraffic(recording: Recording, event: TraceEvent, at: number): boolean {
-  if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') return false;
-  const flight = recording.flights.find(event.message, at + 1);
+  const flight = flightOf(recording, event, at);
   if (flight === undefined) return false;
   const family = familyOf(flight);
   return family === 'heartbeat' || (ROUTINE.has(family) && isHeartbeatReply(recording, flight));

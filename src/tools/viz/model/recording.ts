@@ -22,6 +22,7 @@ import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
 import { Moves } from './moves.js';
+import { OwnSteps } from './own-steps.js';
 import { isProbeTraffic } from './probes.js';
 import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
@@ -40,6 +41,7 @@ export class Recording implements Recorder {
   readonly entries = new Entries();
   readonly servers = new Servers();
   readonly moves = new Moves();
+  readonly ownSteps = new OwnSteps();
   /** The charts that actors on threads have reported. */
   readonly #charts = new Map<Address, ChartSource>();
   readonly #links = new Track<readonly LinkView[]>();
@@ -67,6 +69,7 @@ export class Recording implements Recorder {
   /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
+    sim.kernel.narrator = this.ownSteps;
     // Capture the payload before the send event: a message dropped at once never becomes a flight.
     sim.watchSends((envelope) => {
       if (this.isMuted) return;
@@ -339,6 +342,7 @@ export class Recording implements Recorder {
     const { actor, at, from, to } = event;
     const snapshot = sim.state(actor) as { readonly value: StateValue };
     const clock = sim.actor(actor).clock.now();
+    this.ownSteps.recorded(event);
     this.moves.noteStep(actor, position, event);
     this.moves.noteSnapshot(actor, position, snapshot);
     const previous = this.#tracks.get(actor)?.last?.snapshot;

@@ -8,6 +8,7 @@ import { raftTestsOn } from '../../../../src/tools/labs/catalog.js';
 import { violationOf } from '../../../../src/tools/labs/failures.js';
 import type { LabTest } from '../../../../src/tools/labs/lab-test.js';
 import { ownRaft } from '../../../../src/tools/labs/own/own-bed.js';
+import type { RaftCode } from '../../../../src/tools/labs/own/raft-module.js';
 import type { RaftUnderTest } from '../../../../src/tools/labs/raft/raft-test.js';
 import { isSearch } from '../../../../src/tools/labs/search/search-test.js';
 import { ROOT } from '../../../docs/documents.js';
@@ -41,14 +42,18 @@ export function guidedRaft(file: string): string {
 }
 
 /** The first file is the entry point. Its folder has no package.json and no packages. */
-export async function load(files: Readonly<Record<string, string>>): Promise<RaftUnderTest> {
+export async function compile(files: Readonly<Record<string, string>>): Promise<RaftCode> {
   const folder = mkdtempSync(join(tmpdir(), 'conclave-raft-'));
   try {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
-    return ownRaft(await compileRaft(join(folder, Object.keys(files)[0] as string)));
+    return await compileRaft(join(folder, Object.keys(files)[0] as string));
   } finally {
     rmSync(folder, { recursive: true });
   }
+}
+
+export async function load(files: Readonly<Record<string, string>>): Promise<RaftUnderTest> {
+  return ownRaft(await compile(files));
 }
 
 /** `name` is like `B/Backup`. */
