@@ -4,10 +4,7 @@
  * append-only file on the same disk.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import type { ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
@@ -15,7 +12,7 @@ import { VALUE_SIZE_OPTION } from './framework/options.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { isInstalled } from './systems/installed.js';
-import { freePorts } from './systems/sandbox.js';
+import { freePorts, Sandbox, stop } from './systems/sandbox.js';
 
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const SIZES = [0, 100_000, 1_000_000] as const;
@@ -47,46 +44,34 @@ const REDIS: Server = {
 
 /** Starts a server and measures the seconds until it answers a read. */
 async function start(
-  { command, args }: Server,
+  sandbox: Sandbox,
+  command: readonly string[],
   port: number,
-  directory: string,
 ): Promise<{ readonly child: ChildProcess; readonly seconds: number }> {
   const startedMs = performance.now();
-  const child = spawn(command, args(port, directory), { stdio: 'ignore' });
+  const child = sandbox.spawn(command);
   while (!(await ask(port, ['GET', 'ready']).catch(() => '')).startsWith('$')) {
     if (child.exitCode !== null || performance.now() > startedMs + READY_MS_MAX) {
-      child.kill('SIGKILL');
-      throw new Error(`${command} did not start (exit ${child.exitCode})`);
+      throw new Error(`${command[0]} did not start (exit ${child.exitCode})`);
     }
-    await sleep(RETRY_MS);
+    await sleep(RETRY_MS, undefined, { signal: sandbox.signal });
   }
   return { child, seconds: (performance.now() - startedMs) / 1000 };
 }
 
-async function stop(child: ChildProcess): Promise<void> {
-  const ended = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGTERM');
-  await ended;
-}
-
-async function measureServer(server: Server, keys: number, context: RunContext): Promise<Row[]> {
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const label = `${server.name}, ${keys} keys`;
-  const [port] = (await freePorts(1)) as [number];
-  let child: ChildProcess | undefined;
-  try {
+function measureServer(server: Server, keys: number, context: RunContext): Promise<Row[]> {
+  return Sandbox.run(context.signal, async (sandbox) => {
+    const label = `${server.name}, ${keys} keys`;
+    const [port] = (await freePorts(1)) as [number];
+    const command = [server.command, ...server.args(port, sandbox.directory())];
     context.progress(`${label}: filling`);
-    child = (await start(server, port, directory)).child;
+    const { child } = await start(sandbox, command, port);
     await fillKeys({ port, keys, sizeBytes: context.option('size'), signal: context.signal });
-    await stop(child);
-    const again = await start(server, port, directory);
-    child = again.child;
+    await stop(child, 'SIGTERM');
+    const { seconds } = await start(sandbox, command, port);
     const cell = { case: `${keys.toLocaleString('en-US')} keys`, column: server.name };
-    return [{ name: label, unit: 's', value: again.seconds, cell }];
-  } finally {
-    if (child !== undefined) await stop(child);
-    rmSync(directory, { recursive: true, force: true });
-  }
+    return [{ name: label, unit: 's', value: seconds, cell }];
+  });
 }
 
 function sizesOf({ quick, option }: RunContext): readonly number[] {
