@@ -1,7 +1,9 @@
 import { test } from 'tap';
 import type { RaftSnapshot } from '../../../machines/raft/invariants.js';
+import { ELECTION_BETWEEN_MS } from '../../../src/store/replicas/options.js';
 import { SimulationSession, simulate } from '../../../src/tools/sim/index.js';
 import {
+  CLUSTER,
   Curve,
   type Election,
   type Experiment,
@@ -70,6 +72,10 @@ test('elections: the failure detector acts before the election timeout', async (
   const slow = { ...PAPER, minMs: 600, maxMs: 1200, hasShortLogs: false };
   t.ok((curveOf({ ...slow, variant: 'conclave' }, 3).at(0) as Election).ms > 400);
   t.ok((curveOf({ ...slow, variant: 'detector' }, 3).at(1) as Election).ms < 400);
+});
+
+test("elections: the cluster's curve has the timeouts of a cluster", async (t) => {
+  t.same([CLUSTER.minMs, CLUSTER.maxMs], [...ELECTION_BETWEEN_MS]);
 });
 
 test('elections: the scenario also runs outside the view, with any number of nodes', async (t) => {

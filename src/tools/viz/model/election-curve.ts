@@ -13,7 +13,7 @@ const HOPELESS_ELECTIONS = 10;
 
 export const VARIANTS = {
   plain: 'Plain Raft',
-  conclave: 'Conclave',
+  conclave: 'Conclave without failure detector',
   detector: 'Conclave with failure detector',
 } as const;
 
@@ -39,6 +39,16 @@ export function paperExperiment({ minMs, maxMs } = RECOMMENDED): Experiment {
   const network = { nodes: PAPER_NODES, latencyMs: PAPER_LATENCY_MS, lossPercent: 0 };
   return { variant: 'plain', minMs, maxMs, ...network, hasShortLogs: true };
 }
+
+/** The defaults of a cluster of three servers, on the network of the paper. */
+export const CLUSTER: Experiment = {
+  ...paperExperiment(),
+  variant: 'detector',
+  minMs: 600,
+  maxMs: 1200,
+  nodes: 3,
+  hasShortLogs: false,
+};
 
 /** The two halves of the paper's Figure 16. */
 export const PRESETS = {

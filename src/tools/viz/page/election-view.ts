@@ -3,6 +3,7 @@
  * form, a plot and a table of curves. The curves remain while the user replays an election.
  */
 import {
+  CLUSTER,
   Curve,
   countOf,
   ELECTIONS,
@@ -32,7 +33,7 @@ const ABOUT =
 const ABOUT_VARIANTS: Readonly<Record<Experiment['variant'], string>> = {
   plain: 'The paper’s algorithm, with random timeouts.',
   conclave: 'Adds pre-vote, check-quorum and staggered timeouts.',
-  detector: 'Also probes a silent leader. A cluster does this by default, with 600–1,200 ms.',
+  detector: 'Also probes a silent leader. A cluster does this by default.',
 };
 const ABOUT_PAPER =
   'Diamonds mark the published values. Ranges of 5 ms or less do not match them: small ' +
@@ -114,7 +115,7 @@ export class ElectionView implements View {
       h('div', { class: 'pane results' }, this.#plot.element, table),
     );
     new ResizeObserver(() => this.#drawSoon()).observe(this.#plot.element);
-    this.#show([paperExperiment(), { ...paperExperiment(), variant: 'conclave' }]);
+    this.#show([paperExperiment(), CLUSTER]);
   }
 
   #shown(): CurveRow[] {
@@ -223,6 +224,12 @@ function formOf(error: HTMLElement, run: (experiment: Experiment) => void): HTML
     return { name, input, row: field(unit === '' ? label : `${label}, ${unit}`, input) };
   });
   const shortLogs = checkbox(usual.hasShortLogs);
+  const useCluster = (): void => {
+    variant.value = CLUSTER.variant;
+    for (const { name, input } of numbers) input.valueAsNumber = CLUSTER[name];
+    shortLogs.checked = CLUSTER.hasShortLogs;
+    onchange();
+  };
   const onsubmit = (event: Event): void => {
     event.preventDefault();
     const values = Object.fromEntries(numbers.map((it) => [it.name, it.input.valueAsNumber]));
@@ -251,6 +258,7 @@ function formOf(error: HTMLElement, run: (experiment: Experiment) => void): HTML
       shortLogs,
       'Short logs: a minority cannot win, as in the paper',
     ),
+    button('Fill in a cluster’s defaults', useCluster, { class: 'wide' }),
     error,
     h('button', { type: 'submit', class: 'primary wide' }, 'Add curve'),
   );
