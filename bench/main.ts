@@ -32,7 +32,7 @@ import { headerText, summaryText, textReport } from './framework/text-report.js'
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
 
-/** The benchmarks of the overview, each with its share of the time. Unused time is passed on. */
+/** The benchmarks of the overview, each with its planned seconds. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
   throughput: 36,
   election: 18,
@@ -46,6 +46,8 @@ const OVERVIEW_TIME = {
   full: { seconds: 83, graceSeconds: 5 },
   quick: { seconds: 22, graceSeconds: 6 },
 };
+/** With etcd, failover gets this much more time, so that each system has enough trials. */
+const ETCD_SECONDS = 30;
 const OVERVIEW_REPORT = 'bench-report.html';
 const PROGRESS_MS = 500;
 const DETAIL_WIDTH = 36;
@@ -53,7 +55,7 @@ const DETAIL_WIDTH = 36;
 export interface BenchRequest {
   /** The benchmarks to run. An empty list runs all of them, or the overview. */
   readonly names: readonly string[];
-  /** Runs the main cases of the main benchmarks in 90 s. It is ignored if there are `names`. */
+  /** Runs the main cases of the main benchmarks in 90 s, or 2 minutes with etcd. `names` wins. */
   readonly overview?: boolean;
   readonly list?: boolean;
   readonly json?: boolean;
@@ -264,12 +266,18 @@ async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument,
 /** Gives each job its share of the overview's remaining time, just before the job starts. */
 function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Generator<Job> {
   const { seconds, graceSeconds } = OVERVIEW_TIME[request.quick === true ? 'quick' : 'full'];
-  const remaining = Math.max(seconds / 2, seconds - process.uptime());
+  const extraOf = ({ benchmark, settings }: Job): number =>
+    benchmark.name === 'failover' && settings.against.includes('etcd') && !settings.quick
+      ? ETCD_SECONDS
+      : 0;
+  const remaining =
+    Math.max(seconds / 2, seconds - process.uptime()) + Math.max(...jobs.map(extraOf));
   const given = jobs[0]?.settings.options['duration'];
   const budget = new Budget(given ?? remaining);
   const limitMs = Math.round(1000 * (remaining + graceSeconds));
   const deadline = given === undefined ? AbortSignal.timeout(limitMs) : undefined;
-  for (const [job, ms] of budget.divide(jobs, ({ benchmark }) => OVERVIEW[benchmark.name] ?? 1)) {
+  const weightOf = (job: Job): number => (OVERVIEW[job.benchmark.name] ?? 1) + extraOf(job);
+  for (const [job, ms] of budget.divide(jobs, weightOf)) {
     const duration = Math.max(1, Math.round(ms / 1000 / (request.runs ?? 1)));
     const options = { ...job.settings.options, duration };
     yield { ...job, settings: { ...job.settings, options }, deadline };

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
+import { HEADLINE_CLIENTS } from './framework/headlines.js';
 import {
   describeFaults,
   durationOption,
@@ -18,6 +19,7 @@ import {
   linkFaultsOf,
 } from './framework/options.js';
 import { counted, summarise } from './framework/statistics.js';
+import { TRIALS_MIN } from './framework/verdict.js';
 import { type Load, LoadGenerator, Measurement } from './load/generator.js';
 import { type Case, interleave, rowsOf } from './load/interleave.js';
 import { CLIENTS_OPTION, FSYNC_OPTION, REPLICAS_OPTION } from './peers/measure-loads.js';
@@ -158,11 +160,13 @@ function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
   const operations = Math.ceil(context.option('operations') * (load.clients === 1 ? 0.05 : 0.5));
   // Snapshots and disk stalls make concurrent writes the noisiest loads, so they get the most time.
   const isNoisy = load.isWrite && load.clients > 1 && load.rate === undefined;
+  const isHeadline = load.clients === HEADLINE_CLIENTS && load.rate === undefined;
+  const isBrief = context.quick || (context.isOverview && !isNoisy && !isHeadline);
   return {
     name: `${name}: ${labelOf(load)}`,
     label: caseOf(load),
     ...{ target, generator, load, isDetail },
-    rounds: isDetail ? 1 : context.quick || (context.isOverview && !isNoisy) ? 3 : 5,
+    rounds: isDetail ? 1 : isBrief ? 3 : TRIALS_MIN,
     // Redis completes several times as many requests in a round, so its rounds can be shorter.
     weight: (isNoisy ? 2.5 : 1) * (name === REDIS && context.isOverview ? 0.5 : 1),
     operations: operations > 0 && load.rate === undefined ? operations : undefined,

@@ -1,10 +1,11 @@
 /**
- * Picks the main results from the reports of `throughput` and `failover`, for the HTML report, the
- * terminal and the README. Conclave is compared only with systems that ran in the same benchmark.
+ * Picks the main results from the reports of `throughput`, `election` and `failover`, for the HTML
+ * report, the terminal and the README. Only a system that ran in the same benchmark gets a rating.
  */
 import type { BenchmarkReport, ReportedRow } from './runner.js';
-import { counted, formatMedian, formatRatio, type Summary, summarise } from './statistics.js';
+import { counted, formatMedian, type Summary, summarise } from './statistics.js';
 import { MISSING, plainTable, RATIO_TITLE, type Table } from './table.js';
+import { type Rating, ratingOf } from './verdict.js';
 
 export interface Quantity {
   readonly label: string;
@@ -13,10 +14,9 @@ export interface Quantity {
   readonly text: string;
 }
 
-/** Another system's figure, with Conclave's relative speed in words. */
-interface PeerFigure extends Quantity {
-  readonly ratio: string;
-  readonly isFaster: boolean;
+/** Another system's figure. */
+interface Rival extends Quantity {
+  readonly rating: Rating | undefined;
 }
 
 export interface Headline {
@@ -24,23 +24,25 @@ export interface Headline {
   /** How the figure was measured, such as `50 clients`. */
   readonly condition: string;
   readonly ours: Quantity;
-  readonly etcd?: PeerFigure | undefined;
-  /** Only failover depends on etcd's timeout. */
-  readonly tunedEtcd?: PeerFigure | undefined;
+  /** The strongest comes last. Only failover has a tuned etcd. */
+  readonly rivals: readonly Rival[];
   /** The latencies or the range behind Conclave's figure. */
   readonly details: readonly Quantity[];
+  /** For election time: plain Raft in the setup of the paper, and the paper's own figure. */
+  readonly replication?: readonly [measured: Quantity, published: Quantity];
 }
 
 type Rows = ReadonlyMap<string, ReportedRow>;
 
-const HEADLINE_CLIENTS = 50;
+export const HEADLINE_CLIENTS = 50;
+const BENCHMARKS = ['throughput', 'election', 'failover'];
 const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze' };
 
 export const listOf = (phrases: readonly string[]): string =>
   new Intl.ListFormat('en-GB').format(phrases);
 
 function rowsByName(reports: readonly BenchmarkReport[]): Rows {
-  const main = reports.filter(({ name }) => name === 'throughput' || name === 'failover');
+  const main = reports.filter(({ name }) => BENCHMARKS.includes(name));
   return new Map(main.flatMap(({ rows }) => rows.map((row) => [row.name, row])));
 }
 
@@ -50,21 +52,20 @@ export function quantity(label: string, summary: Summary, unit: string): Quantit
   return { label, value: summary.median, text: number + suffix };
 }
 
-function peerFigure(rows: Rows, peer: string, name: string): PeerFigure | undefined {
+function rivalOf(rows: Rows, peer: string, name: string): Rival | [] {
   const other = rows.get(`${peer}: ${name}`);
-  if (other === undefined) return undefined;
-  const row = rows.get(`${peer}: ${name.replace(/, median$/, '')}, ratio`);
-  const ratio = row?.cell?.ratio ? formatRatio(row, row.cell.ratio, peer) : MISSING;
-  const figure = quantity(other.cell?.group ?? peer, other, other.unit);
-  return { ...figure, ratio, isFaster: (row?.median ?? 1) < 1 };
+  if (other === undefined) return [];
+  const ratio = rows.get(`${peer}: ${name.replace(/, median$/, '')}, ratio`);
+  const rating = ratio && ratingOf(ratio, [...rows.values()]);
+  return { ...quantity(other.cell?.group ?? peer, other, other.unit), rating };
 }
 
 /** Returns each system's figure for a row. `name` lacks the prefix of the system. */
 function figuresOf(rows: Rows, name: string) {
   const own = rows.get(`conclave: ${name}`);
   if (own === undefined) return undefined;
-  const [etcd, tunedEtcd] = ['etcd', 'tuned etcd'].map((peer) => peerFigure(rows, peer, name));
-  return { ours: quantity('Conclave', own, own.unit), etcd, tunedEtcd };
+  const rivals = ['etcd', 'tuned etcd'].flatMap((peer) => rivalOf(rows, peer, name));
+  return { ours: quantity('Conclave', own, own.unit), rivals };
 }
 
 /** Returns the measured numbers of clients, which `--clients` can change. */
@@ -105,45 +106,68 @@ function failoverHeadline(rows: Rows, fault: keyof typeof FAULTS): Headline | un
   return { title: `Failover after ${FAULTS[fault]}`, condition, ...figures, details };
 }
 
-/** Returns those of the four headline figures that were measured. */
+function electionHeadline(rows: Rows): Headline | undefined {
+  const labels = {
+    'serve, leader killed': 'Conclave',
+    '150–300 ms': 'plain Raft',
+    'paper, 150–300 ms': 'Raft paper',
+  };
+  const [ours, measured, published] = Object.entries(labels).map(([name, label]) => {
+    const row = rows.get(`${name}, median`);
+    return row && quantity(label, row, row.unit);
+  });
+  if (!ours || !measured || !published) return undefined;
+  const figures = { ours, rivals: [], details: [], replication: [measured, published] as const };
+  return { title: 'Election time', condition: "median, the leader's thread killed", ...figures };
+}
+
+/** Returns those of the five headline figures that were measured. */
 export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
   const rows = rowsByName(reports);
   return [
     throughputHeadline(rows, 'Writes', 'SET'),
     throughputHeadline(rows, 'Reads', 'GET'),
+    electionHeadline(rows),
     failoverHeadline(rows, 'SIGKILL'),
     failoverHeadline(rows, 'SIGSTOP'),
   ].filter((headline) => headline !== undefined);
 }
 
+/** Has one line for each rival of a figure. Without any rival, it shows a detail instead. */
 export function headlineTable(headlines: readonly Headline[]): Table {
-  const peers = (['etcd', 'tunedEtcd'] as const).flatMap((key) => {
-    const label = headlines.find((it) => it[key] !== undefined)?.[key]?.label;
-    return label === undefined ? [] : [{ key, label }];
+  const hasRivals = headlines.some(({ rivals }) => rivals.length > 0);
+  const lines = headlines.flatMap(({ title, condition, ours, rivals, details, replication }) => {
+    const own = [`${title}, ${condition.replace(/^median(,| of) /, '')}`, ours.text];
+    const named = (it?: Quantity): string => (it ? `${it.label}: ${it.text}` : MISSING);
+    const compared = rivals.map((it, at) => {
+      return [...(at === 0 ? own : ['', '']), named(it), it.rating?.text ?? MISSING];
+    });
+    if (compared.length > 0) return compared;
+    const rest = (it?: Quantity): string[] => [named(it), ...(hasRivals ? [MISSING] : [])];
+    if (replication === undefined) return [[...own, ...rest(details.at(-1))]];
+    const [measured, published] = replication;
+    const plain = [`${title}, plain Raft, 150–300 ms`, measured.text, ...rest(published)];
+    return [[...own, ...rest()], plain];
   });
-  const lines = headlines.map((headline) => {
-    const { title, condition, ours, details } = headline;
-    const tail = details.at(-1);
-    const others =
-      peers.length > 0
-        ? peers.flatMap(({ key }) => [headline[key]?.text, headline[key]?.ratio])
-        : [tail && `${tail.label} ${tail.text}`];
-    const label = `${title}, ${condition.replace('median of ', '')}`;
-    return [label, ours.text, ...others.map((text) => text ?? MISSING)];
-  });
-  const titles = peers.length > 0 ? peers.flatMap(({ label }) => [label, RATIO_TITLE]) : [''];
-  return plainTable(['Conclave', ...titles], lines);
+  return plainTable(['Conclave', ...(hasRivals ? ['rival', RATIO_TITLE] : [''])], lines);
 }
 
-/** Returns the sentences that the headline figures need: the protocols, and the timeouts. */
+/** Returns the sentences that the headline figures need: definitions, protocols and timeouts. */
 export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
   const rows = rowsByName(reports);
   const timeouts = reports.find(({ name }) => name === 'failover')?.configuration['timeouts'];
-  const hasEtcd = [...rows.keys()].some((name) => name.startsWith('etcd: SET'));
-  const ofEtcd = hasEtcd ? ", and etcd's use gRPC" : '';
+  const hasEtcd = (load: string) => [...rows.keys()].some((it) => it.startsWith(`etcd: ${load}`));
+  const ofEtcd = hasEtcd('SET') ? ", and etcd's use gRPC" : '';
   const protocol = `Conclave's writes and reads use the Redis protocol${ofEtcd}.`;
+  const definition =
+    'Election time ends when every node knows the new leader, while failover is the longest gap ' +
+    "in a client's writes when a whole server fails.";
+  const machine =
+    "Conclave's failover is bound by the CPU, and etcd's by its timer, so their ratio " +
+    'depends on the machine.';
   return [
     ...(clientCounts(rows).length > 0 ? [protocol] : []),
-    ...(timeouts === undefined ? [] : [`Election timeouts: ${timeouts}.`]),
+    ...(timeouts === undefined ? [] : [definition, `Election timeouts: ${timeouts}.`]),
+    ...(hasEtcd('SIG') ? [machine] : []),
   ];
 }

@@ -21,7 +21,7 @@ h2 { font-size: 1.15rem; margin: 2rem 0 0.5rem; }
 p, figcaption { color: var(--faint); margin: 0.3rem 0; } .warning { color: var(--warning); }
 header p, section p, .conditions, footer { font-size: 0.8rem; }
 .cards { display: grid; gap: 0.8rem; margin-top: 0.9rem;
-  grid-template-columns: repeat(auto-fit, minmax(14rem, 1fr)); }
+  grid-template-columns: repeat(auto-fit, minmax(13rem, 1fr)); }
 .card { background: var(--paper); border: 1px solid var(--grid); border-radius: 10px;
   padding: 1rem 0.9rem; display: grid; grid-row: span 4; grid-template-rows: subgrid; gap: 0; }
 .card h2 { font-size: 0.92rem; margin: 0; } .card p { margin: 0; font-size: 0.78rem; }
@@ -29,8 +29,9 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
   margin: 0.4rem 0 0.6rem; color: var(--faint); }
 .result b { font-size: 2.3rem; line-height: 1.2; letter-spacing: -0.04em; color: var(--ink); }
 .ratio { margin-left: auto; padding: 0.1rem 0.5rem; border-radius: 1rem; align-self: center;
-  font-size: 0.8rem; font-weight: 600; color: var(--paper); background: var(--c0); }
-.ratio.behind { background: var(--warning); }
+  font-size: 0.8rem; font-weight: 600; color: var(--ink); background: var(--grid); }
+.ratio.ahead { color: var(--paper); background: var(--c0); }
+.ratio.behind { color: var(--paper); background: var(--warning); }
 .bars { display: grid; grid-template-columns: auto 1fr auto; gap: 0.15rem 0.5rem;
   align-items: center; align-content: start; font-size: 0.8rem; white-space: nowrap; }
 .bars span { color: var(--faint); } .bars data { text-align: right; }
@@ -98,20 +99,20 @@ function barList(quantities: readonly Quantity[]): string {
 }
 
 /**
- * A card compares a figure with etcd's, and its badge names the stronger etcd. Without etcd, the
- * card shows the figure's details instead.
+ * A card compares a figure with its rivals', and its badge rates it against the strongest one.
+ * Without a rival, the card shows the figure's details instead.
  */
-function card({ title, condition, ours, etcd, tunedEtcd, details }: Headline): string {
+function card({ title, condition, ours, rivals, details, replication }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
-  const rival = tunedEtcd ?? etcd;
-  const than = rival?.ratio.endsWith('equal') ? 'to' : 'than';
-  const words = tunedEtcd ? `${tunedEtcd.ratio} ${than} tuned etcd` : etcd?.ratio;
-  const badge = rival && `<span class="ratio${rival.isFaster ? ' behind' : ''}">${words}</span>`;
-  const peers = [tunedEtcd, etcd].filter((it) => it !== undefined);
+  const { label = '', rating } = rivals.at(-1) ?? {};
+  const mood = { faster: ' ahead', slower: ' behind' }[rating?.verdict as string] ?? '';
+  const words = rating?.text.replace(/(faster|slower)$/, `$1 than ${label}`);
+  const badge = words && `<span class="ratio${mood}">${escapeXml(words)}</span>`;
+  const others = [...rivals.toReversed(), ...(replication ?? [])];
   return [
     `<div class="card">${tag('h2', title)}${tag('p', condition)}`,
     `<div class="result"><span>${figure}</span>${badge ?? ''}</div>`,
-    `${barList(peers.length === 0 ? details : [ours, ...peers])}</div>`,
+    `${barList(others.length === 0 ? details : [ours, ...others])}</div>`,
   ].join('');
 }
 
@@ -153,7 +154,7 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
     `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
-    ...conditionsOf(benchmarks).map((text) => `<p class="conditions">${escapeXml(text)}</p>`),
+    `<p class="conditions">${escapeXml(conditionsOf(benchmarks).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,

@@ -5,11 +5,10 @@
 import { listOf, quantity } from './headlines.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { summarise } from './statistics.js';
+import { systemOf } from './verdict.js';
 
-/** Conclave loses if it is behind by more than this factor. A smaller difference is noise. */
+/** Conclave loses if it is behind by more than this factor, even without a verdict. */
 const LOSS_FACTOR = 1.1;
-/** With more losses, the sentence only names them, so that it stays readable. */
-const LOSSES_WITH_FIGURES_MAX = 4;
 /** The units of times and costs, where less is better. */
 const COST_UNITS = ['ms', 's', 'MB', '%', 'elections'];
 
@@ -35,11 +34,6 @@ interface Loss {
   readonly benchmark: string;
   readonly subject: string;
   readonly figures: string;
-}
-
-function systemOf({ cell }: ReportedRow): string | undefined {
-  if (cell === undefined || cell.ratio !== undefined) return undefined;
-  return /^(conclave|tuned etcd|etcd|redis)/i.exec(cell.group ?? cell.column)?.[1]?.toLowerCase();
 }
 
 /** The statistic of a row, such as `p99`. It is empty if the column only names the system. */
@@ -100,8 +94,7 @@ function lossesTo(peer: string, reports: readonly BenchmarkReport[]): Loss[] {
 }
 
 function describe(losses: readonly Loss[]): string {
-  const hasFigures = losses.length <= LOSSES_WITH_FIGURES_MAX;
-  return listOf(losses.map(({ subject, figures }) => (hasFigures ? subject + figures : subject)));
+  return listOf(losses.map(({ subject, figures }) => subject + figures));
 }
 
 /** Redis does not replicate and wins nearly everywhere, so its wins are counted, not listed. */
@@ -116,6 +109,16 @@ function describeRedis(reports: readonly BenchmarkReport[]): string {
   return listOf([...(lost > 0 ? [`${lost} of ${loads.length} loads`] : []), ...new Set(costs)]);
 }
 
+/** The sorting programs are lines of one table, and not columns. */
+function describeSort(rows: readonly ReportedRow[], rival: string): string {
+  const [ours, theirs] = ['conclave mapreduce sort', rival].map((name) => {
+    const row = rows.find((it) => it.name === name);
+    return row && quantity('', row, row.unit);
+  });
+  const isLost = ours && theirs && ours.value > LOSS_FACTOR * theirs.value;
+  return isLost ? `sorting a log (${ours.text} against ${theirs.text})` : '';
+}
+
 /** Returns the sentences on where Conclave loses. Without another system, it names the costs. */
 export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefined {
   const rows = reports.flatMap((report) => report.rows);
@@ -124,6 +127,8 @@ export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefi
     ['etcd', describe(lossesTo('etcd', reports))],
     ['the tuned etcd', describe(lossesTo('tuned etcd', reports))],
     ['an unreplicated Redis', describeRedis(reports)],
+    ['GNU sort', describeSort(rows, 'GNU sort')],
+    ['DuckDB', describeSort(rows, 'DuckDB, ORDER BY')],
   ].filter(([, list]) => list !== '');
   if (lists.length === 0) return 'Conclave is not clearly behind in any of these main results.';
   const sentences = lists.map(([peer, list], at) => {

@@ -1,5 +1,4 @@
 /** Summary statistics, percentiles, a significance test and number formatting. */
-import type { RatioKind } from './benchmark.js';
 
 export interface Summary {
   readonly values: readonly number[];
@@ -89,22 +88,6 @@ export function formatMedian({ median, min, max }: Summary, digitsMax = 3): stri
     minimumSignificantDigits: Number.isInteger(median) ? 1 : digits,
     maximumSignificantDigits: digits,
   });
-}
-
-/**
- * Formats Conclave's speed relative to `peer`: `2.3× etcd`, `17× faster` or `1.5× slower`. Several
- * runs give the range of their ratios, such as `1.1–1.8× slower`. The median of those ratios would
- * look wrong, because it can differ from the ratio of the two medians beside it.
- */
-export function formatRatio({ min, max }: Summary, kind: RatioKind, peer: string): string {
-  const factor = (value: number): string => formatMedian(summarise([value]), 2);
-  const range = (low: number, high: number): string =>
-    [...new Set([low, high].map(factor))].join('–');
-  if (kind === 'rates') return `${range(min, max)}× ${peer}`;
-  const [slower, faster] = [factor(1 / min), factor(max)].map(Number) as [number, number];
-  if (slower > 1 && faster > 1) return `${slower}× slower to ${faster}× faster`;
-  if (faster > 1) return `${range(min, max)}× faster`;
-  return slower > 1 ? `${range(1 / max, 1 / min)}× slower` : 'about equal';
 }
 
 /** Returns half the range of the runs, in whole percent of their median. */

@@ -1,7 +1,8 @@
 /** Arranges the rows of a report as tables of cases and statistics, and renders them as text. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
-import { formatNumber, formatRatio, spreadPercent } from './statistics.js';
+import { formatNumber, spreadPercent } from './statistics.js';
+import { ratingOf } from './verdict.js';
 
 export interface Column {
   /** The header above this column and its neighbours with the same group. It may be empty. */
@@ -15,7 +16,7 @@ export interface Table {
   readonly lines: readonly { readonly label: string; readonly cells: readonly string[] }[];
 }
 
-export const RATIO_TITLE = 'Conclave is';
+export const RATIO_TITLE = 'comparison';
 export const MISSING = '–';
 const GAP = 2;
 /** The gap before a column's widest cell, if the table would otherwise be split. */
@@ -68,12 +69,11 @@ function tableOf(
   heads.sort((a, b) => Number(a.cell?.ratio !== undefined) - Number(b.cell?.ratio !== undefined));
   const columns = heads.map((head) => columnOf(head, heads));
   const lines = cases.map((rows) => {
-    const cells = heads.map((head) =>
-      formatCell(
-        rows.find((row) => keyOf(row) === keyOf(head)),
-        format,
-      ),
-    );
+    const cells = heads.map((head) => {
+      const row = rows.find((it) => keyOf(it) === keyOf(head));
+      if (row === undefined) return MISSING;
+      return row.cell?.ratio ? ratingOf(row, rows).text : format(row);
+    });
     const spread = hasSpread ? [`±${Math.max(...rows.map(spreadPercent))}%`] : [];
     return { label: rows[0]?.cell?.case ?? '', cells: [...cells, ...spread] };
   });
@@ -85,9 +85,7 @@ function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): C
   if (cell?.ratio !== undefined) {
     // A ratio of rates names its system. A ratio of times needs the header to do that.
     const isAmbiguous = heads.filter((head) => head.cell?.ratio === 'times').length > 1;
-    return isAmbiguous
-      ? { group: RATIO_TITLE, title: `versus ${cell.column}` }
-      : { group: '', title: RATIO_TITLE };
+    return { group: '', title: isAmbiguous ? `versus ${cell.column}` : RATIO_TITLE };
   }
   const { group = '', column = '' } = cell ?? {};
   const isShared = heads.every((head) => head.cell?.group !== group || head.unit === unit);
@@ -97,11 +95,6 @@ function columnOf({ cell, unit }: ReportedRow, heads: readonly ReportedRow[]): C
   if (column === '' || column === unit) return { group, title: unit.replace('operations', 'ops') };
   if (/^p\d/.test(column)) return { group, title: `${column} ${unit}` };
   return { group, title: unit === '×' ? column : `${column} (${unit})` };
-}
-
-function formatCell(row: ReportedRow | undefined, format: RowFormat): string {
-  if (row === undefined) return MISSING;
-  return row.cell?.ratio ? formatRatio(row, row.cell.ratio, row.cell.column) : format(row);
 }
 
 /** Returns the runs of neighbouring columns that have the same group. */

@@ -133,12 +133,11 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
 /** Renders the headline figures, and the sentence on where Conclave loses. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const weakness = weaknessOf(reports);
-  const definition = "Failover is the longest gap in a client's writes, as a median.";
-  const hasFailover = reports.some(({ name }) => name === 'failover');
-  const conditions = [...(hasFailover ? [definition] : []), ...conditionsOf(reports)];
+  // The table of `election` is on the same screen.
+  const headlines = headlinesOf(reports).filter(({ replication }) => replication === undefined);
   return [
-    ...renderTable(headlineTable(headlinesOf(reports)), columns),
-    hanging('', conditions.join(' '), columns),
+    ...renderTable(headlineTable(headlines), columns),
+    hanging('', conditionsOf(reports).join(' '), columns),
     ...(weakness === undefined ? [] : [hanging('', weakness, columns)]),
   ].join('\n');
 }

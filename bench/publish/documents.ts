@@ -126,12 +126,13 @@ function losses(results: Results): string {
 
 /** Returns the headline figures, and the sentences on where Conclave loses. */
 function summary(results: Results): string {
-  const steps = ['cluster', 'failover'];
+  const steps = ['cluster', 'election', 'failover'];
   const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
   const headlines = headlinesOf(reports);
   if (headlines.length === 0) return NO_RESULTS;
-  const cores = results.get('cluster')?.machine.cores ?? 'the same';
-  const setup = `Each system has three servers, which share ${cores} cores with the clients.`;
+  const { machine } = results.get('cluster') ?? {};
+  const cores = machine ? `${machine.cores} cores (${machine.cpu})` : 'one machine';
+  const setup = `Each system has three servers, which share ${cores} with the clients.`;
   const text = `${warningOf(results, steps)}${[setup, ...conditionsOf(reports)].join(' ')}`;
   return [markdownTable(headlineTable(headlines)), wrap(text), losses(results)].join('\n\n');
 }

@@ -4,13 +4,15 @@ import { htmlReport } from '../../bench/framework/html-report.js';
 import { weaknessOf } from '../../bench/framework/losses.js';
 import { tablesOf } from '../../bench/framework/table.js';
 import { summaryText } from '../../bench/framework/text-report.js';
+import { verdictOf } from '../../bench/framework/verdict.js';
+import { withResults } from '../../bench/publish/documents.js';
 import { MACHINE, reportOfRuns } from './reports.js';
 
 function compared(name: string, ratio: RatioKind, ours: number, theirs: number): Row[] {
   const unit = ratio === 'rates' ? 'operations/s' : 'ms';
   const suffix = ratio === 'rates' ? '' : ', median';
   const row = (system: string, group: string, value: number): Row => {
-    const samples = [value / 2, value, 2 * value];
+    const samples = [0.9, 0.95, 1, 1.05, 1.1].map((it) => it * value);
     const cell = { case: name, column: '', group };
     return { name: `${system}: ${name}${suffix}`, unit, value, samples, cell };
   };
@@ -46,18 +48,18 @@ test('bench summary: four figures, each with a ratio that says who is faster', a
   t.same(
     lines.map((line) => line.split(/ {2,}/)),
     [
-      ['', 'Conclave', 'etcd 3', 'Conclave is'],
-      ['Writes, 50 clients', '11,500/s', '5,000/s', '2.3× etcd'],
-      ['Reads, 50 clients', '21,000/s', '6,000/s', '3.5× etcd'],
-      ['Failover after a kill, 3 trials', '50 ms', '1,000 ms', '20× faster'],
-      ['Failover after a freeze, 3 trials', '300 ms', '200 ms', '1.5× slower'],
+      ['', 'Conclave', 'rival', 'comparison'],
+      ['Writes, 50 clients', '11,500/s', 'etcd 3: 5,000/s', '2.3× etcd'],
+      ['Reads, 50 clients', '21,000/s', 'etcd 3: 6,000/s', '3.5× etcd'],
+      ['Failover after a kill, 5 trials', '50 ms', 'etcd 3: 1,000 ms', '20× faster'],
+      ['Failover after a freeze, 5 trials', '300 ms', 'etcd 3: 200 ms', '1.5× slower'],
     ],
   );
 });
 
 test("bench table: a ratio does not stand under the other system's heading", async (t) => {
   const [table] = (await reportsOf(/GET/)).flatMap((report) => tablesOf(report));
-  t.same(table?.columns.at(-1), { group: '', title: 'Conclave is' });
+  t.same(table?.columns.at(-1), { group: '', title: 'comparison' });
   t.same(table?.lines[0]?.cells, ['21,000', '6,000', '3.5× etcd']);
 });
 
@@ -75,7 +77,7 @@ test('bench report: without etcd it has four full cards, and compares with nothi
   const date = '2026-01-02T03:04:05.000Z';
   const page = htmlReport({ machine: MACHINE, versions: {}, date, benchmarks });
   t.same(page.match(/(?<=class="result"><span><b>)[\d,]+/g), ['11,500', '21,000', '50', '300']);
-  t.match(page, /fastest trial.*?25 ms.*?slowest trial.*?100 ms/);
+  t.match(page, /fastest trial.*?45 ms.*?slowest trial.*?55 ms/);
   t.match(page, 'first writes after a start (300/s, against 950/s later)');
   t.match(page, '2026-01-02 03:04 UTC');
   t.notMatch(page, /etcd|undefined|NaN/);
@@ -89,13 +91,49 @@ test('bench summary: the sentence agrees with the ratio when the speed drifts', 
   t.match(summaryText([report], 100), /loses to etcd in failover after a kill/);
 });
 
-test('bench table: the range of a ratio includes the quotient of the figures beside it', async (t) => {
-  const cellsOf = async (...runs: [number, number][]) => {
-    const report = await reportOfRuns(runs.map((it) => compared('SIGKILL', 'times', ...it)));
-    return tablesOf(report)[0]?.lines[0]?.cells.slice(0, 3);
-  };
-  t.same(await cellsOf([62, 52], [48, 41], [66, 34]), ['62', '41', '1.2–1.9× slower']);
-  t.same(await cellsOf([10, 20], [30, 20], [20, 20]), ['20', '20', '1.5× slower to 2× faster']);
+test('bench: a verdict needs five trials, and a win in nine of ten pairs', async (t) => {
+  const slow = [100, 110, 120, 130, 140];
+  t.equal(verdictOf([10, 10, 10, 10], slow), 'too few trials');
+  t.equal(verdictOf(slow, [10, 10, 10, 10]), 'too few trials');
+  t.equal(verdictOf([50, 60, 70, 80, 115], slow), 'faster');
+  t.equal(verdictOf(slow, [50, 60, 70, 80, 115]), 'slower');
+  t.equal(verdictOf([50, 60, 70, 80, 125], slow), 'no clear winner');
+  t.equal(verdictOf(slow, slow), 'no clear winner');
+});
+
+test('bench: every output gives the same verdict, and keeps a loss without one', async (t) => {
+  const cases = [
+    [[200, 210], 'too few trials'],
+    [[50, 90, 205, 300, 400], 'no clear winner'],
+    [[190, 200, 205, 210, 220], '2.1× slower'],
+  ] as const;
+  for (const [samples, verdict] of cases) {
+    const [ours, ...others] = compared('SIGKILL', 'times', 205, 100);
+    const report = await reportOfRuns([[{ ...(ours as Row), samples }, ...others]], {
+      name: 'failover',
+    });
+    const document = { machine: MACHINE, versions: {}, benchmarks: [report] };
+    const result = { ...document, step: 'failover', command: '', isQuick: false };
+    const thrice = { ...report, rows: report.rows.map((it) => ({ ...it, values: [1, 1, 1] })) };
+    const results = new Map([['failover', { ...result, benchmarks: [thrice] }]]);
+    const readme = withResults('<!-- results: summary -->\n<!-- end -->', results);
+    for (const text of [summaryText([report], 200), htmlReport(document), readme]) {
+      const verdicts = text.match(/too few trials|no clear winner|[\d.]+× (faster|slower)/g);
+      t.same([...new Set(verdicts)], [verdict]);
+      t.match(text.replace(/\s+/g, ' '), 'after a kill (205 ms against 100 ms)');
+    }
+  }
+});
+
+test('bench report: election time has a card, and the paper gets no verdict', async (t) => {
+  const medians = { 'serve, leader killed': 42, '150–300 ms': 180, 'paper, 150–300 ms': 171 };
+  const rows = Object.entries(medians).map(([name, value]) => {
+    return { name: `${name}, median`, unit: 'ms', value };
+  });
+  const benchmarks = [await reportOfRuns([rows], { name: 'election' })];
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
+  t.match(page, /class="card"><h2>Election time.*?42.*?plain Raft.*?180 ms.*?Raft paper.*?171 ms/);
+  t.notMatch(page, /faster|slower/);
 });
 
 test('bench summary: losses come from every table, also from a case without a phrase', async (t) => {

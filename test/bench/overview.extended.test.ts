@@ -38,10 +38,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
   t.match(stdout, /^serve, thread killed +\d/m);
   t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
   for (const fault of ['kill', 'freeze']) {
-    t.match(
-      stdout,
-      new RegExp(`^Failover after a ${fault}.* ms .* ms .*(faster|slower|equal)$`, 'm'),
-    );
+    t.match(stdout, new RegExp(`^Failover after a ${fault}.* ms .* ms +too few trials$`, 'm'));
   }
   t.match(stdout, /^Conclave loses to /m);
   t.notMatch(stdout, /MISSED|NaN|undefined/);

@@ -29,10 +29,13 @@ test('bench:publish: every step has a command, and the main steps always get the
   t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
 });
 
-test('bench:publish: the saved results have all four headline figures', async (t) => {
+test('bench:publish: the saved results have all five headline figures', async (t) => {
   const results = loadResults();
-  const reports = ['cluster', 'failover'].flatMap((step) => results.get(step)?.benchmarks ?? []);
-  t.match(headlinesOf(reports), Array(4).fill({ etcd: { ratio: /×|equal/ } }));
+  const reports = ['cluster', 'election', 'failover'].flatMap(
+    (step) => results.get(step)?.benchmarks ?? [],
+  );
+  const ratings = headlinesOf(reports).map(({ rivals }) => rivals.filter((it) => it.rating).length);
+  t.same(ratings, [1, 1, 0, 2, 2]);
 });
 
 test('bench:publish: a figure or a chart with fewer than three runs is left out', async (t) => {

@@ -100,7 +100,7 @@ test('bench table: real results fit any terminal and keep every value', async (t
   for (const report of [...loadResults().values()].flatMap(({ benchmarks }) => benchmarks)) {
     const values = tablesOf(report)
       .flatMap(({ lines }) => lines.flatMap(({ cells }) => cells))
-      .filter((cell) => /^(?:[\d,.–]*\d(?:×.*)?|about equal)$/.test(cell));
+      .filter((cell) => /^(?:[\d,.–]*\d(?:×.*)?|too few trials|no clear winner)$/.test(cell));
     t.equal(values.length, report.rows.filter(({ cell }) => cell !== undefined).length);
     for (const columns of [100, 80, 60, 40]) {
       const text = textReport(report, { columns });

@@ -50,7 +50,7 @@ export const bench = defineCommand({
   operands: { '[name...]': 'the benchmarks to run (default: all)' },
   options: {
     list: toggle('--list', 'list the benchmarks and their options'),
-    overview: toggle('--overview', "without a name: run the 90-second summary of 'npm run bench'"),
+    overview: toggle('--overview', "without a name: run the short summary of 'npm run bench'"),
     quick: toggle('--quick', 'use fewer and smaller runs, which take seconds instead of minutes'),
     nodes: setting('--nodes <n>', 'number of nodes or replicas'),
     timeout: setting('--timeout <min-max>', 'election timeout range in ms, such as 50-100'),
@@ -94,7 +94,7 @@ export const bench = defineCommand({
       'every value with its range over the runs.',
   ],
   examples: [
-    { line: 'bench --overview', does: 'throughput, election time and failover in 90 s' },
+    { line: 'bench --overview', does: 'throughput, election time and failover, in brief' },
     { line: 'bench election --quick --loss 5%', does: 'see how packet loss slows elections' },
     { line: 'bench throughput --quick --against etcd', does: 'compare with etcd' },
     { line: 'bench step --json > old.json', does: 'save results for --compare' },

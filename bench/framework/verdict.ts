@@ -1,0 +1,56 @@
+/**
+ * Decides whether the trials show that one system is faster. The terminal, the report and the
+ * README all use this rule, which docs/start/benchmarks.md states.
+ */
+import type { ReportedRow } from './runner.js';
+import { formatMedian, summarise } from './statistics.js';
+
+export const TRIALS_MIN = 5;
+/** With five trials each, two equal systems get a verdict in 3% of the runs, and fewer with more. */
+const WINS_SHARE_MIN = 0.9;
+
+export type Verdict = 'faster' | 'slower' | 'no clear winner' | 'too few trials';
+
+/** The system whose own figure a row has, in lower case. Undefined for a ratio or a count. */
+export function systemOf({ cell }: ReportedRow): string | undefined {
+  if (cell === undefined || cell.ratio !== undefined) return undefined;
+  return /^(conclave|tuned etcd|etcd|redis)/i.exec(cell.group ?? cell.column)?.[1]?.toLowerCase();
+}
+
+/** Compares each of our times with each of theirs. A winner is lower in 90% of those pairs. */
+export function verdictOf(ours: readonly number[], theirs: readonly number[]): Verdict {
+  if (Math.min(ours.length, theirs.length) < TRIALS_MIN) return 'too few trials';
+  const pairs = ours.flatMap((own) => theirs.map((other) => Math.sign(other - own)));
+  const isWon = (sign: number): boolean =>
+    pairs.filter((it) => it === sign).length >= WINS_SHARE_MIN * pairs.length;
+  if (isWon(1)) return 'faster';
+  return isWon(-1) ? 'slower' : 'no clear winner';
+}
+
+export interface Rating {
+  readonly verdict: Verdict;
+  /** Such as `17× faster` or `too few trials`. A ratio of rates only gives the factor: `2.3× etcd`. */
+  readonly text: string;
+}
+
+/** Rates Conclave for a ratio's row. The trials are in the first row of each system in its case. */
+export function ratingOf(ratio: ReportedRow, rows: readonly ReportedRow[]): Rating {
+  const { case: label, column: peer = '', ratio: kind } = ratio.cell ?? {};
+  const [ours, theirs] = ['conclave', peer.toLowerCase()].map((system) => {
+    return rows.find((it) => it.cell?.case === label && systemOf(it) === system);
+  });
+  // A higher rate is a shorter time.
+  const timesOf = (row?: ReportedRow) => row?.samples?.map((it) => (kind === 'rates' ? -it : it));
+  const verdict = verdictOf(timesOf(ours) ?? [], timesOf(theirs) ?? []);
+  const factor = (value: number): string => formatMedian(summarise([value]), 2);
+  if (kind === 'rates') {
+    // The median of the runs' ratios can differ from the ratio of the two medians next to it.
+    const range = [...new Set([ratio.min, ratio.max].map(factor))].join('–');
+    return { verdict, text: `${range}× ${peer}` };
+  }
+  if (!ours || !theirs || (verdict !== 'faster' && verdict !== 'slower')) {
+    return { verdict, text: verdict };
+  }
+  const [low, high] = [Math.min(ours.median, theirs.median), Math.max(ours.median, theirs.median)];
+  return { verdict, text: `${factor(high / low)}× ${verdict}` };
+}
