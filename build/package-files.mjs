@@ -1,6 +1,6 @@
 /**
  * Writes `dist/.npmignore`, which selects the built files of the package. It leaves out the tests,
- * source maps, the code that only browsers run, and the declarations that no entry point reaches.
+ * the code that only browsers run, and the declarations that no entry point reaches.
  */
 import { writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
@@ -32,8 +32,7 @@ const patternOf = (file) => file.slice('dist'.length);
 const patterns = [
   '/*',
   ...FOLDERS.map((folder) => `!/${folder}`),
-  '*.map',
-  ...modules.filter((it) => !loaded.has(it)).map(patternOf),
+  ...modules.filter((it) => !loaded.has(it)).map((it) => `${patternOf(it)}*`),
   '*.d.*ts',
   ...declarations.map((file) => `!${patternOf(file)}`),
 ];

@@ -6,10 +6,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { compactProduct } from './compact.mjs';
 import { compile, TSC } from './compiler.mjs';
 import { withLock } from './lock.mjs';
-import { finishPacking } from './packing.mjs';
 import { COMPILED, contentOf, hashOf, ROOT, sourcesIn, versionOf } from './sources.mjs';
 import { outputsOf, removeOrphans } from './tidy.mjs';
 
@@ -94,7 +92,6 @@ async function runCompiler() {
   writeFileSync(COMPILING, '');
   removeOrphans();
   const errors = await compile('tsconfig.json');
-  compactProduct();
   rmSync(COMPILING);
   if (errors !== '') throw new Error(errors);
 }
@@ -121,7 +118,6 @@ async function runStaleSteps() {
 
 /** Brings `dist/` up to date. Rejects with a message for the user. */
 export async function buildIfStale() {
-  finishPacking();
   if (new Snapshot().staleSteps().length === 0) return;
   if (!exists(TSC)) throw new Error(NO_COMPILER);
   console.error('Building…');

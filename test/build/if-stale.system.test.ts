@@ -84,7 +84,7 @@ test('npm start works in a deployment without sources or build scripts', UNTIMED
 test('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
   save('"text"');
   const stderr = /^machines\/value\.ts\(1,14\): error TS2322.*\nThe build failed\.\n$/m;
-  const names = Object.keys(scripts).filter((it) => !['clean', 'fix', 'postpack'].includes(it));
+  const names = Object.keys(scripts).filter((it) => !['clean', 'fix'].includes(it));
   for (const name of names)
     t.match(scripts[name], /^node (-e .*)?build\/(if-stale|hooks)\.mjs/, name);
   for (const name of HAS_REPEATS ? names : ['start']) {
@@ -102,28 +102,20 @@ test('npm pack builds first, and leaves package.json unchanged', UNTIMED, async 
   await start();
 });
 
-test('only the clone has links to source maps and a prepare script', UNTIMED, async (t) => {
-  const built = () => fs.readFileSync(at('dist/machines/value.js'), 'utf8');
-  const before = built();
-  fs.chmodSync(at('dist/src/cli/start.js'), 0o755);
-  t.match(before, 'sourceMappingURL');
-  const { stdout } = await shell('tar xzOf "$(npm pack --silent)" package/dist/machines');
-  t.notMatch((await shell('tar xzOf *.tgz package/package.json')).stdout, '"prepare"');
-  t.match(fs.readFileSync(at('package.json'), 'utf8'), '"prepare"');
-  t.equal(stdout.trim(), 'export const value = 2;\n//', 'no map, link or unreachable declaration');
-  t.equal(built(), before);
-  t.equal(
-    fs.statSync(at('dist/src/cli/start.js')).mode & 0o777,
-    0o755,
-    'a command stays executable',
-  );
+test('packing changes no file of the clone, even if it is interrupted', UNTIMED, async (t) => {
+  const contents = () =>
+    ['package.json', 'dist/machines/value.js'].map((it) => fs.readFileSync(at(it), 'utf8'));
+  const before = contents();
+  await shell(scripts.prepack);
+  t.same(contents(), before);
+  await shell('npm pack');
+  t.same(contents(), before);
 });
 
-test('the next script restores the clone after an interrupted npm pack', UNTIMED, async (t) => {
-  await shell(scripts.prepack);
-  t.same(await start(), { stdout: '2\n', stderr: '' });
-  t.same(JSON.parse(fs.readFileSync(at('package.json'), 'utf8')), jsonOf('package.json'));
-  t.match(fs.readFileSync(at('dist/machines/value.js'), 'utf8'), 'sourceMappingURL');
+test('the package has source maps with their sources', UNTIMED, async (t) => {
+  const { stdout } = await shell('tar xzOf *.tgz package/dist/machines/value.js.map');
+  t.same(JSON.parse(stdout).sourcesContent, ['export const value: number = 2;']);
+  t.notMatch((await shell('tar tzf *.tgz')).stdout, 'value.d.ts', 'no unreachable declaration');
 });
 
 test('npm install --global refuses a git URL, and gives the reason', UNTIMED, async (t) => {
@@ -133,17 +125,6 @@ test('npm install --global refuses a git URL, and gives the reason', UNTIMED, as
   await shell(`cd git && git init && git add . && ${commit}`);
   const installed = shell('npm install --global --prefix global --offline "git+file://$PWD/git"');
   await t.rejects(installed, { code: 1, stderr: /cannot be installed globally from a git URL/ });
-});
-
-test('the build removes comments, and keeps text that looks like them', UNTIMED, async (t) => {
-  const text = ['', '// a', '    /** b', '     */', `    \${1}`, `\${2}    // c`, '    '].join(
-    '\n',
-  );
-  save('2', `\n/**\n * Removed.\n */\nexport function f() {\n// Removed.\nreturn \`${text}\`;\n}`);
-  await start();
-  const code = fs.readFileSync(at('dist/machines/value.js'), 'utf8');
-  t.match(code, `;\n\n\n\nexport function f() {\n\n\treturn \`${text}\`;`);
-  t.match(fs.readFileSync(at('dist/machines/value.d.ts'), 'utf8'), 'Removed.');
 });
 
 test('the build follows added, renamed and deleted files', UNTIMED, async (t) => {

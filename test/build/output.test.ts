@@ -1,4 +1,4 @@
-/** Checks the two build steps that rewrite code: compacting, and splitting a bundle into chunks. */
+/** Checks the build step that splits a bundle into chunks. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire, SourceMap, type SourceMapping } from 'node:module';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ test('no chunk exports a variable, whose changes other chunks would miss', async
   );
 });
 
-test('the source maps of compacted files and chunks lead to the exact column', async (t) => {
+test('the source maps of modules and chunks lead to the exact column', async (t) => {
   const files = ['../src/runtime/host/task-pool.js', ...chunks].map((it) => join(BUNDLES, it));
   const found = new Set<string | undefined>();
   for (const file of files) {

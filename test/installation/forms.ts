@@ -71,8 +71,7 @@ function copyBuild(folder: string): void {
 /** Packs the current build into `folder`. `npm pack` may rebuild it while other tests run. */
 export async function packBuild(folder: string): Promise<string> {
   copyBuild(join(folder, 'package'));
-  await run(join(folder, 'package'), 'npm', 'pkg', 'delete', 'scripts.prepare');
-  await run(folder, 'tar', 'czf', 'conclave.tgz', '--exclude=*.map', 'package');
+  await run(folder, 'tar', 'czf', 'conclave.tgz', 'package');
   return join(folder, 'conclave.tgz');
 }
 

@@ -71,15 +71,12 @@ test('every form has the bundles of the tested build, and the package has no src
   const installed = join(tarball, 'node_modules/conclave');
   const paths = readdirSync(installed, { recursive: true }) as string[];
   const files = paths.filter((path) => statSync(join(installed, path)).isFile());
-  const bytes = files.reduce((sum, path) => sum + statSync(join(installed, path)).size, 0);
-  t.ok(bytes < 14.6e6, `${bytes} bytes`);
   t.ok(files.includes('dist/lua/LICENSE'));
   t.same(
     files.filter((path) => /^(src|test|dist\/test)\//.test(path)),
     [],
   );
-  const bundles = (folder: string): string[] =>
-    readdirSync(join(folder, 'dist/bundles')).filter((name) => !name.endsWith('.map'));
+  const bundles = (folder: string): string[] => readdirSync(join(folder, 'dist/bundles'));
   for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
     t.same(bundles(other), bundles(ROOT), other);
   }
@@ -89,7 +86,7 @@ test('the package has no script that npm runs in a dependency', async (t) => {
   const packed = readFileSync(join(tarball, 'node_modules/conclave/package.json'), 'utf8');
   const names = Object.keys(JSON.parse(packed).scripts);
   t.same(
-    names.filter((it) => /^(prepare|(pre|post)?install)$/.test(it)),
+    names.filter((it) => /^(pre|post)?install$/.test(it)),
     [],
   );
 });
