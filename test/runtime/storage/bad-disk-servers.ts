@@ -1,6 +1,6 @@
 /** Servers that load `fixtures/bad-disk.cts`, and the data that their tests check. */
 
-import { chmodSync, readdirSync, statSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
@@ -38,6 +38,18 @@ export class Server {
   paths(pattern: RegExp): string[] {
     const names = readdirSync(this.dataDir, { recursive: true, encoding: 'utf8' }).sort();
     return names.filter((it) => pattern.test(it)).map((it) => join(this.dataDir, it));
+  }
+
+  /** A running server would delete compacted logs, or repair some files before others go bad. */
+  async whilePaused<T>(action: () => T): Promise<T> {
+    const { child } = this.process;
+    child.kill('SIGSTOP');
+    try {
+      await until(() => readFileSync(`/proc/${child.pid}/stat`, 'utf8').includes(') T '));
+      return action();
+    } finally {
+      child.kill('SIGCONT');
+    }
   }
 
   /** The lines that this process has logged for an event. */

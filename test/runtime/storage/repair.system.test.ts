@@ -97,15 +97,13 @@ async function checkCase(t: Test, servers: Servers, fault: string, end: string):
   const [pattern, inject] = FAULTS[fault] as [RegExp, (path: string) => void];
   const [first] = servers;
   await fill(servers);
-  const counts = servers.map((server) => {
+  const injectInto = (server: Server): number => {
     const paths = server.paths(pattern);
     const count = ownerCount(server, paths);
-    // A paused server cannot repair the first files while the last ones are going bad.
-    server.process.child.kill('SIGSTOP');
     for (const path of paths) inject(path);
-    server.process.child.kill('SIGCONT');
     return count;
-  });
+  };
+  const counts = await Promise.all(servers.map((it) => it.whilePaused(() => injectInto(it))));
   const repairs = (server: Server): string[] => server.logged('files_repaired');
   let written = 0;
   if (end === 'a kill') {
@@ -157,7 +155,7 @@ test('a replica stays down after too many repairs, and keeps its data', async (t
   const [server] = servers;
   await fill(servers);
   for (let count = 1; count <= 5; count++) {
-    for (const path of server.paths(LOGS)) empty(path);
+    await server.whilePaused(() => server.paths(LOGS).map(empty));
     t.equal(await server.ask('SET', 'count', `${count}`), 'OK');
     await server.untilLogged('files_repaired', count);
   }
@@ -255,7 +253,7 @@ if (HAS_REPEATS) {
       for (const key of 'abcd') await server.ask('SET', key, 'v'.repeat(1_000_000));
       await server.ask('CONCLAVE.ADMIN', 'snapshot', '1');
       setBad(server.dataDir);
-      for (const path of server.paths(LOGS)) empty(path);
+      await server.whilePaused(() => server.paths(LOGS).map(empty));
       t.equal(await server.process.end('SIGTERM'), 0);
       await server.start();
       t.equal(await server.ask('DBSIZE'), 4);
