@@ -23,8 +23,11 @@ import {
 import { brief, fieldsOf, typeOf } from './plain-data.js';
 import type { Effect } from './server-host.js';
 
-/** The type of a reply to a request for a vote. A pre-vote decides nothing. */
-const VOTE_TYPE = /(?<!pre\W?)vote/i;
+/** The type of a request for a vote. A pre-vote decides nothing. */
+const VOTE_TYPE = /(?<!pre[\W_]?)vote/i;
+/** The usual names by which a reply accepts or refuses its request. */
+const ANSWER_FIELD = /grant|success|^ok$|accept/i;
+const REFUSAL_TYPE = /reject|refus|den(y|ied)/i;
 
 const stateIn = (snapshot: unknown): OwnState => (snapshot as OwnSnapshot).ownRaft;
 
@@ -130,7 +133,7 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
   for (const it of effects) {
     if (it.type === 'send') getOrAdd(receivers, typeOf(it.message), () => new Set()).add(it.to);
   }
-  const caller = cause.kind === 'message' && !cause.isReply ? cause.from : undefined;
+  const request = cause.kind === 'message' && !cause.isReply ? cause : undefined;
   for (const effect of effects) {
     if (effect.type === 'log') yield [WEIGHT.normal, `prints "${effect.text}"`];
     else if (effect.type === 'persist' && effect.erasesSnapshot)
@@ -143,7 +146,7 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
     } else {
       const type = typeOf(effect.message);
       const isToOne = receivers.get(type)?.size === 1;
-      if (isToOne && effect.to === caller) yield replyFact(effect.message);
+      if (isToOne && effect.to === request?.from) yield replyFact(request.message, effect.message);
       else yield [WEIGHT.routine, isToOne ? `sends ${type} to ${effect.to}` : `sends ${type}`];
     }
   }
@@ -153,12 +156,17 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
  * A story often omits the arrival of a reply, so the sender's row gives the answer. Without
  * `view()`, only the reply shows that a server has voted.
  */
-function replyFact(message: unknown): Fact {
-  const flagged = (flag: boolean) => fieldsOf(message).find(([, value]) => value === flag)?.[0];
-  const [refusal, consent] = [flagged(false), flagged(true)];
-  if (refusal !== undefined) return [WEIGHT.minor, `replies with ${refusal} false`];
-  if (!VOTE_TYPE.test(typeOf(message))) return [WEIGHT.routine, 'replies'];
-  return [WEIGHT.major, consent === undefined ? 'replies' : `replies with ${consent} true`];
+function replyFact(request: unknown, reply: unknown): Fact {
+  const flags = fieldsOf(reply).filter(([, value]) => typeof value === 'boolean');
+  const [name, value] =
+    flags.find(([it]) => ANSWER_FIELD.test(it)) ?? flags.find(([, it]) => it === false) ?? [];
+  const type = typeOf(reply);
+  const answer = `replies with ${name === undefined ? type : `${name} ${value}`}`;
+  if (value === false || (name === undefined && REFUSAL_TYPE.test(type))) {
+    return [WEIGHT.minor, answer];
+  }
+  const isVote = VOTE_TYPE.test(typeOf(request));
+  return isVote ? [WEIGHT.major, answer] : [WEIGHT.routine, 'replies'];
 }
 
 function logText(log: Log): string {

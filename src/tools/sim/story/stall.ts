@@ -6,7 +6,7 @@ import { type Row, shapeOf, WEIGHT } from './diagram.js';
 const REPEATS_MIN = 3;
 
 /**
- * Replaces the steps that repeat after the last crash or change of the links with their last
+ * Replaces the light steps that repeat after the last crash or change of the links with their last
  * occurrence and a count. Such a step changes little, but it shows why the run has stalled.
  */
 export function foldStall(rows: readonly Row[]): Row[] {
@@ -17,7 +17,7 @@ export function foldStall(rows: readonly Row[]): Row[] {
   for (const row of stall) getOrAdd(similar, keyOf(row), () => []).push(row);
   const folded = stall.flatMap((row): Row[] => {
     const all = similar.get(keyOf(row)) as Row[];
-    if (all.length < REPEATS_MIN || row.symbol === '!') return [row];
+    if (all.length < REPEATS_MIN || row.weight >= WEIGHT.major) return [row];
     if (row !== all.at(-1)) return [];
     const count = all.every(({ text }) => text === row.text) ? 'times' : 'similar steps';
     const weight = Math.min(row.weight + WEIGHT.major, WEIGHT.fault);

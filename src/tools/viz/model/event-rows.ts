@@ -159,7 +159,7 @@ const LOST: Readonly<Record<string, string>> = {
   gone: ': the receiver is down',
 };
 
-/** The message of an event, or of a step of a user's Raft that changes nothing and does not fail. */
+/** The message of an event, or of a user's step that changes nothing and does not fail. */
 function flightOf(recording: Recording, event: TraceEvent, at: number): Flight | undefined {
   const { flights, ownSteps, events } = recording;
   if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {

@@ -1,4 +1,4 @@
-/** The story and the page of a failure show its cause, also for a Raft that polls with a timer. */
+/** The story and the visualizer show a failure's cause, also for a Raft that polls with a timer. */
 import { test } from 'tap';
 import { explain, violationOf } from '../../../../src/tools/labs/failures.js';
 import type { LabTest } from '../../../../src/tools/labs/lab-test.js';
@@ -8,7 +8,7 @@ import { rowsAround } from '../../../../src/tools/viz/model/event-rows.js';
 import { Player } from '../../../../src/tools/viz/model/player.js';
 import { loadOwnRaft } from '../../../../src/tools/viz/model/scenarios.js';
 import type { Edit } from './mistakes.js';
-import { compile, EXAMPLE, edited, load, testOf } from './rafts.js';
+import { compile, EXAMPLE, edited, load, testOf, unusualRaft } from './rafts.js';
 
 const UP_TO_DATE =
   'lastLogTerm === ownTerm ? lastLogIndex >= lastIndex(server) : lastLogTerm > ownTerm';
@@ -74,7 +74,7 @@ test('a story shows the timer in which the code throws', async (t) => {
   t.match((await storyOf(files, 'A/InitialElection')).at(-1), /times out after 10 ms$/);
 });
 
-test("the page's list of events has every step of the story, with its fields", async (t) => {
+test("the visualizer's list of events has every step of the story, with its fields", async (t) => {
   const files = ticking(COMMITS_TO_OWN_END, batchesOf(1));
   const search = testOf(await load(files), 'B/Search');
   const seed = failingSeedOf(search);
@@ -98,4 +98,11 @@ test('the search has long logs, and finds a bug behind batches of 64 entries', a
   t.equal(violationOf(search, { seed })?.invariant, 'S5');
   const correct = testOf(await load(ticking(batchesOf(64))), 'B/Search');
   t.equal(violationOf(correct, { seed }), undefined);
+});
+
+test('a Raft that sends one entry in each heartbeat recovers from a long log', async (t) => {
+  const slow = unusualRaft({ sendsOnlyHeartbeats: true, entriesMax: 1, heartbeatTicks: 7 });
+  const search = testOf(await load({ 'raft.js': slow }), 'B/Search');
+  // These are the first seeds with a long log.
+  for (const seed of [10, 26, 29]) t.equal(violationOf(search, { seed }), undefined, `${seed}`);
 });
