@@ -1,7 +1,7 @@
 /**
- * The scripts `prepare` and `prepack`, which build the package. Package managers run `prepare` after
- * an installation in a clone, including the temporary clone for a git URL. Yarn runs only `prepack`
- * before it packs.
+ * The scripts `prepare` and `prepack`, which build the package. Package managers run `prepare`
+ * after an installation in a clone, including the temporary clone for a git URL. Yarn runs only
+ * `prepack` before it packs.
  */
 const { env } = process;
 /** npm sets this variable while it installs the dependencies of a temporary clone. */

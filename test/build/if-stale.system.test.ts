@@ -123,7 +123,9 @@ test('npm install --global refuses a git URL, and gives the reason', UNTIMED, as
   write('git/package.json', JSON.stringify({ name: 'conclave', version: '1.0.0', scripts }));
   const commit = 'git -c user.name=Test -c user.email=test@example.com commit --no-gpg-sign -m a';
   await shell(`cd git && git init && git add . && ${commit}`);
-  const installed = shell('npm install --global --prefix global --offline "git+file://$PWD/git"');
+  const installed = shell(
+    'npm install -g --loglevel error --prefix global --offline "git+file://$PWD/git"',
+  );
   await t.rejects(installed, { code: 1, stderr: /cannot be installed globally from a git URL/ });
 });
 

@@ -71,6 +71,9 @@ function copyBuild(folder: string): void {
 /** Packs the current build into `folder`. `npm pack` may rebuild it while other tests run. */
 export async function packBuild(folder: string): Promise<string> {
   copyBuild(join(folder, 'package'));
+  for (const path of ['build/hooks.mjs', 'build/if-stale.mjs']) {
+    cpSync(join(ROOT, path), join(folder, 'package', path));
+  }
   await run(folder, 'tar', 'czf', 'conclave.tgz', 'package');
   return join(folder, 'conclave.tgz');
 }

@@ -115,7 +115,7 @@ export class UncoveredCode {
       const text = this.#textOf(url);
       const isWorth = this.#known.has(url)
         ? this.#piecesOf(url).length > 0
-        : /\bfunction\b|=>|\) \{/.test(text);
+        : /\bfunction\b|=>|\) \{/.test(withoutComments(text));
       if (isWorth) found.push(new Places(url, text).file);
     }
     return found.sort();
@@ -152,9 +152,14 @@ function productFiles(): readonly string[] {
   });
 }
 
+/** Keeps the offsets of the code. */
+function withoutComments(code: string): string {
+  return code.replace(/\/\*[\s\S]*?\*\/|\/\/.*/g, (comment) => ' '.repeat(comment.length));
+}
+
 /** Returns the range of real code in `piece`, or undefined if it has only brackets and comments. */
 function codeWithin(piece: string): readonly [from: number, to: number] | undefined {
-  const plain = piece.replace(/\/\*[\s\S]*?\*\/|\/\/.*/g, (comment) => ' '.repeat(comment.length));
+  const plain = withoutComments(piece);
   const from = plain.search(/[^\s{})\];,:?&|.=>]/);
   if (from < 0) return undefined;
   // Trim the closing brace of a block, but keep that of a function.
@@ -162,7 +167,7 @@ function codeWithin(piece: string): readonly [from: number, to: number] | undefi
   return [from, (isBlock ? plain.replace(/[\s}]+$/, '') : plain.trimEnd()).length];
 }
 
-/** Maps offsets in a compiled file to source lines, if the source map and sources exist. */
+/** Maps offsets in a compiled file to source lines, if the file has a source map. */
 class Places {
   readonly #text: string;
   readonly file: string;
@@ -175,13 +180,13 @@ class Places {
     const payload = existsSync(map)
       ? (JSON.parse(readFileSync(map, 'utf8')) as unknown)
       : undefined;
-    const [written = ''] = (payload as SourceMapPayload | undefined)?.sources ?? [];
-    const source = new URL(written, url);
-    const hasSource = written !== '' && existsSync(source);
-    this.#map = hasSource ? new SourceMap(payload as SourceMapPayload) : undefined;
-    this.#lines = (hasSource ? readFileSync(source, 'utf8') : text).split('\n');
-    const root = hasSource ? new URL('../', BUILD) : BUILD;
-    this.file = (hasSource ? source.href : url).slice(root.href.length);
+    const { sources = [], sourcesContent = [] } = (payload ?? {}) as Partial<SourceMapPayload>;
+    const [written = ''] = sources;
+    const [source] = sourcesContent;
+    this.#map = source === undefined ? undefined : new SourceMap(payload as SourceMapPayload);
+    this.#lines = (source ?? text).split('\n');
+    const root = source === undefined ? BUILD : new URL('../', BUILD);
+    this.file = (source === undefined ? url : new URL(written, url).href).slice(root.href.length);
   }
 
   pieceOf(from: number, to: number): UncoveredBlock {
