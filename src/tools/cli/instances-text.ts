@@ -181,8 +181,9 @@ export function printDeployReport(output: Output, report: DeployReport): void {
   for (const machine of report.rollbacks ?? []) {
     const notice =
       `'${machine}' returns to an earlier deploy, so this is a rollback. Instances that a ` +
-      `later deploy has written may reject calls for ${ROLLBACK_LEASES} leases after its last ` +
-      `process stops, or until you run 'conclave instances deploys ${machine} --rollback'.`;
+      `later deploy has written may reject calls for ${ROLLBACK_LEASES} leases (35 s by ` +
+      'default) after its last process stops, or until you run ' +
+      `'conclave instances deploys ${machine} --rollback'.`;
     output.print(escapeControls(notice));
   }
   output.print(`${total} checked: the deploy would upgrade ${upgraded} and break ${broken}`);
