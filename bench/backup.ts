@@ -2,8 +2,6 @@
  * Measures backup and restore with the real commands: their duration and memory, and the latency of
  * clients that write during a backup.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +12,7 @@ import { connectResp } from './load/resp-connection.js';
 import { fillKeys } from './peers/fill-keys.js';
 import { ask } from './peers/resp-ask.js';
 import { measureProcess } from './process-tree.js';
-import { freePorts, Sandbox } from './systems/sandbox.js';
+import { freePorts, Sandbox, stop } from './systems/sandbox.js';
 
 const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const RETRY_MS = 10;
@@ -22,23 +20,25 @@ const READY_MS_MAX = 120_000;
 const WARM_UP_MS = 1_000;
 
 /** Starts a server, and calls `use` once it answers. The server is killed afterwards. */
-async function withServer<T>(dataDir: string, use: (port: number) => Promise<T>): Promise<T> {
+async function withServer<T>(
+  sandbox: Sandbox,
+  dataDir: string,
+  use: (port: number) => Promise<T>,
+): Promise<T> {
   const [port] = (await freePorts(1)) as [number];
   const words = [MAIN, 'serve', '--port', `${port}`, '--no-http', '--data', dataDir];
-  const child = spawn(process.execPath, words, { stdio: 'ignore' });
-  const exited = once(child, 'exit');
+  const child = sandbox.spawn([process.execPath, ...words]);
   try {
     const endMs = performance.now() + READY_MS_MAX;
     while (!(await ask(port, ['GET', 'ready']).catch(() => '')).startsWith('$')) {
       if (child.exitCode !== null || performance.now() > endMs) {
         throw new Error(`conclave serve did not start (exit ${child.exitCode})`);
       }
-      await sleep(RETRY_MS);
+      await sleep(RETRY_MS, undefined, { signal: sandbox.signal });
     }
     return await use(port);
   } finally {
-    child.kill('SIGKILL');
-    await exited;
+    await stop(child, 'SIGKILL');
   }
 }
 
@@ -78,8 +78,9 @@ async function writesDuring(
   ];
 }
 
-async function measure(folder: string, context: RunContext): Promise<Row[]> {
+async function measure(sandbox: Sandbox, context: RunContext): Promise<Row[]> {
   const { signal, option } = context;
+  const folder = sandbox.directory();
   const [file, restored] = [join(folder, 'backup'), join(folder, 'restored')];
   const rows: Row[] = [];
   const command = async (name: string, ...words: string[]): Promise<void> => {
@@ -87,7 +88,7 @@ async function measure(folder: string, context: RunContext): Promise<Row[]> {
     const { seconds, peakMB } = await measureProcess(process.execPath, [MAIN, ...words], signal);
     rows.push(cellRow(name, 'time', 's', seconds), cellRow(name, 'memory', 'MB', peakMB));
   };
-  const latencies = await withServer(join(folder, 'data'), async (port) => {
+  const latencies = await withServer(sandbox, join(folder, 'data'), async (port) => {
     context.progress('filling');
     await fillKeys({ port, keys: option('keys'), sizeBytes: option('size'), signal });
     // A snapshot now keeps the replicas from taking one during a measurement.
@@ -107,7 +108,7 @@ async function measure(folder: string, context: RunContext): Promise<Row[]> {
   await command('restore --verify', 'restore', file, '--verify');
   await command('restore', 'restore', file, '--data', restored);
   const startedMs = performance.now();
-  await withServer(restored, async (port) => {
+  await withServer(sandbox, restored, async (port) => {
     rows.push(
       cellRow('first start after restore', 'time', 's', (performance.now() - startedMs) / 1000),
     );
@@ -155,5 +156,5 @@ export const backupBenchmark: Benchmark = {
       `${option('size')} bytes, and ${option('clients')} clients write. Memory is the peak of ` +
       'the command. The backup file is on the same disk as the logs.',
   ],
-  run: (context) => Sandbox.run(context.signal, (it) => measure(it.directory(), context)),
+  run: (context) => Sandbox.run(context.signal, (it) => measure(it, context)),
 };

@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises';
 import { openDiskLog } from '../src/runtime/storage/disk/disk-log.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
+import { localDirectory } from './framework/supervisor.js';
 
 const RECORD_BYTES = 300;
 const BATCHES = [1, 64, 1000];
@@ -70,8 +71,7 @@ function measureBare(parent: string, bytesPerBatch: number, turns: number): numb
 }
 
 async function measure({ option, signal }: RunContext): Promise<readonly Row[]> {
-  // Use the working directory, because the temporary directory may be in memory.
-  const parent = mkdtempSync('bench-disk-log-');
+  const parent = localDirectory();
   const rows: Row[] = [];
   try {
     for (const size of BATCHES) {

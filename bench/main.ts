@@ -28,6 +28,7 @@ import {
   type RunSettings,
   runBenchmark,
 } from './framework/runner.js';
+import { runSupervised } from './framework/supervisor.js';
 import { headerText, summaryText, textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
@@ -55,7 +56,7 @@ const DETAIL_WIDTH = 36;
 export interface BenchRequest {
   /** The benchmarks to run. An empty list runs all of them, or the overview. */
   readonly names: readonly string[];
-  /** Runs the main cases of the main benchmarks in 90 s, or 2 minutes with etcd. `names` wins. */
+  /** Runs the main cases of the main benchmarks. It is ignored if there are `names`. */
   readonly overview?: boolean;
   readonly list?: boolean;
   readonly json?: boolean;
@@ -316,9 +317,14 @@ async function runWithProgress({ benchmark, settings }: Job, output: BenchOutput
     const done = Math.min(total, Math.floor((performance.now() - startMs) / 1000));
     output.bar?.(total < Infinity ? { ...step, done, total, unit: 's' } : step);
   };
+  // Another process can load only the benchmarks of the registry.
+  const run = (all: RunSettings): Promise<BenchmarkReport> =>
+    BENCHMARKS.includes(benchmark)
+      ? runSupervised(benchmark.name, all)
+      : runBenchmark(benchmark, all);
   const timer = setInterval(draw, PROGRESS_MS);
   try {
-    return await runBenchmark(benchmark, {
+    return await run({
       ...settings,
       onRun: (done, total) => {
         runs = { done, total };

@@ -7,13 +7,14 @@
  * It also sorts a log, compared with GNU sort and with DuckDB, if that is installed.
  */
 import { createHash } from 'node:crypto';
-import { createReadStream, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { createReadStream, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { HAS_PROC } from '../src/runtime/platform/system.js';
 import { usage } from '../src/runtime/support/errors.js';
 import type { Benchmark, BenchmarkOption, Row, RunContext } from './framework/benchmark.js';
 import { CORPUS_SIZE_OPTION } from './framework/options.js';
+import { localDirectory } from './framework/supervisor.js';
 import { makeCorpus, makeLog, repeated } from './mapreduce-corpus.js';
 import { measureProcess } from './process-tree.js';
 import { isInstalled } from './systems/installed.js';
@@ -129,8 +130,7 @@ async function measureMethod(
 
 async function measure(context: RunContext): Promise<readonly Row[]> {
   if (!HAS_PROC) throw usage('the MapReduce benchmark reads /proc: run it on Linux');
-  // Use the working directory, because the temporary directory may be in memory.
-  const directory = mkdtempSync('bench-mapreduce-');
+  const directory = localDirectory();
   try {
     const corpus = join(directory, 'corpus');
     const megabytes = context.option('size');

@@ -2,14 +2,12 @@
  * Measures the visualizer in Chromium: the time to first paint, and frame times while 15 nodes
  * exchange about 1,000 messages per second.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Benchmark, Comparison, Row, RunContext } from './framework/benchmark.js';
 import { SECONDS_RANGE } from './framework/options.js';
 import { supports } from './framework/statistics.js';
 import { Chromium, type ChromiumPage } from './peers/chromium.js';
 import { isInstalled } from './systems/installed.js';
+import { Sandbox } from './systems/sandbox.js';
 
 const PAGE = new URL('../playground/index.html', import.meta.url).href;
 const FIRST_VIEW_MS = 1_000;
@@ -54,8 +52,10 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
     context.progress('skipped: chromium is not installed');
     return [];
   }
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const chromium = await Chromium.start(join(directory, 'profile'));
+  return Sandbox.run(context.signal, async (it) => measureIn(await Chromium.start(it), context));
+}
+
+async function measureIn(chromium: Chromium, context: RunContext): Promise<readonly Row[]> {
   try {
     // Load the page once first, so that Chromium's own startup is not measured.
     const first = await chromium.open(PAGE);
@@ -71,7 +71,6 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
     ];
   } finally {
     await chromium.close();
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 

@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { CORPUS_SIZE_OPTION } from './framework/options.js';
+import { localDirectory } from './framework/supervisor.js';
 import { makeCorpus, repeated } from './mapreduce-corpus.js';
 import { lacksSlurm, Slurm } from './peers/slurm.js';
 import { notingUsage, usageIn } from './peers/usage.js';
@@ -72,8 +73,7 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
     return [];
   }
   const home = mkdtempSync(join(tmpdir(), 'slurm-'));
-  // Use the working directory, because the temporary directory may be in memory.
-  const directory = resolve(mkdtempSync('bench-slurm-'));
+  const directory = resolve(localDirectory());
   let slurm: Slurm | undefined;
   try {
     slurm = await Slurm.start(home);

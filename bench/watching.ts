@@ -8,9 +8,6 @@
  * 64 MiB of log, which cuts that turn's throughput by a third. This hits the same turn in every
  * run, so a mean would always penalize the same side.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
 import { CLIENTS_RANGE } from './framework/options.js';
@@ -24,6 +21,7 @@ import {
   type WatchedServer,
 } from './peers/watched-server.js';
 import { isInstalled } from './systems/installed.js';
+import { Sandbox } from './systems/sandbox.js';
 
 const ALONE = 'alone';
 const WATCHED = 'watched';
@@ -35,10 +33,12 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
     context.progress('skipped: redis-benchmark (redis-tools) is not installed');
     return [];
   }
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-bench-'));
-  const server = await startWatched(directory);
-  const hasBrowser = context.option('browser') === 1;
-  const chromium = hasBrowser ? await Chromium.start(join(directory, 'profile')) : undefined;
+  return Sandbox.run(context.signal, (sandbox) => measureIn(sandbox, context));
+}
+
+async function measureIn(sandbox: Sandbox, context: RunContext): Promise<readonly Row[]> {
+  const chromium = context.option('browser') === 1 ? await Chromium.start(sandbox) : undefined;
+  const server = await startWatched(sandbox.directory());
   try {
     // Warm up both modes, which also creates the keys.
     for (const name of [ALONE, WATCHED]) await measureTurn(name, server, chromium, context);
@@ -55,7 +55,6 @@ async function measure(context: RunContext): Promise<readonly Row[]> {
   } finally {
     await chromium?.close();
     await server.close();
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 
@@ -69,7 +68,7 @@ async function measureTurn(
 ): Promise<number> {
   const observer = name === WATCHED ? await look(server.page, chromium) : undefined;
   // Start both modes from an idle system.
-  await sleep(SETTLED_MS);
+  await sleep(SETTLED_MS, undefined, { signal: context.signal });
   const perSecond = await load(server, context);
   await observer?.leave();
   return perSecond;

@@ -1,8 +1,10 @@
 /** Drives a headless Chromium through the Chrome DevTools Protocol. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { WebSocket } from 'ws';
+import { type Sandbox, stop } from '../systems/sandbox.js';
 
 interface Answer {
   readonly id?: number;
@@ -14,19 +16,17 @@ export class Chromium {
   readonly #child: ChildProcess;
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
+  /** The answer to every request once the browser has gone. */
+  readonly #closed: Promise<Answer>;
   #count = 0;
 
-  /** Starts Chromium with its profile in `directory`. Rejects if it is not installed. */
-  static async start(directory: string): Promise<Chromium> {
+  /** Starts Chromium with its profile in the sandbox. Rejects if it is not installed. */
+  static async start(sandbox: Sandbox): Promise<Chromium> {
     // A container has neither the privileges for a sandbox nor a GPU.
     const flags = ['--headless=new', '--no-sandbox', '--disable-gpu', '--window-size=1440,900'];
-    const child = spawn(
-      'chromium',
-      [...flags, '--remote-debugging-port=0', `--user-data-dir=${directory}`, 'about:blank'],
-      { stdio: ['ignore', 'ignore', 'pipe'] },
-    );
-    await once(child, 'spawn');
-    for await (const line of createInterface({ input: child.stderr })) {
+    const own = ['--remote-debugging-port=0', `--user-data-dir=${sandbox.directory()}`];
+    const child = sandbox.spawn(['chromium', ...flags, ...own, 'about:blank']);
+    for await (const line of createInterface({ input: child.stderr as Readable })) {
       const address = /^DevTools listening on (ws:\S+)$/.exec(line)?.[1];
       if (address === undefined) continue;
       const socket = new WebSocket(address);
@@ -40,6 +40,11 @@ export class Chromium {
     this.#child = child;
     this.#socket = socket;
     child.stderr?.resume();
+    const gone = { error: { message: 'Chromium has exited' } };
+    this.#closed = once(socket, 'close').then(
+      () => gone,
+      () => gone,
+    );
     socket.on('message', (data: Buffer) => {
       const answer = JSON.parse(data.toString()) as Answer;
       if (answer.id === undefined) return;
@@ -65,18 +70,15 @@ export class Chromium {
   ): Promise<Readonly<Record<string, unknown>>> {
     const id = ++this.#count;
     this.#socket.send(JSON.stringify({ id, method, params, sessionId }));
-    const { result = {}, error } = await new Promise<Answer>((resolve) => {
-      this.#waiting.set(id, resolve);
-    });
+    const answer = new Promise<Answer>((resolve) => this.#waiting.set(id, resolve));
+    const { result = {}, error } = await Promise.race([answer, this.#closed]);
     if (error !== undefined) throw new Error(`${method}: ${error.message}`);
     return result;
   }
 
   async close(): Promise<void> {
-    const ended = once(this.#child, 'exit');
     this.#socket.terminate();
-    this.#child.kill('SIGTERM');
-    await ended;
+    await stop(this.#child, 'SIGTERM');
   }
 }
 

@@ -1,0 +1,82 @@
+/**
+ * Runs a benchmark in a process of its own, so that Ctrl-C needs no help from the benchmark. The
+ * process leads a process group, which includes its servers, and has its own temporary directory.
+ * The supervisor kills that group and removes the directory.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
+import { ConclaveError, type ErrorCode } from '../../src/runtime/support/errors.js';
+import type { BenchmarkReport, RunSettings } from './runner.js';
+
+/** The argument of `supervised.ts`, as JSON. */
+export interface Assignment {
+  readonly name: string;
+  readonly settings: Omit<RunSettings, 'progress' | 'onRun' | 'signal'>;
+}
+
+export type ChildMessage =
+  | { readonly type: 'progress'; readonly message: string }
+  | { readonly type: 'run'; readonly done: number; readonly total: number }
+  | { readonly type: 'report'; readonly report: BenchmarkReport }
+  | { readonly type: 'failure'; readonly error: unknown; readonly code: ErrorCode | undefined };
+
+const CHILD = new URL('../supervised.js', import.meta.url);
+const localPrefixOf = (pid: number | undefined): string => `conclave-bench-${pid}-`;
+
+/** Creates a directory in the working directory, because the temporary one may be in memory. */
+export function localDirectory(): string {
+  return mkdtempSync(localPrefixOf(process.pid));
+}
+
+/** Like `runBenchmark`, for a benchmark of the registry. */
+export async function runSupervised(name: string, settings: RunSettings): Promise<BenchmarkReport> {
+  const { progress, onRun, signal, ...plain } = settings;
+  signal.throwIfAborted();
+  const directory = mkdtempSync(join(tmpdir(), 'conclave-'));
+  const child = fork(CHILD, [JSON.stringify({ name, settings: plain } satisfies Assignment)], {
+    env: { ...process.env, TMPDIR: directory, TEMP: directory },
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    serialization: 'advanced',
+    detached: SENDS_SIGNALS,
+  });
+  const kill = (): void => killWithServers(child);
+  let outcome: ChildMessage | undefined;
+  child.on('message', (it: ChildMessage) => {
+    if (it.type === 'progress') progress(it.message);
+    else if (it.type === 'run') onRun?.(it.done, it.total);
+    else outcome = it;
+  });
+  signal.addEventListener('abort', kill);
+  try {
+    const [exitCode, exitSignal] = await once(child, 'close');
+    signal.throwIfAborted();
+    if (outcome?.type === 'report') return outcome.report;
+    if (outcome?.type !== 'failure') {
+      throw new Error(`the benchmark '${name}' exited with ${exitCode ?? exitSignal}`);
+    }
+    const { error, code } = outcome;
+    throw code === undefined ? error : new ConclaveError(code, (error as Error).message);
+  } finally {
+    signal.removeEventListener('abort', kill);
+    kill();
+    const local = readdirSync('.').filter((it) => it.startsWith(localPrefixOf(child.pid)));
+    // A dying server may still create a file.
+    for (const it of [directory, ...local]) {
+      rmSync(it, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+}
+
+function killWithServers(child: ChildProcess): void {
+  // On Windows, the children of a Node.js process end with it.
+  if (!SENDS_SIGNALS || child.pid === undefined) return void child.kill('SIGKILL');
+  try {
+    process.kill(-child.pid, 'SIGKILL');
+  } catch {
+    // The group has no process left.
+  }
+}

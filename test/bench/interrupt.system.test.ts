@@ -1,0 +1,45 @@
+/** Ctrl-C in a terminal signals every process of the command's group. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { BENCHMARKS } from '../../bench/registry.js';
+import { HAS_REPEATS } from '../repeats.js';
+import { MAIN } from '../tools/cli/child.js';
+import { until } from '../until.js';
+import { processesIn } from './processes.js';
+
+file.setTimeout(0);
+
+/** One starts servers, and the other blocks its thread and writes to the working directory. */
+const SAMPLE = ['restart', 'disk-log'];
+
+for (const name of HAS_REPEATS ? BENCHMARKS.map((it) => it.name) : SAMPLE) {
+  test(`bench ${name}: Ctrl-C leaves no process and no directory`, async (t) => {
+    // The path of a test's own directory is too long for Chromium's socket.
+    const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
+    t.teardown(() => rmSync(directory, { recursive: true }));
+    const words = ['bench', name, '--verbose', '--quick', '--runs', '1000'];
+    const child = spawn(process.execPath, [MAIN, ...words], {
+      cwd: directory,
+      env: { ...process.env, TMPDIR: directory },
+      stdio: ['ignore', 'ignore', 'pipe'],
+      detached: true,
+    });
+    const exited = once(child, 'exit');
+    let stderr = '';
+    child.stderr.on('data', (text) => {
+      stderr += text;
+    });
+    const hasServer = () => processesIn(directory).length > 0;
+    const hasLocalDirectory = () => readdirSync(directory).length > 1;
+    const hasThreeSteps = () => stderr.split(`${name}: `).length > 3;
+    await until(() => hasServer() || hasLocalDirectory() || hasThreeSteps());
+    process.kill(-(child.pid as number), 'SIGINT');
+    t.same(await exited, [130, null], stderr);
+    t.same(readdirSync(directory), []);
+    await until(() => !hasServer());
+  });
+}
