@@ -29,7 +29,7 @@ export interface Headline {
   /** The latencies or the range behind Conclave's figure. */
   readonly details: readonly Quantity[];
   /** For election time: plain Raft in the setup of the paper, and the paper's own figure. */
-  readonly replication?: readonly [measured: Quantity, published: Quantity];
+  readonly paperComparison?: readonly [measured: Quantity, published: Quantity];
 }
 
 type Rows = ReadonlyMap<string, ReportedRow>;
@@ -117,8 +117,13 @@ function electionHeadline(rows: Rows): Headline | undefined {
     return row && quantity(label, row, row.unit);
   });
   if (!ours || !measured || !published) return undefined;
-  const figures = { ours, rivals: [], details: [], replication: [measured, published] as const };
-  return { title: 'Election time', condition: "median, the leader's thread killed", ...figures };
+  const figures = {
+    ours,
+    rivals: [],
+    details: [],
+    paperComparison: [measured, published] as const,
+  };
+  return { title: 'Election time', condition: "the leader's thread killed", ...figures };
 }
 
 /** Returns those of the five headline figures that were measured. */
@@ -136,19 +141,21 @@ export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
 /** Has one line for each rival of a figure. Without any rival, it shows a detail instead. */
 export function headlineTable(headlines: readonly Headline[]): Table {
   const hasRivals = headlines.some(({ rivals }) => rivals.length > 0);
-  const lines = headlines.flatMap(({ title, condition, ours, rivals, details, replication }) => {
-    const own = [`${title}, ${condition.replace(/^median(,| of) /, '')}`, ours.text];
-    const named = (it?: Quantity): string => (it ? `${it.label}: ${it.text}` : MISSING);
-    const compared = rivals.map((it, at) => {
-      return [...(at === 0 ? own : ['', '']), named(it), it.rating?.text ?? MISSING];
-    });
-    if (compared.length > 0) return compared;
-    const rest = (it?: Quantity): string[] => [named(it), ...(hasRivals ? [MISSING] : [])];
-    if (replication === undefined) return [[...own, ...rest(details.at(-1))]];
-    const [measured, published] = replication;
-    const plain = [`${title}, plain Raft, 150–300 ms`, measured.text, ...rest(published)];
-    return [[...own, ...rest()], plain];
-  });
+  const lines = headlines.flatMap(
+    ({ title, condition, ours, rivals, details, paperComparison }) => {
+      const own = [`${title}, ${condition.replace(/^median of /, '')}`, ours.text];
+      const named = (it?: Quantity): string => (it ? `${it.label}: ${it.text}` : MISSING);
+      const compared = rivals.map((it, at) => {
+        return [...(at === 0 ? own : ['', '']), named(it), it.rating?.text ?? MISSING];
+      });
+      if (compared.length > 0) return compared;
+      const rest = (it?: Quantity): string[] => [named(it), ...(hasRivals ? [MISSING] : [])];
+      if (paperComparison === undefined) return [[...own, ...rest(details.at(-1))]];
+      const [measured, published] = paperComparison;
+      const plain = [`${title}, plain Raft, the paper's setup`, measured.text, ...rest(published)];
+      return [[...own, ...rest()], plain];
+    },
+  );
   return plainTable(['Conclave', ...(hasRivals ? ['rival', RATIO_TITLE] : [''])], lines);
 }
 
@@ -163,7 +170,7 @@ export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
     'Election time ends when every node knows the new leader, while failover is the longest gap ' +
     "in a client's writes when a whole server fails.";
   const machine =
-    "Conclave's failover is bound by the CPU, and etcd's by its timer, so their ratio " +
+    "Conclave's failover is CPU-bound, while etcd waits for its timer, so their ratio " +
     'depends on the machine.';
   return [
     ...(clientCounts(rows).length > 0 ? [protocol] : []),

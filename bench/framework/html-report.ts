@@ -102,15 +102,18 @@ function barList(quantities: readonly Quantity[]): string {
  * A card compares a figure with its rivals', and its badge rates it against the strongest one.
  * Without a rival, the card shows the figure's details instead.
  */
-function card({ title, condition, ours, rivals, details, replication }: Headline): string {
+function card({ title, condition, ours, rivals, details, paperComparison }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
   const { label = '', rating } = rivals.at(-1) ?? {};
-  const mood = { faster: ' ahead', slower: ' behind' }[rating?.verdict as string] ?? '';
-  const words = rating?.text.replace(/(faster|slower)$/, `$1 than ${label}`);
-  const badge = words && `<span class="ratio${mood}">${escapeXml(words)}</span>`;
-  const others = [...rivals.toReversed(), ...(replication ?? [])];
+  const badgeClass = { faster: ' ahead', slower: ' behind' }[rating?.verdict as string] ?? '';
+  const words = rating?.text
+    .replace(/(faster|slower)$/, `$1 than ${label}`)
+    .replace(/(winner|trials)$/, `$1 against ${label}`);
+  const setup = paperComparison ? ". Plain Raft waits for a timeout, in the paper's setup." : '';
+  const badge = words && `<span class="ratio${badgeClass}">${escapeXml(words)}</span>`;
+  const others = [...rivals.toReversed(), ...(paperComparison ?? [])];
   return [
-    `<div class="card">${tag('h2', title)}${tag('p', condition)}`,
+    `<div class="card">${tag('h2', title)}${tag('p', condition + setup)}`,
     `<div class="result"><span>${figure}</span>${badge ?? ''}</div>`,
     `${barList(others.length === 0 ? details : [ours, ...others])}</div>`,
   ].join('');

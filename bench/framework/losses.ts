@@ -28,7 +28,15 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
   [/^Conclave: write to (.*), (.* connections?)$/, 'a write to $1 on $2'],
   [/^Conclave: write to (.*)/, 'a write to $1'],
   [/^Conclave: list (.*)/, 'a list of $1'],
+  [/^conclave serve, (\d+)(\d{3}) keys$/, 'a restart with $1,$2 keys'],
+  [/^conclave serve, 0 keys$/, 'the start of an empty server'],
+  [/^conclave: (no|all) keys$/, 'memory with $1 keys'],
+  [/^conclave: after a restart$/, 'memory after a restart'],
 ];
+
+/** The README names only the losses with these subjects. */
+const MAIN_SUBJECTS =
+  /^((writes|reads) with 50 clients|idle memory|failover after a (kill|freeze|planned stop))$/;
 
 interface Loss {
   readonly benchmark: string;
@@ -97,16 +105,15 @@ function describe(losses: readonly Loss[]): string {
   return listOf(losses.map(({ subject, figures }) => subject + figures));
 }
 
-/** Redis does not replicate and wins nearly everywhere, so its wins are counted, not listed. */
+/** Redis does not replicate and wins nearly everywhere, so the lost loads are only counted. */
 function describeRedis(reports: readonly BenchmarkReport[]): string {
   const isRatio = ({ cell }: ReportedRow) => cell?.ratio !== undefined && cell.column === 'Redis';
   const loads = reports.flatMap(({ rows }) => rows.filter(isRatio));
   const lost = loads.filter(({ median }) => median < 1 / LOSS_FACTOR).length;
-  const costs = lossesTo('redis', reports).flatMap(({ benchmark, subject }) => {
-    if (benchmark !== 'throughput') return [benchmark.replace('restart', 'restart time')];
-    return subject.startsWith('idle') ? [subject.replace('idle memory', 'memory')] : [];
+  const costs = lossesTo('redis', reports).flatMap(({ benchmark, subject, figures }) => {
+    return benchmark !== 'throughput' || subject.startsWith('idle') ? subject + figures : [];
   });
-  return listOf([...(lost > 0 ? [`${lost} of ${loads.length} loads`] : []), ...new Set(costs)]);
+  return listOf([...(lost > 0 ? [`${lost} of ${loads.length} loads`] : []), ...costs]);
 }
 
 /** The sorting programs are lines of one table, and not columns. */
@@ -135,6 +142,19 @@ export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefi
     return `${at === 0 ? 'Conclave' : 'It'} loses to ${peer} in ${list}.`;
   });
   return sentences.join(' ');
+}
+
+/** Returns one sentence with the main losses to etcd, or undefined if there are none. */
+export function mainLossesOf(reports: readonly BenchmarkReport[]): string | undefined {
+  const isMain = ({ subject }: Loss): boolean => MAIN_SUBJECTS.test(subject);
+  const toEtcd = lossesTo('etcd', reports).filter(isMain);
+  const isNew = (loss: Loss): boolean => !toEtcd.some((it) => it.subject === loss.subject);
+  const toTuned = lossesTo('tuned etcd', reports).filter(isMain).filter(isNew);
+  const parts = [
+    ...(toEtcd.length > 0 ? [`to etcd in ${describe(toEtcd)}`] : []),
+    ...(toTuned.length > 0 ? [`to the tuned etcd in ${describe(toTuned)}`] : []),
+  ];
+  return parts.length > 0 ? `By the medians, Conclave loses ${parts.join(', and ')}.` : undefined;
 }
 
 function costsOf(rows: readonly ReportedRow[]): string | undefined {

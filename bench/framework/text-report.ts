@@ -134,7 +134,9 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const weakness = weaknessOf(reports);
   // The table of `election` is on the same screen.
-  const headlines = headlinesOf(reports).filter(({ replication }) => replication === undefined);
+  const headlines = headlinesOf(reports).filter(
+    ({ paperComparison }) => paperComparison === undefined,
+  );
   return [
     ...renderTable(headlineTable(headlines), columns),
     hanging('', conditionsOf(reports).join(' '), columns),

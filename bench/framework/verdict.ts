@@ -6,8 +6,8 @@ import type { ReportedRow } from './runner.js';
 import { formatMedian, summarise } from './statistics.js';
 
 export const TRIALS_MIN = 5;
-/** With five trials each, two equal systems get a verdict in 3% of the runs, and fewer with more. */
-const WINS_SHARE_MIN = 0.9;
+/** The two-sided 99% quantile of the normal distribution. */
+const Z_99 = 2.576;
 
 export type Verdict = 'faster' | 'slower' | 'no clear winner' | 'too few trials';
 
@@ -17,19 +17,20 @@ export function systemOf({ cell }: ReportedRow): string | undefined {
   return /^(conclave|tuned etcd|etcd|redis)/i.exec(cell.group ?? cell.column)?.[1]?.toLowerCase();
 }
 
-/** Compares each of our times with each of theirs. A winner is lower in 90% of those pairs. */
+/** The Mann–Whitney U test, which compares each of our times with each of theirs. */
 export function verdictOf(ours: readonly number[], theirs: readonly number[]): Verdict {
   if (Math.min(ours.length, theirs.length) < TRIALS_MIN) return 'too few trials';
   const pairs = ours.flatMap((own) => theirs.map((other) => Math.sign(other - own)));
-  const isWon = (sign: number): boolean =>
-    pairs.filter((it) => it === sign).length >= WINS_SHARE_MIN * pairs.length;
-  if (isWon(1)) return 'faster';
-  return isWon(-1) ? 'slower' : 'no clear winner';
+  // For equal systems, our wins minus our losses have the mean 0 and this deviation.
+  const deviation = Math.sqrt((pairs.length * (ours.length + theirs.length + 1)) / 3);
+  const lead = pairs.reduce((sum, it) => sum + it, 0);
+  if (Math.abs(lead) < Z_99 * deviation) return 'no clear winner';
+  return lead > 0 ? 'faster' : 'slower';
 }
 
 export interface Rating {
   readonly verdict: Verdict;
-  /** Such as `17× faster` or `too few trials`. A ratio of rates only gives the factor: `2.3× etcd`. */
+  /** Such as `17× faster` or `too few trials`. For rates, it is only the factor: `2.3× etcd`. */
   readonly text: string;
 }
 

@@ -5,7 +5,7 @@
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
 import { conditionsOf, headlinesOf, headlineTable, listOf } from '../framework/headlines.js';
-import { weaknessOf } from '../framework/losses.js';
+import { mainLossesOf, weaknessOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { type Table, tablesOf } from '../framework/table.js';
@@ -124,7 +124,7 @@ function losses(results: Results): string {
   return sentences.map((it) => hanging('- ', it, 100)).join('\n');
 }
 
-/** Returns the headline figures, and the sentences on where Conclave loses. */
+/** Returns the headline figures, and the main losses. */
 function summary(results: Results): string {
   const steps = ['cluster', 'election', 'failover'];
   const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
@@ -134,7 +134,9 @@ function summary(results: Results): string {
   const cores = machine ? `${machine.cores} cores (${machine.cpu})` : 'one machine';
   const setup = `Each system has three servers, which share ${cores} with the clients.`;
   const text = `${warningOf(results, steps)}${[setup, ...conditionsOf(reports)].join(' ')}`;
-  return [markdownTable(headlineTable(headlines)), wrap(text), losses(results)].join('\n\n');
+  const link = 'See [all losses](docs/start/benchmarks.md#where-conclave-loses).';
+  const lost = `${mainLossesOf(reports) ?? ''} ${link}`.trim();
+  return [markdownTable(headlineTable(headlines)), wrap(text), wrap(lost)].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {

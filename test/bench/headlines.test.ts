@@ -91,13 +91,14 @@ test('bench summary: the sentence agrees with the ratio when the speed drifts', 
   t.match(summaryText([report], 100), /loses to etcd in failover after a kill/);
 });
 
-test('bench: a verdict needs five trials, and a win in nine of ten pairs', async (t) => {
+test('bench: a verdict needs five trials, and more trials outweigh an outlier', async (t) => {
   const slow = [100, 110, 120, 130, 140];
   t.equal(verdictOf([10, 10, 10, 10], slow), 'too few trials');
   t.equal(verdictOf(slow, [10, 10, 10, 10]), 'too few trials');
-  t.equal(verdictOf([50, 60, 70, 80, 115], slow), 'faster');
-  t.equal(verdictOf(slow, [50, 60, 70, 80, 115]), 'slower');
-  t.equal(verdictOf([50, 60, 70, 80, 125], slow), 'no clear winner');
+  t.equal(verdictOf([50, 60, 70, 80, 90], slow), 'faster');
+  t.equal(verdictOf(slow, [50, 60, 70, 80, 90]), 'slower');
+  t.equal(verdictOf([50, 60, 70, 80, 105], slow), 'no clear winner');
+  t.equal(verdictOf([...Array(9).fill(50), 500], [...slow, ...slow]), 'faster');
   t.equal(verdictOf(slow, slow), 'no clear winner');
 });
 
