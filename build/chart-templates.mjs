@@ -13,7 +13,7 @@ const DRAWINGS = 'dist/drawings';
 const MAIN_CHARTS = ['raft', 'task', 'shard'];
 const TOOLS = `
   export { chartModel } from './src/runtime/chart-model/extract.js';
-  export { overviewOf } from './src/tools/charts/overview.js';
+  export { firstOverviewOf } from './src/tools/charts/plain-overview.js';
   export { layoutOverview } from './src/tools/charts/overview-layout.js';
   export { overviewSvg } from './src/tools/charts/overview-svg.js';
   export { layoutOptionsOf } from './src/tools/viz/page/badge-layout.js';
@@ -34,10 +34,13 @@ async function load(contents, plugins) {
 }
 
 async function draw(tools, model) {
-  const { layoutOptionsOf, layoutOverview, overviewOf, overviewSvg } = tools;
+  const { layoutOptionsOf, layoutOverview, firstOverviewOf, overviewSvg } = tools;
   const overviews = [];
   for (const isNarrow of MAIN_CHARTS.includes(model.name) ? [false, true] : [false]) {
-    const layout = await layoutOverview(overviewOf(model), layoutOptionsOf(model.name, isNarrow));
+    const layout = await layoutOverview(
+      firstOverviewOf(model),
+      layoutOptionsOf(model.name, isNarrow),
+    );
     overviews.push(overviewSvg(layout, { embedded: true }));
   }
   return overviews.join('');

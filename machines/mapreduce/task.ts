@@ -408,7 +408,7 @@ export const taskMachine = setup({
   },
 }).createMachine({
   id: 'task',
-  meta: { labels: 'descriptions' },
+  meta: { labels: 'descriptions', details: 'onRequest' },
   description: 'One map or reduce task and its attempts.',
   initial: 'idle',
   context: ({ input }) => ({

@@ -35,7 +35,7 @@ export const raftMachine = setup({
   actions: actionsOf(RAFT_REDUCERS),
 }).createMachine({
   id: 'raft',
-  meta: { labels: 'descriptions' },
+  meta: { labels: 'descriptions', details: 'onRequest' },
   description: 'One node of a Raft group.',
   options: BOUNDED,
   type: 'parallel',

@@ -151,7 +151,7 @@ export const shardMachine = setup({
   },
 }).createMachine({
   id: 'shard',
-  meta: { labels: 'descriptions' },
+  meta: { labels: 'descriptions', details: 'onRequest' },
   description: 'One shard in one group, from its arrival to its deletion.',
   context: { number: 0, peer: NO_GROUP, ...NOTHING_CAME },
   initial: 'absent',

@@ -55,7 +55,7 @@ screenshot('playground', async (t) => {
 screenshot('tasks', async (t) => {
   const page = await open(t);
   await click(page, 'Task lifecycle');
-  await advance(page, 7_000);
+  await advance(page, 5_000);
   await click(page, 'kill a worker');
   await advanceUntil(page, await page.evaluate<string>('conclave.selection.task'), 'idle');
   await caption(page, 'running → idle');
@@ -65,8 +65,9 @@ screenshot('tasks', async (t) => {
 screenshot('shards', async (t) => {
   const page = await open(t);
   await click(page, 'Shard migration');
-  await advance(page, 6_000);
   await click(page, 'move a shard');
+  await advanceUntil(page, 'shard 0 in group 2', 'installing');
+  await click(page, 'write');
   await advanceUntil(page, 'shard 0 in group 1', 'frozen');
   await caption(page, 'offered → frozen');
   return page;

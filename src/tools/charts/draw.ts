@@ -11,6 +11,7 @@ import { toMermaid } from './mermaid.js';
 import { overviewOf } from './overview.js';
 import { layoutOverview } from './overview-layout.js';
 import { overviewSvg } from './overview-svg.js';
+import { firstOverviewOf } from './plain-overview.js';
 import { toScxml } from './scxml.js';
 import { toSvg } from './svg.js';
 
@@ -33,7 +34,8 @@ type Drawer = (model: ChartModel) => string | Promise<string>;
 
 export async function drawOverview(model: ChartModel, expand: boolean): Promise<string> {
   checkDrawable(model);
-  return overviewSvg(await layoutOverview(overviewOf(model, { expand, unfold: expand })));
+  const overview = expand ? overviewOf(model, { expand, unfold: true }) : firstOverviewOf(model);
+  return overviewSvg(await layoutOverview(overview));
 }
 
 const VIEWS: Readonly<Record<string, Drawer>> = {

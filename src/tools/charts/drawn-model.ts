@@ -5,7 +5,7 @@
 import { callText } from '../../runtime/chart-model/labels.js';
 import { type Call, type ChartModel, callsIn, statesOf } from '../../runtime/chart-model/model.js';
 
-const DRAWING_SETTINGS = ['collapsed', 'from', 'labels', 'secondary'];
+const DRAWING_SETTINGS = ['collapsed', 'details', 'from', 'labels', 'secondary'];
 
 /** Returns a copy that gives the same drawings. */
 export function drawnModel(given: ChartModel): ChartModel {

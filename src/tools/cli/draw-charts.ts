@@ -10,6 +10,7 @@ import { exportNotes } from '../charts/index.js';
 import { distinctNames } from '../charts/names.js';
 import { playgroundLink } from '../live/page-file.js';
 import { chartsNamed, isPath, type NamedChart, reportingDelay } from './chart-sources.js';
+import { titlesElement } from './chart-titles.js';
 import type { ExitCode } from './command.js';
 import type { ChartsInvocation } from './commands/charts.js';
 import { drawOnThread } from './draw-thread.js';
@@ -65,7 +66,10 @@ export async function runCharts(invocation: ChartsInvocation): Promise<ExitCode>
     const player = operands.some(isPath) && (await import('./player/player-page.js'));
     const page = player
       ? await reportingDelay(names, report, player.playerPage(ordered, output))
-      : extendGallery(await toGallery(models), { playground: playgroundLink(file) });
+      : extendGallery(await toGallery(models), {
+          playground: playgroundLink(file),
+          body: titlesElement(ordered),
+        });
     writeDrawing(file, page, format);
     output.note('Open this file in a browser:');
     output.print(file);

@@ -272,8 +272,8 @@ test('shard migration: both groups are shown while a shard moves', inChromium, a
   await badge(page, 'frozen', 'shard 0 in group 1').waitFor();
   await badge(page, 'installing', 'shard 0 in group 2').waitFor();
   await assertFits(t, page, 3, 'offered → frozen');
-  await page.locator('.shard[data-shard="4"]').click();
-  await caption(page, 'Shard 4 in each group');
+  await page.locator('button[data-id="shard 3 in 2"]').click();
+  await caption(page, 'Shard 3 in each group');
 });
 
 test("a user's actor has its chart, live and in a replay", inChromium, async (t) => {

@@ -3,6 +3,7 @@ import { SimulationSession } from '../../../src/tools/sim/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { latestLeader } from '../../../src/tools/viz/model/reach.js';
 import { Recording } from '../../../src/tools/viz/model/recording.js';
+import { asks, EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../../../src/tools/viz/stories/courses.js';
 import { alone, HEAL, kill, restart } from '../../../src/tools/viz/stories/phrases.js';
 
 const SECOND = 1_000_000;
@@ -99,4 +100,22 @@ test('data: reading it does not change a run with faults and snapshots', async (
   new SimulationSession({ ...setup, recorder }).runUntil(player.time);
   t.ok(rowsOf(player).some(({ cells }) => cells.length > 0));
   t.ok(JSON.stringify(recorder.events) === JSON.stringify(player.recording.events));
+});
+
+test('data: a fork keeps the picture of what happened before it', async (t) => {
+  for (const setup of [EXAMPLE_JOB, exampleStore(2)]) {
+    const player = new Player(setup);
+    player.advance(setup === EXAMPLE_JOB ? 20 * SECOND : STORE_START_MICROS);
+    if (setup !== EXAMPLE_JOB) player.act(asks('append', { shard: 0 }));
+    player.advance(SECOND);
+    const before = player.recording.pictureAt(player.position);
+    player.seek(player.time - SECOND / 2);
+    player.act(HEAL);
+    t.strictSame(player.recording.pictureAt(player.position), before);
+  }
+});
+
+test('data: an example refuses a request for a task or a shard that it lacks', async (t) => {
+  t.throws(() => new Player(EXAMPLE_JOB).act(asks('deleteOutput', { map: 3 })), /no map task 3/);
+  t.throws(() => new Player(exampleStore(2)).act(asks('append', { shard: 4 })), /no shard 4/);
 });

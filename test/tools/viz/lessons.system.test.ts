@@ -2,7 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
 import { basics } from '../../../src/tools/viz/stories/basics.js';
-import { STORIES } from '../../../src/tools/viz/stories/index.js';
+import { storiesOf } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
 import { firstOrAll, HAS_REPEATS } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
@@ -24,11 +24,16 @@ const CLICKS: Readonly<Record<string, string>> = {
   'late-message': 'propose, next message, next message, next message, delay 1 s, propose',
   blackout:
     'n1, kill, n2, kill, n3, kill, 100, restart, n2, restart, Jump, To the next election, Jump, leader, read',
+  'missing-words': '5000, delete map output, 20000',
+  'extra-words': '3500, map 1, kill a worker, 20000',
+  'vanished-item': 'move a shard, next stage, next stage, next stage, next stage, write',
+  'double-order': 'shard 0, drop replies, write, 200, move to group 2, 1000, heal all',
 };
 
 async function perform(page: Page, step: string): Promise<void> {
   if (/^\d+$/.test(step)) await advance(page, Number(step));
   else if (/^n\d$/.test(step)) await page.click(`.node[data-actor="${step}"] .name`);
+  else if (/^(map|shard) \d$/.test(step)) await page.click(`button[data-id^="${step}"]`);
   else if (step === 'leader') await page.click('.node.leader .name');
   else await click(page, step);
 }
@@ -112,7 +117,7 @@ test('a first visit offers the first story, which leads to the next', inChromium
 });
 
 test('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
-  const page = await open(t, `#story=${STORIES.at(-1)?.id}&part=99`);
+  const page = await open(t, `#story=${storiesOf('Raft').at(-1)?.id}&part=99`);
   await click(page, 'Find the bug');
   for (const { id, title, setup, answer } of firstOrAll(LEVELS)) {
     await page.locator('.story h2', { hasText: title }).waitFor();

@@ -1,9 +1,12 @@
 /** A solution to each "find the bug" level, in the actions that the toolbar's buttons apply. */
 import assert from 'node:assert/strict';
 import type { SimAction } from '../../../src/tools/sim/index.js';
+import type { AttemptPicture } from '../../../src/tools/sim/pictures.js';
 import { nextMessage } from '../../../src/tools/viz/model/message-choice.js';
 import { familyOf } from '../../../src/tools/viz/model/message-text.js';
 import type { Player } from '../../../src/tools/viz/model/player.js';
+import { inGroup } from '../../../src/tools/viz/stories/claims.js';
+import { asks } from '../../../src/tools/viz/stories/courses.js';
 import { type Level, LevelPlayer } from '../../../src/tools/viz/stories/level.js';
 import {
   alone,
@@ -42,6 +45,28 @@ function readAfterBlackout(player: Player): void {
   player.act(read(player.jumpForward('election')?.actor ?? ''));
 }
 
+/** Plays until the check holds for the first attempt of map 1, which finishes first. */
+function untilMap(check: (attempt: AttemptPicture) => boolean): Move {
+  return (player) => {
+    player.advance(JOB_MICROS, undefined, () => {
+      const picture = player.recording.pictureAt(player.position);
+      const attempt = picture?.type === 'job' ? picture.maps[1]?.attempts[0] : undefined;
+      return attempt !== undefined && check(attempt);
+    });
+  };
+}
+
+function writeWhenFrozen(player: Player): void {
+  player.act(MOVE);
+  player.advance(20 * USER_SECOND, undefined, () => inGroup(0, 1, 'frozen').holds(player, 0));
+  player.act(WRITE);
+}
+
+const JOB_MICROS = 30_000_000;
+const finishJob: Move = (player) => player.advance(JOB_MICROS);
+const MOVE = asks('move', { shards: [0], gid: 2 });
+const WRITE = asks('append', { shard: 0 });
+
 const SOLUTIONS: Readonly<Record<string, readonly Move[]>> = {
   'power-cut': [kill('n2'), restart('n2')],
   'network-outage': [isolateLeader],
@@ -60,6 +85,20 @@ const SOLUTIONS: Readonly<Record<string, readonly Move[]>> = {
   ],
   'late-message': [reorderWrites],
   blackout: [...names1to(3).map(kill), readAfterBlackout],
+  'missing-words': [
+    untilMap(({ status }) => status === 'won'),
+    asks('deleteOutput', { map: 1 }),
+    finishJob,
+  ],
+  'extra-words': [untilMap(({ files }) => files.length > 0), kill('mr-worker-2'), finishJob],
+  'vanished-item': [writeWhenFrozen],
+  'double-order': [
+    { type: 'cut', from: '*', to: 'you' },
+    WRITE,
+    MOVE,
+    (it) => it.advance(10 * USER_SECOND),
+    HEAL,
+  ],
 };
 
 /** Plays the solution like a user who takes `seconds` for each move. */

@@ -1,4 +1,4 @@
-/** Builds Raft with the wrong line of each level, and plays the level without its injected bug. */
+/** Builds Conclave with the wrong line of each level, and plays the level without its injected bug. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -16,7 +16,7 @@ function withWrongLine({ file, right, wrong }: Answer): Plugin {
   return {
     name: 'wrong-line',
     setup: ({ onLoad }) => {
-      onLoad({ filter: /raft/ }, ({ path }) =>
+      onLoad({ filter: /\.js$/ }, ({ path }) =>
         path === compiled ? { contents, loader: 'ts' } : null,
       );
     },

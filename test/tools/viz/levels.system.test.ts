@@ -1,19 +1,40 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
-import { RAFT_BUGS } from '../../../src/tools/sim/scenarios/raft/bugs/index.js';
+import { findScenario, type SimAction } from '../../../src/tools/sim/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
+import { asks, type Course, courseOf } from '../../../src/tools/viz/stories/courses.js';
 import { LevelPlayer } from '../../../src/tools/viz/stories/level.js';
 import { LEVELS, levelFromHash, levelHash } from '../../../src/tools/viz/stories/levels.js';
-import { propose, read } from '../../../src/tools/viz/stories/phrases.js';
+import { kill, propose, read } from '../../../src/tools/viz/stories/phrases.js';
 import { solve, USER_SECOND } from './level-solutions.js';
+
+/** The obvious moves, which must not be enough. */
+const HARMLESS: Readonly<Record<Course, readonly SimAction[]>> = {
+  Raft: [propose('n1', 'x=9'), read('n1')],
+  MapReduce: [kill('mr-worker-1'), { type: 'heal' }, { type: 'heal' }, { type: 'heal' }],
+  sharding: [
+    asks('append', { shard: 0 }),
+    asks('move', { shards: [0], gid: 2 }),
+    asks('append', { shard: 0 }),
+    asks('get', { shard: 0 }),
+  ],
+};
+
+/** The wrong result that each level outside Raft promises. */
+const RESULTS: Readonly<Record<string, string>> = {
+  'missing-words': 'mr-out-0 has "chase 2" in line 1, but a sequential run produces "chase 3"',
+  'extra-words': 'mr-out-0 has "chase 4" in line 1, but a sequential run produces "chase 3"',
+  'vanished-item': 'the store confirmed that it added jam, but the cart of ann in group 2 is “tea”',
+  'double-order': 'one write has added jam twice: the cart of ann in group 2 is “tea jam jam”',
+};
 
 for (const level of LEVELS) {
   const { bug = '', ...correct } = level.setup;
 
-  test(`level ${level.id}: waiting, writing and reading do not solve it`, async (t) => {
+  test(`level ${level.id}: the obvious moves do not solve it`, async (t) => {
     const player = new LevelPlayer(level);
-    for (const action of [propose('n1', 'x=9'), read('n1')]) {
+    for (const action of HARMLESS[courseOf(level.setup)]) {
       player.act(action);
       player.advance(60 * USER_SECOND);
     }
@@ -24,13 +45,17 @@ for (const level of LEVELS) {
     for (const seconds of [1, 3.3, 12]) {
       const player = solve(level, seconds);
       const { violations } = player.session;
-      const isCaught = RAFT_BUGS[bug]?.caughtBy.some(
-        (id) => violations[0]?.invariant === `raft.${id}`,
-      );
+      const isCaught =
+        RESULTS[level.id] === undefined
+          ? findScenario('raft').caughtBy?.[bug]?.some(
+              (id) => violations[0]?.invariant === `raft.${id}`,
+            )
+          : violations[0]?.detail === RESULTS[level.id];
       t.ok(isCaught && player.isSolved(), `${seconds} s for each move`, { violations });
       const control = new Player(correct);
       t.equal(rerun(control, repeatableRun(player)), 0);
-      control.advance(20 * USER_SECOND);
+      // A job is checked when it ends.
+      control.advance((courseOf(correct) === 'MapReduce' ? 300 : 20) * USER_SECOND);
       t.same(control.session.violations, []);
     }
   });

@@ -6,7 +6,8 @@ import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 
 const PORTRAIT = { width: 375, height: 667 };
 const LANDSCAPE = { width: 844, height: 390 };
-const CONTROLS = 'svg.cluster, .node .disk, .transport .main button:not([hidden]), .scrub, .speed';
+const CONTROLS =
+  'body:not([data-picture]) :is(svg.cluster, .node .disk), .transport .main button:not([hidden]), .scrub, .speed';
 
 let browser: Promise<Browser> | undefined;
 

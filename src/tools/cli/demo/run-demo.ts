@@ -11,6 +11,7 @@ import { DEFAULT_HTTP_PORT, LivePage } from '../../live/live-page.js';
 import { exhibitOf } from '../../live/store-exhibit.js';
 import type { ExitCode, Invocation } from '../command.js';
 import type { demo } from '../commands/demo.js';
+import { hanging } from '../hanging.js';
 import type { ValuesOf } from '../options.js';
 import type { Output } from '../output.js';
 import { nextSteps } from '../overview.js';
@@ -39,7 +40,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
     scratch,
     output,
     signal,
-    narrate: (text) => output.narrate(`  ${text}`),
+    narrate: (text) => output.narrate(hanging('  ', text, output.columns)),
     nowMs: () => performance.now() - startedMs,
   };
   let store: DemoStore | undefined;
@@ -145,5 +146,5 @@ function tableOf(reports: readonly StageReport[], output: Output): string {
     durationMs === undefined ? '' : formatDuration(durationMs),
     outcome,
   ]);
-  return renderTable(COLUMNS, cells, output.colours);
+  return renderTable(COLUMNS, cells, output.colours, output.columns);
 }

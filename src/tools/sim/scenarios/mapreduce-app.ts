@@ -69,6 +69,10 @@ export function drawJob(random: Prng): SimJob {
 /** Returns a word count without bad records. Each map task reads one input. */
 export function plainJob(random: Prng, maps: number, reduces: number): SimJob {
   const inputs = Array.from({ length: maps }, () => drawText(random, false));
+  return wordCountOf(inputs, reduces);
+}
+
+export function wordCountOf(inputs: readonly string[], reduces: number): SimJob {
   const plan = inputs.map(({ length }, index): MapTask => {
     const file = `in-${index}`;
     const splits = [{ input: index, file, path: file, start: 0, end: length }];

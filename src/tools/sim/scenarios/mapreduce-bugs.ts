@@ -1,6 +1,7 @@
 /** Injected bugs for the `mapreduce` scenario. */
 import { coordinatorActor } from '../../../../actors/mapreduce/coordinator-actor.js';
 import { mrWorkerActor } from '../../../../actors/mapreduce/mr-worker-actor.js';
+import type { TaskAttempt, TasksPort } from '../../../../actors/mapreduce/tasks-port.js';
 import type { JobEffect } from '../../../../machines/mapreduce/effects.js';
 import { jobMachine } from '../../../../machines/mapreduce/job.js';
 import type { JobContext, JobEvent } from '../../../../machines/mapreduce/job-state.js';
@@ -8,6 +9,7 @@ import { mrWorkerMachine } from '../../../../machines/mapreduce/mr-worker.js';
 import { answerProgress, loseWorker } from '../../../../machines/mapreduce/workers.js';
 import { reducerFor } from '../../../../machines/reducer.js';
 import type { World } from '../scenario.js';
+import type { SimFiles } from './mapreduce-files.js';
 
 export const MAPREDUCE_BUGS = {
   'reads-unchecked': {
@@ -34,6 +36,10 @@ export const MAPREDUCE_BUGS = {
     what: 'a worker treats the late result of an abandoned attempt as the current one',
     caughtBy: ['S49'],
   },
+  'reads-every-attempt': {
+    what: 'a reduce reads the files of all attempts of a map, and not only those of the winner',
+    caughtBy: ['S24'],
+  },
 };
 
 const on = reducerFor<JobContext, JobEvent, JobEffect>();
@@ -56,6 +62,16 @@ export function coordinatorIn(world: World): typeof coordinatorActor {
   };
   if (Object.keys(actions).length === 0) return coordinatorActor;
   return { ...coordinatorActor, machine: jobMachine.provide({ actions }) };
+}
+
+/** Returns a worker's port, with the run's bug if that is in the port. */
+export function tasksIn(world: World, port: TasksPort, files: SimFiles): TasksPort {
+  if (!world.hasBug('reads-every-attempt')) return port;
+  const start = (attempt: TaskAttempt): void => {
+    if (!('inputs' in attempt)) port.start(attempt);
+    else port.start({ ...attempt, inputs: files.allFor(attempt.task) });
+  };
+  return { ...port, start };
 }
 
 export function workerIn(world: World): typeof mrWorkerActor {

@@ -2,7 +2,11 @@
  * The shared file system of the `mapreduce` scenario. Renames are atomic, and writes can stop
  * halfway.
  */
-import type { ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import {
+  parseAttemptId,
+  type ReduceInput,
+  type ResultFile,
+} from '../../../../machines/mapreduce/job-spec.js';
 
 /** The suffix of a file that is still being written. */
 const TEMPORARY = '.tmp';
@@ -19,14 +23,24 @@ export class SimFiles {
   write(path: string, partition: number, contents: string): ResultFile {
     this.#contents.delete(path + TEMPORARY);
     this.#contents.set(path, contents);
-    return {
-      partition,
-      path,
-      offset: 0,
-      bytes: contents.length,
-      records: contents.split('\n').length - 1,
-      checksum: checksumOf(contents),
-    };
+    return describe(path, partition, contents);
+  }
+
+  /** Returns the contents of an attempt's complete files, in the order of writing. */
+  ofAttempt(directory: string, attempt: string): readonly string[] {
+    return [...this.#contents]
+      .filter(([path]) => path.startsWith(`${directory}/${attempt}/`) && !path.endsWith(TEMPORARY))
+      .map(([, contents]) => contents);
+  }
+
+  /** Lists the files that any map attempt has written for this reduce, even one that has lost. */
+  allFor({ index }: { readonly index: number }): readonly ReduceInput[] {
+    return [...this.#contents].flatMap(([path, contents]) => {
+      const [, attempt = '', name] = path.split('/');
+      const task = parseAttemptId(attempt);
+      if (task?.kind !== 'map' || name !== String(index)) return [];
+      return { map: task.index, attempt, file: describe(path, index, contents) };
+    });
   }
 
   /** Returns the contents, or undefined if the file is missing or corrupt. */
@@ -56,6 +70,17 @@ export class SimFiles {
       if (path.startsWith(`${directory}/${attempt}/`)) this.#contents.delete(path);
     }
   }
+}
+
+function describe(path: string, partition: number, contents: string): ResultFile {
+  return {
+    partition,
+    path,
+    offset: 0,
+    bytes: contents.length,
+    records: contents.split('\n').length - 1,
+    checksum: checksumOf(contents),
+  };
 }
 
 /** FNV-1a, 32 bits. */

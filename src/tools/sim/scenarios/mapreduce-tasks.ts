@@ -29,6 +29,8 @@ export interface SimTaskWorld {
   /** The probabilities of attempt faults. They become zero when the faults stop. */
   readonly faultRates: { failPpm: number; hangPpm: number; slowPpm: number };
   readonly meanMicros: number;
+  /** Attempts take similar times, so that none gets a backup unless the user disturbs it. */
+  readonly isSteady?: boolean;
   /** Whether a bad record causes an endless loop instead of an exception. */
   readonly badRecordHangs: boolean;
   /** Injected bug: readers do not verify that their input is complete. */
@@ -109,9 +111,10 @@ class Run {
 
   /** Chooses the attempt's outcome, and schedules its progress reports and its end. */
   start(): void {
-    const { faultRates, meanMicros } = this.#world;
+    const { faultRates, meanMicros, isSteady } = this.#world;
     const factor = this.#hasFault(faultRates.slowPpm, 'slow') ? 20 : 1;
-    const duration = factor * this.#random.uniform(Math.trunc(meanMicros / 4), 2 * meanMicros);
+    const shortest = isSteady ? meanMicros : Math.trunc(meanMicros / 4);
+    const duration = factor * this.#random.uniform(shortest, 2 * meanMicros);
     const outcome = this.#chooseOutcome();
     // Some attempts first wait for their thread to start.
     if (this.#late.bernoulli(1, 3)) {
@@ -202,7 +205,8 @@ class Run {
     // The bug affects only reduces, because a reduce detects incomplete map output.
     const isEarly = this.#world.reportsEarly && task.kind === 'reduce';
     if (isEarly) for (const { path } of results) files.damage(path);
-    this.#after(this.#random.uniform(0, this.#world.meanMicros), () => {
+    const { meanMicros, isSteady } = this.#world;
+    this.#after(isSteady ? meanMicros / 2 : this.#random.uniform(0, meanMicros), () => {
       unreported.delete(id);
       for (const file of this.#context.kernel.narrator ? results : []) {
         if (files.read(file) === undefined) this.#narrate(`has written only part of ${file.path}`);

@@ -40,7 +40,10 @@ function checkSkipped({ report }: JobStatusResult, { job, sometimes }: Ending): 
 }
 
 /** S24: the output equals that of a sequential run, and uses only one attempt of each map. */
-function checkOutput({ job, committed }: Ending): string | undefined {
+export function checkOutput({
+  job,
+  committed,
+}: Pick<Ending, 'job' | 'committed'>): string | undefined {
   const tags = new Map<string, string>();
   const plain = committed.map((text) =>
     text.replaceAll(/ (\d+)=(\S+)/g, (_, map: string, tag: string) => {

@@ -6,6 +6,7 @@
  */
 
 import type { Observation } from '../../../../actors/actor.js';
+import type { TasksPort } from '../../../../actors/mapreduce/tasks-port.js';
 import {
   decodeJobStatusResult,
   encodeClientNews,
@@ -27,17 +28,19 @@ import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import { millis } from '../choices.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
+import type { SimPortContext } from '../sim-ports.js';
 import type { Endpoint } from '../simulation.js';
 import { jobFacts } from '../story/mapreduce-step.js';
 import { injectedBugs } from './injected-bugs.js';
-import { drawJob, plainJob, type SimJob } from './mapreduce-app.js';
-import { coordinatorIn, MAPREDUCE_BUGS, workerIn } from './mapreduce-bugs.js';
+import { drawJob, plainJob, type SimJob, wordCountOf } from './mapreduce-app.js';
+import { coordinatorIn, MAPREDUCE_BUGS, tasksIn, workerIn } from './mapreduce-bugs.js';
 import { CoordinatorChecker } from './mapreduce-checks.js';
+import { ExampleJob, SENTENCES } from './mapreduce-example.js';
 import { SimFiles } from './mapreduce-files.js';
 import { startOutages } from './mapreduce-outages.js';
 import { checkJobRestores, REPLICAS, spawnReplicas } from './mapreduce-replicas.js';
 import { type SimTaskWorld, simTasks } from './mapreduce-tasks.js';
-import { checkJob } from './mapreduce-verdict.js';
+import { checkJob, checkOutput } from './mapreduce-verdict.js';
 import { JobWords } from './mapreduce-words.js';
 import { WATCHABLE } from './watchable.js';
 
@@ -70,6 +73,8 @@ export interface CalmJob {
   readonly meanMicros: number;
   readonly timeoutMicros: number;
   readonly variant?: 'indexer';
+  /** The maps read `SENTENCES` instead of random text, and the run has a picture. */
+  readonly isExample?: boolean;
   /** Replaces the workers' port, so that a test can observe or disturb attempts. */
   readonly tasks?: typeof simTasks;
 }
@@ -87,7 +92,8 @@ export const mapReduceLab: Scenario = {
   description: 'A MapReduce job without faults, slow enough to kill or stall a worker by hand.',
   defaultNodes: 4,
   network: WATCHABLE,
-  start: (world) => startCalmJob(world, LAB),
+  settings: { example: false },
+  start: (world) => startCalmJob(world, { ...LAB, isExample: world.setting<boolean>('example') }),
 };
 
 /** The rare state that each counter of the coordinator stands for. */
@@ -133,6 +139,7 @@ class MapReduceRun {
   /** The names of the coordinator's replicas, if it is replicated. */
   readonly #replicas: readonly string[];
   readonly #calm: CalmJob | undefined;
+  readonly #example: ExampleJob | undefined;
 
   constructor(world: World, variant: 'single' | 'replicated' | CalmJob) {
     this.#world = world;
@@ -141,9 +148,8 @@ class MapReduceRun {
     this.#calm = calm;
     this.#random = world.random;
     const { random } = world;
-    this.#job = calm
-      ? { ...plainJob(random, calm.maps, calm.reduces), variant: calm.variant ?? 'none' }
-      : drawJob(random);
+    this.#job = calm ? calmJobOf(random, calm) : drawJob(random);
+    this.#example = calm?.isExample ? new ExampleJob(this.#job, this.#files) : undefined;
     this.#spec = this.#drawSpec();
     this.#tasks = {
       job: this.#job,
@@ -164,6 +170,7 @@ class MapReduceRun {
       ...(calm && {
         faultRates: { failPpm: 0, hangPpm: 0, slowPpm: 0 },
         meanMicros: calm.meanMicros,
+        isSteady: calm.isExample === true,
       }),
     };
     this.#client = world.sim.endpoint(CLIENT, (input) => this.#receive(input));
@@ -197,7 +204,6 @@ class MapReduceRun {
       this.#poll();
       this.#watchWorkers(POLL_MICROS);
     } else this.#startWithRandomEvents();
-    const words = new JobWords(this.#job, this.#files);
     return {
       faults: {
         actors: [...workers, ...this.#replicas],
@@ -216,8 +222,20 @@ class MapReduceRun {
       isDone: () => this.#isDone(),
       describe: () => this.#describe(),
       check: () => this.#check(),
-      data: () => words.rowsOf(this.#last?.context),
+      ...this.#shown(),
       counters: () => ({ 'mapreduce.attempts': this.#last?.context.tally.attempts ?? 0 }),
+    };
+  }
+
+  /** Returns what the visualizer shows of the job's data. */
+  #shown(): Partial<ScenarioRun> {
+    const words = new JobWords(this.#job, this.#files);
+    const example = this.#example;
+    if (example === undefined) return { data: () => words.rowsOf(this.#last?.context) };
+    this.#world.sim.invariant('mapreduce.inputs', () => example.noteInputs());
+    return {
+      picture: () => example.pictureOf(this.#last?.context),
+      ask: (request) => example.ask(request),
     };
   }
 
@@ -271,9 +289,14 @@ class MapReduceRun {
       { definition: workerIn(this.#world) },
       {
         input: { coordinator: COORDINATOR },
-        ports: (context) => ({ tasks: (this.#calm?.tasks ?? simTasks)(context, this.#tasks) }),
+        ports: (context) => ({ tasks: this.#portOf(context) }),
       },
     );
+  }
+
+  #portOf(context: SimPortContext): TasksPort {
+    const port = (this.#calm?.tasks ?? simTasks)(context, this.#tasks);
+    return tasksIn(this.#world, this.#example?.watch(context.name, port) ?? port, this.#files);
   }
 
   /** Reports crashed workers to the coordinator over the network. It misses a fast restart. */
@@ -341,6 +364,9 @@ class MapReduceRun {
     }
     this.#committed = contents.map((text) => text ?? '');
     this.#news = { type: 'committed' };
+    // An interactive run never reaches the final check.
+    const wrong = this.#example && checkOutput({ job: this.#job, committed: this.#committed });
+    if (wrong !== undefined) sim.violate('mapreduce.S24', wrong.replace('S24: ', ''));
   }
 
   /** In half of the seeds, repeatedly deletes or truncates a map's output file. */
@@ -454,6 +480,11 @@ class MapReduceRun {
     const running = this.#workers.filter((name) => this.#worker(name) !== undefined).length;
     if (now.terminations > running) sim.sometimes('mapreduce: terminate repeated');
   }
+}
+
+function calmJobOf(random: Prng, { maps, reduces, variant, isExample }: CalmJob): SimJob {
+  if (isExample) return wordCountOf(SENTENCES, reduces);
+  return { ...plainJob(random, maps, reduces), variant: variant ?? 'none' };
 }
 
 /** Returns a number that grows as a job advances, and is highest once the job has ended. */

@@ -90,7 +90,8 @@ export class Player extends Playback {
     const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
-    return `${name} · seed ${seed} · ${this.#session.nodes} nodes${faults}${extra}`;
+    const size = `${this.#session.nodes} ${scenario.startsWith('shards') ? 'groups' : 'nodes'}`;
+    return `${name} · seed ${seed} · ${size}${faults}${extra}`;
   }
 
   override get header(): TraceHeader {
@@ -213,6 +214,7 @@ export class Player extends Playback {
   #recordUntraced(session = this.#session): void {
     this.recording.recordLinks();
     this.recording.noteData(session.run.data?.());
+    this.recording.notePicture(session.run.picture?.());
     const shards = session.run.shards?.();
     if (shards !== undefined) this.recording.noteShards(shards);
   }

@@ -11,6 +11,7 @@ import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
+import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
 import { violationText } from './describe.js';
@@ -49,6 +50,7 @@ export class Recording implements Recorder {
   #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
   readonly #data = new Track<{ readonly rows: readonly DataRow[]; readonly readAt: number }>();
+  readonly #pictures = new Track<{ readonly picture: Picture; readonly text: string }>();
   #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
   #names: Address[] = [];
@@ -166,6 +168,19 @@ export class Recording implements Recorder {
     });
   }
 
+  /** Records the data of an example, effective from the current position. */
+  notePicture(picture: Picture | undefined): void {
+    if (this.isMuted || picture === undefined) return;
+    const text = JSON.stringify(picture);
+    if (text !== this.#pictures.last?.text) this.#pictures.set(this.length, { picture, text });
+  }
+
+  /** Returns undefined unless the run is an example. An unchanged picture is the same object. */
+  pictureAt(position: number): Picture | undefined {
+    const [first] = this.#pictures.between(-1, this.length);
+    return (this.#pictures.at(position) ?? first?.[1])?.picture;
+  }
+
   /** Returns the chart that the actor has reported. Actors with equal charts share the object. */
   chartOf(actor: Address): ChartSource | undefined {
     return this.#charts.get(actor);
@@ -232,7 +247,8 @@ export class Recording implements Recorder {
   /** The data that is indexed by position. */
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
     const { flights, marks, moves } = this;
-    return [flights, marks, moves, this.#links, this.#shards, this.#data, ...this.#tracks.values()];
+    const untraced = [this.#links, this.#shards, this.#data, this.#pictures];
+    return [flights, marks, moves, ...untraced, ...this.#tracks.values()];
   }
 
   #sent(flight: Flight): void {

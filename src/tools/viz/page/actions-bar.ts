@@ -1,6 +1,7 @@
 /** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
 import type { SimAction } from '../../sim/index.js';
+import { VISITOR } from '../../sim/scenarios/shards/manual-client.js';
 import type { ActorState } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
@@ -10,7 +11,7 @@ import { isOwnScenario } from '../model/scenarios.js';
 import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
-import { h, set } from './dom.js';
+import { button, h, set } from './dom.js';
 import { focusedGroup, isAboutJob, isKeyValueLab } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
@@ -142,10 +143,49 @@ function contentOf(app: App): (HTMLElement | string)[] {
   if (app.simulated?.test !== undefined) return [];
   const { selection } = app;
   if (selection.type === 'actor') return actorActions(app, selection.actor);
-  if (selection.type === 'shard' && canAsk(app)) return shardActions(app, selection.shard);
+  if (selection.type === 'shard' && canAsk(app)) {
+    return [...shardActions(app, selection.shard), ...storeFaults(app)];
+  }
   if (selection.type === 'link') return linkActions(app, selection);
   if (selection.type === 'message' && app.simulated) return messageActions(app, selection.flight);
-  return systemActions(app);
+  return app.picture === undefined ? systemActions(app) : exampleActions(app);
+}
+
+/** A picture has no links and no messages, so its toolbar has no actions for them. */
+function exampleActions(app: App): HTMLElement[] {
+  const shards = shardsOf(app);
+  if (shards === undefined) return [...jobActions(app), healButton(app)];
+  const hint = h('span', { class: 'hint' }, 'Click a shard or a group, or');
+  return [hint, moveButton(app), ...groupActions(app, shards), ...storeFaults(app)];
+}
+
+/** Creates the buttons that disturb a move: one for the leader of each group that takes part. */
+function storeFaults(app: App): HTMLElement[] {
+  const { groups = [], shards = [] } = shardsOf(app) ?? {};
+  const holders = shards.flatMap((shard) => shard.holders.map(({ gid }) => gid));
+  const active = groups.filter(({ gid, isMember }) => isMember || holders.includes(gid));
+  const kills = active.map(({ gid, servers }) => {
+    const kill = (): void => {
+      const actor = leaderOf(app, servers);
+      if (actor === undefined) app.notify(`Group ${gid} has no leader. Wait for an election.`);
+      else app.act({ type: 'kill', actor });
+    };
+    const label = `kill leader of group ${gid}`;
+    return button(`group ${gid}`, kill, { 'data-do': label, 'aria-label': label });
+  });
+  const drop = (): void => {
+    app.act({ type: 'cut', from: '*', to: VISITOR });
+    app.notify('All replies to your client are lost, until you press “heal all”.');
+  };
+  return [
+    h('span', { class: 'button-set' }, 'kill leader of', ...kills),
+    ...(app.picture === undefined ? [] : [actionButton('drop replies', undefined, drop)]),
+    healButton(app),
+  ];
+}
+
+function healButton(app: App): HTMLElement {
+  return actionButton('heal all', 'H', () => healAll(app));
 }
 
 function actorActions(app: App, actor: string): HTMLElement[] {
@@ -182,7 +222,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
     ...(gid === undefined
       ? []
       : [action('make leader', 'L', makeLeader), ...replicaActions(app, gid, actor)]),
-    toLink,
+    app.picture === undefined ? toLink : healButton(app),
   ];
 }
 
@@ -205,7 +245,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
       ? [actionButton('propose', 'C', () => propose(app))]
       : []),
     ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
-    actionButton('heal all', 'H', () => healAll(app)),
+    healButton(app),
     ...(app.level === undefined ? [] : [nextMessageButton(app)]),
   ];
 }
@@ -248,14 +288,14 @@ function canAsk({ player }: App): boolean {
 }
 
 function canPropose(app: App): boolean {
-  return canAsk(app) && shardsOf(app) === undefined;
+  return canAsk(app) && shardsOf(app) === undefined && app.picture === undefined;
 }
 
 function statusOf({ player }: App, actor: string): ActorState['status'] {
   return player.recording.stateOf(actor, player.position).status;
 }
 
-function isIsolated({ player }: App, actor: string): boolean {
+export function isIsolated({ player }: App, actor: string): boolean {
   const cuts = player.recording.linksAt(player.position).filter(({ isCut }) => isCut);
   return player.recording.actors.every((other) => {
     return other === actor || cuts.some(({ from, to }) => from === actor && to === other);

@@ -14,6 +14,8 @@ export class Answers implements View {
     const { player } = app;
     // Do not repeat old results while the user is looking at the past.
     if (!player.isAtEnd) return;
+    // A notice would cover the picture that the story describes.
+    if (app.story !== undefined && app.picture !== undefined) return;
     const mark = player.recording.marks.before(player.position + 1, 'answer');
     if (mark !== undefined && mark !== this.#last) app.notify(answerText(mark.text));
     this.#last = mark;

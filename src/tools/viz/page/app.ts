@@ -5,6 +5,7 @@
 
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
+import type { Picture } from '../../sim/pictures.js';
 import type { Flight } from '../model/flights.js';
 import type { MarkKind } from '../model/marks.js';
 import type { Playback } from '../model/playback.js';
@@ -93,6 +94,11 @@ export class App {
   /** True while a lesson is open, which hides everything that it has not introduced. */
   get isLesson(): boolean {
     return this.story?.story.isLesson === true;
+  }
+
+  /** The data of an example run at the moment shown. Undefined for any other run. */
+  get picture(): Picture | undefined {
+    return this.player.recording.pictureAt(this.player.position);
   }
 
   /** The open "find the bug" level, if any. */

@@ -18,6 +18,7 @@ import {
   type OverviewLayoutOptions,
 } from '../../charts/overview-layout.js';
 import { overviewSvg } from '../../charts/overview-svg.js';
+import { firstOverviewOf } from '../../charts/plain-overview.js';
 import { sharedIdOf } from '../../charts/shared.js';
 import { drawFullView } from '../../charts/svg.js';
 import { type ChartCode, CodeIndex } from '../model/chart-code.js';
@@ -40,12 +41,24 @@ export interface Chart {
 /** How much of a chart is drawn. The lists are the `OverviewOptions` of the same names. */
 export interface Detail {
   readonly isFull: boolean;
+  /** Draws the details that a machine shows only on request. Any other change draws them too. */
+  readonly hasDetails: boolean;
   readonly expand: true | readonly string[];
   readonly collapse: readonly string[];
   readonly unfold: readonly string[];
 }
 
-export const DEFAULT_DETAIL: Detail = { isFull: false, expand: [], collapse: [], unfold: [] };
+export const DEFAULT_DETAIL: Detail = {
+  isFull: false,
+  hasDetails: false,
+  expand: [],
+  collapse: [],
+  unfold: [],
+};
+
+export function isDefaultDetail(detail: Detail): boolean {
+  return JSON.stringify(detail) === JSON.stringify(DEFAULT_DETAIL);
+}
 
 /** An arrow, or an event that is listed inside a state. */
 export interface Label {
@@ -71,8 +84,9 @@ export interface Drawing {
 export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean): Promise<Drawing> {
   const { model, prebuilt, layoutOptions, pane } = chart;
   checkDrawable(model);
-  const overview = overviewOf(model, detail.isFull ? { expand: true } : detail);
-  const isDefault = JSON.stringify(detail) === JSON.stringify(DEFAULT_DETAIL);
+  const isDefault = isDefaultDetail(detail);
+  const wanted = detail.isFull ? { expand: true } : detail;
+  const overview = isDefault ? firstOverviewOf(model) : overviewOf(model, wanted);
   let text = isDefault ? prebuilt?.[isNarrow ? 1 : 0]?.outerHTML : undefined;
   if (text === undefined) {
     // A layout blocks the thread, so let the browser paint first.

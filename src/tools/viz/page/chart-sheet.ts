@@ -62,6 +62,10 @@ export class ChartSheet {
     this.#viewer.tools.hidden = false;
   }
 
+  toggleDetails(): void {
+    this.#viewer.toggleDetails();
+  }
+
   reset(): void {
     this.#drawn = '';
     this.#showsOwnChart = false;

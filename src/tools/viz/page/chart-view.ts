@@ -22,6 +22,7 @@ export class ChartView implements View {
     const title = 'Pin this chart, then select another actor or shard';
     byId('menu-chart').append(
       button('Find and zoom', find),
+      button('Details', () => this.#sheet.toggleDetails()),
       button('Compare', () => this.#pin(app), { title }),
     );
     this.#element.append(this.#sheet.element);

@@ -5,6 +5,7 @@
 import { type StateModel, statesOf } from '../../../runtime/chart-model/model.js';
 import { isInside } from '../../../runtime/chart-model/paths.js';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { hidesDetails } from '../../charts/plain-overview.js';
 import { DetailsCard, detailsOfLabel, detailsOfState } from './chart-details.js';
 import {
   type Chart,
@@ -12,6 +13,7 @@ import {
   type Detail,
   type Drawing,
   drawingOf,
+  isDefaultDetail,
   type Label,
 } from './chart-drawings.js';
 import { ChartSearch, elementsOf, type Match } from './chart-search.js';
@@ -20,6 +22,11 @@ import { button, h, set } from './dom.js';
 
 /** A pane below this width and width-to-height ratio gets the narrow layout of an overview. */
 const NARROW = { width: 570, ratio: 1.5 } as const;
+
+const MARKS = [
+  ['↻', '↻4: four events that change no state'],
+  ['[+]', '[+]: has states inside'],
+] as const;
 
 /** The state of a running machine. The viewer applies it again to each new drawing. */
 export interface Marks {
@@ -52,6 +59,11 @@ export class ChartViewer {
   readonly #expandAll = button('expand all', () => {
     void this.#change({ expand: this.#isExpanded() ? [] : true, collapse: [] });
   });
+  readonly #details = button('details', () => this.toggleDetails(), {
+    title: 'Show the events that change no state, and the hidden states',
+    hidden: true,
+  });
+  readonly #key = h('p', { class: 'chart-key', hidden: true });
   readonly fullButton = button(
     'full view',
     () => void this.#change({ isFull: !this.#detail.isFull }),
@@ -78,13 +90,14 @@ export class ChartViewer {
     this.#keyButton('+', '+', 'Zoom the chart in'),
     this.#keyButton('fit', '0', 'Fit the whole chart'),
     this.#follow,
+    this.#details,
     this.#expandAll,
     this.fullButton,
   );
   readonly element = h(
     'div',
     { class: 'chart-body' },
-    h('div', { class: 'chart-frame' }, this.#viewport.element, this.#card.element),
+    h('div', { class: 'chart-frame' }, this.#viewport.element, this.#key, this.#card.element),
   );
   #chart: Chart | undefined;
   #detail = DEFAULT_DETAIL;
@@ -130,7 +143,12 @@ export class ChartViewer {
     if (drawing !== undefined && camera !== undefined) this.#viewport.camera = camera;
   }
 
+  toggleDetails(): void {
+    void this.#change({ ...DEFAULT_DETAIL, hasDetails: isDefaultDetail(this.#detail) });
+  }
+
   showMessage(text: string): void {
+    this.#key.hidden = true;
     this.#requests++;
     this.#chart = undefined;
     this.#drawing = undefined;
@@ -180,6 +198,7 @@ export class ChartViewer {
       return undefined;
     }
     this.#drawing = drawing;
+    this.#showKey(this.#chart.model, drawing.svg.textContent ?? '');
     this.#viewport.element.replaceChildren(drawing.svg);
     this.#viewport.rescale();
     this.#applyMarks();
@@ -190,6 +209,15 @@ export class ChartViewer {
     set(this.#expandAll, 'aria-pressed', String(this.#isExpanded()));
     set(this.fullButton, 'aria-pressed', String(this.#detail.isFull));
     return drawing;
+  }
+
+  /** Explains the marks that the details of a chart bring with them. */
+  #showKey(model: ChartModel, drawnText: string): void {
+    const marks = hidesDetails(model) ? MARKS.filter(([mark]) => drawnText.includes(mark)) : [];
+    this.#key.hidden = marks.length === 0;
+    this.#key.textContent = marks.map(([, meaning]) => meaning).join(' · ');
+    this.#details.hidden = !hidesDetails(model);
+    set(this.#details, 'aria-pressed', String(!isDefaultDetail(this.#detail)));
   }
 
   /** Redraws at a readable scale, and pans to the active state or else the initial one. */
@@ -224,7 +252,7 @@ export class ChartViewer {
       const paths = statesOf(this.#chart.model.root).map((it) => it.path);
       const unfold = [...this.#detail.unfold, ...(line === undefined ? [] : [path])];
       const opening = this.#opening(paths.filter((it) => isInside(path, it)));
-      drawing = await this.#redraw({ ...opening, unfold });
+      drawing = await this.#redraw({ ...opening, unfold, hasDetails: true });
     }
     const part = drawing && (elementsOf(drawing, [match]).at(-1) ?? drawing.states.get(path));
     if (part !== undefined) this.#inspect(part);

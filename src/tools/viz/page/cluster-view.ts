@@ -82,6 +82,7 @@ export class ClusterView implements View {
   }
 
   draw(app: App): void {
+    if (app.picture !== undefined) return;
     const { player } = app;
     const { recording, position } = player;
     const { actors, endpoints, servers } = recording;

@@ -7,6 +7,11 @@ import { mountPlayer } from './play/mount.js';
 import { installTheme } from './theme.js';
 
 const models: readonly ChartModel[] = JSON.parse(byId('gallery:models').textContent ?? '');
+/** The titles of the built-in charts, in the order of `models`. */
+const titles: readonly (string | null)[] = JSON.parse(
+  document.getElementById('gallery:titles')?.textContent ?? '[]',
+);
+const titleOf = (model: ChartModel): string => titles[models.indexOf(model)] ?? model.name;
 const viewers = new Map<string, ChartViewer>();
 /** The settings of the viewers before a reload, such as the one after a save. */
 const saved = new Map<string, ChartViewer['settings']>(history.state?.viewers);
@@ -15,7 +20,7 @@ const charts = models.map((model, index) => {
   const { name } = model;
   const isPlain = /^[\w-]+$/.test(name) && models.findIndex((it) => it.name === name) === index;
   const id = isPlain ? name : `chart.${index}`;
-  const tab = button(name, () => {
+  const tab = button(titleOf(model), () => {
     if (section.hidden) location.hash = id;
   });
   const section = h('section', { id, 'data-index': index, hidden: true });
@@ -26,7 +31,7 @@ function mount(section: HTMLElement, model: ChartModel): void {
   const viewer = new ChartViewer({ fillsWindow: true });
   viewers.set(section.id, viewer);
   const about = model.root.description || 'Select a state or an arrow to see its details.';
-  const head = h('div', { class: 'pane-head' }, h('h2', {}, model.name), h('p', {}, about));
+  const head = h('div', { class: 'pane-head' }, h('h2', {}, titleOf(model)), h('p', {}, about));
   viewer.tools.append(...saveButtons(viewer.element, model.name));
   head.append(viewer.tools);
   section.append(h('div', { class: 'pane' }, head, viewer.element));

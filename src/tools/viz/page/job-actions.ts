@@ -2,7 +2,7 @@
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
 import { isCoordinator, isWorker } from '../model/tasks.js';
-import { mainButton } from './action-button.js';
+import { actionButton, mainButton } from './action-button.js';
 import type { App } from './app.js';
 
 export function jobActions(app: App): HTMLElement[] {
@@ -11,6 +11,9 @@ export function jobActions(app: App): HTMLElement[] {
     return [
       mainButton('kill a worker', () => interrupt(app, 'kill')),
       mainButton('stall a worker', () => interrupt(app, 'pause')),
+      ...(app.picture
+        ? [actionButton('delete map output', undefined, () => deleteOutput(app))]
+        : []),
     ];
   }
   if (simulated === undefined) return [];
@@ -29,6 +32,23 @@ export function isJobRunning({ player: { recording, position } }: App): boolean 
   );
   const ended = (snapshot as { context?: { ended?: unknown } } | undefined)?.context?.ended;
   return status !== 'down' && (ended ?? null) === null;
+}
+
+/** Deletes the files of the selected map task, or else those of the first one that is done. */
+function deleteOutput(app: App): void {
+  const { picture, selection } = app;
+  const maps = picture?.type === 'job' ? picture.maps : [];
+  const done = maps.filter(({ attempts }) => {
+    return attempts.some(({ status, files }) => status === 'won' && files.length > 0);
+  });
+  const task =
+    done.find(({ name }) => selection.type === 'task' && selection.task === name) ?? done[0];
+  if (task === undefined) {
+    app.notify('No map task has finished output. Wait until one is done.');
+    return;
+  }
+  app.select({ type: 'task', task: task.name });
+  app.act({ type: 'ask', request: { type: 'deleteOutput', map: maps.indexOf(task) } });
 }
 
 /** Interrupts the worker of the selected task, or else the worker that started a task last. */

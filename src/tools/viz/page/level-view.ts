@@ -1,20 +1,26 @@
 /** Shows a "find the bug" level in the story pane: its hint, and after a violation its answer. */
 import { DEFAULT_SETUP } from '../model/player.js';
+import { type Course, courseOf } from '../stories/courses.js';
 import { type Answer, type Level, LevelPlayer } from '../stories/level.js';
-import { LEVELS, levelFromHash, levelHash } from '../stories/levels.js';
+import { LEVELS, levelFromHash, levelHash, levelsOf } from '../stories/levels.js';
 import type { App, View } from './app.js';
 import { button, h } from './dom.js';
 import { showMoment } from './moment.js';
 
-const GOAL =
-  'These nodes have one bug. Cause faults until they violate an invariant: a rule that Raft must ' +
-  'never break. You can also act while the run is paused.';
+const GOALS: Readonly<Record<Course, string>> = {
+  Raft:
+    'These nodes have one bug. Cause faults until they violate an invariant: a rule that Raft ' +
+    'must never break.',
+  MapReduce: 'This job has one bug. Cause a fault that makes its totals wrong.',
+  sharding: 'This store has one bug. Write and move shards until a cart is wrong.',
+};
+const WHILE_PAUSED = 'You can also act while the run is paused.';
 const OTHER_CAUSE =
   'Your actions violate an invariant even without this level’s bug. If you have edited the code, ' +
   'undo the edit.';
 const AFTER_LAST =
   'That was the last level. To write a bug of your own, run “npm run playground” in a clone of ' +
-  'Conclave, and edit a file in machines/raft.';
+  'Conclave, and edit a file in machines/.';
 
 export function openLevel(app: App, level: Level): void {
   app.attempt(() => {
@@ -69,8 +75,10 @@ export class LevelView implements View {
     const shown = session.violations.length > 0 ? 'violated' : 'running';
     if (shown === this.#drawn) return;
     this.#drawn = shown;
-    const number = LEVELS.indexOf(level) + 1;
-    const next = LEVELS[number];
+    const course = courseOf(level.setup);
+    const levels = levelsOf(course);
+    const place = `level ${levels.indexOf(level) + 1} of ${levels.length}`;
+    const next = LEVELS[LEVELS.indexOf(level) + 1];
     const isSolved = player.isSolved();
     const body = isSolved ? answerOf(level.answer) : hintOf(level);
     if (isSolved && next === undefined) body.push(h('p', {}, AFTER_LAST));
@@ -88,7 +96,7 @@ export class LevelView implements View {
         h('h2', {}, level.title),
         button('×', () => closeLevel(app), { class: 'close', 'aria-label': 'Close the level' }),
       ),
-      h('p', { class: 'source' }, `Find the bug · level ${number} of ${LEVELS.length}`),
+      h('p', { class: 'source' }, `Find the bug in ${course} · ${place}`),
       h('div', { class: 'level', tabindex: 0 }, ...body),
       h(
         'div',
@@ -101,10 +109,10 @@ export class LevelView implements View {
   }
 }
 
-function hintOf({ about, hint, steps }: Level): HTMLElement[] {
+function hintOf({ about, hint, steps, setup }: Level): HTMLElement[] {
   const items = steps.map((step) => h('li', {}, step));
   return [
-    h('p', { class: 'level-note' }, GOAL),
+    h('p', { class: 'level-note' }, `${GOALS[courseOf(setup)]} ${WHILE_PAUSED}`),
     h('p', {}, h('b', {}, 'Symptom. '), about),
     h('p', {}, h('b', {}, 'Hint. '), hint),
     h('details', {}, h('summary', {}, 'Stuck? Show the steps'), h('ol', {}, ...items)),

@@ -32,6 +32,7 @@ import { showMoment } from './moment.js';
 import { nowView } from './now-view.js';
 import { chartTabView, installOwnRaft } from './own-raft-page.js';
 import { enlargingView } from './panes.js';
+import { PictureView } from './picture-view.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
@@ -102,8 +103,9 @@ function start(saved: SavedRun | undefined): App {
     elections,
     stories,
     new LevelView(byId('story')),
-    new TopicsView(app, byId('topics')),
+    new TopicsView(app, byId('topics'), () => stories.offerLesson(app)),
     setup,
+    new PictureView(app, byId('cluster')),
     new ClusterView(app, byId('cluster')),
     legendView(byId('cluster')),
     whyView(byId('cluster'), byId('logs')),
@@ -157,7 +159,7 @@ function openAddress(app: App, stories: StoryView, saved: SavedRun | undefined):
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
-    if (location.hash === '' && loadedRaft() === undefined) stories.offerFirst(app);
+    if (location.hash === '' && loadedRaft() === undefined) stories.offerLesson(app);
   }
 }
 

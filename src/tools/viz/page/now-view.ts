@@ -21,7 +21,8 @@ export function nowView(cluster: HTMLElement): View {
       const outage = line && OUTAGES[line.state];
       const traffic = trafficShown(app);
       document.body.classList.toggle('outage', outage !== undefined);
-      setText(paragraph, outage ?? nowText(player, traffic && loadText(traffic)));
+      const settled = app.picture?.type === 'store' ? 'each shard is in one group' : undefined;
+      setText(paragraph, outage ?? nowText(player, traffic ? loadText(traffic) : settled));
     },
   };
 }

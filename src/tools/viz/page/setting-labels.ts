@@ -38,6 +38,8 @@ const WORDS: Readonly<Record<string, SettingLabel>> = {
   failureDetector: { label: 'failure detector', help: 'followers probe a silent leader' },
   shortLogs: { label: 'short logs', help: 'a minority of the nodes cannot win' },
   shards: { label: 'shards', help: 'key partitions that can move between groups' },
+  example: { label: 'example data', help: 'a few sentences or carts, drawn instead of the nodes' },
+  checkOnlyCarts: { label: 'check only carts', help: 'a bug goes on until a cart is wrong' },
   joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
 

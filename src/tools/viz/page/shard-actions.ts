@@ -5,6 +5,9 @@ import type { App } from './app.js';
 import { subjectOf } from './chart-subject.js';
 import { h } from './dom.js';
 
+/** Longer than any stage of a move, even with an election. */
+const STAGE_MICROS_MAX = 5_000_000;
+
 export function shardsOf({ player }: App): ShardsOverview | undefined {
   return player.recording.shardsAt(player.position);
 }
@@ -71,7 +74,19 @@ export function shardActions(app: App, shard: number): HTMLElement[] {
     ),
     actionButton('write', 'C', () => write(app, shard)),
     actionButton('read', 'R', () => readShard(app, shard)),
+    ...(app.simulated ? [actionButton('next stage', undefined, () => nextStage(app, shard))] : []),
   ];
+}
+
+/** Runs until the shard changes its state in any group, and pauses there. */
+function nextStage(app: App, shard: number): void {
+  const { simulated } = app;
+  const stage = () => `${shardsOf(app)?.shards[shard]?.holders.map(({ value }) => value)}`;
+  const before = stage();
+  const limit = app.player.time + STAGE_MICROS_MAX;
+  while (stage() === before && app.player.time < limit && simulated?.stepForward());
+  app.play(false);
+  if (stage() === before) app.notify(`Shard ${shard} is not moving, or its move is stuck.`);
 }
 
 /** Appends to a key in the given shard. */

@@ -1,12 +1,13 @@
 /** The story pane: a story's text next to its simulation, with the claims checked live. */
+import { loadedRaft } from '../model/scenarios.js';
 import { momentFrom, storyFrom } from '../model/shared-moment.js';
-import { basics } from '../stories/basics.js';
-import { STORIES } from '../stories/index.js';
-import { LEVELS } from '../stories/levels.js';
+import { COURSES, type Course, courseOf } from '../stories/courses.js';
+import { STORIES, storiesOf } from '../stories/index.js';
+import { LEVELS, levelsOf } from '../stories/levels.js';
 import { CONCEPTS, type Story } from '../stories/story.js';
 import { StoryRun } from '../stories/story-run.js';
 import type { App, View } from './app.js';
-import { button, dialogButtons, h } from './dom.js';
+import { button, byId, dialogButtons, h } from './dom.js';
 import { openLevel, openLinkedLevel } from './level-view.js';
 import { showMoment } from './moment.js';
 import { remember, remembered } from './preferences.js';
@@ -26,15 +27,22 @@ export class StoryView implements View {
   constructor(app: App, pane: HTMLElement, opener: HTMLElement) {
     this.#pane = pane;
     opener.addEventListener('click', () => this.#list.showModal());
-    const items = STORIES.map((story) =>
-      menuItem(story, story.source, () => this.open(app, story)),
-    );
-    const levels = LEVELS.map((level, at) =>
-      menuItem(level, `Level ${at + 1}`, () => {
-        this.#list.close();
-        openLevel(app, level);
-      }),
-    );
+    byId('lesson').addEventListener('click', () => this.#openLesson(app));
+    const stories = COURSES.flatMap((course) => {
+      const items = storiesOf(course).map((story) =>
+        menuItem(story, story.source, () => this.open(app, story)),
+      );
+      return [h('h3', {}, course), h('ul', {}, ...items)];
+    });
+    const levels = COURSES.flatMap((course) => {
+      const items = levelsOf(course).map((level, at) =>
+        menuItem(level, `Level ${at + 1}`, () => {
+          this.#list.close();
+          openLevel(app, level);
+        }),
+      );
+      return [h('h3', {}, course), h('ul', {}, ...items)];
+    });
     const levelsHeading = h('h2', { class: 'levels-heading', tabindex: -1 }, 'Find the bug');
     const showLevels = (): void => {
       levelsHeading.focus();
@@ -43,14 +51,10 @@ export class StoryView implements View {
     this.#list.append(
       h('h2', {}, 'Stories'),
       h('p', { class: 'about' }, 'Each story runs the real code and checks its own claims.'),
-      h('ul', {}, ...items),
+      ...stories,
       levelsHeading,
-      h(
-        'p',
-        { class: 'about' },
-        'Each level has one bug in Raft. Cause the faults that expose it.',
-      ),
-      h('ul', {}, ...levels),
+      h('p', { class: 'about' }, 'Each level has one bug. Cause the faults that expose it.'),
+      ...levels,
       dialogButtons(
         button('Find the bug ↓', showLevels),
         button('Close', () => this.#list.close()),
@@ -60,18 +64,25 @@ export class StoryView implements View {
     new ResizeObserver(() => this.#reveal()).observe(pane);
   }
 
-  /** Offers the first story to a new visitor, until the first click anywhere on the page. */
-  offerFirst(app: App): void {
-    if (remembered(VISITED) !== null) return;
-    const offer = button('Take the first lesson', () => this.open(app, basics));
-    app.notify('New to Raft?', { offer, isPersistent: true });
+  /** Offers the lesson of the open tab to a new visitor, until the next click on the page. */
+  offerLesson(app: App): void {
+    const course = courseShown(app);
+    const visited = course === 'Raft' ? VISITED : `${VISITED}-${course}`;
+    if (course === undefined || remembered(visited) !== null) return;
+    const offer = button('Take the first lesson', () => this.#openLesson(app));
+    app.notify(`New to ${course}?`, { offer, isPersistent: true });
     const dismiss = (): void => {
-      remember(VISITED, 'true');
+      remember(visited, 'true');
       // The button has no parent if another notice has replaced the offer.
       offer.parentElement?.classList.remove('shown');
     };
     document.addEventListener('click', dismiss, { once: true, capture: true });
     window.addEventListener('hashchange', dismiss, { once: true });
+  }
+
+  #openLesson(app: App): void {
+    const [lesson] = storiesOf(courseShown(app) ?? 'Raft');
+    if (lesson !== undefined) this.open(app, lesson);
   }
 
   /** Opens the story or the level in a URL fragment. Returns false if the fragment names none. */
@@ -109,6 +120,8 @@ export class StoryView implements View {
     this.#pane.hidden = !isTelling;
     document.body.classList.toggle('telling', isTelling);
     document.body.classList.toggle('in-lesson', app.isLesson);
+    document.body.classList.toggle('few-panes', app.story !== undefined && hasMorePanes(app));
+    byId('lesson').hidden = isTelling || courseShown(app) === undefined;
   }
 
   draw({ story }: App): void {
@@ -156,6 +169,7 @@ export class StoryView implements View {
       history.replaceState(null, '', '#');
       app.open(run.story.setup);
     };
+    const place = `${story.source} · part ${run.at + 1} of ${story.parts.length}`;
     const back = button('Back', () => this.#back(app), { disabled: run.at <= 0 });
     return [
       h(
@@ -164,7 +178,7 @@ export class StoryView implements View {
         h('h2', {}, story.title),
         button('×', close, { class: 'close', 'aria-label': 'Close the story' }),
       ),
-      h('p', { class: 'source' }, `${story.source} · part ${run.at + 1} of ${story.parts.length}`),
+      h('p', { class: 'source' }, place, hasMorePanes(app) && morePanesButton(app)),
       h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
       ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
       h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
@@ -177,11 +191,14 @@ export class StoryView implements View {
     if (run.isGoing) return [button('Skip ahead', () => this.#skip(app), attributes)];
     if (run.hasDiverged) return [button('Restart story', restart, attributes)];
     if (run.hasNext) return [button('Next', () => this.#next(app), attributes)];
-    const next = STORIES[STORIES.indexOf(run.story) + 1];
+    const course = courseOf(run.story.setup);
+    const stories = storiesOf(course);
+    const next = stories[stories.indexOf(run.story) + 1];
+    const [level = LEVELS[0]] = levelsOf(course);
     return [
       button('Restart', restart),
       next === undefined
-        ? button('Find the bug', () => openLevel(app, LEVELS[0]), attributes)
+        ? button('Find the bug', () => openLevel(app, level), attributes)
         : button('Next story', () => this.open(app, next), { ...attributes, title: next.title }),
     ];
   }
@@ -191,7 +208,7 @@ export class StoryView implements View {
     if (run === undefined) return;
     app.attempt(() => {
       run.next();
-      app.setSpeed(run.part?.speed ?? DEFAULT_SPEED);
+      app.setSpeed(run.part?.speed ?? run.story.speed ?? DEFAULT_SPEED);
       if (this.#isMotionReduced) this.#skip(app);
       else app.play(run.isGoing);
     });
@@ -209,6 +226,24 @@ export class StoryView implements View {
     app.attempt(() => app.story?.back());
     app.changed();
   }
+}
+
+/** Undefined for a live system, a trace or a user's own Raft, which a lesson would replace. */
+function courseShown({ simulated }: App): Course | undefined {
+  return simulated && loadedRaft() === undefined ? courseOf(simulated.setup) : undefined;
+}
+
+/** True for a story that needs neither the space–time diagram nor the tabs next to the chart. */
+function hasMorePanes({ isLesson, picture, simulated }: App): boolean {
+  return !isLesson && (picture !== undefined || simulated?.setup.scenario === 'raft-lab');
+}
+
+function morePanesButton(app: App): HTMLElement {
+  const show = (): void => {
+    document.body.classList.remove('few-panes');
+    app.changed();
+  };
+  return button('more panes', show, { class: 'more-panes' });
 }
 
 function menuItem(

@@ -8,6 +8,7 @@ import { isRaftValue } from '../model/raft-node.js';
 import { loadedRaft } from '../model/scenarios.js';
 import { toHash } from '../model/share.js';
 import { isCoordinator } from '../model/tasks.js';
+import { EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
 import { leaderOf } from './actions-bar.js';
 import { type App, type Selection, SPEEDS, type View } from './app.js';
 import { subjectOf } from './chart-subject.js';
@@ -67,7 +68,7 @@ const TOPICS: readonly Topic[] = [
   {
     label: 'Task lifecycle',
     subject: 'task',
-    setup: { scenario: 'mapreduce-lab', seed: '7', isCalm: true },
+    setup: EXAMPLE_JOB,
     speed: 1,
     skipMicros: 0,
     find: ({ player }) => {
@@ -78,9 +79,9 @@ const TOPICS: readonly Topic[] = [
   {
     label: 'Shard migration',
     subject: 'shard',
-    setup: { scenario: 'shards-lab', seed: '7', isCalm: true },
+    setup: exampleStore(3),
     speed: SPEEDS.usual,
-    skipMicros: 2_000_000,
+    skipMicros: STORE_START_MICROS,
     find: ({ player }) => {
       const hasShards = player.recording.shardsAt(player.position) !== undefined;
       return hasShards ? { type: 'shard', shard: 0 } : undefined;
@@ -91,10 +92,16 @@ const TOPICS: readonly Topic[] = [
 export class TopicsView implements View {
   readonly #buttons: ReadonlyMap<Topic, HTMLElement>;
 
-  constructor(app: App, parent: HTMLElement) {
+  /** `onChosen` is called after a tab has opened its run. */
+  constructor(app: App, parent: HTMLElement, onChosen: () => void) {
     const own = { ...(TOPICS[0] as Topic), label: 'Your Raft', setup: initialSetup() };
     const topics = loadedRaft() === undefined ? TOPICS : [own];
-    this.#buttons = new Map(topics.map((it) => [it, button(it.label, () => choose(app, it))]));
+    const buttonOf = (topic: Topic) =>
+      button(topic.label, () => {
+        choose(app, topic);
+        onChosen();
+      });
+    this.#buttons = new Map(topics.map((it) => [it, buttonOf(it)]));
     parent.append(...this.#buttons.values());
   }
 
@@ -131,8 +138,8 @@ function choose(app: App, { setup, skipMicros, data, find }: Topic): void {
     player.act({ type: 'ask', request: { type: 'put', key, value } });
     player.advance(PUT_MICROS);
   }
-  // Reset the views again, so that they do not announce the replies to those puts.
-  if (data !== undefined) app.show(player);
+  // Reset the views again, so that they do not announce the replies to the opening requests.
+  if (skipMicros > 0) app.show(player);
   history.replaceState(null, '', `#${toHash({ setup, driven: data && player.session.driven })}`);
   app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
 }

@@ -1,4 +1,5 @@
 /** The claims that a story can make about its run. Each has a text and a check. */
+import type { ShardValue } from '../../../../machines/shards/shard.js';
 import { invariantIdOf, invariantName } from '../../sim/invariants.js';
 import type { Mark, MarkKind } from '../model/marks.js';
 import { type RaftNode, type Role, termsIn } from '../model/raft-node.js';
@@ -82,6 +83,14 @@ export function members(node: string, voters: readonly string[], old?: readonly 
   return aboutNode(node, text, ({ configuration: it }) => {
     return it.voters.join() === voters.join() && it.outgoing.join() === (old ?? []).join();
   });
+}
+
+export function inGroup(shard: number, gid: number, value: ShardValue): Claim {
+  const holds: Claim['holds'] = ({ recording, position }) => {
+    const holders = recording.shardsAt(position)?.shards[shard]?.holders;
+    return holders?.find((it) => it.gid === gid)?.value === value;
+  };
+  return { text: `shard ${shard} in group ${gid}: ${value}`, holds };
 }
 
 /** The result of the latest request contains `text`. */

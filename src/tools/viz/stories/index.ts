@@ -1,5 +1,6 @@
 /** All stories, in menu order. */
 import { basics } from './basics.js';
+import { type Course, courseOf } from './courses.js';
 import {
   disruptive,
   election,
@@ -10,7 +11,9 @@ import {
 } from './elections.js';
 import { figure7 } from './figure-7.js';
 import { figure8, figure8Broken, joint, snapshot } from './logs.js';
+import { mapReduceLesson, twoAttempts, workerDies } from './mapreduce.js';
 import { exactlyOnce, straggler } from './other.js';
+import { oldConfiguration, retryAcrossMove, shardingLesson } from './sharding.js';
 import { movingShard } from './shards.js';
 import type { Story } from './story.js';
 
@@ -28,6 +31,17 @@ export const STORIES: readonly Story[] = [
   oneWayPartition,
   transferred,
   exactlyOnce,
-  movingShard,
+  mapReduceLesson,
+  workerDies,
+  twoAttempts,
   straggler,
+  shardingLesson,
+  retryAcrossMove,
+  oldConfiguration,
+  movingShard,
 ];
+
+/** Returns the stories of a course. The first is its lesson. */
+export function storiesOf(course: Course): readonly Story[] {
+  return STORIES.filter(({ setup }) => courseOf(setup) === course);
+}

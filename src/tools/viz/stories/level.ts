@@ -2,6 +2,7 @@
  * A "find the bug" level is a run with one injected bug, which stays harmless until the user causes
  * the right faults. The level is solved when that bug violates an invariant.
  */
+import type { Micros } from '../../../../actors/ports.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import { Player, type Setup } from '../model/player.js';
 import { repeatableRun, rerun } from '../model/rerun.js';
@@ -16,6 +17,8 @@ export interface Level {
   readonly setup: Setup;
   /** The actions that prepare the cluster, after n1 has become its leader. */
   readonly opening: readonly SimAction[];
+  /** For a level that is not about Raft: the time to skip, instead of electing n1. */
+  readonly startMicros?: Micros;
   readonly hint: string;
   /** One solution in terms of the page's controls. The user must ask to see it. */
   readonly steps: readonly string[];
@@ -44,6 +47,10 @@ export class LevelPlayer extends Player {
     super(level.setup, driven);
     this.level = level;
     if (driven !== undefined) return;
+    if (level.startMicros !== undefined) {
+      this.advance(level.startMicros);
+      return;
+    }
     for (const actions of [[timeOut('n1')], level.opening]) {
       for (const action of actions) this.act(action);
       this.advance(SETTLE_MICROS);

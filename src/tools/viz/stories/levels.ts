@@ -1,6 +1,8 @@
 /** The "find the bug" levels, from easy to hard, and their links. */
 import type { DrivenRun } from '../../sim/index.js';
 import { drivenFrom } from '../model/share.js';
+import { type Course, courseOf } from './courses.js';
+import { EXAMPLE_LEVELS } from './example-levels.js';
 import { type Level, LevelPlayer } from './level.js';
 import { kill, lab, PLAIN, propose } from './phrases.js';
 
@@ -143,7 +145,12 @@ export const LEVELS: readonly [Level, ...Level[]] = [
         'committed. Reads must wait until it has committed an entry of its own term (Raft §8).',
     },
   },
+  ...EXAMPLE_LEVELS,
 ];
+
+export function levelsOf(course: Course): readonly Level[] {
+  return LEVELS.filter(({ setup }) => courseOf(setup) === course);
+}
 
 /** Returns a URL fragment without the leading `#`. It names the level instead of the bug. */
 export function levelHash({ id }: Level, driven?: DrivenRun): string {

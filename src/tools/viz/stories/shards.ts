@@ -1,23 +1,11 @@
 /** A story about the sharded store: the receiving group's leader crashes while a shard moves. */
 
-import type { ShardValue } from '../../../../machines/shards/shard.js';
-import { answered, type Claim, down } from './claims.js';
+import { answered, down, inGroup } from './claims.js';
+import { asks } from './courses.js';
 import { kill } from './phrases.js';
 import type { Story } from './story.js';
 
 const SHARD = 2;
-
-function inGroup(gid: number, value: ShardValue): Claim {
-  const holds: Claim['holds'] = ({ recording, position }) => {
-    const holders = recording.shardsAt(position)?.shards[SHARD]?.holders;
-    return holders?.find((it) => it.gid === gid)?.value === value;
-  };
-  return { text: `shard ${SHARD} in group ${gid}: ${value}`, holds };
-}
-
-function asks(type: string, more: Readonly<Record<string, unknown>>) {
-  return { type: 'ask', request: { type, ...more } } as const;
-}
 
 export const movingShard: Story = {
   id: 'moving-shard',
@@ -39,14 +27,14 @@ export const movingShard: Story = {
         '1 and 2 have three shards each; group 3 has none yet. You write a value to shard 2, ' +
         'which is in group 1.',
       steps: [
-        { until: [inGroup(1, 'serving')] },
+        { until: [inGroup(SHARD, 1, 'serving')] },
         {
           act: [asks('put', { shard: SHARD })],
           until: [answered('in shard 2: done')],
         },
       ],
       speed: 0.25,
-      claims: [inGroup(1, 'serving'), answered('in shard 2: done')],
+      claims: [inGroup(SHARD, 1, 'serving'), answered('in shard 2: done')],
     },
     {
       say:
@@ -54,8 +42,8 @@ export const movingShard: Story = {
         'receiving group drives the migration. It copies shard 2 while group 1 still serves ' +
         'it. Group 1 freezes the shard only for the final changes, so that no write goes to ' +
         'the old copy.',
-      steps: [{ act: [asks('join', { gids: [3] })], until: [inGroup(1, 'frozen')] }],
-      claims: [inGroup(1, 'frozen'), inGroup(3, 'installing')],
+      steps: [{ act: [asks('join', { gids: [3] })], until: [inGroup(SHARD, 1, 'frozen')] }],
+      claims: [inGroup(SHARD, 1, 'frozen'), inGroup(SHARD, 3, 'installing')],
     },
     {
       say:
@@ -63,16 +51,16 @@ export const movingShard: Story = {
         'shards that are not moving are unaffected.',
       act: [kill('g3n1')],
       forMicros: 150_000,
-      claims: [down('g3n1'), inGroup(1, 'frozen'), inGroup(3, 'installing')],
+      claims: [down('g3n1'), inGroup(SHARD, 1, 'frozen'), inGroup(SHARD, 3, 'installing')],
     },
     {
       say:
         'Every step of a migration is a log entry. The next leader of group 3 reads the ' +
         'progress from its log, fetches what is missing, and serves the shard once it is ' +
         'complete. Only then does group 1 delete its copy.',
-      until: [inGroup(3, 'serving')],
+      until: [inGroup(SHARD, 3, 'serving')],
       speed: 0.25,
-      claims: [inGroup(3, 'serving'), inGroup(1, 'deleting')],
+      claims: [inGroup(SHARD, 3, 'serving'), inGroup(SHARD, 1, 'deleting')],
     },
     {
       say: 'You read the key again. The value has moved with its shard.',

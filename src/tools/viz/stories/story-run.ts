@@ -42,6 +42,7 @@ export class StoryRun {
   constructor(story: Story) {
     this.story = story;
     this.player = new Player(story.setup);
+    if (story.startMicros !== undefined) this.player.advance(story.startMicros);
   }
 
   /** The index of the current part, or -1 before the first. */

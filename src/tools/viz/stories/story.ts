@@ -16,7 +16,12 @@ export interface Step {
 }
 
 /** The concepts that the visualizer can hide until a lesson has introduced them. */
-export const CONCEPTS = ['roles', 'elections', 'terms', 'logs', 'commits'] as const;
+export const CONCEPTS = [
+  ...(['roles', 'elections', 'terms', 'logs', 'commits'] as const),
+  ...(['maps', 'pairs', 'reduces', 'totals'] as const),
+  ...(['clients', 'moves', 'freezing'] as const),
+  'chart',
+] as const;
 export type Concept = (typeof CONCEPTS)[number];
 
 /** One part of a story. It is a single step, unless it lists several in `steps`. */
@@ -26,7 +31,7 @@ export interface StoryPart extends Step {
   /** In a lesson, the concept that is visible from this part on. */
   readonly introduces?: Concept;
   readonly steps?: readonly Step[];
-  /** The playback speed as a multiple of real time. Default 0.1. */
+  /** The playback speed as a multiple of real time. Default: that of the story. */
   readonly speed?: number;
   /** The claims that must hold at the end. Default: the `until` claims of the last step. */
   readonly claims?: readonly Claim[];
@@ -40,9 +45,13 @@ export interface Story {
   /** A one-sentence summary for the menu. */
   readonly about: string;
   readonly setup: Setup;
+  /** The simulated time that is skipped before the first part. */
+  readonly startMicros?: Micros;
+  /** The playback speed of the parts that set none. Default 0.1. */
+  readonly speed?: number;
   /** The shard that is selected when the story opens. */
   readonly shard?: number;
-  /** A lesson shows only the nodes, their values of x, and the concepts of its parts so far. */
+  /** A lesson shows only its data, and the concepts of its parts so far. */
   readonly isLesson?: boolean;
   readonly parts: readonly StoryPart[];
 }

@@ -22,7 +22,7 @@ test('story: defines the terms that it uses, and reports only what happened', (t
   t.notMatch(vote, /^(Round|Read lease|Sleep):/m);
   t.match(
     told(t, 'raft', 'A2-term-before-vote', { ...NO_FAULTS, nodes: 1 }),
-    'votes persisted by []',
+    'with no vote on disk, but needs a majority of n1',
   );
   const lease = told(t, 'raft', 'lease-outlasts-sleep');
   t.match(lease, /^Round: .*\nRead lease: .*\nPre-vote: .*\nSleep: /m);

@@ -127,6 +127,12 @@ export class KvSimClient {
     this.#call(this.name, this.#operations.put(key, value), 0, done);
   }
 
+  /** Like `put`, but appends the value. */
+  append(key: string, value: string, done: (result: Result) => void): void {
+    this.#world.checker.expectWrite(value);
+    this.#call(this.name, this.#operations.append(key, value), 0, done);
+  }
+
   /** Reports whether the lock was granted. */
   tryLock(name: string, ttlMicros: number, done: (isGranted: boolean) => void): void {
     const { next: _, ...call } = this.#operations.acquire(ttlMicros, name);

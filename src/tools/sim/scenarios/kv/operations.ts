@@ -151,8 +151,7 @@ export class Operations {
     return this.#write('put', key, value, encodePut(key, text(value)));
   }
 
-  append(key = this.#key('k')): Call {
-    const value = this.#value();
+  append(key = this.#key('k'), value = this.#value()): Call {
     return this.#write('append', key, value, encodeAppend(key, text(value), false));
   }
 

@@ -235,10 +235,12 @@ export class RaftChecker implements DurableWatcher {
     const votes = (name: string) => this.#sent.hasVoted(name, currentTerm, id);
     if (!isQuorum(effectiveConfiguration(log), votes)) {
       const voters = votersOf(effectiveConfiguration(log));
+      const given = voters.filter(votes).join(', ');
       this.fail(
         'S1',
-        `${id} became leader of term ${currentTerm} with votes persisted by`,
-        `[${voters.filter(votes)}], but needs persisted votes from a majority of [${voters}]`,
+        `${id} became leader of term ${currentTerm} with`,
+        given === '' ? 'no vote on disk,' : `only the votes of ${given} on disk,`,
+        `but needs a majority of ${voters.join(', ')}`,
       );
     }
     const last = this.#ledger[this.committed] as LedgerEntry;

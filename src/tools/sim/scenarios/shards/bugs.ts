@@ -89,6 +89,34 @@ class ForgetfulGroup extends WatchedGroup {
   }
 }
 
+/** Restores the sessions without their replies, so a retry looks like a new command. */
+class ReplylessSessions extends Sessions {
+  #isReading = false;
+
+  override read(...args: Parameters<Sessions['read']>): void {
+    this.#isReading = true;
+    super.read(...args);
+    this.#isReading = false;
+  }
+
+  override keep(...args: Parameters<Sessions['keep']>): void {
+    if (!this.#isReading) super.keep(...args);
+  }
+}
+
+class ReplylessGroup extends WatchedGroup {
+  readonly #ttlMicros: number;
+
+  constructor(...args: GroupArguments) {
+    super(...args);
+    this.#ttlMicros = args[0].sessionTtlMicros;
+  }
+
+  protected override newSessions(): Sessions {
+    return new ReplylessSessions(this.#ttlMicros);
+  }
+}
+
 /** Believes that its moves have finished whenever a configuration arrives. */
 class ImpatientGroup extends WatchedGroup {
   #isConfiguring = false;
@@ -314,6 +342,11 @@ export const SHARDS_BUGS: Readonly<Record<string, InjectedBug>> = {
     what: "a client keeps sending requests to a shard's previous owner",
     caughtBy: ['L8'],
     parts: { clientHost: withoutRedirects },
+  },
+  'J3-replies-stay': {
+    what: 'a shard moves without the replies that its sessions keep for retries',
+    caughtBy: ['S15', 'S19', 'S22'],
+    parts: { group: ReplylessGroup },
   },
 };
 

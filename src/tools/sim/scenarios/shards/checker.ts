@@ -262,6 +262,11 @@ export class ShardsChecker extends StoreChecker {
   }
 }
 
+/** Reports nothing, for a run that checks only the results that a user can see. */
+export class SilentChecker extends ShardsChecker {
+  override fail(): void {}
+}
+
 function keyOf({ shard, number }: { readonly shard: Shard; readonly number: number }): string {
   return `shard ${shard} of configuration ${number}`;
 }

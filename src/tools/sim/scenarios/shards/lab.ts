@@ -19,7 +19,12 @@ const { drawNodes: _, ...calm } = shardsScenarioWith((world) => {
     number('electionMillis'),
     number('operationsPerMinute'),
   ];
-  return labPlan({ shards, joined, electionMillis, operationsPerMinute }, CLIENTS);
+  const isExample = world.setting<boolean>('example');
+  return {
+    ...labPlan({ shards, joined, electionMillis, operationsPerMinute }, CLIENTS),
+    isExample,
+    checksOnlyCarts: isExample && world.setting<boolean>('checkOnlyCarts'),
+  };
 });
 
 export const shardsLab: Scenario = {
@@ -34,6 +39,8 @@ export const shardsLab: Scenario = {
     operationsPerMinute: 240,
     /** The minimum election timeout. The maximum is twice this value. */
     electionMillis: 300,
+    example: false,
+    checkOnlyCarts: false,
   },
   network: WATCHABLE,
 };

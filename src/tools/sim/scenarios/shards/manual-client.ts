@@ -9,6 +9,7 @@ import type { GroupSpec, Shard } from '../../../../../machines/shards/configurat
 import type { ScenarioRequest } from '../../scenario.js';
 import type { Simulation } from '../../simulation.js';
 import type { KvSimClient } from '../kv/clients.js';
+import type { ExampleStore } from './example.js';
 
 /** The network addresses of the operator and the client. */
 export const OPERATOR = 'operator';
@@ -22,6 +23,8 @@ export interface ManualClientWorld {
   readonly operator: Client;
   /** Called once, for the first request. */
   readonly makeClient: () => KvSimClient;
+  /** If present, reads and writes go to its carts. */
+  readonly example: ExampleStore | undefined;
 }
 
 export class ManualShardClient {
@@ -86,6 +89,11 @@ export class ManualShardClient {
   }
 
   #operate(op: 'get' | 'put' | 'append', shard: Shard): void {
+    const { example } = this.#world;
+    if (example !== undefined) {
+      example.operate(op === 'get' ? op : 'append', shard);
+      return;
+    }
     this.#client ??= this.#world.makeClient();
     let at = 0;
     while (this.#world.shardOf(`k${at}`) !== shard) at++;

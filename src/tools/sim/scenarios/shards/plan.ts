@@ -38,6 +38,10 @@ export interface ShardsPlan {
    * operators change the configuration continually.
    */
   readonly joined?: number;
+  /** The store starts with the carts of `example.ts`, and the run has a picture. */
+  readonly isExample?: boolean;
+  /** Turns off the checks of a move's steps, so that a bug goes on until a cart is wrong. */
+  readonly checksOnlyCarts?: boolean;
   /** The run has no faults, and must have no needless election; see `fault-free.ts`. */
   readonly isFaultFree?: boolean;
 }

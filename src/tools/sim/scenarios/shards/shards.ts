@@ -33,8 +33,9 @@ import { WakeSource, withSleepingStore } from '../raft/sleep.js';
 import { DurableShardWorkload } from '../restore/durable-shard.js';
 import type { MakeClient } from '../sim-client.js';
 import { partsOf, SHARDS_BUGS } from './bugs.js';
-import { ShardsChecker } from './checker.js';
+import { ShardsChecker, SilentChecker } from './checker.js';
 import { SimShardedClient, shardOf } from './client.js';
+import { ExampleStore } from './example.js';
 import { ManualShardClient, OPERATOR, VISITOR } from './manual-client.js';
 import { MembersOperator, type Replicas, replicasOf, votersOf } from './members.js';
 import { MoveReplayer } from './move-replayer.js';
@@ -48,6 +49,7 @@ import {
   type ShardParts,
   type ShardsRsm,
 } from './replica.js';
+import { RequestLog } from './request-log.js';
 
 const MILLI = 1000;
 const SECOND = 1_000_000;
@@ -111,6 +113,7 @@ class ShardsRun {
   readonly #operators: readonly ShardOperator[];
   readonly #replicas: Replica[] = [];
   readonly #manualClient: ManualShardClient | undefined;
+  readonly #example: ExampleStore | undefined;
   readonly #changer: MembersOperator | undefined;
   #lost: ReadonlySet<string> = new Set();
 
@@ -122,7 +125,8 @@ class ShardsRun {
     this.#plan = plan;
     this.#members = Array.from({ length: world.nodes + 1 }, (_, gid) => replicasOf(gid, plan));
     this.#overview = new Overview(this.#members.slice(1).map(specOf), emptyConfiguration(shards));
-    this.#checker = new ShardsChecker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
+    const Checker = plan.checksOnlyCarts ? SilentChecker : ShardsChecker;
+    this.#checker = new Checker(sim, rsm.sessionTtlMicros, this.#shardOf, this.#overview);
     const bug = Object.keys(SHARDS_BUGS).find((name) => world.hasBug(name));
     this.#parts = partsOf(bug);
     const hasFaults = plan.joined === undefined && !plan.isFaultFree;
@@ -133,6 +137,7 @@ class ShardsRun {
     this.#spawnClients();
     this.#operators = plan.joined === undefined ? this.#makeOperators() : [];
     for (const operator of this.#operators) operator.begin();
+    if (plan.isExample) this.#example = this.#makeExample();
     if (plan.joined !== undefined) this.#manualClient = this.#makeManualClient(plan.joined);
     if (hasFaults) this.#repeatOld();
     if (plan.joined === undefined) this.#clients[1]?.closeSometime();
@@ -157,6 +162,7 @@ class ShardsRun {
 
   run(): ScenarioRun {
     const manualClient = this.#manualClient;
+    const example = this.#example;
     return {
       faults: {
         actors: this.#names,
@@ -175,6 +181,7 @@ class ShardsRun {
       histories: () => this.#histories(),
       data: () => replicaData(this.#services),
       shards: () => this.#overview.view,
+      ...(example !== undefined && { picture: () => example.picture }),
       ...(manualClient !== undefined && { ask: (request) => manualClient.ask(request) }),
     };
   }
@@ -213,7 +220,7 @@ class ShardsRun {
     for (let at = this.#plan.clients; at > 0; at--) this.#addClient(`client${at}`, this.#plan.load);
   }
 
-  #addClient(name: string, load: ClientPlan): KvSimClient {
+  #addClient(name: string, load: ClientPlan, log?: RequestLog): KvSimClient {
     const { sim, random } = this.#world;
     const { sessionTtlMicros } = this.#plan.rsm;
     const pauses = { pauseMicrosMin: 5 * MILLI, pauseMicrosMax: CLIENT_PAUSES.pauseMicrosMax };
@@ -222,7 +229,7 @@ class ShardsRun {
       new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
     const client = new KvSimClient(
       name,
-      { sim, checker: this.#checker, settings, makeClient },
+      { sim, checker: this.#checker, settings, makeClient: log?.watch(makeClient) ?? makeClient },
       load,
     );
     this.#clients.push(client);
@@ -258,6 +265,13 @@ class ShardsRun {
     return new MembersOperator(sim, client, groups);
   }
 
+  #makeExample(): ExampleStore {
+    const log = new RequestLog();
+    const client = this.#addClient(VISITOR, { ...this.#plan.load, slots: 0 }, log);
+    const { sim } = this.#world;
+    return new ExampleStore({ sim, services: this.#services, shardOf: this.#shardOf, client, log });
+  }
+
   #makeManualClient(joined: number): ManualShardClient {
     const { sim } = this.#world;
     const { rsm, shards, load } = this.#plan;
@@ -270,6 +284,7 @@ class ShardsRun {
       shardOf: this.#shardOf,
       operator: controllerClient(OPERATOR, sim, { controllers, sessionTtlMicros }),
       makeClient: () => this.#addClient(VISITOR, { ...load, slots: 0 }),
+      example: this.#example,
     });
     manualClient.ask({ type: 'join', gids: Array.from({ length: joined }, (_, at) => at + 1) });
     return manualClient;

@@ -1,0 +1,65 @@
+/** The data of the example job and the example store, which the visualizer draws as pictures. */
+import type { TaskValue } from '../../../machines/mapreduce/task.js';
+import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
+
+/** @internal */
+export type Picture = JobPicture | StorePicture;
+
+export type Pairs = readonly (readonly [key: string, value: string])[];
+
+export interface JobPicture {
+  readonly type: 'job';
+  readonly maps: readonly TaskPicture[];
+  readonly reduces: readonly TaskPicture[];
+  /** The output files of a sequential run. */
+  readonly expected: readonly Pairs[];
+}
+
+export interface TaskPicture {
+  /** For example `map 0`. */
+  readonly name: string;
+  readonly value: TaskValue;
+  /** A map's sentence. Empty for a reduce. */
+  readonly sentence: string;
+  /** The pairs that the latest attempt of a reduce reads. Empty for a map. */
+  readonly received: Pairs;
+  readonly attempts: readonly AttemptPicture[];
+}
+
+export interface AttemptPicture {
+  readonly worker: string;
+  /** The coordinator's view. It uses the output of an attempt that has `won`, and no other. */
+  readonly status: 'live' | 'won' | 'lost';
+  /** The attempt's files on shared storage. A map writes one file for each reduce. */
+  readonly files: readonly Pairs[];
+}
+
+export interface StorePicture {
+  readonly type: 'store';
+  readonly copies: readonly ShardCopyPicture[];
+  /** The number of the newest configuration that the user's client knows. */
+  readonly clientConfiguration: number;
+  /** The user's latest request. */
+  readonly request: RequestPicture | undefined;
+}
+
+/** The keys of a shard that one group holds, or has received so far. */
+export interface ShardCopyPicture {
+  readonly gid: GroupId;
+  readonly shard: Shard;
+  readonly pairs: Pairs;
+}
+
+export interface RequestPicture {
+  readonly text: string;
+  /** The groups that the client has tried, in order. Group 0 is the controller. */
+  readonly hops: readonly Hop[];
+  /** Undefined while the client waits. */
+  readonly result: string | undefined;
+}
+
+export interface Hop {
+  readonly gid: GroupId;
+  /** `early`: the group does not have the whole shard yet. `silent`: no leader has replied. */
+  readonly outcome: 'sent' | 'served' | 'redirected' | 'early' | 'silent';
+}

@@ -1,0 +1,152 @@
+/** The example job as in Figure 1 of the MapReduce paper, from the input files down to the output. */
+import type { AttemptPicture, JobPicture, Pairs, TaskPicture } from '../../sim/pictures.js';
+import { shortName } from '../model/groups.js';
+import { isWorker } from '../model/tasks.js';
+import type { App } from './app.js';
+import { h } from './dom.js';
+import { faultOf, selects } from './picture-parts.js';
+
+/** The names of a map's files, by the reduce that reads them. */
+const FILE_NAMES = 'AB';
+
+export function jobPicture(app: App, { maps, reduces, expected }: JobPicture): HTMLElement {
+  const tasks = [...maps, ...reduces];
+  const workers = app.player.recording.actors.filter(isWorker);
+  return h(
+    'div',
+    { class: 'job' },
+    ...stage(
+      'maps',
+      'workers',
+      workers.map((name) => workerPart(app, name, tasks)),
+    ),
+    ...stage('inputs', 'input files', maps.map(inputPart)),
+    ...stage(
+      'maps',
+      'map tasks',
+      maps.map((task) => taskPart(app, task)),
+    ),
+    ...stage(
+      'pairs',
+      'files on shared storage',
+      maps.map((task) => filesPart(task, reduces)),
+    ),
+    ...stage(
+      'reduces',
+      'reduce tasks',
+      reduces.map((task, at) => reducePart(app, task, at, maps)),
+    ),
+    ...stage(
+      'totals',
+      'output files',
+      reduces.map((task, at) => outputPart(task, at, expected)),
+    ),
+  );
+}
+
+/** A lesson hides a stage until it introduces `concept`. */
+function stage(concept: string, label: string, parts: readonly HTMLElement[]): HTMLElement[] {
+  return [
+    h('h3', { class: `of-${concept}` }, label),
+    h('div', { class: `stage of-${concept}`, role: 'group', 'aria-label': label }, ...parts),
+  ];
+}
+
+function workerPart(app: App, actor: string, tasks: readonly TaskPicture[]): HTMLElement {
+  const fault = faultOf(app, actor);
+  const task = tasks.find(({ attempts }) => {
+    return attempts.some(({ worker, status }) => worker === actor && status === 'live');
+  });
+  const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
+  return h(
+    'button',
+    { class: `worker ${fault ? 'faulty' : task ? 'busy' : ''}`, ...attributes },
+    h('b', {}, shortName(actor)),
+    ` ${fault ?? (task ? `runs ${task.name}` : 'waits')}`,
+  );
+}
+
+function inputPart({ name, sentence }: TaskPicture): HTMLElement {
+  return h('p', { class: 'file input', 'data-id': `${name} input`, 'data-to': name }, sentence);
+}
+
+function taskPart(app: App, task: TaskPicture, ...content: readonly HTMLElement[]): HTMLElement {
+  const { name, value, attempts } = task;
+  const hasFiles = attempts.some(({ files }) => files.length > 0);
+  const links = { 'data-id': name, 'data-to': hasFiles && `${name} output` };
+  return h(
+    'button',
+    { class: `task ${value}`, ...links, ...selects(app, { type: 'task', task: name }) },
+    h('span', { class: 'head' }, h('b', {}, name), h('small', {}, value)),
+    h('span', { class: 'attempts' }, ...attempts.map((it) => attemptPart(app, it))),
+    ...content,
+  );
+}
+
+function attemptPart(app: App, { worker, status }: AttemptPicture): HTMLElement {
+  const fault = status === 'live' ? faultOf(app, worker) : undefined;
+  const word = fault ?? { live: 'working', won: '✓', lost: 'lost' }[status];
+  return h('span', { class: `attempt ${fault ? 'lost' : status}` }, `${shortName(worker)} ${word}`);
+}
+
+/** Shows the files of each attempt that has written any. */
+function filesPart({ name, value, attempts }: TaskPicture, reduces: readonly TaskPicture[]) {
+  const sets = attempts.flatMap(({ worker, status, files }, attempt) => {
+    if (files.length === 0) return [];
+    const isUsed = status === 'won';
+    const parts = files.map((pairs, at) => {
+      const reduce = reduces[at];
+      const links = {
+        'data-id': `${name} ${isUsed ? 'won' : attempt} ${at}`,
+        'data-from': !isUsed && `${name} input`,
+        'data-to': isUsed && reduce?.name,
+        'data-arrow': `part-${at} ${reduce?.value === 'running' ? 'flowing' : ''}`,
+      };
+      const title = h('small', {}, FILE_NAMES[at]);
+      return h('p', { class: `file part-${at}`, ...links }, title, ...pairs.map(pairPart));
+    });
+    const note = `${shortName(worker)}: ${status === 'live' ? 'not reported' : 'lost attempt'}`;
+    return h('div', { class: `files ${status}` }, ...parts, !isUsed && h('small', {}, note));
+  });
+  const isMissing = value === 'done' && !sets.some((it) => it.matches('.won'));
+  // The winner comes last, so that its arrows cross no other files.
+  sets.sort((a, b) => Number(a.matches('.won')) - Number(b.matches('.won')));
+  const missing = isMissing && h('p', { class: 'missing' }, 'files deleted');
+  return h('div', { class: 'output', 'data-id': `${name} output` }, ...sets, missing);
+}
+
+function pairPart([word, count]: Pairs[number]): HTMLElement {
+  return h('span', { class: 'pair' }, `${word} `, h('b', {}, count));
+}
+
+function reducePart(app: App, task: TaskPicture, at: number, maps: readonly TaskPicture[]) {
+  const words = [...new Set(task.received.map(([word]) => word))].sort();
+  const lists = words.map((word) => {
+    const values = task.received.filter(([key]) => key === word).map(([, value]) => value);
+    const source = maps.find(({ sentence }) => sentence.includes(word));
+    const links = { 'data-id': `received ${word}`, 'data-from': `${source?.name} won ${at}` };
+    return h('span', { class: 'pair', ...links }, `${word} `, h('b', {}, `[${values.join(', ')}]`));
+  });
+  const label = lists.length > 0 ? 'receives' : `waits for every file ${FILE_NAMES[at]}`;
+  const part = taskPart(app, task, h('span', { class: 'lists' }, h('small', {}, label), ...lists));
+  part.classList.add(`part-${at}`);
+  return part;
+}
+
+function outputPart({ name, attempts }: TaskPicture, at: number, expected: readonly Pairs[]) {
+  const written = attempts.filter(({ files }) => files.length > 0);
+  const [pairs] = (written.find(({ status }) => status === 'won') ?? written.at(-1))?.files ?? [];
+  // A word that the output lacks is shown with the count 0.
+  const totals = (pairs ? (expected[at] ?? []) : []).map(([word, right]) => {
+    const count = pairs?.find(([key]) => key === word)?.[1] ?? '0';
+    const part = pairPart([word, count === right ? count : `${count}, not ${right}`]);
+    part.classList.toggle('wrong', count !== right);
+    return part;
+  });
+  return h(
+    'p',
+    { class: `file totals part-${at} ${pairs ? '' : 'unwritten'}`, 'data-id': `${name} output` },
+    h('small', {}, `mr-out-${at}`),
+    ...totals,
+  );
+}

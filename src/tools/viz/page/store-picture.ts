@@ -1,0 +1,169 @@
+/** The example store: the client, the controller, and a column of shards for each group. */
+import type { ShardOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
+import type { ShardValue } from '../../../../machines/shards/shard.js';
+import type { Hop, StorePicture } from '../../sim/pictures.js';
+import { nodeAt } from '../model/reach.js';
+import { leaderOf } from './actions-bar.js';
+import type { App } from './app.js';
+import { h } from './dom.js';
+import { faultOf, selects } from './picture-parts.js';
+import { shardsOf } from './shard-actions.js';
+
+/** What each state means for a client. A lesson uses these words until it shows the chart. */
+const MEANINGS: Readonly<Record<ShardValue, string>> = {
+  absent: '',
+  pulling: 'copying',
+  installing: 'copying',
+  claiming: 'serving',
+  serving: 'serving',
+  offered: 'serving',
+  frozen: 'frozen',
+  deleting: 'deleted',
+};
+
+const OUTCOMES: Readonly<Record<Hop['outcome'], string>> = {
+  sent: '…',
+  served: 'served',
+  redirected: 'redirected',
+  early: 'not ready',
+  silent: 'no reply',
+};
+
+/** A longer cart is cut at its start, because a write changes its end. */
+const ITEMS_MAX = 4;
+
+export function storePicture(app: App, picture: StorePicture): HTMLElement {
+  const overview = shardsOf(app);
+  if (overview === undefined) return h('div');
+  const groups = overview.groups.map(({ gid, servers, isMember }) =>
+    h(
+      'div',
+      { class: `group ${isMember ? '' : 'outside'}`, 'data-id': `group ${gid}` },
+      groupHead(app, `group ${gid}`, servers, isMember ? '' : 'not joined'),
+      ...overview.shards.map((shard) => shardPart(app, picture, shard, gid)),
+    ),
+  );
+  return h(
+    'div',
+    { class: 'sharded', style: `--shards: ${overview.shards.length}` },
+    h('div', { class: 'top of-clients' }, clientPart(picture), controllerPart(app, overview)),
+    h('div', { class: 'groups' }, ...groups),
+    shardKey(),
+  );
+}
+
+/** Explains the colours of the shards. */
+function shardKey(): HTMLElement {
+  const item = (value: ShardValue, concept: string, text: string) =>
+    h('span', { class: `of-${concept}` }, h('i', { class: `copy ${value}` }), text);
+  return h(
+    'p',
+    { class: 'shard-key' },
+    item('serving', 'moves', 'serves requests'),
+    item('installing', 'moves', 'incoming copy'),
+    item('frozen', 'freezing', 'refuses requests'),
+  );
+}
+
+function clientPart({ clientConfiguration, request }: StorePicture): HTMLElement {
+  const nameOf = (gid: number) => (gid === 0 ? 'controller' : `group ${gid}`);
+  const hops = (request?.hops ?? []).map(({ gid, outcome }) => {
+    const text = gid === 0 && outcome === 'served' ? 'asked' : OUTCOMES[outcome];
+    return h('span', { class: `hop ${gid === 0 ? '' : outcome}` }, `${nameOf(gid)}: ${text}`);
+  });
+  const last = request?.hops.at(-1);
+  const isWaiting = request?.result === undefined;
+  const links = {
+    'data-id': 'you',
+    'data-to': last && nameOf(last.gid),
+    'data-arrow': `request ${isWaiting ? 'flowing' : ''}`,
+  };
+  const result = h('b', { class: isWaiting ? 'waiting' : 'done' }, request?.result ?? 'waiting');
+  const known = h('small', {}, `knows configuration ${clientConfiguration}`);
+  return h(
+    'div',
+    { class: 'card you', ...links },
+    h('p', { class: 'head' }, h('b', {}, 'your client'), known),
+    h('p', {}, ...(request ? [`${request.text}: `, result] : ['no request yet'])),
+    h('p', { class: 'hops' }, ...hops),
+  );
+}
+
+function controllerPart(app: App, { newest, groups, shards }: ShardsOverview): HTMLElement {
+  const servers = app.player.recording.actors.filter((name) => /^c\d/.test(name));
+  const lines = groups.flatMap(({ gid, isMember }) => {
+    const owned = shards.filter(({ owner }) => owner === gid).map(({ shard }) => shard);
+    const list = `${owned.length === 1 ? 'shard' : 'shards'} ${owned.join(' ')}`;
+    return isMember ? h('p', {}, `group ${gid}: ${owned.length === 0 ? 'no shard' : list}`) : [];
+  });
+  return h(
+    'div',
+    { class: 'card controller', 'data-id': 'controller' },
+    groupHead(app, 'controller', servers, `configuration ${newest}`),
+    ...lines,
+  );
+}
+
+/** A click on the title selects the group's leader. A selected group shows its replicas. */
+function groupHead(app: App, title: string, servers: readonly string[], note: string): HTMLElement {
+  const { selection, player } = app;
+  const leader = leaderOf(app, servers);
+  const faults = servers.filter((name) => faultOf(app, name) !== undefined).length;
+  const trouble = leader === undefined ? 'no leader' : faults > 0 && `${faults} down`;
+  const isOpen = selection.type === 'actor' && servers.includes(selection.actor);
+  const choice = selects(app, { type: 'actor', actor: leader ?? servers[0] ?? '' });
+  const replicas = (isOpen ? servers : []).map((actor) => {
+    const fault = faultOf(app, actor);
+    const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
+    const role = h('small', {}, fault ?? nodeAt(player, actor)?.role);
+    return h('button', { class: `worker ${fault ? 'faulty' : ''}`, ...attributes }, actor, role);
+  });
+  return h(
+    'div',
+    {},
+    h(
+      'button',
+      { class: 'head', 'data-id': `${title} head`, ...choice, 'aria-pressed': undefined },
+      h('b', {}, title),
+      h('small', { class: trouble && 'trouble' }, trouble || note),
+    ),
+    isOpen && h('div', { class: 'replicas' }, ...replicas),
+  );
+}
+
+function shardPart(
+  app: App,
+  picture: StorePicture,
+  { shard, holders }: ShardOverview,
+  gid: number,
+) {
+  const holder = holders.find((it) => it.gid === gid);
+  if (holder === undefined) return h('span');
+  const { value, context } = holder;
+  const pairsIn = (group: number) =>
+    picture.copies.find((it) => it.gid === group && it.shard === shard)?.pairs ?? [];
+  const isIncoming = MEANINGS[value] === 'copying';
+  const carts = pairsIn(gid).map(([key, items]) => {
+    const isOld = isIncoming && new Map(pairsIn(context.peer)).get(key) !== items;
+    const list = items.split(' ');
+    return h(
+      'span',
+      { class: 'cart', 'data-id': `${key} ${gid}`, 'data-from': `${key} ${context.peer}` },
+      h('b', {}, key),
+      `${list.length > ITEMS_MAX ? ' …' : ' '}${list.slice(-ITEMS_MAX).join(' ')}`,
+      isOld && h('small', { class: 'trouble' }, ' outdated'),
+    );
+  });
+  const links = {
+    'data-id': `shard ${shard} in ${gid}`,
+    'data-to': (value === 'offered' || value === 'frozen') && `shard ${shard} in ${context.peer}`,
+    'data-arrow': 'move flowing',
+  };
+  const state = app.story?.hides('chart') ? MEANINGS[value] : value;
+  return h(
+    'button',
+    { class: `copy ${value}`, ...links, ...selects(app, { type: 'shard', shard }) },
+    h('span', { class: 'head' }, h('b', {}, `shard ${shard}`), h('small', {}, state)),
+    ...carts,
+  );
+}

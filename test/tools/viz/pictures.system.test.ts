@@ -1,0 +1,110 @@
+/** The pictures of the example job and the example store, and their lessons, in a browser. */
+import type { Browser, Page } from 'playwright-core';
+import tap, { type Test, test } from 'tap';
+import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { advance, advanceUntil, click } from './controls.js';
+
+let browser: Promise<Browser> | undefined;
+
+async function open(t: Test, tab: string): Promise<Page> {
+  browser ??= openBrowser(tap);
+  const page = await openPage(t, await browser, PAGE);
+  t.teardown(() => page.close());
+  await click(page, tab);
+  return page;
+}
+
+/** Waits until the part of the picture has the text. */
+const shows = (page: Page, id: string, text: string | RegExp) =>
+  page.locator(`[data-id="${id}"]`, { hasText: text }).waitFor();
+
+const IS_CUT_OFF = `(({ scrollWidth, clientWidth, scrollHeight, clientHeight }) =>
+  scrollWidth > clientWidth || scrollHeight > clientHeight)(document.querySelector('.board'))`;
+
+test('a killed worker’s task runs again, and the totals stay right', inChromium, async (t) => {
+  const page = await open(t, 'Task lifecycle');
+  await advance(page, 5_000);
+  await shows(page, 'map 1 output', 'Achase 1Bcats 1mice 1');
+  await page.click('button[data-id="map 2"]');
+  await click(page, 'kill a worker');
+  await advance(page, 1_000);
+  await shows(page, 'map 2', 'w3 lostw2 working');
+  await advance(page, 20_000);
+  await shows(page, 'reduce 0', 'chase [1, 1, 1]dogs [1]');
+  await shows(page, 'reduce 1 output', 'cats 2mice 2owls 1');
+  t.equal(await page.locator('.picture .wrong').count(), 0);
+});
+
+test('a write to a moving shard is served, waits, and is redirected', inChromium, async (t) => {
+  const page = await open(t, 'Shard migration');
+  await shows(page, 'shard 0 in 1', 'ann teabob rice');
+  await click(page, 'move a shard');
+  await advanceUntil(page, 'shard 0 in group 1', 'offered');
+  await click(page, 'write');
+  await advanceUntil(page, 'shard 0 in group 1', 'frozen');
+  await shows(page, 'you', 'add jam to ann: donegroup 1: served');
+  await click(page, 'kill leader of group 2');
+  await click(page, 'write');
+  await advance(page, 150);
+  await shows(page, 'you', 'add egg to ann: waitinggroup 1: redirected');
+  await shows(page, 'group 2 head', 'no leader');
+  await advance(page, 4_000);
+  await shows(page, 'you', /done.*group 2: served/);
+  await shows(page, 'shard 0 in 2', 'ann tea jam eggbob rice');
+  t.equal(await page.locator('.replicas').count(), 0);
+  await page.click('[data-id="group 2 head"]');
+  await shows(page, 'group 2', /g2n1.*g2n2.*g2n3/);
+  t.equal(await page.locator('.replicas .faulty').count(), 1);
+});
+
+/** For each part of a lesson, the element that first appears in it. */
+const LESSONS = {
+  'Task lifecycle': ['.input', '.worker', '.files', '', '', '', '.lists', '.totals', 'svg.chart'],
+  'Shard migration': ['.cart', '.you', '.copy.installing', '', '.copy.frozen', '', 'svg.chart', ''],
+};
+
+for (const [tab, added] of Object.entries(LESSONS)) {
+  test(`${tab}: its lesson shows each thing when it introduces it`, inChromium, async (t) => {
+    const page = await open(t, tab);
+    await page.setViewportSize({ width: 375, height: 667 });
+    await click(page, 'Lesson');
+    for (const [at, selector] of added.entries()) {
+      if (at > 0) await page.click('#story-next');
+      await page.getByText(`part ${at + 1} of ${added.length}`).waitFor();
+      if (selector !== '') await page.locator(`${selector}:visible`).first().waitFor();
+      const later = [...added.slice(at + 1).filter(Boolean), '.actions', '#logs'];
+      t.same(await page.locator(later.map((it) => `${it}:visible`).join()).allTextContents(), []);
+      t.notOk(await page.evaluate(IS_CUT_OFF), `the picture of part ${at + 1} fits`);
+    }
+  });
+}
+
+test('on a phone, each tab has its statechart on the first screen', inChromium, async (t) => {
+  const page = await open(t, 'Raft roles');
+  await page.setViewportSize({ width: 390, height: 844 });
+  for (const [tab, state] of [
+    ['Raft roles', 'role.leader'],
+    ['Task lifecycle', 'done'],
+    ['Shard migration', 'frozen'],
+  ] as const) {
+    await click(page, tab);
+    await page.locator(`g.state[data-state="${state}"]`).waitFor();
+    const sheet = await page.locator('.chart-sheet').boundingBox();
+    const fold = (await page.locator('#transport').boundingBox())?.y ?? 0;
+    t.ok(sheet && sheet.y + 0.9 * sheet.height <= fold, tab, { sheet, fold });
+  }
+});
+
+test('the chart and the story after the lesson show details on request', inChromium, async (t) => {
+  const page = await open(t, 'Raft roles');
+  await page.locator('g.state[data-state="role.leader"]').waitFor();
+  t.notMatch(await page.textContent('svg.chart'), /↻|\[\+\]/);
+  for (const name of ['Menu', 'Details']) await click(page, name);
+  await page.locator('svg.chart', { hasText: 'detector [+]' }).waitFor();
+  t.match(await page.textContent('.chart-key'), /↻.*\[\+\]/);
+  await page.goto(`${PAGE}#story=election`);
+  await page.getByText('part 1 of').waitFor();
+  t.equal(await page.locator('#tabs:visible, #space-time:visible').count(), 0);
+  await click(page, 'more panes');
+  t.equal(await page.locator('#tabs:visible, #space-time:visible').count(), 2);
+});
