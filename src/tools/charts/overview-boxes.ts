@@ -69,8 +69,8 @@ export interface Drawing {
 }
 
 /** Returns the name as it is drawn. A plus sign marks a state whose children are hidden. */
-export function headingOf({ key, isCollapsed }: OverviewState): string {
-  return isCollapsed ? `${key} [+]` : key;
+export function headingOf({ key, isCollapsed, isUnmarked }: OverviewState): string {
+  return isCollapsed && !isUnmarked ? `${key} [+]` : key;
 }
 
 /** Returns the height of a state's name and notes. Its events are listed below them. */

@@ -4,6 +4,7 @@
  *
  * A machine controls its overview with metadata:
  * - `labels: 'descriptions'` on the root draws a description instead of the event and the guard.
+ * - `details: 'onRequest'` on the root simplifies the first drawing; see `plain-overview.ts`.
  * - `collapsed: true` on a state hides the state's children.
  * - `from: [key, …]` on a parent's transition lists the children in which its guard can be true.
  * - `secondary: true` on a transition adds it to another arrow between the same states, if any.
@@ -57,6 +58,8 @@ export interface OverviewState extends EventList {
   readonly description: string;
   /** True if the state has children that the overview hides. */
   readonly isCollapsed: boolean;
+  /** True if the drawing does not mark the state as collapsed. */
+  readonly isUnmarked?: boolean;
   readonly isInitial: boolean;
   /** True if the parent is a parallel state. */
   readonly isRegion: boolean;

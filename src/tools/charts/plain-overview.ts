@@ -17,6 +17,6 @@ export function firstOverviewOf(model: ChartModel): Overview {
   const hasArrow = (path: string) => overview.arrows.some((it) => [it.from, it.to].includes(path));
   const states = overview.states
     .filter(({ path, isRegion, isCollapsed }) => !(isRegion && isCollapsed) || hasArrow(path))
-    .map((state) => ({ ...state, events: [], isCollapsed: false }));
+    .map((state) => ({ ...state, events: [], isUnmarked: true }));
   return { ...overview, events: [], states };
 }

@@ -19,7 +19,7 @@ const TITLES: Readonly<Record<string, string>> = {
 };
 
 /** Returns the HTML from which the gallery reads the titles. A user's chart has none. */
-export function titlesElement(charts: readonly NamedChart[]): string {
+export function titlesElement(charts: readonly Pick<NamedChart, 'name' | 'isBuiltIn'>[]): string {
   const titles = charts.map(({ name, isBuiltIn }) => (isBuiltIn ? TITLES[name] : undefined));
   return `<script type="application/json" id="gallery:titles">${JSON.stringify(titles)}</script>`;
 }

@@ -40,6 +40,8 @@ test('gallery: the mouse inspects, expands, zooms, pans and fits', inChromium, a
   const page = await open(t);
   await page.locator('.label', { hasText: 'wins majority' }).click();
   t.same(await details(page), ['always [hasVotes]']);
+  t.equal(await page.locator('.event, .fold, .region.collapsed').count(), 0, 'details on request');
+  await click(page, 'details');
   await page.click('[data-fold="role"]');
   await page.locator('.event', { hasText: 'votersSurveyed' }).click();
   t.same(await details(page), ['votersSurveyed / adoptSurvey']);

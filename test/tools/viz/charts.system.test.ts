@@ -36,7 +36,7 @@ const covered = (page: Page, cover: string, others: string) =>
 
 const MEASURE = `(() => {
   const rectOf = (it) => it.getBoundingClientRect();
-  const [pane, cluster] = ['.chart-sheet', 'svg.cluster'].map((it) => rectOf(document.querySelector(it)));
+  const [pane, cluster] = ['.chart-sheet', '#cluster'].map((it) => rectOf(document.querySelector(it)));
   const isIn = (it, frame) => it.left >= frame.left - 1 && it.right <= frame.right + 1 &&
     it.top >= frame.top - 1 && it.bottom <= frame.bottom + 1;
   const all = (selector) => [...document.querySelectorAll('.chart-sheet ' + selector)];
@@ -243,8 +243,8 @@ test(
   'task lifecycle: the task of a killed or stalled worker is idle again',
   inChromium,
   async (t) => {
-    const page = await open(t);
-    await click(page, 'Task lifecycle');
+    // This job has more tasks than workers, so a stalled task gets no backup.
+    const page = await open(t, `${PAGE}#scenario=mapreduce-lab&seed=7`);
     await advance(page, 1_000);
     await badge(page, 'running').nth(2).waitFor();
     for (const [action, reason] of [

@@ -3,7 +3,12 @@ import { SimulationSession } from '../../../src/tools/sim/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { latestLeader } from '../../../src/tools/viz/model/reach.js';
 import { Recording } from '../../../src/tools/viz/model/recording.js';
-import { asks, EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../../../src/tools/viz/stories/courses.js';
+import {
+  asks,
+  EXAMPLE_JOB,
+  exampleStore,
+  STORE_START_MICROS,
+} from '../../../src/tools/viz/stories/courses.js';
 import { alone, HEAL, kill, restart } from '../../../src/tools/viz/stories/phrases.js';
 
 const SECOND = 1_000_000;

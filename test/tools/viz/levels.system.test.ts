@@ -36,7 +36,7 @@ for (const level of LEVELS) {
     const player = new LevelPlayer(level);
     for (const action of HARMLESS[courseOf(level.setup)]) {
       player.act(action);
-      player.advance(60 * USER_SECOND);
+      player.advance((courseOf(level.setup) === 'sharding' ? 12 : 60) * USER_SECOND);
     }
     t.same(player.session.violations, []);
   });

@@ -77,6 +77,7 @@ export class ClusterView implements View {
   }
 
   reset(app: App): void {
+    this.#root.classList.remove('one-group');
     this.#names = '';
     this.draw(app);
   }

@@ -106,7 +106,7 @@ function filesPart({ name, value, attempts }: TaskPicture, reduces: readonly Tas
       return h('p', { class: `file part-${at}`, ...links }, title, ...pairs.map(pairPart));
     });
     const note = `${shortName(worker)}: ${status === 'live' ? 'not reported' : 'lost attempt'}`;
-    return h('div', { class: `files ${status}` }, ...parts, !isUsed && h('small', {}, note));
+    return h('div', { class: `files ${status}` }, !isUsed && h('small', {}, note), ...parts);
   });
   const isMissing = value === 'done' && !sets.some((it) => it.matches('.won'));
   // The winner comes last, so that its arrows cross no other files.

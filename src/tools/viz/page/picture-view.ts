@@ -28,6 +28,7 @@ export class PictureView implements View {
     };
     this.#element = h('div', { class: 'picture', onclick }, this.#arrows, this.#board);
     cluster.prepend(this.#element);
+    this.#board.addEventListener('scroll', () => this.#layOut());
     new ResizeObserver(() => {
       this.#fontPixels = FONT_PIXELS.max;
       this.#layOut();

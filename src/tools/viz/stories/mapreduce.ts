@@ -139,12 +139,12 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'The coordinator tracks each task with this statechart. A task is idle until a worker ' +
-        'takes it, running during an attempt, and done when one finishes. A crash makes it idle ' +
-        'again. After too many errors it is failed, and the job stops.',
+        'The coordinator tracks each task with this statechart. A task is “idle” until a ' +
+        'worker takes it, “running” during an attempt, and “done” when one finishes. A crash ' +
+        'makes it idle again. After too many errors it is “failed”, and the job stops.',
       introduces: 'chart',
       forMicros: 10 * MILLI,
-      claims: [counts('coordinator', 'reducesDone', 2, 'maps m0 to m2 and both reduces are done')],
+      claims: [counts('coordinator', 'reducesDone', 2, 'all maps (m) and reduces (r) are done')],
     },
   ],
 };
@@ -213,15 +213,15 @@ export const twoAttempts: Story = {
     {
       say:
         'The coordinator cannot tell a stalled worker from a dead one. After a timeout, it gives ' +
-        'map 0 to w2 as well. w2 writes the same pairs to files of its own.',
+        'map 0 to w3 as well. w3 writes the same pairs to files of its own.',
       speed: 2,
       until: [copies('map 0', 2, 'the output of map 0 exists twice')],
     },
     {
       say:
-        'w2 reports first, so its attempt wins. The coordinator gives each reduce a list of ' +
+        'w3 reports first, so its attempt wins. The coordinator gives each reduce a list of ' +
         'the winners’ files. A reduce that read every file would count “dogs” twice.',
-      until: [attempt(W2, 'won', 'map 0'), receives('reduce 0', 'dogs', 1)],
+      until: [attempt(W3, 'won', 'map 0'), receives('reduce 0', 'dogs', 1)],
     },
     {
       say:

@@ -121,18 +121,18 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'Each group runs this statechart for each shard. Watch g2 give shard 0 back. It goes ' +
-        'from serving to offered, in which it serves while g1 copies. In frozen it refuses ' +
-        'requests, and in deleting it drops its data.',
+        'Each group runs this statechart for each shard. Group 2, marked g2, now gives shard 0 ' +
+        'back. It goes from “serving” to “offered”, where it serves while g1 copies. In ' +
+        '“frozen” it refuses requests, and in “deleting” it drops its data.',
       introduces: 'chart',
       act: [HEAL, asks('move', { shards: [0], gid: 1 })],
       until: [inGroup(0, 2, 'frozen')],
     },
     {
       say:
-        'The receiver, g1, starts in absent, without data. In pulling it asks for the shard, and ' +
-        'in installing it stores the copy, chunk by chunk. In claiming it already serves, and ' +
-        'waits for g2 to delete. Then it is serving.',
+        'The receiver, g1, began in “absent”, without data. In “pulling” it asks for the shard, ' +
+        'and in “installing” it stores the copy, chunk by chunk. In “claiming” it already ' +
+        'serves, and waits for g2 to delete. Then it is “serving”.',
       speed: 0.03,
       until: [inGroup(0, 1, 'serving')],
       claims: [inGroup(0, 1, 'serving'), cart(1, 'ann', 'tea jam egg fig')],

@@ -55,7 +55,7 @@ export class ExampleStore {
 
   constructor(world: ExampleWorld) {
     this.#world = world;
-    for (const [key, item] of Object.entries(CARTS)) world.client.put(key, item, () => {});
+    for (const [key, item] of Object.entries(CARTS)) world.client.put(key, `${item} `, () => {});
     world.sim.invariant('shards.S13', () => this.#lostWrite());
     world.sim.invariant('shards.S15', () => this.#repeatedWrite());
   }
@@ -79,7 +79,7 @@ export class ExampleStore {
     const write = { key, item, isAcknowledged: false };
     this.#writes.push(write);
     const end = log.begin(`add ${item} to ${key}`, shard);
-    client.append(key, ` ${item}`, (result) => {
+    client.append(key, `${item} `, (result) => {
       write.isAcknowledged = result?.ok === true;
       end(textOf(result));
     });
@@ -130,7 +130,7 @@ export class ExampleStore {
 function textOf(result: Result): string {
   if (result === null) return 'outcome unknown';
   if (!result.ok) return `refused (${result.error})`;
-  return result.value === undefined ? 'done' : `“${result.value ?? ''}”`;
+  return result.value === undefined ? 'done' : `“${String(result.value ?? '').trim()}”`;
 }
 
 /** An incoming shard has no content yet, so its chunks are restored into a scratch copy. */
@@ -141,5 +141,5 @@ function pairsIn({ content, staged }: ShardSlot): Pairs {
     for (const chunk of staged) sink.take(chunk);
   }
   const entries = (copy.machine as KvMachine).entries();
-  return Array.from(entries, ([key, value]) => [key, DECODER.decode(value)] as const).sort();
+  return Array.from(entries, ([key, value]) => [key, DECODER.decode(value).trim()] as const).sort();
 }
