@@ -8,14 +8,14 @@ const TITLES: Readonly<Record<string, string>> = {
   job: 'MapReduce job',
   'mr-worker': 'MapReduce worker',
   'rsm-client': 'Store client',
-  single: 'Unreplicated server',
-  mover: 'Configuration changes',
+  single: 'Single server',
+  mover: 'Reconfiguration',
   move: 'Fetching a shard',
   group: 'Group lifecycle',
   replica: 'Replica lifecycle',
   store: 'Server lifecycle',
   instance: 'Durable instance',
-  pipeline: 'Log with a fixed leader',
+  pipeline: 'Fixed-leader log',
 };
 
 /** Returns the HTML from which the gallery reads the titles. A user's chart has none. */

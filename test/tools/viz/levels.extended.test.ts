@@ -1,4 +1,4 @@
-/** Builds Conclave with the wrong line of each level, and plays the level without its injected bug. */
+/** Plays each level without its injected bug, on a build that has the level's wrong line. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';

@@ -23,8 +23,10 @@ const HARMLESS: Readonly<Record<Course, readonly SimAction[]>> = {
 
 /** The wrong result that each level outside Raft promises. */
 const RESULTS: Readonly<Record<string, string>> = {
-  'missing-words': 'mr-out-0 has "chase 2" in line 1, but a sequential run produces "chase 3"',
-  'extra-words': 'mr-out-0 has "chase 4" in line 1, but a sequential run produces "chase 3"',
+  'missing-words':
+    'the output mr-out-0 has "chase 2" in line 1, but a sequential run produces "chase 3"',
+  'extra-words':
+    'the output mr-out-0 has "chase 4" in line 1, but a sequential run produces "chase 3"',
   'vanished-item': 'the store confirmed that it added jam, but the cart of ann in group 2 is “tea”',
   'double-order': 'one write has added jam twice: the cart of ann in group 2 is “tea jam jam”',
 };

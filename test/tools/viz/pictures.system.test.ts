@@ -67,6 +67,8 @@ for (const [tab, added] of Object.entries(LESSONS)) {
   test(`${tab}: its lesson shows each thing when it introduces it`, inChromium, async (t) => {
     const page = await open(t, tab);
     await page.setViewportSize({ width: 375, height: 667 });
+    // The first click dismisses the offer to a new visitor.
+    await page.click('h1');
     await click(page, 'Lesson');
     for (const [at, selector] of added.entries()) {
       if (at > 0) await page.click('#story-next');

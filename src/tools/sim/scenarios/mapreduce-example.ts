@@ -48,7 +48,7 @@ export class ExampleJob {
     }
   }
 
-  /** Call after each step. A reduce reads its input files at its end, and they can change before. */
+  /** Call after each step. A reduce reads its input files only at its end. */
   noteInputs(): undefined {
     for (const started of this.#started) {
       const { attempt } = started;

@@ -366,7 +366,7 @@ class MapReduceRun {
     this.#news = { type: 'committed' };
     // An interactive run never reaches the final check.
     const wrong = this.#example && checkOutput({ job: this.#job, committed: this.#committed });
-    if (wrong !== undefined) sim.violate('mapreduce.S24', wrong.replace('S24: ', ''));
+    if (wrong !== undefined) sim.violate('mapreduce.S24', wrong.replace('S24:', 'the output'));
   }
 
   /** In half of the seeds, repeatedly deletes or truncates a map's output file. */

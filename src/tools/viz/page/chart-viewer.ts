@@ -2,7 +2,7 @@
  * The statechart viewer of the playground, the durable view, the gallery and the player. It draws a
  * chart, and lets the user search it, collapse and expand its states, and follow its active state.
  */
-import { type StateModel, statesOf } from '../../../runtime/chart-model/model.js';
+import { type ChartModel, type StateModel, statesOf } from '../../../runtime/chart-model/model.js';
 import { isInside } from '../../../runtime/chart-model/paths.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { hidesDetails } from '../../charts/plain-overview.js';

@@ -16,7 +16,8 @@ export function jobActions(app: App): HTMLElement[] {
         : []),
     ];
   }
-  if (simulated === undefined) return [];
+  // A level has its own button for starting over.
+  if (simulated === undefined || app.level !== undefined) return [];
   const again = (): void => {
     app.open(simulated.setup);
     app.play(true);

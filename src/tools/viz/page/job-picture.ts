@@ -1,4 +1,4 @@
-/** The example job as in Figure 1 of the MapReduce paper, from the input files down to the output. */
+/** The example job as in Figure 1 of the MapReduce paper, from the input down to the output. */
 import type { AttemptPicture, JobPicture, Pairs, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
 import { isWorker } from '../model/tasks.js';

@@ -32,7 +32,10 @@ export class StoryView implements View {
       const items = storiesOf(course).map((story) =>
         menuItem(story, story.source, () => this.open(app, story)),
       );
-      return [h('h3', {}, course), h('ul', {}, ...items)];
+      return [h('h3', { id: `stories-${course}` }, course), h('ul', {}, ...items)];
+    });
+    const jumps = COURSES.slice(1).map((course) => {
+      return button(`${course} ↓`, () => byId(`stories-${course}`).scrollIntoView());
     });
     const levels = COURSES.flatMap((course) => {
       const items = levelsOf(course).map((level, at) =>
@@ -51,6 +54,7 @@ export class StoryView implements View {
     this.#list.append(
       h('h2', {}, 'Stories'),
       h('p', { class: 'about' }, 'Each story runs the real code and checks its own claims.'),
+      h('p', { class: 'row' }, ...jumps),
       ...stories,
       levelsHeading,
       h('p', { class: 'about' }, 'Each level has one bug. Cause the faults that expose it.'),
@@ -69,7 +73,7 @@ export class StoryView implements View {
     const course = courseShown(app);
     const visited = course === 'Raft' ? VISITED : `${VISITED}-${course}`;
     if (course === undefined || remembered(visited) !== null) return;
-    const offer = button('Take the first lesson', () => this.#openLesson(app));
+    const offer = button('Take the first lesson', () => this.#openLesson(app), { id: 'offer' });
     app.notify(`New to ${course}?`, { offer, isPersistent: true });
     const dismiss = (): void => {
       remember(visited, 'true');

@@ -1,4 +1,4 @@
-/** The "find the bug" levels of MapReduce and sharding. Each bug is a common mistake in the labs. */
+/** The "find the bug" levels of MapReduce and sharding. Each bug is a common mistake. */
 import { EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from './courses.js';
 import type { Level } from './level.js';
 
@@ -72,7 +72,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       wrong: "return this.#serves || this.#state.value === 'frozen' ? this.content : undefined;",
       why:
         'The old owner still served the shard after it had sent its last writes to the new ' +
-        'owner. Your write changed only the old copy, which was then deleted.',
+        'owner. Your write changed only the old copy, which is about to be deleted.',
     },
   },
   {

@@ -113,9 +113,9 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'The egg arrives. The frozen shard cannot change, so the copy is now complete, and group ' +
-        '2 serves it. Your client retries there, and adds the fig. Only then does group 1 delete ' +
-        'its carts. The two groups never served at once.',
+        'The egg arrives. The frozen shard cannot change, so the copy is complete. Group 2 ' +
+        'serves it, and your retry adds the fig. Only then does group 1 delete its carts. The ' +
+        'groups never serve it at once.',
       until: [DONE, inGroup(0, 2, 'serving')],
       claims: [cart(2, 'ann', 'tea jam egg fig'), state(1, 'deleting', 'group 1 has no copy')],
     },
