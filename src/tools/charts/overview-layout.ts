@@ -163,7 +163,7 @@ function partsOf(
   const regions = nodes.filter(({ state }) => state.parent === '' && state.isRegion);
   const collapsed = regions.filter(({ state }) => state.isCollapsed && !ends.has(state.path));
   const chips = collapsed.length === regions.length ? [] : collapsed;
-  const isAlone = chips.length > 0 && regions.length === chips.length + 1;
+  const isAlone = regions.length === chips.length + 1;
   const bare = [nodes[0] as Node, ...(isAlone ? regions : [])].filter((it) => {
     const hasText = it.state.notes.length > 0 || it.events.length > 0;
     return it.isFrame && !hasText && !ends.has(it.state.path);

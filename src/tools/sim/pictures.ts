@@ -5,14 +5,14 @@ import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
 /** @internal */
 export type Picture = JobPicture | StorePicture;
 
-export type Pairs = readonly (readonly [key: string, value: string])[];
+export type KeyValues = readonly (readonly [key: string, value: string])[];
 
 export interface JobPicture {
   readonly type: 'job';
   readonly maps: readonly TaskPicture[];
   readonly reduces: readonly TaskPicture[];
   /** The output files of a sequential run. */
-  readonly expected: readonly Pairs[];
+  readonly expected: readonly KeyValues[];
 }
 
 export interface TaskPicture {
@@ -22,7 +22,9 @@ export interface TaskPicture {
   /** A map's sentence. Empty for a reduce. */
   readonly sentence: string;
   /** The pairs that the latest attempt of a reduce reads. Empty for a map. */
-  readonly received: Pairs;
+  readonly received: KeyValues;
+  /** The maps whose file that attempt cannot read. */
+  readonly missing: readonly number[];
   readonly attempts: readonly AttemptPicture[];
 }
 
@@ -31,7 +33,7 @@ export interface AttemptPicture {
   /** The coordinator's view. It uses the output of an attempt that has `won`, and no other. */
   readonly status: 'live' | 'won' | 'lost';
   /** The attempt's files on shared storage. A map writes one file for each reduce. */
-  readonly files: readonly Pairs[];
+  readonly files: readonly KeyValues[];
 }
 
 export interface StorePicture {
@@ -47,7 +49,7 @@ export interface StorePicture {
 export interface ShardCopyPicture {
   readonly gid: GroupId;
   readonly shard: Shard;
-  readonly pairs: Pairs;
+  readonly pairs: KeyValues;
 }
 
 export interface RequestPicture {
@@ -60,6 +62,6 @@ export interface RequestPicture {
 
 export interface Hop {
   readonly gid: GroupId;
-  /** `early`: the group does not have the whole shard yet. `silent`: no leader has replied. */
-  readonly outcome: 'sent' | 'served' | 'redirected' | 'early' | 'silent';
+  /** `notReady`: the group lacks part of the shard. `noReply`: no leader replied. */
+  readonly outcome: 'sent' | 'served' | 'redirected' | 'notReady' | 'noReply';
 }

@@ -113,8 +113,8 @@ test('data: a fork keeps the picture of what happened before it', async (t) => {
     player.advance(setup === EXAMPLE_JOB ? 20 * SECOND : STORE_START_MICROS);
     if (setup !== EXAMPLE_JOB) player.act(asks('append', { shard: 0 }));
     player.advance(SECOND);
-    const before = player.recording.pictureAt(player.position);
     player.seek(player.time - SECOND / 2);
+    const before = player.recording.pictureAt(player.position);
     player.act(HEAL);
     t.strictSame(player.recording.pictureAt(player.position), before);
   }

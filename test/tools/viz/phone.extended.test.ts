@@ -7,7 +7,8 @@ import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 const PORTRAIT = { width: 375, height: 667 };
 const LANDSCAPE = { width: 844, height: 390 };
 const CONTROLS =
-  'body:not([data-picture]) :is(svg.cluster, .node .disk), .transport .main button:not([hidden]), .scrub, .speed';
+  'body:not([data-picture]) :is(svg.cluster, .node .disk), ' +
+  'body[data-picture]:is(:not(.in-lesson), .before-chart) .picture, .transport .main button:not([hidden]), .scrub, .speed';
 
 let browser: Promise<Browser> | undefined;
 

@@ -18,8 +18,8 @@ async function open(t: Test, tab: string): Promise<Page> {
 const shows = (page: Page, id: string, text: string | RegExp) =>
   page.locator(`[data-id="${id}"]`, { hasText: text }).waitFor();
 
-const IS_CUT_OFF = `(({ scrollWidth, clientWidth, scrollHeight, clientHeight }) =>
-  scrollWidth > clientWidth || scrollHeight > clientHeight)(document.querySelector('.board'))`;
+/** The picture shrinks its font until it fits. */
+const FONT_PIXELS = "parseFloat(document.querySelector('.board').style.fontSize)";
 
 test('a killed worker’s task runs again, and the totals stay right', inChromium, async (t) => {
   const page = await open(t, 'Task lifecycle');
@@ -76,7 +76,7 @@ for (const [tab, added] of Object.entries(LESSONS)) {
       if (selector !== '') await page.locator(`${selector}:visible`).first().waitFor();
       const later = [...added.slice(at + 1).filter(Boolean), '.actions', '#logs'];
       t.same(await page.locator(later.map((it) => `${it}:visible`).join()).allTextContents(), []);
-      t.notOk(await page.evaluate(IS_CUT_OFF), `the picture of part ${at + 1} fits`);
+      t.ok((await page.evaluate<number>(FONT_PIXELS)) >= 10, `part ${at + 1} is readable`);
     }
   });
 }

@@ -2,7 +2,7 @@
 import type { TaskAttempt, TasksPort } from '../../../../actors/mapreduce/tasks-port.js';
 import type { JobContext } from '../../../../machines/mapreduce/job-state.js';
 import type { TaskState } from '../../../../machines/mapreduce/task.js';
-import type { AttemptPicture, JobPicture, Pairs, TaskPicture } from '../pictures.js';
+import type { AttemptPicture, JobPicture, KeyValues, TaskPicture } from '../pictures.js';
 import type { ScenarioRequest } from '../scenario.js';
 import { type SimJob, sequentialRun } from './mapreduce-app.js';
 import type { SimFiles } from './mapreduce-files.js';
@@ -13,13 +13,14 @@ interface StartedAttempt {
   readonly worker: string;
   readonly attempt: TaskAttempt;
   /** The pairs in a reduce's input files. They stay as they were when it wrote its output. */
-  received: Pairs;
+  received: KeyValues;
+  missing: readonly number[];
 }
 
 export class ExampleJob {
   readonly #job: SimJob;
   readonly #files: SimFiles;
-  readonly #expected: readonly Pairs[];
+  readonly #expected: readonly KeyValues[];
   readonly #started: StartedAttempt[] = [];
 
   constructor(job: SimJob, files: SimFiles) {
@@ -31,7 +32,7 @@ export class ExampleJob {
   /** Wraps a worker's port, to record the attempts that the worker starts. */
   watch(worker: string, port: TasksPort): TasksPort {
     const start = (attempt: TaskAttempt): void => {
-      this.#started.push({ worker, attempt, received: [] });
+      this.#started.push({ worker, attempt, received: [], missing: [] });
       port.start(attempt);
     };
     return { ...port, start };
@@ -53,6 +54,8 @@ export class ExampleJob {
     for (const started of this.#started) {
       const { attempt } = started;
       if (!('inputs' in attempt) || this.#outputOf(attempt).length > 0) continue;
+      const unreadable = attempt.inputs.filter(({ file }) => this.#files.read(file) === undefined);
+      started.missing = unreadable.map(({ map }) => map);
       started.received = attempt.inputs.flatMap(({ file }) =>
         pairsOf(this.#files.read(file) ?? ''),
       );
@@ -83,15 +86,15 @@ export class ExampleJob {
     });
     const sentence = kind === 'map' ? (this.#job.inputs[index] ?? '').trim() : '';
     const current = attempts.findLastIndex(({ status }) => status !== 'lost');
-    const received = started[current]?.received ?? [];
-    return { name: `${kind} ${index}`, value, sentence, received, attempts };
+    const { received = [], missing = [] } = started[current] ?? {};
+    return { name: `${kind} ${index}`, value, sentence, received, missing, attempts };
   }
 
-  #outputOf({ id, job }: TaskAttempt): readonly Pairs[] {
+  #outputOf({ id, job }: TaskAttempt): readonly KeyValues[] {
     return this.#files.ofAttempt(job.directory, id).map(pairsOf);
   }
 }
 
-function pairsOf(text: string): Pairs {
+function pairsOf(text: string): KeyValues {
   return Array.from(text.matchAll(/^(\w+)\s(\d+)$/gm), ([, word = '', n = '']) => [word, n]);
 }

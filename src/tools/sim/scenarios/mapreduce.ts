@@ -227,7 +227,7 @@ class MapReduceRun {
     };
   }
 
-  /** Returns what the visualizer shows of the job's data. */
+  /** Returns the hooks through which the visualizer reads the job's data. */
   #shown(): Partial<ScenarioRun> {
     const words = new JobWords(this.#job, this.#files);
     const example = this.#example;

@@ -213,7 +213,8 @@ export class ChartViewer {
 
   /** Explains the marks that the details of a chart bring with them. */
   #showKey(model: ChartModel, drawnText: string): void {
-    const marks = hidesDetails(model) ? MARKS.filter(([mark]) => drawnText.includes(mark)) : [];
+    const needsKey = hidesDetails(model) || drawnText.includes('↻');
+    const marks = needsKey ? MARKS.filter(([mark]) => drawnText.includes(mark)) : [];
     this.#key.hidden = marks.length === 0;
     this.#key.textContent = marks.map(([, meaning]) => meaning).join(' · ');
     this.#details.hidden = !hidesDetails(model);

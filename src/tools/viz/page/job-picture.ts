@@ -1,5 +1,5 @@
 /** The example job as in Figure 1 of the MapReduce paper, from the input down to the output. */
-import type { AttemptPicture, JobPicture, Pairs, TaskPicture } from '../../sim/pictures.js';
+import type { AttemptPicture, JobPicture, KeyValues, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
 import { isWorker } from '../model/tasks.js';
 import type { App } from './app.js';
@@ -115,7 +115,7 @@ function filesPart({ name, value, attempts }: TaskPicture, reduces: readonly Tas
   return h('div', { class: 'output', 'data-id': `${name} output` }, ...sets, missing);
 }
 
-function pairPart([word, count]: Pairs[number]): HTMLElement {
+function pairPart([word, count]: KeyValues[number]): HTMLElement {
   return h('span', { class: 'pair' }, `${word} `, h('b', {}, count));
 }
 
@@ -127,22 +127,25 @@ function reducePart(app: App, task: TaskPicture, at: number, maps: readonly Task
     const links = { 'data-id': `received ${word}`, 'data-from': `${source?.name} won ${at}` };
     return h('span', { class: 'pair', ...links }, `${word} `, h('b', {}, `[${values.join(', ')}]`));
   });
+  for (const map of task.missing) lists.push(h('span', { class: 'wrong' }, `no file of map ${map}`));
   const label = lists.length > 0 ? 'receives' : `waits for every file ${FILE_NAMES[at]}`;
   const part = taskPart(app, task, h('span', { class: 'lists' }, h('small', {}, label), ...lists));
   part.classList.add(`part-${at}`);
   return part;
 }
 
-function outputPart({ name, attempts }: TaskPicture, at: number, expected: readonly Pairs[]) {
+function outputPart({ name, attempts }: TaskPicture, at: number, expected: readonly KeyValues[]) {
   const written = attempts.filter(({ files }) => files.length > 0);
   const [pairs] = (written.find(({ status }) => status === 'won') ?? written.at(-1))?.files ?? [];
-  // A word that the output lacks is shown with the count 0.
-  const totals = (pairs ? (expected[at] ?? []) : []).map(([word, right]) => {
-    const count = pairs?.find(([key]) => key === word)?.[1] ?? '0';
-    const part = pairPart([word, count === right ? count : `${count}, not ${right}`]);
-    part.classList.toggle('wrong', count !== right);
+  const right = new Map(expected[at]);
+  const totals = (pairs ?? []).map(([word, count]) => {
+    const isRight = count === right.get(word);
+    const part = pairPart([word, isRight ? count : `${count}, not ${right.get(word) ?? 0}`]);
+    part.classList.toggle('wrong', !isRight);
     return part;
   });
+  const lacking = pairs ? [...right.keys()].filter((word) => !new Map(pairs).has(word)) : [];
+  totals.push(...lacking.map((word) => h('span', { class: 'wrong' }, `${word} is missing`)));
   return h(
     'p',
     { class: `file totals part-${at} ${pairs ? '' : 'unwritten'}`, 'data-id': `${name} output` },

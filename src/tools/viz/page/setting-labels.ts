@@ -39,7 +39,7 @@ const WORDS: Readonly<Record<string, SettingLabel>> = {
   shortLogs: { label: 'short logs', help: 'a minority of the nodes cannot win' },
   shards: { label: 'shards', help: 'key partitions that can move between groups' },
   example: { label: 'example data', help: 'a few sentences or carts, drawn instead of the nodes' },
-  checkOnlyCarts: { label: 'check only carts', help: 'a bug goes on until a cart is wrong' },
+  checkOnlyCarts: { label: 'check only carts', help: 'skips the checks of a move’s steps' },
   joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
 

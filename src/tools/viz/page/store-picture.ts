@@ -9,7 +9,7 @@ import { h } from './dom.js';
 import { faultOf, selects } from './picture-parts.js';
 import { shardsOf } from './shard-actions.js';
 
-/** What each state means for a client. A lesson uses these words until it shows the chart. */
+/** Plain words for the states, which a lesson uses until it shows the chart. */
 const MEANINGS: Readonly<Record<ShardValue, string>> = {
   absent: '',
   pulling: 'copying',
@@ -25,8 +25,8 @@ const OUTCOMES: Readonly<Record<Hop['outcome'], string>> = {
   sent: '…',
   served: 'served',
   redirected: 'redirected',
-  early: 'not ready',
-  silent: 'no reply',
+  notReady: 'not ready',
+  noReply: 'no leader replies',
 };
 
 /** A longer cart is cut at its start, because a write changes its end. */

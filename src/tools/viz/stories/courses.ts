@@ -25,7 +25,7 @@ export function exampleStore(groups: number, settings: Setup['settings'] = {}): 
     seed: '7',
     nodes: groups,
     isCalm: true,
-    settings: { example: true, shards: 4, operationsPerMinute: 0, ...settings },
+    settings: { example: true, shards: 4, ...settings },
   };
 }
 

@@ -23,8 +23,8 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       right: 'const contents = files.read(file);',
       wrong: "const contents = files.read(file) ?? '';",
       why:
-        'A reduce treated a missing file as an empty one. It must fail instead, so that the ' +
-        'coordinator runs that map again (MapReduce §3.3).',
+        'The simulated worker’s reduce treated a missing file as empty. It must fail, so that ' +
+        'the coordinator runs that map again (MapReduce §3.3).',
     },
   },
   {
@@ -47,7 +47,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       right: 'for (const { file, attempt: lostMap } of attempt.inputs) {',
       wrong: 'for (const { file, attempt: lostMap } of files.allFor(attempt.task)) {',
       why:
-        'A reduce read every file that it found, including those of an attempt that had lost. ' +
+        'The simulated worker’s reduce read every file, even those of an attempt that had lost. ' +
         'A task can run twice, so only the files of one attempt may count (MapReduce §3.3).',
     },
   },

@@ -1,5 +1,5 @@
 /** The lesson and the stories about the example job, which counts the words of three sentences. */
-import type { JobPicture, Pairs, TaskPicture } from '../../sim/pictures.js';
+import type { JobPicture, KeyValues, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
 import { type Claim, counts, down } from './claims.js';
 import { EXAMPLE_JOB } from './courses.js';
@@ -53,7 +53,7 @@ const isDown = (worker: string): Claim => ({
 });
 
 const RIGHT_TOTALS = aboutJob('the totals equal those of a single machine', (job) => {
-  const outputs = job.reduces.map(({ attempts }): Pairs | undefined => {
+  const outputs = job.reduces.map(({ attempts }): KeyValues | undefined => {
     return attempts.find(({ status }) => status === 'won')?.files[0];
   });
   return JSON.stringify(outputs) === JSON.stringify(job.expected);
@@ -90,8 +90,8 @@ export const mapReduceLesson: Story = {
     {
       say:
         'A map writes a pair, such as “cats 1”, for each word that it reads. It divides the ' +
-        'pairs between two files, A and B, by a hash of the word. So “chase” goes to A in every ' +
-        'map. The files are on storage that all workers share.',
+        'pairs between two files, A and B, by a fixed rule, so that “chase” goes to A in ' +
+        'every map. The files are on storage that all workers share.',
       introduces: 'pairs',
       until: [attempt(W2, 'won', 'map 1')],
     },
@@ -108,7 +108,7 @@ export const mapReduceLesson: Story = {
       say:
         'The coordinator gives map 2 to w2, so the task runs twice. It does the same if a worker ' +
         'is only slow, because slow and dead look alike. That is safe: each attempt writes its ' +
-        'own files, and only the first to finish counts.',
+        'own files, and only the first to report counts.',
       until: [attempt(W2, 'live', 'map 2'), attempt(W1, 'won', 'map 0')],
       claims: [attempt(W3, 'lost', 'map 2'), attempt(W2, 'live', 'map 2')],
     },
@@ -140,8 +140,8 @@ export const mapReduceLesson: Story = {
     {
       say:
         'The coordinator tracks each task with this statechart. A task is “idle” until a ' +
-        'worker takes it, “running” during an attempt, and “done” when one finishes. A crash ' +
-        'makes it idle again. After too many errors it is “failed”, and the job stops.',
+        'worker takes it, “running” during an attempt, and “done” when one finishes. If it loses ' +
+        'its attempt or its files, it is idle again. Too many errors make it “failed”.',
       introduces: 'chart',
       forMicros: 10 * MILLI,
       claims: [counts('coordinator', 'reducesDone', 2, 'all maps (m) and reduces (r) are done')],
@@ -212,8 +212,8 @@ export const twoAttempts: Story = {
     },
     {
       say:
-        'The coordinator cannot tell a stalled worker from a dead one. After a timeout, it gives ' +
-        'map 0 to w3 as well. w3 writes the same pairs to files of its own.',
+        'The coordinator cannot tell a stalled worker from a dead one. When map 0 is overdue, it ' +
+        'starts a backup attempt on w3. w3 writes the same pairs to files of its own.',
       speed: 2,
       until: [copies('map 0', 2, 'the output of map 0 exists twice')],
     },

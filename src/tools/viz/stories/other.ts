@@ -57,6 +57,7 @@ export const straggler: Story = {
   parts: [
     {
       say:
+        'This larger job is drawn as nodes and messages. ' +
         'The coordinator assigns map tasks, then reduce tasks, to workers that ask for them. ' +
         'The statechart shows the job. Select a worker to see its statechart.',
       until: [counts('coordinator', 'mapsDone', 1, 'a map task is done')],

@@ -64,7 +64,7 @@ export const shardingLesson: Story = {
     {
       say:
         'A shop stores a cart for each customer: ann has tea. One server cannot hold all carts, ' +
-        'so a hash of the name divides them into parts, called shards. Each shard lives in one ' +
+        'so a fixed rule divides them by name into parts, called shards. Each shard lives in one ' +
         'group: a few servers that act as one.',
       forMicros: 10 * MILLI,
       claims: [cart(1, 'ann', 'tea'), cart(2, 'gus', 'salt')],
@@ -101,21 +101,21 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'So group 1 freezes the shard: it refuses all requests, and sends its last writes. If it ' +
+        'So group 1 freezes the shard: it refuses requests for it, and sends its last writes. If it ' +
         'took your next write, a fig, then group 2 would never get it, and the fig would be ' +
         'lost. Your client must wait a moment.',
       introduces: 'freezing',
       steps: [
         { until: [inGroup(0, 1, 'frozen')] },
-        { act: [WRITE], until: [hop(2, 'early', 'group 2 is not ready')] },
+        { act: [WRITE], until: [hop(2, 'notReady', 'group 2 is not ready')] },
       ],
       claims: [state(1, 'frozen', 'shard 0 is frozen in group 1'), WAITING],
     },
     {
       say:
-        'The egg arrives. The frozen shard cannot change, so the copy is complete. Group 2 ' +
-        'serves it, and your retry adds the fig. Only then does group 1 delete its carts. The ' +
-        'groups never serve it at once.',
+        'The egg arrives. The frozen shard cannot change, so the copy is complete. Only ' +
+        'now does group 2 serve it, and group 1 delete its own. Your client retries, and the ' +
+        'fig is added in group 2.',
       until: [DONE, inGroup(0, 2, 'serving')],
       claims: [cart(2, 'ann', 'tea jam egg fig'), state(1, 'deleting', 'group 1 has no copy')],
     },
@@ -154,7 +154,7 @@ export const retryAcrossMove: Story = {
         'replies to you. Your client cannot know whether the jam is in the cart, so it retries.',
       act: [{ type: 'cut', from: '*', to: 'you' }, WRITE],
       speed: 0.4,
-      until: [cart(1, 'ann', 'tea jam'), hop(1, 'silent', 'no reply has arrived')],
+      until: [cart(1, 'ann', 'tea jam'), hop(1, 'noReply', 'no reply has arrived')],
     },
     {
       say:
@@ -195,8 +195,8 @@ export const oldConfiguration: Story = {
     },
     {
       say:
-        'Group 3 joins, and configuration 2 gives it shard 3. The controller tells the groups, ' +
-        'but not the clients. Your client has never heard of group 3.',
+        'Group 3 joins, and configuration 2 gives it shard 3. The controller notifies the groups, ' +
+        'but not the clients. Your client does not know group 3.',
       speed: 0.2,
       act: [asks('join', { gids: [3] })],
       until: [inGroup(3, 3, 'serving'), knows(1)],

@@ -23,8 +23,8 @@ export const movingShard: Story = {
   parts: [
     {
       say:
-        'This store has six shards, and a controller assigns each to a replica group. Groups ' +
-        '1 and 2 have three shards each; group 3 has none yet. You write a value to shard 2, ' +
+        'This story draws the replicas inside each group. The store has six shards. Groups ' +
+        '1 and 2 have three each; group 3 has none yet. You write a value to shard 2, ' +
         'which is in group 1.',
       steps: [
         { until: [inGroup(SHARD, 1, 'serving')] },

@@ -9,7 +9,7 @@ import { GroupMachine } from '../../../../../actors/shards/group-machine.js';
 import type { ShardSlot } from '../../../../../actors/shards/shard-slot.js';
 import type { GroupId, Shard } from '../../../../../machines/shards/configuration.js';
 import { serves } from '../../../../../machines/shards/shard.js';
-import type { Pairs, ShardCopyPicture, StorePicture } from '../../pictures.js';
+import type { KeyValues, ShardCopyPicture, StorePicture } from '../../pictures.js';
 import type { Simulation } from '../../simulation.js';
 import type { KvSimClient } from '../kv/clients.js';
 import type { Result } from '../kv/operations.js';
@@ -134,7 +134,7 @@ function textOf(result: Result): string {
 }
 
 /** An incoming shard has no content yet, so its chunks are restored into a scratch copy. */
-function pairsIn({ content, staged }: ShardSlot): Pairs {
+function pairsIn({ content, staged }: ShardSlot): KeyValues {
   const copy = content ?? new Replicated(new KvMachine(), new Sessions(1));
   if (content === undefined) {
     const sink = copy.beginRestore(0);

@@ -21,7 +21,7 @@ const { drawNodes: _, ...calm } = shardsScenarioWith((world) => {
   ];
   const isExample = world.setting<boolean>('example');
   return {
-    ...labPlan({ shards, joined, electionMillis, operationsPerMinute }, CLIENTS),
+    ...labPlan({ shards, joined, electionMillis, operationsPerMinute }, isExample ? 0 : CLIENTS),
     isExample,
     checksOnlyCarts: isExample && world.setting<boolean>('checkOnlyCarts'),
   };
@@ -35,7 +35,7 @@ export const shardsLab: Scenario = {
     shards: 6,
     /** Groups that have shards at the beginning. */
     joined: 2,
-    /** The total for all clients. With 0, only manual requests are sent. */
+    /** The total for all clients. With 0 or `example`, only manual requests are sent. */
     operationsPerMinute: 240,
     /** The minimum election timeout. The maximum is twice this value. */
     electionMillis: 300,

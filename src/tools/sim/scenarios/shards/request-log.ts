@@ -60,7 +60,7 @@ export class RequestLog {
         call.answered(from, payload);
       },
       noReply: () => {
-        note('silent');
+        note('noReply');
         call.noReply();
       },
     };
@@ -74,7 +74,7 @@ export class RequestLog {
     const isRetry = known !== undefined && known === hops.at(-1);
     if (isRetry && hop.outcome === 'sent') return;
     // A client that gets no reply also asks the controller, which says nothing about the request.
-    if (hop.gid === NO_GROUP && hops.some(({ outcome }) => outcome === 'silent')) return;
+    if (hop.gid === NO_GROUP && hops.some(({ outcome }) => outcome === 'noReply')) return;
     const others = hops.filter((it) => it !== known);
     this.latest = { ...this.latest, hops: [...others, hop] };
   }
@@ -99,6 +99,6 @@ function outcomeOf(payload: Uint8Array, at: number): Hop['outcome'] {
   const batch = outer?.status === 'done' ? outer.results[at] : undefined;
   const answer = batch && answerIn(batch);
   if (answer?.status === 'done') return 'served';
-  if (answer?.status !== 'misrouted') return 'silent';
-  return elsewhereIn(answer.leader)?.isNew === false ? 'early' : 'redirected';
+  if (answer?.status !== 'misrouted') return 'noReply';
+  return elsewhereIn(answer.leader)?.isNew === false ? 'notReady' : 'redirected';
 }

@@ -203,10 +203,11 @@ class ShardsRun {
     for (const members of this.#members) {
       const { gid, names } = members;
       const cluster: Cluster = { gid, ...shared };
+      const restores = this.#plan.checksOnlyCarts ? undefined : restoreCheckerOf(sim, cluster);
       new CheckedGroup(sim, { voters: specOf(members).servers, stateIn, isFaultFree }).spawn(
         {
           input: { options, rsm },
-          ports: this.#wakes.connect(replicaPorts(cluster, restoreCheckerOf(sim, cluster))),
+          ports: this.#wakes.connect(replicaPorts(cluster, restores)),
           onStart: (name, { service }) => this.#services.set(name, service as ShardsRsm),
         },
         names,
