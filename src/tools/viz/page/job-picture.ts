@@ -127,7 +127,8 @@ function reducePart(app: App, task: TaskPicture, at: number, maps: readonly Task
     const links = { 'data-id': `received ${word}`, 'data-from': `${source?.name} won ${at}` };
     return h('span', { class: 'pair', ...links }, `${word} `, h('b', {}, `[${values.join(', ')}]`));
   });
-  for (const map of task.missing) lists.push(h('span', { class: 'wrong' }, `no file of map ${map}`));
+  for (const map of task.missing)
+    lists.push(h('span', { class: 'wrong' }, `no file of map ${map}`));
   const label = lists.length > 0 ? 'receives' : `waits for every file ${FILE_NAMES[at]}`;
   const part = taskPart(app, task, h('span', { class: 'lists' }, h('small', {}, label), ...lists));
   part.classList.add(`part-${at}`);

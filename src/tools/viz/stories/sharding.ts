@@ -101,9 +101,9 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'So group 1 freezes the shard: it refuses requests for it, and sends its last writes. If it ' +
-        'took your next write, a fig, then group 2 would never get it, and the fig would be ' +
-        'lost. Your client must wait a moment.',
+        'So group 1 freezes the shard: it refuses requests for it, and sends its last writes. ' +
+        'If it took your next write, a fig, then group 2 would never get it, and the fig would ' +
+        'be lost. Your client must wait a moment.',
       introduces: 'freezing',
       steps: [
         { until: [inGroup(0, 1, 'frozen')] },
@@ -195,8 +195,8 @@ export const oldConfiguration: Story = {
     },
     {
       say:
-        'Group 3 joins, and configuration 2 gives it shard 3. The controller notifies the groups, ' +
-        'but not the clients. Your client does not know group 3.',
+        'Group 3 joins, and configuration 2 gives it shard 3. The controller notifies the ' +
+        'groups, but not the clients. Your client does not know group 3.',
       speed: 0.2,
       act: [asks('join', { gids: [3] })],
       until: [inGroup(3, 3, 'serving'), knows(1)],
