@@ -17,8 +17,9 @@ const BUILDERS = [
   /^shards\/sharded-store\.ts$/,
   /^entries\/(entries|client|process|replicas|workload)\.ts$/,
   /^(journal|remote|topology)\//,
-  // It recognizes the system's state machines with `instanceof`, so it needs the same classes.
+  // They recognize the system's state machines with `instanceof`, so they need the same classes.
   /^kv\/replica-data\.ts$/,
+  /^shards\/example\.ts$/,
   // This checker compares the system with a restored copy of the same system.
   /^restore\//,
   /^raft\/shell\/(checked-pace|replies)\.ts$/,

@@ -3,8 +3,8 @@ import { SCENARIOS } from '../../../src/tools/sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../../../src/tools/sim/invariants.js';
 import { namesOfChecks } from './check-names.js';
 
-/** These checkers run after every event, and report violations under more specific names. */
-const SILENT = ['raft', 'shards.crashes'];
+/** These run after every event, and report violations under more specific names, or none. */
+const SILENT = ['raft', 'shards.crashes', 'mapreduce.inputs'];
 
 test('invariants: every check reports a registered invariant', (t) => {
   const checks = namesOfChecks();
