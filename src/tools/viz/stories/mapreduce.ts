@@ -89,9 +89,9 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'A map writes a pair, such as “cats 1”, for each word that it reads. It divides the ' +
-        'pairs between two files, A and B, by a fixed rule, so that “chase” goes to A in ' +
-        'every map. The files are on storage that all workers share.',
+        'For each word, a map writes a pair: “cats 1” means that it has seen “cats” once. A ' +
+        'fixed rule divides the pairs between two files, so “chase” goes to file A in every ' +
+        'map. The files, in the grey band, are on storage that all workers share.',
       introduces: 'pairs',
       until: [attempt(W2, 'won', 'map 1')],
     },
@@ -106,17 +106,17 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'The coordinator gives map 2 to w2, so the task runs twice. It does the same if a worker ' +
-        'is only slow, because slow and dead look alike. That is safe: each attempt writes its ' +
-        'own files, and only the first to report counts.',
+        'The coordinator loses contact with w3, and gives map 2 to w2, so the task runs twice. A ' +
+        'slow worker looks the same as a dead one. That is safe: each attempt writes its own ' +
+        'files, and the coordinator accepts only one attempt.',
       until: [attempt(W2, 'live', 'map 2'), attempt(W1, 'won', 'map 0')],
       claims: [attempt(W3, 'lost', 'map 2'), attempt(W2, 'live', 'map 2')],
     },
     {
       say:
         'w3 restarts, and now w1 crashes. It had finished map 0, whose files survive on the ' +
-        'shared storage. Nothing is repeated. (In Google’s MapReduce, they would be on the disk ' +
-        'of w1, and map 0 would run again.)',
+        'shared storage. Nothing is repeated. (In the MapReduce paper, they are on the disk of ' +
+        'w1, so map 0 would run again.)',
       act: [restart(W3), kill(W1)],
       forMicros: 300 * MILLI,
       claims: [isDown(W1), copies('map 0', 1, 'the files of map 0 are still there')],
@@ -125,7 +125,7 @@ export const mapReduceLesson: Story = {
       say:
         'When all maps are done, two reduce tasks start. Reduce 0 receives file A of every map, ' +
         'and reduce 1 every file B. So one reduce gets all the pairs of a word, from all the ' +
-        'sentences, and groups their values into a list.',
+        'sentences, as a list of its 1s.',
       introduces: 'reduces',
       until: [receives('reduce 0', 'chase', 3), receives('reduce 1', 'mice', 2)],
     },

@@ -63,17 +63,17 @@ export const shardingLesson: Story = {
   parts: [
     {
       say:
-        'A shop stores a cart for each customer: ann has tea. One server cannot hold all carts, ' +
-        'so a fixed rule divides them by name into parts, called shards. Each shard lives in one ' +
-        'group: a few servers that act as one.',
+        'A shop stores a cart for each customer, such as ann’s cart with tea. One server cannot ' +
+        'hold all carts, so a fixed rule divides them by name into parts, called shards. Each ' +
+        'shard lives in one group: a few servers that act as one.',
       forMicros: 10 * MILLI,
       claims: [cart(1, 'ann', 'tea'), cart(2, 'gus', 'salt')],
     },
     {
       say:
-        'A controller decides which group owns which shard. Its numbered list is called a ' +
-        'configuration. Your client has a copy, so it sends your write, “add jam to ann”, ' +
-        'straight to group 1, which serves it.',
+        'A controller decides which group owns which shard. Each version of that plan is called ' +
+        'a configuration. Your program, the client, has a copy, so it sends your write, “add ' +
+        'jam to ann”, straight to group 1, which serves it.',
       introduces: 'clients',
       speed: 0.03,
       act: [WRITE],
@@ -101,9 +101,9 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'So group 1 freezes the shard: it refuses requests for it, and sends its last writes. ' +
-        'If it took your next write, a fig, then group 2 would never get it, and the fig would ' +
-        'be lost. Your client must wait a moment.',
+        'So group 1 freezes the shard, and sends the last writes to group 2. A later write, such ' +
+        'as your fig, would miss the copy and be lost. Group 1 therefore redirects your client ' +
+        'to group 2, which is not ready yet. The client waits.',
       introduces: 'freezing',
       steps: [
         { until: [inGroup(0, 1, 'frozen')] },
@@ -113,15 +113,15 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'The egg arrives. The frozen shard cannot change, so the copy is complete. Only ' +
-        'now does group 2 serve it, and group 1 delete its own. Your client retries, and the ' +
-        'fig is added in group 2.',
+        'The egg arrives. The frozen shard cannot change, so the copy is complete. Now ' +
+        'group 2 serves the shard, and group 1 deletes its old data. Your client retries, and ' +
+        'group 2 adds the fig.',
       until: [DONE, inGroup(0, 2, 'serving')],
       claims: [cart(2, 'ann', 'tea jam egg fig'), state(1, 'deleting', 'group 1 has no copy')],
     },
     {
       say:
-        'Each group runs this statechart for each shard. Group 2, marked g2, now gives shard 0 ' +
+        'This statechart shows the stages of a move. To see them, group 2 (g2) gives shard 0 ' +
         'back. It goes from “serving” to “offered”, where it serves while g1 copies. In ' +
         '“frozen” it refuses requests, and in “deleting” it drops its data.',
       introduces: 'chart',
