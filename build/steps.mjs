@@ -27,7 +27,7 @@ const NO_COMPILER =
 
 const COMPILER = {
   name: 'compiler',
-  inputs: /ts$/,
+  inputs: /(ts|\.go)$/,
   outputs: ['dist/actors/codec/msgpackr.cjs', 'dist/.npmignore'],
 };
 /** These scripts of `build/` run in parallel, after the compiler. */
@@ -108,7 +108,7 @@ async function runStaleSteps() {
       remove(INCREMENTAL_STATE);
       await runCompiler();
     }
-    await runScripts(['msgpackr', 'thread-modules', 'package-files']);
+    await runScripts(['msgpackr', 'thread-modules', 'go-shims', 'package-files']);
   }
   await runScripts(steps.filter((it) => it !== COMPILER).map(({ name }) => name));
   // After a save during the build, it is unknown which version each step has read.

@@ -37,9 +37,8 @@ jobs:
       - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
       # The installation tests are maintained with this version of npm.
       - run: npm install --global npm@11.19.1
-      # The extended tests install programs from conda-forge.
-      - if: inputs.extended
-        uses: mamba-org/setup-micromamba@v3
+      # The tests install programs from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -6,6 +6,7 @@ import { COMMANDS } from '../../src/tools/cli/commands.js';
 import { WireClient } from '../services/redis/wire-client.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave, type Ended } from '../tools/cli/child.js';
+import { courseOf, withGo } from '../tools/labs/go/course.js';
 import { EXAMPLE } from '../tools/labs/own/rafts.js';
 
 /** These commands run in this order, after the server has stopped. */
@@ -54,6 +55,8 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   const put = `kv put key value --servers 127.0.0.1:${peerPort}`;
   await whileRunning(store, { entry, cwd }, () => command(put));
   for (const line of OFFLINE) await command(line);
+  courseOf(2024, join(cwd, 'src'));
+  if (!withGo.skip) await command('lab 3A/InitialElection ./src/raft --jobs 1');
   for (const name of ['viz', 'playground']) {
     await whileRunning(`${name} --port 0 --no-open`, { entry, cwd }, async (line) => {
       t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, `the port of ${name}`);

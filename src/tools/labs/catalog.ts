@@ -37,7 +37,9 @@ export const SEARCHES: readonly LabTest[] = searchesOf(BUILT_IN_RAFT);
 
 /** Returns the tests of lab 3 on this Raft, followed by the search of each part. */
 export function raftTestsOn(raft: RaftUnderTest): readonly LabTest[] {
-  return [...RAFT_TESTS.map((test) => testOn(raft, test)), ...searchesOf(raft)];
+  const tests = RAFT_TESTS.filter(({ name }) => raft.tests?.includes(name) ?? true);
+  const searches = searchesOf(raft).filter(({ part }) => tests.some((it) => it.part === part));
+  return [...tests.map((test) => testOn(raft, test)), ...searches];
 }
 
 export function findLabTest(scenario: string | null | undefined): LabTest | undefined {

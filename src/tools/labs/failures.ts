@@ -35,25 +35,33 @@ const EVENTS_MAX = 120_000;
 /** Leaves room for the verdict and the links on a screen of 45 lines. */
 const LINES_MAX = 38;
 
-export function violationOf({ scenario }: LabTest, run: LabRun): Violation | undefined {
-  return new PreparedRun({ ...run, scenario, recorder: undefined, isOpen: false }).runToViolation();
+function prepare({ scenario }: LabTest, run: LabRun): PreparedRun {
+  return new PreparedRun({ ...run, scenario, recorder: undefined, isOpen: false });
 }
 
-/** Shrinks the failing run and a few failures among the later seeds. Returns the shortest. */
+export function violationOf(test: LabTest, run: LabRun): Violation | undefined {
+  return prepare(test, run).runToViolation();
+}
+
+/**
+ * Shrinks the failing run and a few failures among the later seeds. Returns the shortest. See
+ * `RaftUnderTest.searchShare` for `share`.
+ */
 export function shortestFailure(
   test: LabTest,
   failed: LabRun,
   laterSeeds: readonly number[],
+  share = 1,
 ): LabRun {
   const runs = [failed];
   // The message of an error in the code matters more than its story, and such runs can be slow.
   const isError = violationOf(test, failed)?.invariant === CODE_ERROR;
-  for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS)) {
+  for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS * share)) {
     if (runs.length < CANDIDATES && violationOf(test, { ...failed, seed }))
       runs.push({ ...failed, seed });
   }
   const shrunk = runs.map((whole) => {
-    const keep = shrink({ ...whole, scenario: test.scenario }, EVENTS_MAX)?.options.keep;
+    const keep = shrink({ ...whole, scenario: test.scenario }, EVENTS_MAX * share)?.options.keep;
     const run = keep === undefined ? whole : { ...whole, keep };
     return { run, steps: violationOf(test, run)?.step ?? Infinity };
   });
@@ -68,19 +76,28 @@ function headlineOf({ invariant }: Pick<Violation, 'invariant'>): string {
 
 /** Returns undefined if the run passes. */
 export function explain(
-  { describer }: RaftUnderTest,
+  { storyDescriber, describer, diagnose }: RaftUnderTest,
   test: LabTest,
   run: LabRun,
 ): Explanation | undefined {
-  const rule = paperRuleOf(violationOf(test, run)?.invariant ?? '');
+  const prepared = prepare(test, run);
+  const found = prepared.runToViolation();
+  if (found === undefined) return undefined;
+  const rule = paperRuleOf(found.invariant);
   const advice = rule?.check === undefined ? '' : ` Check ${rule.check}.`;
   const ruleLines = rule ? fitted(`The rule (${rule.source}): ${rule.says}${advice}`) : [];
-  const linesMax = LINES_MAX - ruleLines.length;
-  const style = { describer, linesMax, headline: headlineOf, isTerse: true };
+  const notes = [...(diagnose?.(prepared.sim, found) ?? []), ...ruleLines];
+  const linesMax = LINES_MAX - notes.length;
+  const style = {
+    describer: storyDescriber ?? describer,
+    linesMax,
+    headline: headlineOf,
+    isTerse: true,
+  };
   const story = storyOf({ ...run, scenario: test.scenario }, style);
   if (story === undefined) return undefined;
   const { violation, lines } = story;
-  return { run, violation, headline: headlineOf(violation), lines: [...lines, ...ruleLines] };
+  return { run, violation, headline: headlineOf(violation), lines: [...lines, ...notes] };
 }
 
 /** Returns every step of a run, with all of its output. */

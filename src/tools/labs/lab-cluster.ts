@@ -5,7 +5,7 @@
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import type { LabNetwork } from './lab-network.js';
-import { LabFailure, type LabStatus, type LabWorld, type Traffic } from './lab-world.js';
+import { LabFailure, type LabStatus, type LabWorld, STRICTER, type Traffic } from './lab-world.js';
 import { awaited, type Pending, type Script, sleep } from './script.js';
 
 /** The labs' election timeout in milliseconds. Tests wait this long for the cluster to settle. */
@@ -202,7 +202,8 @@ export class LabCluster {
       problem =
         stale === undefined
           ? 'there is no leader after 5 s, although a majority is connected'
-          : `${this.name(stale)} still leads term ${staleTerm}, although term ${newest} has begun`;
+          : `${this.name(stale)} still leads term ${staleTerm}, although term ${newest} has begun` +
+            STRICTER;
     }
     return this.fail(problem);
   }

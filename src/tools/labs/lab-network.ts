@@ -6,6 +6,9 @@ import type { Address } from '../../../actors/ports.js';
 import type { LabSettings } from '../../runtime/router/link-settings.js';
 import type { Network } from '../../runtime/router/network.js';
 
+/** The network recognizes a reply by its kind. A new kind would change the servers' wire format. */
+export const KINDS = { request: 'custom', reply: 'appendResult' } as const;
+
 export class LabNetwork {
   readonly #network: Network;
   readonly #ends: Address[] = [];

@@ -46,6 +46,9 @@ export interface Traffic {
 /** The name of the violation that a test's own checks report. */
 export const LAB_CHECK = 'lab';
 
+/** Ends the message of a check that the course's tests do not make. */
+export const STRICTER = ' (this check is stricter than the course)';
+
 /** A test of the labs found something wrong. */
 export class LabFailure extends Error {
   override readonly name = 'LabFailure';

@@ -42,7 +42,7 @@ export function* quickSearch(raft: RaftUnderTest): Generator<SearchProgress> {
     if (violationOf(test, { seed }) === undefined) passed[lab] = (passed[lab] ?? 0) + 1;
     else {
       const run = isSearch(test)
-        ? shortestFailure(test, { seed }, searchSeeds(test).slice(seed))
+        ? shortestFailure(test, { seed }, searchSeeds(test).slice(seed), raft.searchShare)
         : { seed };
       const place = {
         scenario: test.scenario.name,
@@ -63,7 +63,8 @@ export function* quickSearch(raft: RaftUnderTest): Generator<SearchProgress> {
 function runsOf(raft: RaftUnderTest): { readonly test: LabTest; readonly seed: number }[] {
   const runs = raftTestsOn(raft).flatMap((test) => {
     if (!isSearch(test)) return { test, seed: 1, turn: SLOW_TESTS.test(test.name) ? 2.5 : 1 };
-    return searchSeeds(test).map((seed) => ({ test, seed, turn: Math.ceil(seed / TURN_SEEDS) }));
+    const seeds = searchSeeds(test, raft.searchShare);
+    return seeds.map((seed) => ({ test, seed, turn: Math.ceil(seed / TURN_SEEDS) }));
   });
   return runs.sort(
     (a, b) => a.turn - b.turn || a.test.part.charCodeAt(0) - b.test.part.charCodeAt(0),

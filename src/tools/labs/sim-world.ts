@@ -31,6 +31,8 @@ export class SimWorld implements LabWorld {
   readonly random: Prng;
   readonly traffic: Traffic;
   readonly isExact = true;
+  /** Continues the message of a script's failed check with its likely cause. */
+  failureHint = (_reason: string): string => '';
   readonly #tester: Endpoint;
   readonly #questions = new Map<number, Question>();
   #correlation = 0;
@@ -62,7 +64,7 @@ export class SimWorld implements LabWorld {
 
   fail(reason: string): void {
     const isFirst = this.sim.violations.every(({ invariant }) => invariant !== LAB_CHECK);
-    if (isFirst) this.sim.violate(LAB_CHECK, reason);
+    if (isFirst) this.sim.violate(LAB_CHECK, reason + this.failureHint(reason));
   }
 
   recordFault(fault: string, server: Address, detail: object = {}): void {

@@ -214,6 +214,7 @@ export class Incarnation {
   }
 
   lost(correlation: number): void {
+    if (this.#actor.ignoresLoss) return;
     const input = this.#requests.lose(this.#numbers.fromWire(correlation));
     if (input !== undefined) this.#put(input);
   }

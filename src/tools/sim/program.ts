@@ -9,6 +9,8 @@ import type { ActorPorts, Boot, Input } from '../../../actors/ports.js';
 export interface Program {
   readonly state: unknown;
   readonly heldCount?: number;
+  /** If true, a request that the network has lost stays open until its reply or its timeout. */
+  readonly ignoresLoss?: boolean;
   start(boot: Omit<Boot<unknown>, 'now' | 'draw'>): void;
   turn(inputs: readonly Input[]): void;
   durable?(upTo: number): void;

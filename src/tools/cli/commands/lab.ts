@@ -25,7 +25,7 @@ const options = {
     ),
     initial: true,
   },
-  steps: toggle('--steps', 'print every step and console.log of one Raft test and seed'),
+  steps: toggle('--steps', 'print every step and all output of one Raft test and seed'),
   bug: text('--bug <name>', {
     text: "inject a bug from 'conclave sim --list' into Conclave's code",
   }),
@@ -44,16 +44,18 @@ export const lab = {
   operands: {
     '[tests...]':
       "a lab (3 or 3B), a test (3B/Backup) or a search (3B/Search), and your Raft's .ts or .js " +
-      "file; 'init' writes a skeleton of that file",
+      "file or Go folder; 'init' writes a skeleton in TypeScript",
   },
   options,
   notes: [
     `Labs:\n${COURSE.map(({ id, title }) => `  ${id.padEnd(10)}${title}`).join('\n')}`,
     'The numbers are those of 2025. In 2020, Raft was lab 2: 2A to 2D also work.',
     "After the course's tests of a Raft part pass, a stricter search tries more faults. " +
-      'A failure in either exits with 1. The guide is docs/start/own-raft.md.',
+      'A failure in either exits with 1. The guides are docs/start/go-raft.md for Go, and ' +
+      'docs/start/own-raft.md for TypeScript.',
   ],
   examples: [
+    { line: 'lab 3 ./src/raft', does: "test your Raft in Go, in the course's folder" },
     { line: 'lab init', does: 'write raft.ts, the skeleton of your own Raft' },
     { line: 'lab 3A ./raft.ts', does: 'test its leader election' },
     { line: 'lab 3C/Search ./raft.ts --seeds 1..5000', does: 'search for longer' },

@@ -13,7 +13,7 @@ export const playground = {
   name: 'playground',
   summary: 'simulate a cluster in the browser, and reload it when you edit the code',
   usage: '[file] [options]',
-  operands: { '[file]': "your own Raft, a .ts or .js file from 'conclave lab init'" },
+  operands: { '[file]': "your own Raft: a Go folder, or a .ts or .js file from 'lab init'" },
   options,
   notes: [
     'In a clone of Conclave, each save in machines/, actors/ or src/ reloads the page, which ' +
@@ -25,6 +25,7 @@ export const playground = {
   examples: [
     { line: 'playground', does: 'explore five Raft nodes while you edit machines/raft/' },
     { line: 'playground ./raft.ts', does: 'watch your own Raft, and search it for bugs' },
+    { line: 'playground ./src/raft', does: 'do the same with your Raft in Go' },
     { line: 'playground --scenario kv --seed 17', does: 'try your edits on one seed' },
   ],
 } satisfies CommandHelp;

@@ -36,7 +36,11 @@ const { transform } = createJiti(import.meta.url, { fsCache: false }).options;
 export function requireRaftFile(file: string): void {
   if (MODULE_FILE.test(file) && statSync(file, { throwIfNoEntry: false })?.isFile()) return;
   const problem = `there is no TypeScript or JavaScript file ${resolve(file)}`;
-  throw new ConclaveError('INPUT', `${problem}; check the path, or create one with 'lab init'`);
+  const advice = /\.\w+$/.test(file) ? '' : '. For a Raft in Go, name the folder of its raft.go';
+  throw new ConclaveError(
+    'INPUT',
+    `${problem}; check the path, or create one with 'lab init'${advice}`,
+  );
 }
 
 /** Rejects with an `INPUT` error that has the file and the line. */

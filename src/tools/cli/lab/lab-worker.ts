@@ -1,4 +1,5 @@
 /** The worker thread of `conclave lab`. It runs tests and searches, and explains their failures. */
+import { threadId } from 'node:worker_threads';
 import { workerData } from 'piscina';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { raftTestsOn } from '../../labs/catalog.js';
@@ -11,16 +12,16 @@ import {
   violationOf,
 } from '../../labs/failures.js';
 import { type LabTest, pathOf } from '../../labs/lab-test.js';
-import { ownRaft } from '../../labs/own/own-bed.js';
-import type { RaftCode } from '../../labs/own/raft-module.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { isSearch } from '../../labs/search/search-test.js';
+import { type UserCode, userRaft } from '../../labs/user-raft.js';
 import { ALL_TESTS } from './all-tests.js';
+import { countSwitch, type Pulse } from './go/busy-loop.js';
 import { fragmentOf, labRunOf, type Outcome, type RunOptions, runnable } from './suite.js';
 
 export interface WorkerSettings extends Omit<RunOptions, 'seed'> {
   /** The user's Raft. */
-  readonly code: RaftCode | undefined;
+  readonly code: UserCode | undefined;
 }
 
 export interface LabTask {
@@ -28,6 +29,8 @@ export interface LabTask {
   /** `raft/B/Backup` */
   readonly path: string;
   readonly seeds: readonly number[];
+  /** Only a Raft in Go has one. */
+  readonly pulse?: Pulse;
 }
 
 export interface Explained extends Explanation {
@@ -36,7 +39,9 @@ export interface Explained extends Explanation {
 }
 
 const { code, ...settings } = workerData as WorkerSettings;
-const raft = code === undefined ? BUILT_IN_RAFT : ownRaft(code);
+let currentPulse: Pulse | undefined;
+const onSwitch = (): void => currentPulse && countSwitch(currentPulse, threadId);
+const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, onSwitch);
 const raftTests = new Map(raftTestsOn(raft).map((test) => [pathOf(test), test]));
 // The user's line may be below several frames of XState.
 Error.stackTraceLimit = 30;
@@ -50,6 +55,7 @@ const JOBS = {
     try {
       const outcome = test.run({ ...settings, seed });
       if (outcome.failure === undefined || !raftTest || !settings.checksInvariants) return outcome;
+      if (outcome.isCodeError) return outcome;
       const { failure } = test.run({ ...settings, seed, checksInvariants: false });
       return { ...outcome, passesCourse: failure === undefined };
     } catch (error) {
@@ -90,9 +96,10 @@ export type Jobs = typeof JOBS;
 
 function runToShow(test: LabTest, [seed = 1, ...later]: readonly number[]): LabRun {
   const run = labRunOf(test.scenario, { ...settings, seed });
-  return isSearch(test) ? shortestFailure(test, run, later) : run;
+  return isSearch(test) ? shortestFailure(test, run, later, raft.searchShare) : run;
 }
 
-export default function runTask({ job, path, seeds }: LabTask): unknown {
+export default function runTask({ job, path, seeds, pulse }: LabTask): unknown {
+  currentPulse = pulse;
   return JOBS[job](path, seeds);
 }

@@ -4,10 +4,12 @@ import { usage } from '../../../runtime/support/errors.js';
 import { MODULE_FILE } from '../../../runtime/support/user-module.js';
 import { SEARCHES } from '../../labs/catalog.js';
 import { COURSE, type CourseLab, labOf } from '../../labs/course.js';
+import { GO_SEARCH_SHARE } from '../../labs/go-raft/go-code.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
 import { isSearch, searchSeeds } from '../../labs/search/search-test.js';
 import type { LabInvocation } from '../commands/lab.js';
 import { ALL_TESTS } from './all-tests.js';
+import { isGoPath, readCourseFolder } from './go/course-folder.js';
 import type { RunnableTest } from './suite.js';
 
 /** The npm scripts of a clone differ from `conclave lab` in these settings. */
@@ -54,16 +56,28 @@ export function readPlan(
   const names = operands.filter((it) => it !== file);
   if (file !== undefined && names.length === 0) names.push('3');
   const named = new Set((names.length === 0 ? ALL_TESTS : names.flatMap(testsNamed)).map(pathOf));
+  const tester = file !== undefined && isGoPath(file) ? readCourseFolder(file).tester : undefined;
+  const isLacking = ({ lab, name }: TestName) =>
+    lab === 'raft' && tester?.tests.includes(name) === false;
+  for (const test of ALL_TESTS)
+    if (named.has(pathOf(test)) && isLacking(test)) named.add(twinOf(test));
   const selected = (caller.threadTests ?? ALL_TESTS).filter((it) => named.has(pathOf(it)));
-  const tests = COURSE.flatMap((lab) => selected.filter((test) => labOf(test) === lab));
+  const wanted = COURSE.flatMap((lab) => selected.filter((test) => labOf(test) === lab));
+  const tests = wanted.filter((it) => !isLacking(it));
   const range = values.seeds ?? values.seed?.toString();
   const seeds = seedsOf(range ?? '1');
   const searches = SEARCHES.flatMap((test) => {
-    if (named.has(pathOf(test)))
-      return { test, seeds: range === undefined ? searchSeeds(test) : seeds };
-    const isWhole = ALL_TESTS.every((it) => labOf(it) !== labOf(test) || tests.includes(it));
-    return isWhole && values.searches && checksInvariants ? { test, seeds: searchSeeds(test) } : [];
+    const part = ALL_TESTS.filter((it) => labOf(it) === labOf(test));
+    if (tester && !part.some(({ name }) => tester.tests.includes(name))) return [];
+    const usual = searchSeeds(test, tester && GO_SEARCH_SHARE);
+    if (named.has(pathOf(test))) return { test, seeds: range === undefined ? usual : seeds };
+    const isWhole = part.every((it) => wanted.includes(it));
+    return isWhole && values.searches && checksInvariants ? { test, seeds: usual } : [];
   });
+  if (tester && tests.length + searches.length === 0)
+    throw usage(
+      `the tester in ${file} has no test of ${names.join(', ')}; use --list to see its tests`,
+    );
   const jobs = Math.max(1, values.jobs ?? Math.min(JOBS_MAX, availableParallelism()));
   const plan = {
     ...caller,
@@ -81,12 +95,16 @@ export function readPlan(
   const numbering = file === undefined ? names.flatMap((it) => numberingNotes(it, caller)) : [];
   return {
     ...plan,
-    notes: [...numbering, ...bugNotes([...tests, ...searches.map((it) => it.test)], bug)],
+    notes: [
+      ...numbering,
+      ...skipNotes(wanted, tests),
+      ...bugNotes([...tests, ...searches.map((it) => it.test)], bug),
+    ],
   };
 }
 
 function isFile(operand: string): boolean {
-  return MODULE_FILE.test(operand) || /^[./]/.test(operand);
+  return MODULE_FILE.test(operand) || /^[./]/.test(operand) || isGoPath(operand);
 }
 
 function checkPlan(plan: Omit<Plan, 'notes'>): void {
@@ -94,7 +112,7 @@ function checkPlan(plan: Omit<Plan, 'notes'>): void {
   const runs = searches.reduce((sum, it) => sum + it.seeds.length, tests.length * seeds.length);
   const isRaft = tests.every(({ lab }) => lab === 'raft');
   // A user who takes --trace for a switch writes `--trace ./raft.ts`.
-  if (trace !== undefined && MODULE_FILE.test(trace)) {
+  if (trace !== undefined && (MODULE_FILE.test(trace) || trace.endsWith('.go'))) {
     throw usage(
       `--trace would overwrite the source file ${trace}; give it a name such as run.jsonl, or ` +
         'use --steps to see a run of your own Raft',
@@ -157,6 +175,22 @@ function numberingNotes(name: string, { command }: Caller): readonly string[] {
   return hasChanged
     ? [`The numbering is that of 2025. For lab ${id} of 2020: ${start} 2020-${id}`]
     : [];
+}
+
+/** From 2025, two tests keep their names but run on the unreliable network. */
+function twinOf(test: TestName): string {
+  const path = pathOf(test);
+  if (!/Snapshot(AllCrash|Init)/.test(path)) return path;
+  return path.endsWith('Unreliable') ? path.replace('Unreliable', '') : `${path}Unreliable`;
+}
+
+function skipNotes(wanted: readonly TestName[], tests: readonly TestName[]): readonly string[] {
+  const covered = new Set(tests.flatMap((it) => [pathOf(it), twinOf(it)]));
+  const skipped = wanted.filter(
+    (it) => !covered.has(pathOf(it)) && !/(AllCrash|Init)Unr/.test(it.name),
+  );
+  const names = skipped.map(({ name }) => name).join(', ');
+  return names === '' ? [] : [`Skipped, because your tester lacks them: ${names}.`];
 }
 
 function bugNotes(

@@ -1,11 +1,12 @@
 /** Makes a copy of the visualizer that contains a user's Raft. */
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { RaftCode } from '../../labs/own/raft-module.js';
+import { isGoCode, type UserCode } from '../../labs/user-raft.js';
 import { readPage } from '../../live/page-file.js';
 import { OWN_RAFT_ID, type OwnRaftData } from '../../viz/model/build-status.js';
+import { folderOf } from './go/course-folder.js';
 
 export function raftPage(data: OwnRaftData): string {
   // The visualizer compiles the user's code. That code still cannot fetch from other origins.
@@ -21,8 +22,8 @@ export function raftPage(data: OwnRaftData): string {
  * Writes the visualizer into `.conclave/` next to the file, and returns its address. Each failure
  * replaces the last copy, so a browser tab only needs a reload.
  */
-export function writeRaftPage(file: string, code: RaftCode): string {
-  const name = basename(file);
+export function writeRaftPage(file: string, code: UserCode): string {
+  const name = basename(resolve(file));
   const page = raftPage({ name, code });
   const write = (folder: string): string => {
     if (mkdirSync(folder, { recursive: true })) writeFileSync(join(folder, '.gitignore'), '*\n');
@@ -31,7 +32,7 @@ export function writeRaftPage(file: string, code: RaftCode): string {
     return pathToFileURL(path).href;
   };
   try {
-    return write(join(dirname(file), '.conclave'));
+    return write(join(isGoCode(code) ? folderOf(file) : dirname(file), '.conclave'));
   } catch {
     // The file's folder is read-only.
     return write(mkdtempSync(join(tmpdir(), 'conclave-lab-')));

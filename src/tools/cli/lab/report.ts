@@ -1,11 +1,13 @@
 /** Prints the results of lab tests and searches, and the story of a failure. */
 import { type CourseLab, labOf } from '../../labs/course.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
+import { STRICTER } from '../../labs/lab-world.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { hanging } from '../hanging.js';
 import type { Output } from '../output.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
 import { quoted } from '../sim-story.js';
+import { isGoPath } from './go/course-folder.js';
 import type { Explained } from './lab-worker.js';
 import type { Plan, Search } from './plan.js';
 import type { Outcome, RunnableTest } from './suite.js';
@@ -65,7 +67,8 @@ export class Report {
     for (const { seed, outcome } of file === undefined ? failed : failed.slice(0, SEEDS_SHOWN)) {
       const { failure, millis, link } = outcome;
       if (file !== undefined) {
-        output.print(hanging(' '.repeat(10), `seed ${seed}: ${failure}`, output.columns));
+        const label = outcome.passesCourse ? STRICTER : '';
+        output.print(hanging(' '.repeat(10), `seed ${seed}: ${failure}${label}`, output.columns));
         continue;
       }
       output.print(`    SEED=${seed} after ${(millis / 1000).toFixed(3)} s: ${failure}`);
@@ -105,6 +108,8 @@ export class Report {
       );
     }
     output.print(`Every step: ${repeat} --steps\nPlayground: ${link}`);
+    if (this.#plan.file !== undefined && isGoPath(this.#plan.file))
+      this.remark('That file contains your solution, so do not publish it.');
     this.#story = { test: pathOf(test), seed: run.seed, ...violation, story: lines, repeat, link };
   }
 

@@ -2,16 +2,18 @@
  * Runs `conclave lab`: the course's tests, then the searches, and then the story of one failure.
  */
 import { setMaxListeners } from 'node:events';
-import { TaskPool } from '../../../runtime/host/task-pool.js';
 import { usage } from '../../../runtime/support/errors.js';
 import { labOf } from '../../labs/course.js';
+import type { GoRaftCode } from '../../labs/go-raft/go-code.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
-import type { RaftCode } from '../../labs/own/raft-module.js';
+import { isGoCode, type UserCode } from '../../labs/user-raft.js';
 import { PAGE } from '../../live/page-file.js';
 import type { ExitCode } from '../command.js';
 import type { LabInvocation } from '../commands/lab.js';
 import type { Output } from '../output.js';
-import type { Jobs, LabTask, WorkerSettings } from './lab-worker.js';
+import { isGoPath } from './go/course-folder.js';
+import { LabPool } from './lab-pool.js';
+import type { Jobs } from './lab-worker.js';
 import { type Caller, type Plan, readPlan, type Search } from './plan.js';
 import { writeRaftPage } from './raft-page.js';
 import { Report } from './report.js';
@@ -48,22 +50,36 @@ export async function runLab(
     const { command } = caller;
     throw usage(`name a lab, as in '${command} 3A', or start your own Raft with '${command} init'`);
   }
-  const code =
-    plan.file === undefined
-      ? undefined
-      : await (await import('./compile-raft.js')).compileRaft(plan.file);
+  const code = plan.file === undefined ? undefined : await compile(plan.file, invocation);
   return await new LabRunner(plan, code, output, signal).run();
+}
+
+async function compile(file: string, { output, signal }: LabInvocation): Promise<UserCode> {
+  if (!isGoPath(file)) return await (await import('./compile-raft.js')).compileRaft(file);
+  // The first build compiles Go's standard library, and may take half a minute.
+  output.progress().update({ phase: 'building', done: 0, total: 1, unit: 'builds', detail: file });
+  try {
+    return await (await import('./go/build-raft.js')).buildGoRaft(file, signal);
+  } finally {
+    output.close();
+  }
+}
+
+function* goNotes({ program }: GoRaftCode): Generator<string> {
+  const names = Object.keys(program.environment).filter((it) => it !== 'GODEBUG');
+  if (names.length > 0) yield `To repeat these runs, give ${names.join(' and ')} the same value.`;
+  yield 'Each goroutine ran until it waited, so data races still need `go test -race`.';
 }
 
 class LabRunner {
   readonly #plan: Plan;
-  readonly #code: RaftCode | undefined;
+  readonly #code: UserCode | undefined;
   readonly #output: Output;
   readonly #signal: AbortSignal;
   readonly #report: Report;
-  readonly #pool: TaskPool<LabTask, unknown>;
+  readonly #pool: LabPool;
 
-  constructor(plan: Plan, code: RaftCode | undefined, output: Output, signal: AbortSignal) {
+  constructor(plan: Plan, code: UserCode | undefined, output: Output, signal: AbortSignal) {
     this.#plan = plan;
     this.#code = code;
     this.#output = output;
@@ -72,19 +88,8 @@ class LabRunner {
     setMaxListeners(0, signal);
     this.#report = new Report(plan, output);
     const { bug, checksInvariants, trace, jobs } = plan;
-    const workerData: WorkerSettings = {
-      code,
-      bug,
-      checksInvariants,
-      isTraced: trace !== undefined,
-    };
-    this.#pool = new TaskPool({
-      what: `a thread of --jobs ${jobs}`,
-      filename: new URL('./lab-worker.js', import.meta.url).href,
-      maxThreads: jobs,
-      idleTimeout: Number.POSITIVE_INFINITY,
-      workerData,
-    });
+    const settings = { code, bug, checksInvariants, isTraced: trace !== undefined };
+    this.#pool = new LabPool(settings, jobs, signal);
   }
 
   async run(): Promise<ExitCode> {
@@ -103,6 +108,7 @@ class LabRunner {
       await this.#pool.destroy();
     }
     this.#report.finish(performance.now());
+    if (isGoCode(this.#code)) for (const note of goNotes(this.#code)) this.#report.remark(note);
     return this.#report.hasPassed ? 0 : 1;
   }
 
@@ -187,8 +193,7 @@ class LabRunner {
     test: TestName,
     seeds: readonly number[],
   ): Promise<ReturnType<Jobs[J]>> {
-    const result = this.#pool.run({ job, path: pathOf(test), seeds }, { signal: this.#signal });
-    return result as Promise<ReturnType<Jobs[J]>>;
+    return this.#pool.call(job, test, seeds);
   }
 }
 

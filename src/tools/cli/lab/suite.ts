@@ -28,6 +28,8 @@ export interface Outcome {
   readonly failure: string | undefined;
   /** True if only an invariant has failed, and the test passes without the invariants. */
   readonly passesCourse?: boolean;
+  /** True for an exception or a panic in a user's Raft. */
+  readonly isCodeError?: boolean;
   readonly millis: number;
   /** Runs on threads have no such count, and no hash. */
   readonly calls: number | undefined;
@@ -78,6 +80,7 @@ function run(scenario: Scenario, options: RunOptions): Outcome {
   const start = PAGE + fragmentOf(scenario, setup);
   return {
     failure,
+    isCodeError: result.violations[0]?.invariant === CODE_ERROR,
     millis: result.simMicros / 1000,
     calls: counters['lab.calls'],
     bytes: counters['lab.bytes'],

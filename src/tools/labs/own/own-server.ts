@@ -5,6 +5,7 @@
 import type { AnyActorRef, InspectionEvent } from 'xstate';
 import type { Envelope, Input, Micros } from '../../../../actors/ports.js';
 import type { Program, ProgramHost } from '../../sim/program.js';
+import { KINDS } from '../lab-network.js';
 import type { Command, Raft } from './interface.js';
 import { placeOf, problemOf } from './misuse.js';
 import type { ScopeOwner } from './module-scope.js';
@@ -27,7 +28,9 @@ export type Cause =
     }
   | { readonly kind: 'timer'; readonly micros: Micros }
   | { readonly kind: 'start'; readonly command: Command; result?: StartResult }
-  | { readonly kind: 'snapshot'; readonly index: number; readonly snapshot: string };
+  | { readonly kind: 'snapshot'; readonly index: number; readonly snapshot: string }
+  /** A cause that only a Raft in Go has. The text continues a sentence about the server. */
+  | { readonly kind: 'other'; readonly text: string };
 
 /** A call from the tester or from the service. */
 export type Call = Extract<Cause, { kind: 'start' | 'snapshot' }>;
@@ -43,8 +46,6 @@ export interface ServerContext extends HostContext {
   apply(effect: ApplyEffect): Call | undefined;
 }
 
-/** The network recognizes a reply by its kind. A new kind would change the servers' wire format. */
-export const KINDS = { request: 'custom', reply: 'appendResult' } as const;
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
 /** A timer up to this length is a periodic tick, and not an election timeout. */
@@ -282,5 +283,7 @@ function causeText(cause: Cause): string {
       return `in start(${brief(cause.command)})`;
     case 'snapshot':
       return `in snapshot(${cause.index})`;
+    case 'other':
+      return `when it ${cause.text}`;
   }
 }

@@ -11,7 +11,8 @@ import {
 } from '../../sim/story/diagram.js';
 import { entriesText, rangeText } from '../../sim/story/raft-state.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
-import { type Cause, KINDS } from './own-server.js';
+import { KINDS } from '../lab-network.js';
+import type { Cause } from './own-server.js';
 import {
   firstChange,
   type Log,
@@ -68,6 +69,8 @@ function describe(step: Observation, delay: string): Description {
         ...described(`times out after ${millis(cause.micros)}`, facts),
         isIdle: facts.length === 0,
       };
+    case 'other':
+      return { ...described(cause.text, facts), isIdle: facts.length === 0 };
     case 'snapshot':
       return { ...described(`gets snapshot(${cause.index})`, facts), weight: WEIGHT.major };
     case 'start': {

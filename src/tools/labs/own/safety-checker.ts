@@ -67,8 +67,14 @@ export class SafetyChecker {
     if (cause.kind === 'start' && cause.result?.isLeader) this.#started(name, cause.result, after);
   }
 
+  /** The server may have moved to any later term since its last `stepped`. */
+  stateUnknown(name: string): void {
+    this.#states.delete(name);
+  }
+
   applied(name: string, index: number, command: Command | null): void {
-    this.#applied[index] ??= { command, by: name, inTerm: this.#states.get(name)?.term ?? 0 };
+    const inTerm = this.#states.get(name)?.term ?? Infinity;
+    this.#applied[index] ??= { command, by: name, inTerm };
     const first = this.#applied[index];
     if (first.command === command) return;
     const earlier = `${first.by} applied ${commandText(first.command)} there earlier`;

@@ -1,5 +1,6 @@
 /** The Raft labs, part A: elections (labs 2A and 3A). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
+import { STRICTER } from '../lab-world.js';
 import type { Script } from '../script.js';
 import type { RaftLab } from './raft-lab.js';
 import { raftTest } from './sim-bed.js';
@@ -15,7 +16,8 @@ function* initialElection(lab: RaftLab): Script {
   lab.expect(term >= 1, `term ${term} is not at least 1`);
   yield* lab.sleep(2 * ELECTION_MILLIS);
   const later = yield* lab.checkTerms();
-  if (lab.world.isExact) lab.equal(later, term, 'the term after two calm seconds');
+  if (lab.world.isExact && later !== term)
+    lab.fail(`the term after two calm seconds: ${later} instead of ${term}${STRICTER}`);
   yield* lab.checkOneLeader();
 }
 

@@ -1,5 +1,6 @@
 /** The Raft labs, part C: persistence (labs 2C and 3C). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
+import { STRICTER } from '../lab-world.js';
 import { awaited, type Script, sleep } from '../script.js';
 import type { Command } from './lab-service.js';
 import type { RaftLab, Started } from './raft-lab.js';
@@ -96,7 +97,10 @@ function* unreliableAgree(lab: RaftLab): Script {
   lab.net.switch({ unreliable: false });
   for (const other of others) yield* awaited(other);
   yield* lab.one(lab.command(), { servers: 5, retry: true });
-  lab.expect(lab.committed >= 246, `only ${lab.committed} of 246 commands are committed`);
+  lab.expect(
+    lab.committed >= 246,
+    `only ${lab.committed} of 246 commands are committed${STRICTER}`,
+  );
 }
 
 function* figure8Unreliable(lab: RaftLab): Script {
@@ -170,11 +174,13 @@ function* isSeen(lab: RaftLab, started: Started, command: Command): Script<boole
 function* checkKept(lab: RaftLab, seen: readonly Command[], last: number): Script {
   const kept = new Set<Command>();
   for (let index = 1; index <= last; index++) {
-    kept.add((yield* lab.wait(index, lab.servers)) as Command);
+    const command = yield* lab.wait(index, lab.servers);
+    lab.expect(typeof command === 'number', `index ${index} holds ${command} instead of an int`);
+    kept.add(command);
   }
   const lost = seen.filter((command) => !kept.has(command));
   lab.equal(lost.length, 0, 'commands that a client saw committed and that are gone');
-  lab.expect(seen.length > 0, 'no client saw anything committed');
+  lab.expect(seen.length > 0, `no client saw anything committed${STRICTER}`);
 }
 
 export const PART_C = [

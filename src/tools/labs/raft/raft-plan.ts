@@ -26,7 +26,7 @@ export interface RaftLabPlan {
   /** Every so many commands a service takes a snapshot. Default: never. */
   readonly snapshotEvery?: number;
   readonly unreliable?: boolean;
-  /** Lets the seed choose options of the built-in Raft, such as pre-vote. */
+  /** Set by the search. The seed then chooses options of the built-in Raft, such as pre-vote. */
   readonly variesOptions?: boolean;
   /** It makes sense in real time too: it counts no calls, and needs no index before a commit. */
   readonly onThreads?: boolean;

@@ -1,4 +1,5 @@
 /** Joins a script of lab 3 with a Raft, which is either the built-in one or a user's. */
+import type { Simulation, Violation } from '../../sim/index.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
 import { type BedOptions, type LabTest, labTest } from '../lab-test.js';
 import type { SimWorld } from '../sim-world.js';
@@ -9,6 +10,8 @@ import type { RaftLabPlan, RaftScript } from './raft-plan.js';
 export interface ServerState {
   readonly term: number;
   readonly isLeader: boolean;
+  /** True while `GetState` waits for a lock. The other fields then have its last answer. */
+  readonly isStale?: boolean;
 }
 
 /** The running servers of one test. */
@@ -24,7 +27,15 @@ export interface RaftUnderTest {
   readonly bugs: Readonly<Record<string, { readonly what: string }>>;
   /** Stories describe the built-in Raft by themselves. */
   readonly describer?: NodeDescriber;
+  /** Replaces `describer` in a story, but not in the list of every step. */
+  readonly storyDescriber?: NodeDescriber;
+  /** The names of the course's tests that apply to this Raft. Default: all. */
+  readonly tests?: readonly string[];
+  /** The share of the search's default seeds, and of the shrinker's effort. Default 1. */
+  readonly searchShare?: number;
   start(world: SimWorld, plan: RaftLabPlan, options: BedOptions): RaftBed;
+  /** Returns lines to print below the story of a run that has just failed. */
+  diagnose?(sim: Simulation, violation: Violation): readonly string[];
 }
 
 /** The plan and the script can also run on worker threads. */

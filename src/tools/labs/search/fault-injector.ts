@@ -27,7 +27,7 @@ export interface SentMessage {
    */
   readonly isToLeader: boolean;
   readonly isFromLeader: boolean;
-  /** The sender's term at the time. */
+  /** The sender's term at the time, or Infinity if that is not known. */
   readonly term: number;
 }
 
@@ -67,7 +67,7 @@ export class FaultInjector {
         isReply: isAnswer(envelope.kind),
         isToLeader: this.isLeader(to),
         isFromLeader: this.isLeader(from),
-        term: this.termOf(from),
+        term: bed.stateOf(from)?.isStale ? Infinity : this.termOf(from),
       });
     });
     sim.invariant('search', () => {

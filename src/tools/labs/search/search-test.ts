@@ -40,8 +40,8 @@ export function isSearch({ name }: TestName): boolean {
   return name === SEARCH;
 }
 
-export function searchSeeds({ part }: TestName): number[] {
-  return Array.from({ length: PARTS[part]?.seeds ?? 0 }, (_, at) => at + 1);
+export function searchSeeds({ part }: TestName, share = 1): number[] {
+  return Array.from({ length: Math.round((PARTS[part]?.seeds ?? 0) * share) }, (_, at) => at + 1);
 }
 
 export function searchesOf(raft: RaftUnderTest): LabTest[] {

@@ -1,5 +1,5 @@
 /** The protocol between `conclave playground`, the page's reloader and the visualizer. */
-import type { RaftCode } from '../../labs/own/raft-module.js';
+import type { UserCode } from '../../labs/user-raft.js';
 
 /** The document that the reloader polls. */
 export interface BuildStatus {
@@ -22,7 +22,7 @@ export interface OwnRaftData {
   /** The name of the file. */
   readonly name: string;
   /** Undefined if the file has not compiled yet. */
-  readonly code: RaftCode | undefined;
+  readonly code: UserCode | undefined;
   /** Present if a server watches the file. See `BuildStatus`. */
   readonly version?: string;
 }

@@ -6,8 +6,8 @@
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
-import { decodeOwnMessage } from '../../labs/own/own-server.js';
 import { messageText } from '../../labs/own/own-story.js';
+import { decodeUserMessage } from '../../labs/user-raft.js';
 import { WEIGHT } from '../../sim/story/diagram.js';
 import { type EventGroup, eventText, groupOf } from './describe.js';
 import type { Flight } from './flights.js';
@@ -150,7 +150,8 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
 /** The title of a user's message is only its type, so the fields follow it. */
 function wordsOf(flight: Flight): string {
   const { isOwn, payload } = flight;
-  return isOwn && payload ? messageText(decodeOwnMessage(payload)) : `“${textOf(flight).title}”`;
+  if (isOwn && payload) return messageText(decodeUserMessage(payload));
+  return `“${textOf(flight).title}”`;
 }
 
 const LOST: Readonly<Record<string, string>> = {

@@ -1,13 +1,13 @@
 /** Describes a message of a user's Raft with its own type and fields. */
 import { isAnswer } from '../../../../actors/message-kinds.js';
-import { decodeOwnMessage } from '../../labs/own/own-server.js';
 import { brief, type Fields, fieldsOf, typeOf } from '../../labs/own/plain-data.js';
+import { decodeUserMessage } from '../../labs/user-raft.js';
 import type { Flight } from './flights.js';
 
 const ITEMS_SHOWN = 8;
 
 export function ownMessageText({ kind }: Flight, payload: Uint8Array) {
-  const message = decodeOwnMessage(payload) as Fields;
+  const message = decodeUserMessage(payload) as Fields;
   const title = typeOf(message);
   const fields = fieldsOf(message).map(([name, it]) => [name, brief(it, 3, ITEMS_SHOWN)] as const);
   const family = isAnswer(kind) ? replyFamily(title, message) : requestFamily(title, message);
@@ -24,7 +24,7 @@ function requestFamily(type: string, message: Fields) {
 }
 
 function replyFamily(type: string, message: Fields) {
-  const verdict = ['voteGranted', 'granted', 'success', 'ok'].find((name) => name in message);
+  const verdict = Object.keys(message).find((it) => /^((vote)?granted|success|ok)$/i.test(it));
   if (verdict === undefined ? /reject|refus|den(y|ied)/i.test(type) : !message[verdict])
     return 'no';
   if (verdict === undefined && !/accept|grant/i.test(type)) return 'reply';

@@ -9,13 +9,14 @@ import {
 } from '../../labs/catalog.js';
 import type { LabTest } from '../../labs/lab-test.js';
 import { freeRunOf } from '../../labs/own/free-run.js';
-import { OWN_RAFT, ownRaft } from '../../labs/own/own-bed.js';
-import type { RaftCode } from '../../labs/own/raft-module.js';
+import { OWN_RAFT } from '../../labs/own/own-bed.js';
+import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import type { Scenario } from '../../sim/index.js';
 
 interface LoadedRaft {
   /** The name of the user's file. */
   readonly name: string;
+  readonly isGo: boolean;
   readonly freeRun: Scenario;
   readonly tests: readonly LabTest[];
 }
@@ -23,9 +24,9 @@ interface LoadedRaft {
 /** A page has at most one Raft of a user, and reloads to get another. */
 let loaded: LoadedRaft | undefined;
 
-export function loadOwnRaft(name: string, code: RaftCode): void {
-  const raft = ownRaft(code);
-  loaded = { name, freeRun: freeRunOf(raft), tests: raftTestsOn(raft) };
+export function loadOwnRaft(name: string, code: UserCode): void {
+  const raft = userRaft(code);
+  loaded = { name, isGo: isGoCode(code), freeRun: freeRunOf(raft), tests: raftTestsOn(raft) };
 }
 
 export function loadedRaft(): LoadedRaft | undefined {

@@ -2,6 +2,7 @@
 import { groupTitle, shortName } from '../model/groups.js';
 import { keptLogOf, showsLog } from '../model/raft-node.js';
 import { latestLeader } from '../model/reach.js';
+import { loadedRaft } from '../model/scenarios.js';
 import { countText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
@@ -12,6 +13,7 @@ import { SvgParts } from './svg-parts.js';
 
 const NO_LOGS = 'No actor in this scenario has a Raft log.';
 const NO_VIEW = 'Give your Raft a view() method to see its logs here.';
+const IN_GO = 'The log of a Raft in Go is not visible. Select a message to see its entries.';
 
 export class LogsView implements View {
   readonly #names = h('div', { class: 'log-names' });
@@ -78,7 +80,8 @@ export class LogsView implements View {
       return wasRaft ? [{ actor, node, isDown: state.status === 'down' }] : [];
     });
     const hasLogs = rows.some(({ node }) => showsLog(node));
-    setText(this.#empty, rows.some(({ node }) => node?.own) ? NO_VIEW : NO_LOGS);
+    const noView = loadedRaft()?.isGo ? IN_GO : NO_VIEW;
+    setText(this.#empty, rows.some(({ node }) => node?.own) ? noView : NO_LOGS);
     this.#empty.hidden = hasLogs;
     const logs = this.#scroller.parentElement as HTMLElement;
     logs.hidden = !hasLogs;

@@ -1,10 +1,9 @@
 /** Searches the edited Raft for bugs in a web worker, and offers the shortest failure. */
 
 import { LAB_CHECK } from '../../labs/lab-world.js';
-import { ownRaft } from '../../labs/own/own-bed.js';
-import type { RaftCode } from '../../labs/own/raft-module.js';
 import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
+import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import { toHash } from '../model/share.js';
 import { sentence } from '../model/words.js';
 import type { App } from './app.js';
@@ -13,12 +12,24 @@ import { showMoment } from './moment.js';
 import { startWorker } from './page-worker.js';
 
 const REPORT_MS = 250;
+/** A Raft in Go shows that it runs after each step. The bar gives up after this many checks. */
+const SILENT_CHECKS_MAX = 40;
+const BUSY_LOOP =
+  'a goroutine loops without waiting, and WebAssembly cannot interrupt it. This is a limit of ' +
+  'Conclave. “conclave lab” names the function.';
 
 /** The entry point of the worker. Without code, it searches the built-in Raft. */
 export function serveSearch(): void {
-  self.onmessage = ({ data: { code } }: MessageEvent<{ code: RaftCode | undefined }>) => {
+  self.onmessage = ({ data: { code } }: MessageEvent<{ code: UserCode | undefined }>) => {
     let reportedMs = 0;
-    for (const progress of quickSearch(code === undefined ? BUILT_IN_RAFT : ownRaft(code))) {
+    let pulseMs = 0;
+    const pulse = (): void => {
+      if (performance.now() - pulseMs < REPORT_MS) return;
+      pulseMs = performance.now();
+      self.postMessage(null);
+    };
+    const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, pulse);
+    for (const progress of quickSearch(raft)) {
       if (!progress.isDone && performance.now() - reportedMs < REPORT_MS) continue;
       reportedMs = performance.now();
       self.postMessage(progress);
@@ -33,7 +44,7 @@ export class SearchBar {
   readonly #element: HTMLElement;
   #failure: FoundFailure | undefined;
 
-  constructor(app: App, code: RaftCode | undefined) {
+  constructor(app: App, code: UserCode | undefined) {
     this.#offers = h(
       'span',
       { class: 'offers', hidden: true },
@@ -50,18 +61,30 @@ export class SearchBar {
     };
     this.#element = h('section', attributes, this.#passed, this.#found, this.#offers);
     byId('panes').before(this.#element);
+    this.#search(code);
+  }
+
+  #search(code: UserCode | undefined): void {
     const worker = startWorker('search');
-    worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
-      this.#draw(data);
-      if (data.isDone) worker.terminate();
+    let silentChecks = Number.NEGATIVE_INFINITY;
+    const end = (problem?: string): void => {
+      worker.terminate();
+      clearInterval(watchdog);
+      if (problem === undefined) return;
+      set(this.#element, 'data-state', 'stopped');
+      setText(this.#passed, `The search has stopped: ${problem}`);
+    };
+    const watchdog = setInterval(() => {
+      if (isGoCode(code) && ++silentChecks > SILENT_CHECKS_MAX) end(BUSY_LOOP);
+    }, REPORT_MS);
+    worker.onmessage = ({ data }: MessageEvent<SearchProgress | null>) => {
+      silentChecks = 0;
+      if (data !== null) this.#draw(data);
+      if (data?.isDone) end();
     };
     worker.onerror = (event) => {
       event.preventDefault();
-      set(this.#element, 'data-state', 'stopped');
-      setText(
-        this.#passed,
-        `The search has stopped: ${event.message ?? 'the browser did not start a web worker'}`,
-      );
+      end(event.message ?? 'the browser did not start a web worker');
     };
     worker.postMessage({ code });
   }

@@ -1,0 +1,106 @@
+/** Builds a student's Raft, and explains why it does not build. */
+import { basename, dirname, relative, resolve } from 'node:path';
+import { ConclaveError } from '../../../../runtime/support/errors.js';
+import type { GoRaftCode } from '../../../labs/go-raft/go-code.js';
+import {
+  type CourseFolder,
+  cannotRun,
+  goFilesIn,
+  readCode,
+  readCourseFolder,
+} from './course-folder.js';
+import { GoFailure } from './go-tool.js';
+import { prepareBuild } from './overlay.js';
+
+/** wasm_exec has 4 KB for the environment in older versions of Go. */
+const ENVIRONMENT_BYTES_MAX = 3000;
+/** Matches the folder of a package that the student has not written. */
+const THIRD_PARTY = /@v\d|[\\/]vendor[\\/]/;
+const ERRORS_SHOWN = 12;
+
+/** Rejects with an `INPUT` error. It calls `onSource` with each folder, before it compiles it. */
+export async function buildGoRaft(
+  operand: string,
+  signal: AbortSignal,
+  onSource: (folder: string) => void = () => {},
+): Promise<GoRaftCode> {
+  const folder = readCourseFolder(operand);
+  try {
+    const { go, mainFile } = await prepareBuild(folder, signal);
+    const runtime = await go.runtime();
+    const folders = (await go.sourceFolders(mainFile)).filter((it) => !THIRD_PARTY.test(it));
+    for (const it of folders) onSource(it);
+    const wasm = (await go.build(mainFile)).toString('base64');
+    const sources = folders
+      .flatMap(goFilesIn)
+      .filter((it) => !it.endsWith('_test.go') && !go.overlay.has(it));
+    const files = sources
+      .filter((it) => basename(dirname(it)) !== 'labgob')
+      .map((it) => `${basename(dirname(it))}/${basename(it)}`);
+    const program = { wasm, runtime, environment: environmentFor(sources), files };
+    return { program, tester: folder.tester };
+  } catch (error) {
+    throw error instanceof GoFailure ? explained(error, folder) : error;
+  }
+}
+
+/**
+ * Returns the variables whose name, or a prefix such as `RAFT_`, is a string in the sources. The
+ * others would change the program's memory, and so a seed's run, from one shell to the next. They
+ * would also put the user's secrets into the playground's page.
+ */
+function environmentFor(sources: readonly string[]): Record<string, string> {
+  const words = new Set(sources.flatMap((it) => readCode(it).match(/(?<=["`])\w+(?=["`])/g) ?? []));
+  const prefixes = [...words].filter((it) => /\w_$/.test(it));
+  const named = Object.entries(process.env).flatMap(([name, value = '']) => {
+    return words.has(name) || prefixes.some((it) => name.startsWith(it)) ? [[name, value]] : [];
+  });
+  if (Buffer.byteLength(named.join()) > ENVIRONMENT_BYTES_MAX) {
+    const names = named.map(([name]) => name).join(', ');
+    throw new ConclaveError('INPUT', `the variables ${names} exceed 3 KB; unset the long ones`);
+  }
+  // From Go 1.24, `rand.Seed` does nothing by default.
+  return { ...Object.fromEntries(named), GODEBUG: 'randseednop=0' };
+}
+
+/** Distinguishes the student's own compile errors from those that only this build has. */
+function explained({ message }: GoFailure, folder: CourseFolder): ConclaveError {
+  const lines = message.split(/\r?\n/).filter((it) => it !== '' && !it.startsWith('#'));
+  const fromHere = (file: string): string => relative('', resolve(folder.path, file));
+  const errors = lines
+    .slice(0, ERRORS_SHOWN)
+    .map((it) => `\n  ${it.replace(/^\S.*?\.go(?=:\d)/, fromHere)}`)
+    .join('');
+  const reason = limitIn(lines, folder);
+  if (reason !== undefined) return cannotRun(folder, `${reason}.${errors}`);
+  const isOld = /requires [Gg]o|invalid go version|is not in (GOROOT|std)/.test(message);
+  const advice = isOld ? '\nYour Go may be too old. Get a newer one from https://go.dev/dl/' : '';
+  return new ConclaveError('INPUT', `${folder.operand} does not compile:${errors}${advice}`);
+}
+
+function limitIn(errors: readonly string[], { testerFiles }: CourseFolder): string | undefined {
+  const text = errors.join('\n');
+  for (const [, plain, method] of text.matchAll(/undefined: (\w+)$|\.(\w+) undefined/gm)) {
+    const name = plain ?? method;
+    const declaration = new RegExp(
+      `^(func (\\(.*?\\) )?|const |var |type )${name}\\b|^\\t${name} += `,
+      'm',
+    );
+    const [file] = [...testerFiles].find(([, code]) => declaration.test(code)) ?? [];
+    if (file === undefined) continue;
+    return (
+      `it uses ${name} from ${basename(file)}. That file belongs to the course's tester, which ` +
+      'Conclave replaces. Move what you need into a file of your own'
+    );
+  }
+  if (/undefined: (labrpc|tester)\.|labrpc"?\.ClientEnd has no/.test(text)) {
+    return (
+      'it uses a part of labrpc or tester1 that Conclave replaces. ' +
+      'Use only Call, the Persister and the annotations'
+    );
+  }
+  if (/undefined: (syscall|unix)\.|build constraints exclude/.test(text))
+    return 'it uses something that Go lacks in WebAssembly, such as signals or cgo';
+  if (!errors.every((it) => /conclave(main|_disk)|^\s/.test(it))) return undefined;
+  return "Make, GetState, Start, ApplyMsg and the Persister's fields must be those of the course";
+}

@@ -1,0 +1,47 @@
+/** The events of `shims/main` and of the Persister, and the causes of a Go server's steps. */
+import type { Envelope, Outgoing } from '../../../../actors/ports.js';
+import type { Printed } from '../go/go-process.js';
+import { RPC_DECODERS } from '../go/go-rpc.js';
+import type { Command } from '../own/interface.js';
+import type { Cause, StartResult } from '../own/own-server.js';
+
+export interface GoDisk {
+  state: Uint8Array;
+  snapshot: Uint8Array;
+}
+
+/** `GetState` has no index. */
+const answer = (id: number, term: number, isLeader: boolean, index = 0) => {
+  return { type: 'answer', id, result: { index, term, isLeader } } as const;
+};
+
+export const DECODERS = {
+  ...RPC_DECODERS,
+  state: answer,
+  started: answer,
+  save: (state: Uint8Array, snapshot: Uint8Array) => ({ type: 'save', state, snapshot }) as const,
+  apply: (index: number, command: Command) => ({ type: 'apply', index, command }) as const,
+  install: (index: number, snapshot: Uint8Array) => ({ type: 'install', index, snapshot }) as const,
+  snapshotDue: (index: number, bytes: number) => ({ type: 'snapshotDue', index, bytes }) as const,
+};
+
+export type GoEvent = ReturnType<(typeof DECODERS)[keyof typeof DECODERS]> | Printed;
+
+/** An event after the RPC layer has turned calls and replies into messages. */
+export type GoEffect =
+  | Exclude<GoEvent, { type: 'call' | 'reply' }>
+  | { readonly type: 'send'; readonly message: Outgoing & { readonly payload: Uint8Array } };
+
+/** A call of the tester. It may return in a later step, because it may wait for a lock. */
+export type TesterCall = (
+  | { readonly kind: 'getState' }
+  | { readonly kind: 'start'; readonly command: Command }
+) & { readonly answer: (result: StartResult) => void };
+
+export type GoCause =
+  | Extract<Cause, { kind: 'boot' }>
+  | TesterCall
+  | { readonly kind: 'message'; readonly envelope: Envelope }
+  | { readonly kind: 'lost'; readonly rpc: string; readonly to: string }
+  | { readonly kind: 'wake' }
+  | { readonly kind: 'snapshot'; readonly index: number };

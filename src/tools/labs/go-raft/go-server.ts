@@ -1,0 +1,236 @@
+/**
+ * One incarnation of one server of a Raft in Go. Each message, timer and call is one step: the
+ * goroutines run until all of them wait, and the server then performs the step's effects in order.
+ */
+import type { Input, Micros } from '../../../../actors/ports.js';
+import type { Prng } from '../../../runtime/random/prng.js';
+import type { Program, ProgramHost } from '../../sim/program.js';
+import type { GoModule } from '../go/go-module.js';
+import { GoProcess } from '../go/go-process.js';
+import { RpcEndpoint } from '../go/go-rpc.js';
+import type { Goroutine } from '../go/traceback.js';
+import type { StartResult } from '../own/own-server.js';
+import { INITIAL_STATE, type OwnSnapshot, type OwnState } from '../own/own-state.js';
+import {
+  DECODERS,
+  type GoCause,
+  type GoDisk,
+  type GoEffect,
+  type GoEvent,
+  type TesterCall,
+} from './go-events.js';
+import { causeText, observationOf } from './go-story.js';
+
+export type ServiceEffect = Extract<GoEffect, { type: 'apply' | 'install' | 'snapshotDue' }>;
+
+export interface GoServerContext {
+  readonly name: string;
+  readonly servers: readonly string[];
+  readonly module: GoModule;
+  readonly disk: GoDisk;
+  readonly random: Prng;
+  /** More values for `conclave.Setting`. */
+  readonly settings: object;
+  /** See `Program.ignoresLoss`. */
+  readonly ignoresLoss: boolean;
+  /** Returns the time after which a call without a reply returns false. */
+  callTimeout(): Micros;
+  /** Returns the simulator's time. A server's own clock may be slow. */
+  now(): Micros;
+  hasFailed(): boolean;
+  fail(detail: string): void;
+  narrate(text: string): void;
+  printed(text: string): void;
+  /** `state` is undefined if `GetState` is blocked. `started` is the result of this step's call. */
+  stepped(cause: GoCause, state: OwnState | undefined, started: StartResult | undefined): void;
+  serve(effect: ServiceEffect): void;
+}
+
+/** The id of the call of `GetState` with which the server reads the state after a step. */
+const PROBE = 0;
+const SECOND = 1_000_000;
+/** More calls than this from one server within a second are a flood. */
+const CALLS_MAX = 20_000;
+
+export class GoServer implements Program {
+  state: OwnSnapshot;
+  readonly ignoresLoss: boolean;
+  /** The time at which `GetState` was called, if it has not returned. `state` is then stale. */
+  blockedSince: Micros | undefined;
+  readonly #sim: ProgramHost;
+  readonly #context: GoServerContext;
+  readonly #process: GoProcess<GoEvent>;
+  readonly #rpc: RpcEndpoint;
+  /** The tester's calls that have not returned, by id. */
+  readonly #calls = new Map<number, TesterCall>();
+  #lastCall = PROBE;
+  #alarm: Micros | undefined;
+  #window = { startedAt: 0, calls: 0 };
+
+  constructor(sim: ProgramHost, context: GoServerContext) {
+    const { name, servers, module, disk, settings } = context;
+    this.#sim = sim;
+    this.#context = context;
+    this.ignoresLoss = context.ignoresLoss;
+    this.state = { ownRaft: INITIAL_STATE, name, servers, value: 'starting' };
+    this.#rpc = new RpcEndpoint(servers, context.callTimeout);
+    this.#process = new GoProcess<GoEvent>(module, {
+      now: () => sim.clock.now(),
+      random: context.random,
+      settings: { ...settings, ...disk, me: servers.indexOf(name), servers: servers.length },
+      decoders: DECODERS,
+    });
+  }
+
+  /** Whether a goroutine sleeps or waits for a timer. */
+  get hasTimer(): boolean {
+    return this.#alarm !== undefined;
+  }
+
+  /** Call this only after the end of a run, because it runs Go code. */
+  goroutines(): Goroutine[] {
+    return this.#process.goroutines();
+  }
+
+  start({ incarnation }: { readonly incarnation: number }): void {
+    this.#step({ kind: 'boot', isRestart: incarnation > 1 }, () => this.#process.start());
+    this.turn([]);
+  }
+
+  /** Queues a call behind the messages that have arrived. */
+  post(call: TesterCall): void {
+    this.#sim.post({ type: 'completed', port: 'tester', event: call });
+  }
+
+  turn(inputs: readonly Input[]): void {
+    const go = this.#process;
+    for (const input of inputs) {
+      if (input.type === 'message') {
+        const { envelope } = input;
+        this.#step({ kind: 'message', envelope }, () => go.send(...this.#rpc.received(envelope)));
+      } else if (input.type === 'noReply') {
+        const [rpc, delivery] = this.#rpc.lost(input);
+        this.#step({ kind: 'lost', rpc, to: input.to }, () => go.send(...delivery));
+      } else if (input.type === 'completed') {
+        const call = input.event as TesterCall;
+        this.#calls.set(++this.#lastCall, call);
+        const command = call.kind === 'start' ? call.command : undefined;
+        this.#step(call, () => go.send(call.kind, this.#lastCall, command));
+      }
+    }
+    if ((go.deadline ?? Infinity) <= this.#sim.clock.now())
+      this.#step({ kind: 'wake' }, () => go.wake());
+    if (go.deadline === this.#alarm) return;
+    this.#alarm = go.deadline;
+    this.#sim.wakeAt(this.#alarm);
+  }
+
+  #step(cause: GoCause, run: () => void): void {
+    const context = this.#context;
+    if (context.hasFailed()) return;
+    const go = this.#process;
+    const before = this.state;
+    run();
+    // Most timers only poll, and most lost calls are ignored. A call of `GetState` after each would
+    // keep restarting the timers of a Raft that serves it from a `select` with `time.After`.
+    const isIdle =
+      (cause.kind === 'wake' || cause.kind === 'lost') &&
+      go.events.every(({ type }) => type === 'print');
+    if (cause.kind === 'wake' && go.events.length === 0 && go.crash === undefined) return;
+    const events = go.events.splice(0);
+    const hasLateAnswer = this.#takeState(events);
+    if (!isIdle && (hasLateAnswer || this.blockedSince === undefined))
+      events.push(...this.#probe());
+    const effects = events.map((it) => this.#effectOf(it));
+    const started = cause.kind === 'start' ? answerIn(events, this.#lastCall) : undefined;
+    this.#observe(cause, before, effects, started);
+    if (go.crash !== undefined) {
+      const { place, problem } = go.crash;
+      context.fail(`${context.name}, ${causeText(cause)}${place}, ${problem}`);
+      return;
+    }
+    const isKnown = !isIdle && this.blockedSince === undefined;
+    context.stepped(cause, isKnown ? this.state.ownRaft : undefined, started);
+    for (const effect of effects) if (!context.hasFailed()) this.#perform(effect);
+    for (const effect of effects) {
+      if (effect.type === 'snapshotDue')
+        this.#step({ kind: 'snapshot', index: effect.index }, () => go.send('snapshot'));
+    }
+  }
+
+  /** Calls `GetState`, and returns the events that it causes, apart from its own output. */
+  #probe(): GoEvent[] {
+    this.blockedSince = this.#context.now();
+    this.#process.send('getState', PROBE);
+    const events = this.#process.events.splice(0);
+    this.#takeState(events);
+    return events.filter(({ type }) => type !== 'print');
+  }
+
+  /** Returns true if the events have the answer to the probe. */
+  #takeState(events: readonly GoEvent[]): boolean {
+    const result = answerIn(events, PROBE);
+    if (result === undefined) return false;
+    this.blockedSince = undefined;
+    const { term, isLeader } = result;
+    const role = isLeader ? 'leader' : undefined;
+    const ownRaft = { term, isLeader, role, view: undefined } as const;
+    this.state = { ...this.state, ownRaft, value: role ?? 'not leader' };
+    return true;
+  }
+
+  #effectOf(event: GoEvent): GoEffect {
+    if (event.type !== 'call' && event.type !== 'reply') return event;
+    if (event.type === 'call') this.#countCall(event.method);
+    return { type: 'send', message: this.#rpc.outgoing(event) };
+  }
+
+  #countCall(method: string): void {
+    const now = this.#context.now();
+    if (now >= this.#window.startedAt + SECOND) this.#window = { startedAt: now, calls: 0 };
+    if (++this.#window.calls <= CALLS_MAX) return;
+    this.#process.crash ??= {
+      place: '',
+      problem:
+        `floods the network: it has made 20,000 calls in a second, most recently ${method}. ` +
+        'Look for retries that never end. The course has no such limit, but would be very slow',
+    };
+  }
+
+  #observe(cause: GoCause, before: OwnSnapshot, effects: GoEffect[], started?: StartResult): void {
+    const { observe, clock, ports } = this.#sim;
+    if (observe === undefined) return;
+    const step = observationOf(cause, effects, started, this.#context.disk);
+    const isSame =
+      before.value === this.state.value && before.ownRaft.term === this.state.ownRaft.term;
+    if (cause.kind === 'getState' && step.effects.length === 0 && isSame) return;
+    const isBoot = cause.kind === 'boot';
+    observe({ ...step, now: clock.now(), before: isBoot ? undefined : before, after: this.state });
+    for (const it of step.effects) if (it.type === 'log') ports.logger.log('info', it.text);
+  }
+
+  #perform(effect: GoEffect): void {
+    const context = this.#context;
+    try {
+      if (effect.type === 'send') this.#sim.ports.router.send(effect.message);
+      else if (effect.type === 'save') {
+        this.#sim.failpoint();
+        context.disk.state = effect.state;
+        context.disk.snapshot = effect.snapshot;
+      } else if (effect.type === 'answer') {
+        this.#calls.get(effect.id)?.answer(effect.result);
+        this.#calls.delete(effect.id);
+      } else if (effect.type === 'print') context.printed(effect.text);
+      else context.serve(effect);
+    } catch (crash) {
+      const action = effect.type === 'send' ? `sends to ${effect.message.to}` : 'persists';
+      context.narrate(`loses power in that step, just before it ${action}`);
+      throw crash;
+    }
+  }
+}
+
+function answerIn(events: readonly GoEvent[], id: number): StartResult | undefined {
+  for (const event of events) if (event.type === 'answer' && event.id === id) return event.result;
+  return undefined;
+}

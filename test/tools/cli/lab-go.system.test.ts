@@ -1,0 +1,66 @@
+/** `conclave lab` and `conclave playground` on a Raft in Go, as a student uses them. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { t as file, test } from 'tap';
+import { HAS_REPEATS } from '../../repeats.js';
+import { courseOf, edit, withGo } from '../labs/go/course.js';
+import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
+import { conclave, MAIN } from './child.js';
+
+file.setTimeout(0);
+const withBoth = { ...withGo, skip: withGo.skip || inChromium.skip };
+
+function contentsOf(root: string): string[] {
+  const names = (readdirSync(root, { recursive: true }) as string[]).sort();
+  return names
+    .filter((it) => !it.includes('.conclave'))
+    .map((it) => (/\.(go|mod)$/.test(it) ? readFileSync(join(root, it), 'utf8') : it));
+}
+
+test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
+  const folder = courseOf(2024, t.testdir());
+  t.match(await conclave(['lab', '3A', folder, '--jobs', '1'], { env: { MISTAKE: 'spins' } }), {
+    code: 1,
+    stderr:
+      /cannot run 3A\/InitialElection, seed 1: a goroutine loops .*\bspin\b.*a limit of Conclave/,
+  });
+});
+
+test('the command and the playground show the same failure', withBoth, async (t) => {
+  const cwd = t.testdir();
+  const folder = courseOf(2024, cwd);
+  const before = contentsOf(cwd);
+  const env = { MISTAKE: 'panics' };
+  const { code, stdout } = await conclave(['lab', '3A/InitialElection', 'raft'], { cwd, env });
+  t.equal(code, 1);
+  t.match(stdout, /do not publish.*go test -race/s);
+  t.same(contentsOf(cwd), before, 'the folder is unchanged');
+  const [failure = '?'] = /s\d, after RequestVoteReply from s\d at raft\.go:\d+/.exec(stdout) ?? [];
+  const browser = await openBrowser(t);
+  const linked = await openPage(t, browser, /^Playground: (\S+)/m.exec(stdout)?.[1]);
+  t.match(await linked.textContent('#broken:visible'), failure);
+  await linked.close();
+
+  const words = [MAIN, 'playground', 'raft', '--no-open', '--port', '0'];
+  const server = spawn(process.execPath, words, { cwd, env: { ...process.env, ...env } });
+  const closed = once(server, 'close');
+  t.teardown(() => server.kill() && closed);
+  const address = String(await Promise.race([once(server.stdout, 'data'), closed])).trim();
+  const page = await openPage(t, browser, address);
+  const shown = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).first().waitFor({ timeout: 0 });
+  await shown('#search', failure);
+
+  const mistakes = join(folder, 'mistakes.go');
+  edit(mistakes, ['os.Getenv("MISTAKE")', 'missing']);
+  await shown('.build-error', /mistakes\.go:\d+:\d+: undefined: missing/);
+  if (HAS_REPEATS) {
+    edit(mistakes, ['= missing', '= "spins"']);
+    await shown('.build-error', 'a goroutine loops without waiting');
+  }
+  edit(mistakes, [/var mistake = .*/g, 'var mistake = ""']);
+  await shown('#search', /Lab 3A: no violation in \d+ run/);
+  await page.close();
+});

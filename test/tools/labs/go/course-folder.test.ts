@@ -1,0 +1,50 @@
+/** What the command learns from a student's folder. These tests need no Go. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'tap';
+import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
+import { conclave } from '../../cli/child.js';
+import { conclaveHere } from '../../cli/in-process.js';
+import { COURSE, courseOf, type Year } from './course.js';
+
+test("the tester's files decide how the service behaves", async (t) => {
+  const root = t.testdir();
+  const traitsOf = (year: Year): string => {
+    const { tests, ...traits } = readCourseFolder(courseOf(year, join(root, `${year}`))).tester;
+    return [
+      tests.length,
+      ...Object.entries(traits).flatMap(([name, it]) => (it ? name : [])),
+    ].join();
+  };
+  t.equal(traitsOf(2020), '21,readsDuringMake');
+  t.equal(traitsOf(2021), '30,asksBeforeInstall');
+  t.equal(traitsOf(2022), '30,asksBeforeInstall,checksOrder');
+  t.equal(traitsOf(2024), '30,checksOrder');
+  t.equal(traitsOf(2025), '30,checksOrder,expectsReplay');
+});
+
+test('only the tests that the folder has are planned', async (t) => {
+  const folder = courseOf(2025, t.testdir());
+  const names = ['TestPersist13C', 'For2023TestLeaderFailure3B', 'TestSnapshotInit3D'];
+  const functions = names.map((it) => `func ${it}(t *testing.T) {}\n`).join('');
+  writeFileSync(join(folder, 'raft_test.go'), `${functions}/*\nfunc TestBackup3B(t) {}\n*/`);
+  for (const path of [folder, join(folder, 'raft.go')]) {
+    const { stdout } = await conclaveHere(['lab', '3', path, '--list']);
+    t.equal(stdout, 'raft/C/Persist1\nraft/D/SnapshotInitUnreliable\n');
+  }
+  t.match(await conclaveHere(['lab', '3B', folder]), { code: 2, stderr: /has no test of 3B/ });
+});
+
+test('a wrong path gets advice', async (t) => {
+  const errorOf = async (path: string) => (await conclaveHere(['lab', '3', path])).stderr;
+  t.match(await errorOf(join(COURSE, 'labrpc')), /name the folder of your raft\.go/);
+  t.match(await errorOf(COURSE), /For a Raft in Go, name the folder of its raft\.go/);
+  t.match(await errorOf(join(COURSE, 'raft/missing.go')), /there is no file .*missing\.go/);
+});
+
+test('without Go, the command says how to get it', async (t) => {
+  t.match(await conclave(['lab', '3', join(COURSE, 'raft')], { env: { PATH: t.testdir() } }), {
+    code: 1,
+    stderr: /no `go` on the PATH\. Install Go from https:\/\/go\.dev\/dl/,
+  });
+});

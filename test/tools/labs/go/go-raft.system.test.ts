@@ -1,0 +1,166 @@
+/** The test Raft and its mistakes in the simulator, built by each installation of Go. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { buildGoRaft } from '../../../../src/tools/cli/lab/go/build-raft.js';
+import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
+import { prepareBuild } from '../../../../src/tools/cli/lab/go/overlay.js';
+import { explain, transcript, violationOf } from '../../../../src/tools/labs/failures.js';
+import { goRaft } from '../../../../src/tools/labs/go-raft/go-bed.js';
+import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
+import type { RaftUnderTest } from '../../../../src/tools/labs/raft/raft-test.js';
+import { searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
+import { simulate } from '../../../../src/tools/sim/index.js';
+import { HAS_REPEATS } from '../../../repeats.js';
+import { ROOT } from '../../../suites.js';
+import { failuresOf, testOf } from '../own/rafts.js';
+import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
+
+file.setTimeout(0);
+const { signal } = new AbortController();
+const build = (folder: string): Promise<GoRaftCode> => buildGoRaft(folder, signal);
+
+function withMistake(code: GoRaftCode, MISTAKE: string): RaftUnderTest {
+  const environment = { ...code.program.environment, MISTAKE };
+  return goRaft({ ...code, program: { ...code.program, environment } });
+}
+
+function storyOf(raft: RaftUnderTest, name: string): string {
+  return explain(raft, testOf(raft, name), { seed: 1 })?.lines.join(' ').replace(/ +/g, ' ') ?? '';
+}
+
+function stepsOf(raft: RaftUnderTest, name: string): string {
+  const lines = transcript(raft, testOf(raft, name), { seed: 1 });
+  return lines.join(' ').replace(/[ |]+/g, ' ');
+}
+
+function setVariable(t: Test, name: string, value: string): void {
+  const old = process.env[name];
+  process.env[name] = value;
+  t.teardown(() => {
+    if (old === undefined) delete process.env[name];
+    else process.env[name] = old;
+  });
+}
+
+const ACCIDENTS: Readonly<Record<string, RegExp>> = {
+  panics: /raft\.go:\d+ in termAt, called from mistakes\.go:\d+ in haveAccident, panicked: .*index/,
+  exits: /ended with exit status 1 after it printed ".*giving up"/,
+  recurses: /in haveAccident, overflowed its stack/,
+  'unknown-method': /there is no handler "Raft\.Append"/,
+  leaks: /flood of goroutines: there are more than 10,000\. Most were started at mistakes\.go:\d+/,
+  ...(HAS_REPEATS && { floods: /flood of goroutines: .* Most were started at mistakes\.go:\d+/ }),
+};
+
+for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
+  test(`the test Raft works with the Go in ${folder}`, withGo, async (t) => {
+    setVariable(t, 'PATH', folder + delimiter + process.env['PATH']);
+    const code = await build(join(COURSE, 'raft'));
+    const raft = goRaft(code);
+    const quick = /ReElection|RPCBytes|Count|Persist1|SnapshotAllCrash$|Search/;
+    t.same(failuresOf(raft, HAS_REPEATS ? /./ : quick, HAS_REPEATS ? 50 : 2), []);
+
+    const { scenario } = testOf(raft, 'D/SnapshotInitUnreliable');
+    const hashOf = (seed: number) => simulate({ scenario, seed }).traceHash;
+    t.equal(hashOf(1), hashOf(1), 'a seed repeats its run');
+    t.not(hashOf(1), hashOf(2));
+
+    const steps = stepsOf(withMistake(code, 'prints'), 'B/BasicAgree');
+    t.match(steps, /gets AppendEntries\(Term 1, PrevLogIndex 0, PrevLogTerm 0, Entries ×1,/);
+    for (const text of ['to a file', '"to stdout"', 'to the log', 'to stderr'])
+      t.match(steps, text);
+
+    for (const [mistake, message] of Object.entries(ACCIDENTS)) {
+      const broken = withMistake(code, mistake);
+      t.match(violationOf(testOf(broken, 'A/InitialElection'), { seed: 1 })?.detail, message);
+    }
+    const deadlock = storyOf(withMistake(code, 'applies-under-lock'), 'D/SnapshotBasic');
+    t.match(deadlock, /may be in a deadlock/);
+    t.match(deadlock, /waits to send on a channel at raft\.go:\d+ in applier/);
+    t.match(deadlock, /waits for a lock at raft\.go:\d+ in Snapshot/);
+
+    const noOp = withMistake(code, 'no-op');
+    t.match(storyOf(noOp, 'B/BasicAgree'), /no-op shifts the indexes .* `go test` will fail/);
+    t.same(failuresOf(noOp, /B\/Rejoin/, 0), [], 'a struct in an interface can be sent again');
+  });
+}
+
+test('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
+  const slow = withMistake(await build(join(COURSE, 'raft')), 'slow');
+  const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
+  t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
+});
+
+test("the default search finds the mistakes that the course's tests miss", withGo, async (t) => {
+  const code = await build(join(COURSE, 'raft'));
+  const parts = {
+    'forgets-vote': 'C',
+    ...(HAS_REPEATS && {
+      'counts-old-votes': 'A',
+      'always-truncates': 'B',
+      'commits-old-terms': 'B',
+    }),
+  };
+  for (const [mistake, part] of Object.entries(parts)) {
+    const raft = withMistake(code, mistake);
+    const search = testOf(raft, `${part}/Search`);
+    const fails = (seed: number) => /^S\d/.test(violationOf(search, { seed })?.invariant ?? '');
+    t.ok(searchSeeds(search, raft.searchShare).some(fails), mistake);
+  }
+});
+
+test('the layouts of all years build unchanged', withGo, async (t) => {
+  const root = t.testdir();
+  const old = goRaft(await build(courseOf(2020, join(root, '2020'))));
+  t.same(failuresOf(old, /Persist3/, 0), []);
+
+  const conditional = goRaft(await build(courseOf(2022, join(root, '2022'))));
+  const steps = stepsOf(conditional, 'D/SnapshotInstall');
+  const installs = steps.match(/applies a snapshot/g)?.length;
+  t.ok(installs, 'the service installs snapshots');
+  t.equal(steps.match(/"refuses a snapshot"/g)?.length, installs, 'and none that Raft refuses');
+
+  setVariable(t, 'MISTAKE', 'prints');
+  setVariable(t, 'CONCLAVE_TEST_SECRET', 'secret');
+  const code = await build(courseOf(2025, join(root, '2025')));
+  t.match(
+    stepsOf(goRaft(code), 'C/Persist3'),
+    /server: starts: with a ticker.*to a file.*restarts/,
+  );
+  t.same(Object.keys(code.program.environment).sort(), ['GODEBUG', 'MISTAKE']);
+});
+
+test('a build that fails says whether the solution or this tool is at fault', withGo, async (t) => {
+  const root = t.testdir();
+  const cases = [
+    [
+      'rf.resetTimer()\n\tgo',
+      'rf.reset()\n\tgo',
+      /does not compile:\n.*raft\.go:\d+:\d+: rf\.reset undefined/,
+    ],
+    ['300+rand', 'Interval+rand', /^cannot run .* uses Interval from config\.go/],
+    ['GetState() (', 'GetState(...int) (', /^cannot run .* must be those of the course/],
+  ] as const;
+  for (const [at, [from, to, message]] of cases.entries()) {
+    const folder = courseOf(2024, join(root, `${at}`));
+    edit(join(folder, 'raft.go'), [from, to]);
+    await t.rejects(build(folder), { code: 'INPUT', message });
+  }
+});
+
+test('gofmt and go vet accept the shims and the test Raft', withGo, async (t) => {
+  const unformatted = spawnSync('gofmt', ['-l', join(ROOT, 'src/tools/labs'), COURSE]);
+  t.same([unformatted.status, `${unformatted.stdout}${unformatted.stderr}`], [0, '']);
+  // The shims compile only within a course, and go vet needs their folders on the disk.
+  const root = t.testdir();
+  const { go } = await prepareBuild(readCourseFolder(courseOf(2025, root)), signal);
+  for (const [path, text] of go.overlay) {
+    mkdirSync(dirname(path), { recursive: true });
+    if (text === undefined) rmSync(path);
+    else writeFileSync(path, text);
+  }
+  const env = { ...process.env, GOOS: 'js', GOARCH: 'wasm' };
+  const vet = spawnSync('go', ['vet', '-trimpath', './...'], { cwd: root, env });
+  t.same([vet.status, `${vet.stderr}`], [0, '']);
+});
