@@ -58,6 +58,7 @@ const ENDS_OF_GUARANTEES = `
   actors/kv/change-log.ts CHEAP_VALUE_BYTES
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
+  src/services/durable/xstate/delays.ts RETIRED_MAX
 `;
 
 /** They bound waits, retries or endless loops, and not a size. */
@@ -79,6 +80,7 @@ const ALLOCATION = `
   actors/codec/byte-strings.ts PIECE
   actors/codec/bytes.ts BRIEF_BYTES_MAX SLAB_BYTES
   src/runtime/router/server-address.ts CACHED_MAX
+  src/services/durable/xstate/handlers.ts CACHED_TYPES_MAX
   src/services/kv/lock-session.ts PRUNE_SIZE_MIN
   src/services/redis/protocol/fresh-bytes.ts SHORT_BYTES_MAX
   src/services/redis/protocol/reply-writer.ts SCRATCH_BYTES_MAX SCRATCH_BYTES_MIN
