@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises';
 import { openDiskLog } from '../src/runtime/storage/disk/disk-log.js';
 import type { Benchmark, Row, RunContext } from './framework/benchmark.js';
-import { localDirectory } from './framework/supervisor.js';
+import { localDirectory } from './framework/leftovers.js';
 
 const RECORD_BYTES = 300;
 const BATCHES = [1, 64, 1000];

@@ -315,7 +315,7 @@ async function rowsOf(experiment: Experiment, outcome: Outcome, context: RunCont
     ...others,
     ...statistics(`paper, ${name}`, 'published in the paper', paper ?? {}),
     ...(median && !experiment.isServe ? await splitRows(experiment, trials, context) : []),
-    ...(experiment.isServe ? [] : cdfRows(`cdf ${name}`, 'Conclave', sorted)),
+    ...(experiment.isServe ? [] : cdfRows(`cdf ${name}`, 'plain Raft', sorted)),
     ...(paper ? paperPoints(`cdf ${name}`, 'paper', paper) : []),
     ...(series ? cdfRows('cdf', series, sorted) : []),
     ...(series && paper ? paperPoints('cdf', PAPER_SERIES, paper) : []),

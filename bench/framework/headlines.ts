@@ -159,6 +159,14 @@ export function headlineTable(headlines: readonly Headline[]): Table {
   return plainTable(['Conclave', ...(hasRivals ? ['rival', RATIO_TITLE] : [''])], lines);
 }
 
+export const ELECTION_AND_FAILOVER =
+  'Election time ends when every node knows the new leader, while failover is the longest gap ' +
+  "in a client's writes when a whole server fails.";
+
+export const FAILOVER_RATIO =
+  "Conclave's failover is CPU-bound, while etcd waits for its timer, so their ratio " +
+  'depends on the machine.';
+
 /** Returns the sentences that the headline figures need: definitions, protocols and timeouts. */
 export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
   const rows = rowsByName(reports);
@@ -166,15 +174,9 @@ export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
   const hasEtcd = (load: string) => [...rows.keys()].some((it) => it.startsWith(`etcd: ${load}`));
   const ofEtcd = hasEtcd('SET') ? ", and etcd's use gRPC" : '';
   const protocol = `Conclave's writes and reads use the Redis protocol${ofEtcd}.`;
-  const definition =
-    'Election time ends when every node knows the new leader, while failover is the longest gap ' +
-    "in a client's writes when a whole server fails.";
-  const machine =
-    "Conclave's failover is CPU-bound, while etcd waits for its timer, so their ratio " +
-    'depends on the machine.';
   return [
     ...(clientCounts(rows).length > 0 ? [protocol] : []),
-    ...(timeouts === undefined ? [] : [definition, `Election timeouts: ${timeouts}.`]),
-    ...(hasEtcd('SIG') ? [machine] : []),
+    ...(timeouts === undefined ? [] : [ELECTION_AND_FAILOVER, `Election timeouts: ${timeouts}.`]),
+    ...(hasEtcd('SIG') ? [FAILOVER_RATIO] : []),
   ];
 }

@@ -5,7 +5,7 @@
 import { listOf, quantity } from './headlines.js';
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { summarise } from './statistics.js';
-import { systemOf } from './verdict.js';
+import { ratingOf, systemOf } from './verdict.js';
 
 /** Conclave loses if it is behind by more than this factor, even without a verdict. */
 const LOSS_FACTOR = 1.1;
@@ -28,8 +28,8 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
   [/^Conclave: write to (.*), (.* connections?)$/, 'a write to $1 on $2'],
   [/^Conclave: write to (.*)/, 'a write to $1'],
   [/^Conclave: list (.*)/, 'a list of $1'],
-  [/^conclave serve, (\d+)(\d{3}) keys$/, 'a restart with $1,$2 keys'],
   [/^conclave serve, 0 keys$/, 'the start of an empty server'],
+  [/^conclave serve, (\d+) keys$/, 'a restart with $1 keys'],
   [/^conclave: (no|all) keys$/, 'memory with $1 keys'],
   [/^conclave: after a restart$/, 'memory after a restart'],
 ];
@@ -49,13 +49,22 @@ const statisticOf = ({ cell }: ReportedRow): string => (cell?.group ? cell.colum
 
 function subjectOf(row: ReportedRow, benchmark: string): string {
   const known = PHRASES.find(([pattern]) => pattern.test(row.name));
-  if (known !== undefined) return row.name.replace(...known);
-  return `${benchmark} "${row.cell?.case}"`;
+  if (known === undefined) return `${benchmark} "${row.cell?.case}"`;
+  return row.name.replace(...known).replace(/\d{4,}/, (it) => Number(it).toLocaleString('en-US'));
+}
+
+function isLost(ratio: ReportedRow, rows: readonly ReportedRow[]): boolean {
+  return ratio.median < 1 / LOSS_FACTOR || ratingOf(ratio, rows).verdict === 'slower';
+}
+
+function isBehind({ ours, theirs }: { ours: ReportedRow; theirs: ReportedRow }): boolean {
+  if (ours.unit.endsWith('/s')) return theirs.median > LOSS_FACTOR * ours.median;
+  return COST_UNITS.includes(ours.unit) && ours.median > LOSS_FACTOR * theirs.median;
 }
 
 /**
  * Returns the losses in one line of a table. A lost ratio stands for the whole line. Otherwise each
- * time or cost counts, such as a p99 or the worst trial.
+ * figure counts, such as a p99 or the worst trial.
  */
 function lossesInCase(rows: readonly ReportedRow[], peer: string, benchmark: string): Loss[] {
   const pairs = rows
@@ -76,21 +85,15 @@ function lossesInCase(rows: readonly ReportedRow[], peer: string, benchmark: str
     const figures = own === other ? '' : ` (${own} against ${other})`;
     return { benchmark, subject: prefix + subjectOf(ours, benchmark), figures };
   };
-  if (ratio !== undefined && ratio.median < 1 / LOSS_FACTOR)
-    return pairs.slice(0, 1).map((it) => lossOf(it));
-  return pairs
-    .slice(ratio === undefined ? 0 : 1)
-    .filter(({ ours }) => COST_UNITS.includes(ours.unit))
-    .filter(({ ours, theirs }) => ours.median > LOSS_FACTOR * theirs.median)
-    .map((pair) => {
-      const statistic = statisticOf(pair.ours);
-      return lossOf(
-        pair,
-        /^(p\d|worst)/.test(statistic)
-          ? `the ${statistic.replace('worst', 'worst trial')} of `
-          : '',
-      );
-    });
+  const [first] = pairs;
+  if (first && ratio && (isLost(ratio, rows) || isBehind(first))) return [lossOf(first)];
+  return pairs.filter(isBehind).map((pair) => {
+    const statistic = statisticOf(pair.ours);
+    return lossOf(
+      pair,
+      /^(p\d|worst)/.test(statistic) ? `the ${statistic.replace('worst', 'worst trial')} of ` : '',
+    );
+  });
 }
 
 function lossesTo(peer: string, reports: readonly BenchmarkReport[]): Loss[] {
@@ -105,15 +108,16 @@ function describe(losses: readonly Loss[]): string {
   return listOf(losses.map(({ subject, figures }) => subject + figures));
 }
 
-/** Redis does not replicate and wins nearly everywhere, so the lost loads are only counted. */
+/** Redis does not replicate and wins nearly everywhere, so only two loads have their figures. */
 function describeRedis(reports: readonly BenchmarkReport[]): string {
   const isRatio = ({ cell }: ReportedRow) => cell?.ratio !== undefined && cell.column === 'Redis';
   const loads = reports.flatMap(({ rows }) => rows.filter(isRatio));
   const lost = loads.filter(({ median }) => median < 1 / LOSS_FACTOR).length;
   const costs = lossesTo('redis', reports).flatMap(({ benchmark, subject, figures }) => {
-    return benchmark !== 'throughput' || subject.startsWith('idle') ? subject + figures : [];
+    const isNamed = /^idle|^(writes|reads) with 50 clients/.test(subject);
+    return benchmark !== 'throughput' || isNamed ? subject + figures : [];
   });
-  return listOf([...(lost > 0 ? [`${lost} of ${loads.length} loads`] : []), ...costs]);
+  return listOf([...costs, ...(lost > 0 ? [`${lost} of ${loads.length} loads in all`] : [])]);
 }
 
 /** The sorting programs are lines of one table, and not columns. */
@@ -129,7 +133,6 @@ function describeSort(rows: readonly ReportedRow[], rival: string): string {
 /** Returns the sentences on where Conclave loses. Without another system, it names the costs. */
 export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefined {
   const rows = reports.flatMap((report) => report.rows);
-  if (!rows.some((row) => ![undefined, 'conclave'].includes(systemOf(row)))) return costsOf(rows);
   const lists = [
     ['etcd', describe(lossesTo('etcd', reports))],
     ['the tuned etcd', describe(lossesTo('tuned etcd', reports))],
@@ -137,7 +140,12 @@ export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefi
     ['GNU sort', describeSort(rows, 'GNU sort')],
     ['DuckDB', describeSort(rows, 'DuckDB, ORDER BY')],
   ].filter(([, list]) => list !== '');
-  if (lists.length === 0) return 'Conclave is not clearly behind in any of these main results.';
+  if (lists.length === 0) {
+    const hasRival = rows.some((row) => ![undefined, 'conclave'].includes(systemOf(row)));
+    return hasRival
+      ? 'Conclave is not clearly behind in any of these main results.'
+      : costsOf(rows);
+  }
   const sentences = lists.map(([peer, list], at) => {
     return `${at === 0 ? 'Conclave' : 'It'} loses to ${peer} in ${list}.`;
   });

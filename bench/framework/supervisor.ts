@@ -5,16 +5,19 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
 import { ConclaveError, type ErrorCode } from '../../src/runtime/support/errors.js';
+import { killGroup, removeLeftovers } from './leftovers.js';
 import type { BenchmarkReport, RunSettings } from './runner.js';
 
 /** The argument of `supervised.ts`, as JSON. */
 export interface Assignment {
   readonly name: string;
+  /** The benchmark's own temporary directory. */
+  readonly directory: string;
   readonly settings: Omit<RunSettings, 'progress' | 'onRun' | 'signal'>;
 }
 
@@ -25,19 +28,14 @@ export type ChildMessage =
   | { readonly type: 'failure'; readonly error: unknown; readonly code: ErrorCode | undefined };
 
 const CHILD = new URL('../supervised.js', import.meta.url);
-const localPrefixOf = (pid: number | undefined): string => `conclave-bench-${pid}-`;
-
-/** Creates a directory in the working directory, because the temporary one may be in memory. */
-export function localDirectory(): string {
-  return mkdtempSync(localPrefixOf(process.pid));
-}
 
 /** Like `runBenchmark`, for a benchmark of the registry. */
 export async function runSupervised(name: string, settings: RunSettings): Promise<BenchmarkReport> {
   const { progress, onRun, signal, ...plain } = settings;
   signal.throwIfAborted();
   const directory = mkdtempSync(join(tmpdir(), 'conclave-'));
-  const child = fork(CHILD, [JSON.stringify({ name, settings: plain } satisfies Assignment)], {
+  const assignment: Assignment = { name, directory, settings: plain };
+  const child = fork(CHILD, [JSON.stringify(assignment)], {
     env: { ...process.env, TMPDIR: directory, TEMP: directory },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     serialization: 'advanced',
@@ -63,20 +61,12 @@ export async function runSupervised(name: string, settings: RunSettings): Promis
   } finally {
     signal.removeEventListener('abort', kill);
     kill();
-    const local = readdirSync('.').filter((it) => it.startsWith(localPrefixOf(child.pid)));
-    // A dying server may still create a file.
-    for (const it of [directory, ...local]) {
-      rmSync(it, { recursive: true, force: true, maxRetries: 5 });
-    }
+    removeLeftovers(directory);
   }
 }
 
 function killWithServers(child: ChildProcess): void {
   // On Windows, the children of a Node.js process end with it.
-  if (!SENDS_SIGNALS || child.pid === undefined) return void child.kill('SIGKILL');
-  try {
-    process.kill(-child.pid, 'SIGKILL');
-  } catch {
-    // The group has no process left.
-  }
+  if (SENDS_SIGNALS && child.pid !== undefined) killGroup(child.pid);
+  else child.kill('SIGKILL');
 }

@@ -4,7 +4,13 @@
  */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
-import { conditionsOf, headlinesOf, headlineTable, listOf } from '../framework/headlines.js';
+import {
+  ELECTION_AND_FAILOVER,
+  FAILOVER_RATIO,
+  headlinesOf,
+  headlineTable,
+  listOf,
+} from '../framework/headlines.js';
 import { mainLossesOf, weaknessOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
@@ -130,11 +136,14 @@ function summary(results: Results): string {
   const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
   const headlines = headlinesOf(reports);
   if (headlines.length === 0) return NO_RESULTS;
-  const { machine } = results.get('cluster') ?? {};
+  const { machine } = results.get('failover') ?? results.get('cluster') ?? {};
   const cores = machine ? `${machine.cores} cores (${machine.cpu})` : 'one machine';
-  const setup = `Each system has three servers, which share ${cores} with the clients.`;
-  const text = `${warningOf(results, steps)}${[setup, ...conditionsOf(reports)].join(' ')}`;
-  const link = 'See [all losses](docs/start/benchmarks.md#where-conclave-loses).';
+  const setup = `Three servers and their clients share ${cores}, and sync every write.`;
+  const tuning = 'The tuned etcd has a tenth of the default election timeout.';
+  const sentences = [setup, tuning, ELECTION_AND_FAILOVER, FAILOVER_RATIO];
+  const text = `${warningOf(results, steps)}${sentences.join(' ')}`;
+  const page = 'docs/start/benchmarks.md';
+  const link = `See [all losses](${page}#where-conclave-loses) and the [method](${page}#method).`;
   const lost = `${mainLossesOf(reports) ?? ''} ${link}`.trim();
   return [markdownTable(headlineTable(headlines)), wrap(text), wrap(lost)].join('\n\n');
 }

@@ -158,3 +158,24 @@ test('bench summary: a rounded figure lies within the range of its runs', async 
   const runs = [130, 149, 700].map((ms) => compared('SIGKILL', 'times', ms, 1000));
   t.match(summaryText([await reportOfRuns(runs, { name: 'failover' })], 100), ' 150 ms ');
 });
+
+test('bench summary: each way to be behind is a loss', async (t) => {
+  const [ours, ...others] = compared('SIGKILL', 'times', 105, 100) as [Row, Row, Row];
+  const surely = { ...ours, samples: [111, 112, 113, 114, 115] };
+  const byMedians = [...compared('SIGKILL', 'times', 160, 130).slice(0, 2), others[1]];
+  const row = (name: string, unit: string, value: number, column = ''): Row => {
+    return { name, unit, value, cell: { case: column === '' ? name : 'script', column } };
+  };
+  const cases: readonly (readonly [readonly Row[], RegExp])[] = [
+    [[surely, ...others], /to etcd in failover after a kill \(105 ms against 100 ms\)/],
+    [byMedians, /to etcd in failover after a kill \(160 ms against 130 ms\)/],
+    [[row('a', 'calls/s', 10, 'conclave'), row('b', 'calls/s', 20, 'redis')], /Redis .*10\/s/],
+    [[row('conclave mapreduce sort', 's', 5), row('GNU sort', 's', 3)], /to GNU sort in sorting/],
+  ];
+  for (const [rows, loss] of cases) t.match(weaknessOf([await reportOfRuns([rows])]), loss);
+});
+
+test('bench table: two rates whose rounds overlap get no factor', async (t) => {
+  const report = await reportOfRuns([compared('SET', 'rates', 1050, 1000)]);
+  t.equal(tablesOf(report)[0]?.lines[0]?.cells.at(-1), 'no clear winner');
+});

@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, test } from 'tap';
+import { removeLeftovers } from '../../bench/framework/leftovers.js';
 import { BENCHMARKS } from '../../bench/registry.js';
 import { HAS_REPEATS } from '../repeats.js';
 import { MAIN } from '../tools/cli/child.js';
@@ -16,8 +17,11 @@ file.setTimeout(0);
 /** One starts servers, and the other blocks its thread and writes to the working directory. */
 const SAMPLE = ['restart', 'disk-log'];
 
-for (const name of HAS_REPEATS ? BENCHMARKS.map((it) => it.name) : SAMPLE) {
-  test(`bench ${name}: Ctrl-C leaves no process and no directory`, async (t) => {
+const NAMES = HAS_REPEATS ? BENCHMARKS.map((it) => it.name) : SAMPLE;
+const CASES = [...NAMES.map((name) => [name, 'SIGINT'] as const), ['restart', 'SIGKILL'] as const];
+
+for (const [name, signal] of CASES) {
+  test(`bench ${name}: ${signal} leaves no process and no directory`, async (t) => {
     // The path of a test's own directory is too long for Chromium's socket.
     const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
     t.teardown(() => rmSync(directory, { recursive: true }));
@@ -37,9 +41,20 @@ for (const name of HAS_REPEATS ? BENCHMARKS.map((it) => it.name) : SAMPLE) {
     const hasLocalDirectory = () => readdirSync(directory).length > 1;
     const hasThreeSteps = () => stderr.split(`${name}: `).length > 3;
     await until(() => hasServer() || hasLocalDirectory() || hasThreeSteps());
-    process.kill(-(child.pid as number), 'SIGINT');
-    t.same(await exited, [130, null], stderr);
+    process.kill(-(child.pid as number), signal);
+    t.same(await exited, signal === 'SIGINT' ? [130, null] : [null, signal], stderr);
+    // Without its supervisor, the benchmark cleans up by itself.
+    if (signal === 'SIGKILL') await until(() => readdirSync(directory).length === 0);
     t.same(readdirSync(directory), []);
     await until(() => !hasServer());
   });
 }
+
+test('bench: a process that has left the process group is killed too', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
+  const env = { ...process.env, TMPDIR: directory };
+  const child = spawn('sleep', ['1000'], { env, detached: true });
+  await once(child, 'spawn');
+  removeLeftovers(directory);
+  t.same(await once(child, 'exit'), [null, 'SIGKILL']);
+});
