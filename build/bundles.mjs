@@ -2,6 +2,10 @@
  * Builds the bundles: for the main thread of a server or of a MapReduce job, for the threads of
  * built-in actors, for the attempts of built-in MapReduce apps, and for the live visualizer.
  * `bundle.ts` explains when they are used. `npm run build` runs this script after the compiler.
+ *
+ * Bundles shorten the startup. A bundle has its own copy of every class, so actors that load a
+ * user's module are not bundled. The actors' bundle is split into chunks, and a thread loads only
+ * the chunks of its own actors.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';

@@ -2,6 +2,10 @@
  * Part of `npm run check`: enforces the determinism rules (docs/inside/rules.md) on every file that
  * the simulator imports, directly or not. A new import is therefore covered without a list to edit.
  * `--list` prints the files.
+ *
+ * An `import type` loads nothing, and does not count. The simulations of users' code never run in a
+ * browser, and may use `Buffer` and a few deterministic `node:` modules. This script also keeps
+ * `node:` modules and libraries other than XState out of the visualizer.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

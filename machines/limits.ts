@@ -4,6 +4,10 @@
  * The code for a full chunk, batch, window, cache or queue runs only under a load that no simulated
  * run reaches. Declare such a limit with `limit()`, and some seeds use a small value instead.
  * `test/machines/limits.system.test.ts` fails if simulated code has a limit as a plain number.
+ *
+ * The small values apply only during the simulator's own calls, so a real store on the same thread
+ * never sees them. A small limit counts as a fault: a shrunk run keeps only the limits that its
+ * failure needs. Runs with `isCalm` and simulations of users' code have the production values.
  */
 
 export interface LimitDefinition {

@@ -10,6 +10,9 @@
  * A command keeps its sequence number in the shard's session, which moves with the shard. Any group
  * can therefore deduplicate a retry, and the command executes once (J15). Requests that are in
  * flight at the same time may execute in any order.
+ *
+ * One flush sends about 8 MiB of a backlog. Renewals of locks and keys need no session, and
+ * overtake the rest.
  */
 import type { Shard, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { Address } from '../ports.js';

@@ -1,6 +1,9 @@
 /**
  * The recent changes of a shard, for watchers. It is replicated state. The records are packed into
  * blocks, and the oldest block is dropped when the log is too large or the block is too old.
+ *
+ * For `election.watch`, a lock's holders are logged too, under a reserved key that cannot collide
+ * with a user's key.
  */
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';

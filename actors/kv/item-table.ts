@@ -2,6 +2,9 @@
  * The keys and values of a shard in key order, as a list of small sorted leaves. The small values
  * of a leaf share one buffer, because a buffer costs about 200 bytes. The table is copy-on-write,
  * so a snapshot can be written in chunks while writes continue.
+ *
+ * A key with 115 bytes of data takes 250 to 280 bytes, because V8 stores revisions, and versions
+ * after a restore, as separate numbers.
  */
 import { limit } from '../../machines/limits.js';
 import { type ClosingIterator, closing } from '../rsm/closing.js';

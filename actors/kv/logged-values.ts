@@ -7,6 +7,11 @@
  * - For other values, the log has a reference to the value in the table of keys. An append only
  *   extends that value, so earlier references remain valid. A put or a delete moves the value to
  *   `ReplacedValues`.
+ *
+ * The first watch of a prefix registers it with a command. A shard keeps up to 128 prefixes, and
+ * merges similar ones. The leader converts a log of cluster version 4 with a command once the
+ * cluster is upgraded. A running watcher then registers its prefix within a minute, when it renews
+ * its subscription.
  */
 import { limit } from '../../machines/limits.js';
 import { ByteWriter } from '../codec/bytes.js';

@@ -4,6 +4,10 @@
  *
  * Replicas upgrade at different log positions. A shard therefore has an index only from the command
  * `startWatch` of the first watcher that asks for transactions.
+ *
+ * In pages and pushes, a mark precedes each change that continues a transaction, and names that
+ * transaction's first revision. Such a page never splits the watched changes of a transaction, so
+ * the watcher can find the last change that matches its prefix.
  */
 import { count, list, pair, struct, type ValueOf } from '../codec/schema.js';
 import { firstIndex } from './key-order.js';

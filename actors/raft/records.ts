@@ -5,6 +5,15 @@
  *
  * A snapshot is valid only once its last record, the marker, is written. A large snapshot is stored
  * in a separate file, which is made durable before the marker that names it.
+ *
+ * Entries keep arriving while a snapshot is written. If it covers entries 1 to 100 and the log ends
+ * at 105, the tail from 101 lies in the old segments. A tail of up to `rewrittenBytesMax` is
+ * written again after the snapshot's record, so that all those segments can be deleted. A longer
+ * tail would stall the node, so it is rewritten only if it dates from before a restart.
+ *
+ * A snapshot's records can span batches and segments. Recovery keeps the original entries if a
+ * crash has cut the rewritten tail short. It ignores missing chunks of a snapshot that a later one
+ * replaces.
  */
 
 import { limit } from '../../machines/limits.js';

@@ -5,6 +5,10 @@
  * The error that ended this incarnation may have interrupted a step, whose remaining effects were
  * never performed. The result is what a crash at that moment would have left on a good disk, except
  * that the step's term and vote are included.
+ *
+ * The node copies its stored snapshot instead of taking a new one if it is still restoring that
+ * snapshot, if a user's `snapshot()` fails its check, or if it belongs to a `RaftCluster`, whose
+ * service cannot be asked for its state.
  */
 import { limit } from '../../machines/limits.js';
 import { configurationAt, type Index, termAt } from '../../machines/raft/log-metadata.js';

@@ -6,6 +6,10 @@
  *
  * A copy exists only in the memory of the source's leader. If that leader fails, the new owner
  * starts another copy. The source's log does not depend on it.
+ *
+ * The leader keeps the entries applied during a copy: up to 64 MiB plus the snapshot bytes sent so
+ * far. Beyond that, copying starts again. Each new copy may use twice the rate of the last, so it
+ * eventually outpaces the shard's writes.
  */
 import { limit } from '../../machines/limits.js';
 import { ByteReader, ByteWriter } from '../codec/bytes.js';

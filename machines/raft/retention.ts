@@ -5,6 +5,11 @@
  *
  * Retention is bounded in size and in time, so a dead or stalled follower cannot make the log grow
  * without limit (F20). A follower beyond the bounds gets a snapshot instead.
+ *
+ * The leader also drops the entries when it steps down, or when they exceed the space that its host
+ * can spare. A store spares the replica's share of the free disk space beyond the reserve, or of a
+ * quarter of `maxMemory` if the log is in memory. `RaftCluster` spares the free disk space beyond
+ * one snapshot per member.
  */
 
 import { limit } from '../limits.js';

@@ -1,6 +1,10 @@
 /**
  * The transport over TCP. With certificates, both ends authenticate with mutual TLS. Without them
  * the connections are plain TCP, and callers allow only loopback addresses.
+ *
+ * A peer needs a server certificate, because the same CA may sign Redis clients. The port starts
+ * one TLS handshake in each turn of the event loop, so that hundreds of arriving clients do not
+ * delay Raft's messages. It skips a client that has left while it waited.
  */
 import { constants, X509Certificate } from 'node:crypto';
 import { createServer, isIP, connect as netConnect, type Socket } from 'node:net';

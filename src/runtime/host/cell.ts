@@ -2,6 +2,9 @@
  * A cell is a set of actors that start and end together, across all their restarts. It is one
  * failure domain. The cell serializes restarts by the operator and by the supervisor, so that an
  * incarnation never starts while the previous one is running. The operator's latest command wins.
+ *
+ * Storage is reopened only after the old thread's control port has closed: when Piscina rejects the
+ * task, the thread may still be running.
  */
 
 import { isRepaired } from '../storage/corruption.js';

@@ -2,6 +2,10 @@
  * The ports of a clerk and of its iterators, locks and elections. They use no global promises,
  * timers or clocks, so the simulator can run them unchanged. For the same reason they have no
  * `async` functions; see `runtime/support/promises.ts`.
+ *
+ * The callbacks of a native promise cannot run during the synchronous `simulate()`. The `entries`
+ * scenario therefore passes a promise class whose callbacks run in the simulated thread, and fails
+ * if it receives a native promise.
  */
 import type { EventLoop } from '../../runtime/support/event-loop.js';
 

@@ -2,6 +2,13 @@
  * Rebuilds a member's corrupt or missing `shards.json`, `cluster.json` and `sessions.json` from its
  * cluster. None of them holds a vote or an entry. The name and the disk id in `server.json` say
  * which member this is.
+ *
+ * From cluster version 5 on, each JSON file except `conclave-data.json` has a checksum. A copy of a
+ * corrupt file stays in `retired/`.
+ *
+ * `sessions.json` has the session TTL, and a replay with another TTL could skip writes. The server
+ * that passes on the controller's confirmation must therefore run with this server's TTL. No
+ * replica starts before that, so two servers without the file cannot confirm each other.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

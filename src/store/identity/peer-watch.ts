@@ -4,6 +4,9 @@
  * with another cluster. The simulator runs this class unchanged.
  *
  * The watch is idle while every member is connected and every `--join` address has answered.
+ *
+ * A copy from before the cluster grew may not know its peers at all, and could serve alone. It
+ * stops when a member that it does not know reports a newer layout than its own controller has.
  */
 import type { StoreServer } from '../../../machines/topology/layout.js';
 import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';

@@ -1,6 +1,19 @@
 /**
  * The rules of cluster identity, as pure functions. `docs/inside/topology.md` explains them, and
  * `peer-watch.ts` applies them to what other servers report.
+ *
+ * A server _names_ another if it has that address as a member or in `--join`. If the two belong to
+ * different clusters, both apply the first case that matches:
+ *
+ * 1. One cluster was restored from the other, and an old server still runs. The old server stops if
+ *    it has no majority, or if the restored server has the name of the member that it expects at
+ *    that address. Otherwise the restored server stops, because the old cluster has newer data.
+ * 2. A server `b` has the name and address of a member of the cluster of `a`. Then `b` stops,
+ *    unless it reaches another member of its own cluster and `a` has no majority.
+ * 3. Each names the other. A server that reaches a majority and has served clients wins over one
+ *    that only reaches a majority, which wins over one that does not. On a tie, both stop.
+ * 4. Only one lists the other in `--join`. That server stops, unless it reaches one of its own
+ *    members.
  */
 
 /** The type of the question that carries an `IdentityReport`. Every release answers it. */

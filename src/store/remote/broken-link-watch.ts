@@ -6,6 +6,9 @@
  * leaders. At each tick of the silence, this server therefore probes the silent server's replicas,
  * and asks its peers to probe them too. A group is unserved if its leader has answered a peer, and
  * has not answered this server by the next tick. A failed leader answers no server.
+ *
+ * Detection takes up to 1.05 s, or 1.4 s if only the connections from the leader's server fail. It
+ * needs one peer that reaches both servers and runs a release after 0.5.0.
  */
 import { CLIENTS } from '../../../actors/client-address.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';

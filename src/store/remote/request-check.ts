@@ -1,6 +1,9 @@
 /**
  * Validates the requests of remote clients. Replicas trust their senders, so a server relays only
  * operations on the content of a shard, and the query for the newest shard configuration.
+ *
+ * A client's address is a hash of its random secret, and its leases and lock waiters must have that
+ * address. Values and records are not checked.
  */
 
 import { stringOf } from '../../../actors/codec/byte-strings.js';

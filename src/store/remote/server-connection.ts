@@ -1,4 +1,10 @@
-/** A client's connection to one server: the handshake, the heartbeats and the calls in flight. */
+/**
+ * A client's connection to one server: the handshake, the heartbeats and the calls in flight.
+ *
+ * The server sends its status every 500 ms, with the members' addresses and its unserved groups,
+ * and every 250 ms while the client receives notifications. The client closes a connection that is
+ * silent for 3 s.
+ */
 import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
 import { placeText } from '../../runtime/gateway/place.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';

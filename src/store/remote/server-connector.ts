@@ -1,6 +1,14 @@
 /**
  * Keeps a remote client connected. It dials the servers one after another, checks each welcome, and
  * dials again whenever the pool is empty, is silent or cannot serve every group.
+ *
+ * If a handshake takes 1 s, the client also dials the next server. If an alias and a member's
+ * address lead to the same IP address and port, the client closes the later connection before its
+ * TLS handshake.
+ *
+ * A client that finds no leader probes the replicas every 50 ms, and at once when it has a new
+ * connection or the status reports an election. Faster probes would take CPU from the handshakes. A
+ * watcher subscribes again after a move, and when the status reports an election.
  */
 import type { ClientRole } from '../../../actors/client-address.js';
 import { parsePlace, placeText } from '../../runtime/gateway/place.js';

@@ -3,6 +3,10 @@
  * limit, writes that add data are refused before they enter a log, while reads and deletes
  * continue. A log can only be compacted after a snapshot, so a store with a completely full disk
  * could not even delete keys.
+ *
+ * In the worst case, the next snapshots need half of the disk. An exhausted quota or file size
+ * limit counts as a full disk. Memory is counted as the bytes of the keys, because the heap's size
+ * includes garbage.
  */
 
 import type { MessagePort } from 'node:worker_threads';

@@ -4,6 +4,8 @@
  *
  * An actor can crash alone, but a power failure hits all disks of the thread. A later sync often
  * hides a missing one, so the thread also checks what a power failure would leave at other moments.
+ *
+ * A failed sync is reported to every open handle of the file, as on Linux 4.13 and later.
  */
 
 import type { Micros } from '../../../actors/ports.js';

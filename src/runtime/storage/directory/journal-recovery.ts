@@ -1,4 +1,18 @@
-/** Handles the journals that a crash has left in a data directory, before any actor starts. */
+/**
+ * Handles the journals that a crash has left in a data directory, before any actor starts.
+ *
+ * Each start verifies a journal before it replays any part. A lost journal stays until none of its
+ * members is left, and while the layout is missing or unreadable. Until then, the logs of its
+ * thread sync for themselves. The replacements of the members are not listed, so a restart
+ * continues the rebuild. `recover` applies the copies before the corruption, and warns.
+ *
+ * Journals have a record from cluster version 5 on. If a corrupt journal has no valid record, the
+ * start copies any corrupt record to `retired/`. It then writes a new one with all logs of the
+ * directory, and with this server's replicas in the layout whose logs are missing.
+ *
+ * A journal looks intact if its end was overwritten with zeros, or if it lacks both a valid record
+ * and its first or last segment. Only the synced end of each log detects those losses.
+ */
 
 import { basename, dirname, join, relative } from 'node:path';
 import { environmentCodeOf } from '../../support/errors.js';

@@ -5,6 +5,9 @@
  * A crash before `install` leaves the old files, which have everything that was acknowledged or
  * fail the check at startup. A crash within `install` leaves an identity without its log, which
  * fails that check too.
+ *
+ * One cause often hits many files, so one bad file makes every replica of the server check all its
+ * files and its journal. A clean stop waits for a repair as long as the repair makes progress.
  */
 
 import {

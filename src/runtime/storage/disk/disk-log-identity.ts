@@ -8,6 +8,11 @@
  *   (`log-identity.ts`). From then on, the replica starts only with that log.
  * - With the record `ANY_LOG`, the replica starts with any log, but never creates one. Up to
  *   cluster version 4, a missing file means the same. From version 5 on, the file must exist.
+ *
+ * The record is local and not replicated, because it must be durable before the replica's first
+ * vote, when its group may be unable to commit anything. A rebuild, repair, restore or upgrade
+ * writes `ANY_LOG`. After a rollback, release 0.4.0 accepts any log once, and then writes its own
+ * form of the record.
  */
 
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';

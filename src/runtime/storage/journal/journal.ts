@@ -8,6 +8,13 @@
  * The journal is itself a segmented log. Each record is one batch of another log:
  *
  *     segment seed 4 · offset 4 · path length 2 · path (ASCII, `ACTOR/SEGMENT`) · batch
+ *
+ * The journal syncs in the background, because a stall would otherwise depose all leaders of the
+ * thread. A checkpoint and a log sync the same file through two handles, so the system must report
+ * a failed sync to both, as Linux does since 4.13.
+ *
+ * A replay skips the copies of a deleted segment, and syncs that deletion before the journal is
+ * removed. If the disk is too full for that, the journal stays until the next start.
  */
 
 import { limit } from '../../../../machines/limits.js';

@@ -1,6 +1,14 @@
 /**
  * The keys of the calls that were undone after a crash. Their plain actions may have run, so the
  * instance stores their idempotency keys with a mark, and rejects a call that repeats such a key.
+ *
+ * A separate commit undoes the calls. A host that was only slow can then no longer commit, because
+ * the caller may already have used a new key. If the instance was never created, an invisible
+ * record keeps the keys until `create` or `delete`.
+ *
+ * The undo waits until other work needs the instance, or the holder is known to be gone
+ * (`departures.ts`). Meanwhile the lock is _overdue_: it keeps its token, reads show the state
+ * before it, and timers and messages wake the instance.
  */
 
 import type { View } from '../../../../actors/durable/protocol.js';

@@ -1,4 +1,15 @@
-/** One run of a job. With the option `retries`, it has a timeout, and may ask for another run. */
+/**
+ * One run of a job. With the option `retries`, it has a timeout, and may ask for another run.
+ *
+ * Until the timer of the next attempt fires, the job needs no owner and no `concurrency` slot. If
+ * two hosts run the same attempt after a takeover, only the first failure counts. A crash counts
+ * toward the probation instead.
+ *
+ * The record keeps the message of the last error. The commit adds an empty line to its indexed
+ * state, under which the shard counts the instance. Earlier releases ignore an empty path, so this
+ * needs no new format. Their own commits omit that line and the message, so the count can be too
+ * low during an upgrade.
+ */
 
 import { inspect } from 'node:util';
 import type { AnyEventObject } from 'xstate';

@@ -1,4 +1,10 @@
-/** Decides whether the new jobs of an instance start in this host, or wait in their shard. */
+/**
+ * Decides whether the new jobs of an instance start in this host, or wait in their shard.
+ *
+ * All jobs of an instance have one owner, so a promise may also wait in a worker: next to a running
+ * job of its instance, during a probation, or because an earlier release committed it without
+ * names. The worker returns such an instance to a backlog once none of its jobs runs.
+ */
 import { isCaller } from '../../../../actors/client-address.js';
 import { backlogOf, type QueuePlace, UNSTARTED } from '../../../../actors/durable/protocol.js';
 import type { Job } from '../definition.js';

@@ -2,6 +2,10 @@
  * Schedules the probations of one host. Jobs restart at once unless they are suspects. The process
  * first runs without the suspects for a control period, and then restarts them group by group, so
  * each further crash leaves fewer suspects.
+ *
+ * A probation lasts 1 to 256 leases, and the first restart of a job is never delayed. If the
+ * process crashes during the control period, the suspects are not blamed. A timeout does not reset
+ * the count of restarts: jobs that timers start again with the same logic inherit it.
  */
 
 import {

@@ -1,4 +1,8 @@
-/** The steps in an instance's history, and their stored form. Decoding a step needs no machine. */
+/**
+ * The steps in an instance's history, and their stored form. Decoding a step needs no machine.
+ *
+ * History is stored as JSON, so reading it needs no machine.
+ */
 import type { AnyEventObject, StateValue } from 'xstate';
 import type { StoredStep } from '../../../../actors/durable/protocol.js';
 import { addressOf } from './address.js';

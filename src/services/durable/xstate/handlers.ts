@@ -2,6 +2,9 @@
  * Keeps a deploy from losing an event. A delayed event or a message carries the _handlers_ that the
  * sending code has for it. The host keeps the event if its own code would ignore the event, and has
  * lost or overridden one of those handlers in an active state. Equal code never keeps an event.
+ *
+ * Shapes are only the fallback for events without handlers. An event that is set aside is stored as
+ * a timer without a deadline.
  */
 import { inspect } from 'node:util';
 import type { AnyEventObject, AnyStateMachine, AnyStateNode } from 'xstate';

@@ -4,6 +4,9 @@
  *
  * An app that has lost a connection throws on valid records too. Its attempt fails instead, so that
  * the task restarts in a new process.
+ *
+ * Skipped records are reported with the attempt's counters, so only those of the winning attempt
+ * count.
  */
 import {
   type JobSpec,

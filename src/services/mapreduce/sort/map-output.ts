@@ -2,6 +2,16 @@
  * Collects the pairs that a map attempt emits. They go into a memory buffer, which spills to disk
  * as a sorted run whenever it is full. At the end all runs are merged into one file with a sorted
  * section per partition (MapReduce §3.1, §4.2, §4.3).
+ *
+ * A spill runs inside `emit`, but belongs to no record. A failed spill fails the attempt even if
+ * `map` catches the error, and never causes a record to be skipped.
+ *
+ * With `combine = 'sum'`, a hash table adds up the counts first. `indexer` uses that table to drop
+ * a file's repeated words. `sort` does not use it, and adds up equal lines after sorting. `sort`
+ * and jobs without a combiner get smaller splits, which rarely spill.
+ *
+ * While a module emits one value many times, as in `emit(word, 1)`, the table counts equal pairs. A
+ * run stores them once with their number, and `reduce` still receives each value.
  */
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';

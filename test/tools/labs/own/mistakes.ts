@@ -2,6 +2,9 @@
  * Twenty mistakes that people make in Raft, as edits of the one-file example. `guide` is Jon
  * Gjengset's "Students' Guide to Raft", `paper` is a rule of the paper, and the others are issues
  * on GitHub.
+ *
+ * A change to the schedules needs new seeds here, which `conclave lab` prints for the edited
+ * example.
  */
 export type Edit = readonly [right: string, wrong: string];
 

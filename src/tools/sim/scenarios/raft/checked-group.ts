@@ -1,6 +1,10 @@
 /**
  * Starts the nodes of a simulated Raft group. Every scenario and lab test starts its nodes here, so
  * Raft's checker sees all their steps, messages, synced records and applied entries.
+ *
+ * A test makes each node of each scenario send a vote that is not on its disk, and fails if the
+ * checker misses one. The checker assumes that disks keep their synced writes, except after
+ * `RaftChecker.putBack`.
  */
 import type {
   RaftPorts,
