@@ -32,7 +32,7 @@ export const exactlyOnce: Scenario = {
 class ExactlyOnce {
   readonly #world: World;
   readonly #clients: readonly Address[];
-  /** What the server's disk has, checked so far: per client, the total after each addition. */
+  /** For each client, the total after each addition, from the log records checked so far. */
   readonly #totals = new Map<Address, number[]>();
   #entriesSeen = 0;
   #total = 0;
@@ -74,7 +74,7 @@ class ExactlyOnce {
     };
   }
 
-  /** Only what is new on the disk is looked at: a check costs nothing after most events. */
+  /** Checks only the new records on the disk, so most events cost nothing. */
   #checkDisk(): string | undefined {
     const records = this.#world.sim.disk(SERVER).records();
     for (; this.#entriesSeen < records.length; this.#entriesSeen++) {

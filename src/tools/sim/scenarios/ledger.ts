@@ -13,7 +13,7 @@ import { defineActor } from '../../../../actors/define-actor.js';
 import type { ActorPorts, Address, Input, Turn } from '../../../../actors/ports.js';
 import { reducerFor, unchanged } from '../../../../machines/reducer.js';
 
-/** One addition, as the server writes it down. */
+/** One addition, as the server stores it in its log. */
 export interface Entry {
   readonly client: Address;
   /** 1, 2, 3, … for each client. */
@@ -21,7 +21,7 @@ export interface Entry {
   readonly amount: number;
 }
 
-/** What the n-th addition of any client adds: known without being told, so a restart knows it. */
+/** The amount of a client's n-th addition. It depends only on `seq`, so a retry repeats it. */
 export function amountOf(seq: number): number {
   return 1 + ((seq * 7919) % 100);
 }
@@ -49,6 +49,7 @@ export interface ServerContext extends ServerInput {
   readonly total: number;
   /** The last addition of each client, and the total after it. */
   readonly last: Readonly<Record<Address, LastAddition>>;
+  /** The number of records written in this incarnation. It is the token of the last write. */
   readonly written: number;
 }
 
@@ -81,7 +82,7 @@ function add(
   let { total, last, written } = context;
   for (const { client, seq, amount, correlation } of additions) {
     const known = last[client]?.seq ?? 0;
-    // An older one is a ghost: its sender has had the answer, or it could not have gone on.
+    // Ignore a late duplicate. The client has its reply, because it has sent a newer addition.
     if (seq < known) continue;
     if (seq > known || context.addsTwice) {
       total += amount;
@@ -109,7 +110,7 @@ const serverMachine = setup({
   },
 }).createMachine({
   id: 'ledger-server',
-  description: 'Adds up what clients send, each addition once.',
+  description: 'Adds up the amounts that clients send, and deduplicates retries.',
   context: ({ input }) => input,
   on: { additions: { actions: 'add' }, persisted: { actions: 'note' } },
 });
@@ -153,17 +154,18 @@ function toAddition(input: Input): Addition[] {
 
 export interface ClientInput {
   readonly server: Address;
-  /** How many additions it makes. */
+  /** The number of additions that the client makes. */
   readonly goal: number;
   /** Injected bug: continues before the reply has been persisted. */
   readonly runsAhead: boolean;
 }
 
 export interface ClientContext extends ClientInput {
-  /** Additions whose answer is written down. */
+  /** The number of additions that the server has acknowledged. */
   readonly acknowledged: number;
-  /** The total in the last answer; 0 before the first of this life. */
+  /** The total in the last reply, or 0 before the first reply since the client's start. */
   readonly lastTotal: number;
+  /** The id of the latest request. Its reply carries the same id. */
   readonly correlation: number;
 }
 
@@ -231,11 +233,11 @@ const clientMachine = setup({
   context: ({ input }) => input,
   states: {
     deciding: {
-      description: 'A restarted client may have finished in an earlier life.',
+      description: 'A restarted client may have finished before its crash.',
       always: [{ guard: 'isFinished', target: 'done' }, { target: 'asking' }],
     },
     asking: {
-      description: 'One addition is on its way.',
+      description: 'One addition is in flight.',
       entry: 'ask',
       on: {
         answered: { target: 'thinking', actions: 'acknowledge' },
@@ -256,7 +258,7 @@ export const clientBinding = {
     boot: ({ input, records }) => {
       let acknowledged = 0;
       for (const record of records) acknowledged = (decode(record) as [number])[0];
-      // Numbers of this life only: an answer to an earlier life's request is a stray.
+      // Request ids can restart at 0, because the host drops replies to an earlier incarnation.
       return { ...input, acknowledged, lastTotal: 0, correlation: 0 };
     },
     receive: (inputs, turn) => inputs.flatMap((input) => toClientEvent(input, turn)),
