@@ -7,6 +7,9 @@
  * A free lock is reserved for the first waiter in its queue, which claims it with its next `wait`.
  * The lock is never granted in the waiter's absence. A waiter that has died therefore delays the
  * queue only until its place expires, and not for the lock's whole time to live.
+ *
+ * The leader's wake-up message is only a hint: each waiter renews its place periodically, and a
+ * renewal also claims a reserved lock.
  */
 
 import { limit } from '../../machines/limits.js';

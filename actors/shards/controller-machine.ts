@@ -2,6 +2,9 @@
  * The shard controller's state machine. It holds the history of shard configurations, how far each
  * group has followed that history, and the store's layout. It is replicated like any other state
  * machine (`actors/rsm`), so retried commands take effect once and queries are linearizable.
+ *
+ * It keeps the newest 1,024 configurations and any that a group still needs, and rejects changes
+ * while 1,024 are incomplete.
  */
 
 import { limit } from '../../machines/limits.js';

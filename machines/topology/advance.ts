@@ -2,6 +2,9 @@
  * Keeps the layout and the shard configurations consistent. The controller calls `nextStep` after
  * each log entry until it returns nothing. Each step depends only on the current state, so no
  * server has to track or resume an unfinished change.
+ *
+ * A group is retired only when it is absent from the last complete configuration and all newer
+ * ones. It gets no further configurations, so it cannot take the shards of its next generation.
  */
 import type { Change } from '../shards/changes.js';
 import { type GroupSpec, groupIn, type ShardConfiguration } from '../shards/configuration.js';

@@ -1,6 +1,8 @@
 /**
  * The other servers of a store, as one server sees them. This module tracks which servers are
  * reachable, answers servers that want to join or are out of date, and spreads group leaders.
+ *
+ * After a planned handover, the new leader serves its clients before it contacts the controller.
  */
 
 import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';

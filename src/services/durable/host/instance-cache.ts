@@ -1,4 +1,9 @@
-/** The idle instances that a host keeps in memory. It evicts the least recently used ones. */
+/**
+ * The idle instances that a host keeps in memory. It evicts the least recently used ones.
+ *
+ * The listeners and unfinished actions of an evicted instance see no further steps. An instance
+ * that has ended in another process counts toward the cache until this process reads it.
+ */
 
 import { limit } from '../../../../machines/limits.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';

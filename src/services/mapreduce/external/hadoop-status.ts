@@ -3,6 +3,8 @@
  * reports its status for `mapreduce.task.timeout`, and the map filter writes nothing until it has
  * mapped all of its input. A separate thread reports the status, because the app may block the main
  * thread.
+ *
+ * The `reporter:status:` lines stop after `mapreduce_task_timeout` without progress.
  */
 import { Worker } from 'node:worker_threads';
 import { messageOf } from '../../../runtime/support/errors.js';

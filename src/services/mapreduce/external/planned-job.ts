@@ -13,6 +13,9 @@
  *
  * Renaming a directory onto a non-empty one fails on every file system, including network file
  * systems. A task therefore has only one result, however many processes run it.
+ *
+ * On NFS, two reduces may not see each other's results. Each therefore removes its file from `due/`
+ * and tries to remove that directory, which the file server allows only when all have finished.
  */
 import { randomBytes } from 'node:crypto';
 import {

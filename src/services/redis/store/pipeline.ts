@@ -2,6 +2,9 @@
  * A pipeline holds consecutive requests of one connection in a single log command or query. They
  * are executed in order, without interleaving, and answered together. Because they form one
  * command, a retry after a leader change cannot reorder them.
+ *
+ * A replica stops after 1 MB of replies, and the server resubmits the rest. Other clients' commands
+ * may run in between, but never inside a transaction.
  */
 import { ByteReader, ByteWriter, briefBytes } from '../../../../actors/codec/bytes.js';
 import { limit } from '../../../../machines/limits.js';

@@ -1,4 +1,15 @@
-/** Runs a bundle with stand-ins in the child process of `inspectModule`, and returns its charts. */
+/**
+ * Runs a bundle with stand-ins in the child process of `inspectModule`, and returns its charts.
+ *
+ * A chart gets a warning if a stand-in names or hides a state, an event or a target, or if a
+ * stand-in or an environment variable decides a condition with which the machine's file builds the
+ * chart. It also gets one if, before the machine is created, a file of the project iterates over a
+ * stand-in, calculates with one, or runs an import that is not bundled.
+ *
+ * Finally, it gets one if its states, events or transitions change in a second run. That run sets
+ * all variables and removes the globals that the project tests for. It also replaces a stand-in
+ * with undefined if the first run neither called it nor read one of its fields.
+ */
 import dgram from 'node:dgram';
 import net from 'node:net';
 import { parse } from 'node:path';
