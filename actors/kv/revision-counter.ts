@@ -6,10 +6,6 @@
  * shard sustains a million changes per second, so the counter skips all lost revisions. It records
  * the skipped ranges, because a cursor in one of them has seen lost writes.
  *
- * If the clock was set back, or no majority of clocks agree, the counter skips ahead by log time
- * without the downtime. A lost revision then repeats only if the new revisions happen to overlap
- * the lost ones.
- *
  * Replicas upgrade at different log positions, and old snapshots have no counter. A shard therefore
  * starts counting at its first command that needs revisions, which clerks send only from cluster
  * version 4 on. The keys that exist by then share one revision. If a query comes first, the client

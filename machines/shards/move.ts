@@ -4,9 +4,6 @@
  * It then asks the source to freeze the shard, fetches the rest, and asks the source to delete it.
  *
  * This state is not replicated. A new leader starts at `queued` and repeats the idempotent steps.
- *
- * The freeze is requested only after a round that was about as fast as the fastest so far, and not
- * during a stall.
  */
 import { setup } from 'xstate';
 import { limit } from '../limits.js';

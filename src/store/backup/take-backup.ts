@@ -2,9 +2,6 @@
  * Takes a backup of a running store, through any of its servers. It captures all groups at one
  * consistent cut, and then fetches each shard in chunks from its group's leader. One chunk is in
  * flight at a time, so the consumer's speed sets the pace. See docs/inside/storage.md.
- *
- * If a group has joined or a capture is lost, the backup starts again, up to 10 times. A leader
- * keeps at most 8 captures, and drops one after 60 s without use.
  */
 
 import { randomUUID } from 'node:crypto';

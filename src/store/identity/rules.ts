@@ -1,6 +1,6 @@
 /**
- * The rules of cluster identity, as pure functions. `docs/inside/topology.md` explains them, and
- * `peer-watch.ts` applies them to what other servers report.
+ * The rules of cluster identity, as pure functions. `docs/inside/topology.md` gives an overview,
+ * and `peer-watch.ts` applies them to what other servers report.
  *
  * A server _names_ another if it has that address as a member or in `--join`. If the two belong to
  * different clusters, both apply the first case that matches:

@@ -5,8 +5,6 @@
  *
  * Every check reports every failure that it finds. A notice that is lost, or that arrives just
  * before a group falls asleep, therefore delays a failover by only one check.
- *
- * While user code blocks the server's main thread, its groups wake only by requests and messages.
  */
 import type { Address } from '../../../actors/ports.js';
 import { isServerAddress } from '../../runtime/router/server-address.js';

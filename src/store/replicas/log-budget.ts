@@ -3,9 +3,9 @@
  * as the last snapshot (`SnapshotRule`). On a small disk such a log would use up the reserve, and
  * the store would refuse writes although its data fits. The replica then takes snapshots earlier.
  *
- * A replica's share of the allowance is never below 4 MiB. It is exactly 4 MiB if the log is in
- * memory or `maxRaftState` is set. That option also replaces the limits for a small or nearly full
- * disk, and for a log in memory.
+ * `SnapshotRule` allows 4 MiB of log even if the replica's share of the allowance is smaller. The
+ * allowance does not apply if the log is in memory or `maxRaftState` is set. That option also
+ * replaces the limits for a small or nearly full disk, and for a log in memory.
  */
 import { DEFAULT_RSM_OPTIONS } from '../../../actors/rsm/rsm.js';
 import { type DiskSpace, isShort } from './shortage.js';

@@ -1,10 +1,11 @@
 /**
  * Handles the journals that a crash has left in a data directory, before any actor starts.
  *
- * Each start verifies a journal before it replays any part. A lost journal stays until none of its
- * members is left, and while the layout is missing or unreadable. Until then, the logs of its
- * thread sync for themselves. The replacements of the members are not listed, so a restart
- * continues the rebuild. `recover` applies the copies before the corruption, and warns.
+ * Each start verifies a journal before it replays any part. A corrupt or missing journal stays in
+ * place until all its _members_, the replicas that its record lists, have been replaced. It also
+ * stays while the layout is missing or unreadable. Meanwhile the logs of its thread sync for
+ * themselves. The record does not list the replacements, so a restart continues the rebuild.
+ * `recover` applies the copies that precede the corruption, and warns.
  *
  * Journals have a record from cluster version 5 on. If a corrupt journal has no valid record, the
  * start copies any corrupt record to `retired/`. It then writes a new one with all logs of the

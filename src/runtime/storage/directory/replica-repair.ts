@@ -7,9 +7,8 @@
  * fails that check too.
  *
  * One cause often hits many files, so one bad file makes every replica of the server check all its
- * files and its journal. A clean stop waits for a repair as long as the repair makes progress.
- *
- * If the repair fails during a clean stop, `close()` rejects, and `conclave serve` exits with 1.
+ * files and its journal. A clean stop waits for a repair as long as the repair makes progress. If
+ * the repair fails, `close()` rejects, and `conclave serve` exits with code 1.
  */
 
 import {

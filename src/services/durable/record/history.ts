@@ -1,8 +1,4 @@
-/**
- * The steps in an instance's history, and their stored form. Decoding a step needs no machine.
- *
- * History is stored as JSON, so reading it needs no machine.
- */
+/** The steps in an instance's history. They are stored as JSON, so decoding needs no machine. */
 import type { AnyEventObject, StateValue } from 'xstate';
 import type { StoredStep } from '../../../../actors/durable/protocol.js';
 import { addressOf } from './address.js';

@@ -3,8 +3,8 @@
  * sending code has for it. The host keeps the event if its own code would ignore the event, and has
  * lost or overridden one of those handlers in an active state. Equal code never keeps an event.
  *
- * Shapes are only the fallback for events without handlers. An event that is set aside is stored as
- * a timer without a deadline.
+ * If an event carries no list of handlers, the host consults the shapes of the later deploys
+ * instead. An event that is set aside is stored as a timer without a deadline.
  */
 import { inspect } from 'node:util';
 import type { AnyEventObject, AnyStateMachine, AnyStateNode } from 'xstate';

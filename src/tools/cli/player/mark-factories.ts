@@ -1,10 +1,6 @@
 /**
  * Adds calls of `MachineWatch` to the text of a machine's file, without moving any line. A site is
  * a call of `createMachine`, and a factory is a function or class member that contains a site.
- *
- * A factory's parameter or option keeps its default, an optional parameter is omitted, and other
- * arguments are stand-ins. Every statement of a function that is called with stand-ins counts as
- * using them. A method or a class field gets a new instance of its class. Decorators are ignored.
  */
 import type { SyntaxNode, SyntaxPath } from '../../../runtime/loader/syntax.js';
 import { ShapeInputs } from './shape-inputs.js';

@@ -5,7 +5,7 @@
  * A disk sync takes 1 ms, a timer fires up to 1 ms late, and the latency varies by up to 1 ms. The
  * view's presets use a latency of 2 ms, which reproduces the paper's fastest elections. The view
  * shows an election without a winner after 20,000 messages as unfinished, and stops a curve if its
- * first ten are.
+ * first ten elections are unfinished.
  */
 import type { RaftOptions } from '../../../../../machines/raft/state.js';
 import { PLAIN_LINK } from '../../../../runtime/router/link-settings.js';
