@@ -1,4 +1,4 @@
-/** Workers and callers of release 0.4.0 share a store with processes of this release. */
+/** Workers and callers of releases 0.4.0 and 0.5.0 share a store with processes of this release. */
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import * as current from '../../src/entry/durable.js';
@@ -87,3 +87,26 @@ test('upgrade: durable clients of 0.4.0 work until a deploy changes a step', {
   t.equal(await outcomeOf(caller.get('order', 'upgraded').send(PAY)), 'INCOMPATIBLE');
   t.equal(await outcomeOf(caller.create('order', 'new')), 'ok');
 });
+
+for (const older of ['server', 'worker', 'caller']) {
+  test(`upgrade: a durable ${older} of 0.5.0 works with this release`, { skip }, async (t) => {
+    const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
+    const released: typeof current = await import(url.href);
+    const of = (role: string) => (role === older ? released : current);
+    const [peerPort = 0] = await freePorts(1);
+    const servers = [`127.0.0.1:${peerPort}`];
+    const local = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1 };
+    const machines = { order: order() };
+    await using _server = await of('server').startDurable({
+      ...local,
+      machines: { other: createMachine({}) },
+    });
+    const options = { servers, machines, onError: t.error };
+    await using _worker = await of('worker').connectDurable({ ...options, worker: true });
+    await using caller = await of('caller').connectDurable({ ...options, worker: false });
+    const ref = await caller.create('order', '1');
+    await ref.send(PAY);
+    await ref.result();
+    t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+  });
+}

@@ -28,6 +28,7 @@ export const COMMITS = {
   '0.2.0': '1916c732',
   '0.3.0': 'e779ca13',
   '0.4.0': '97d1adbc',
+  '0.5.0': '47c69311',
 } as const;
 export type Release = keyof typeof COMMITS;
 

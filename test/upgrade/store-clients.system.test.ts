@@ -1,4 +1,4 @@
-/** Clerks and key/value servers of release 0.4.0 work with those of this release. */
+/** Clerks and key/value servers of releases 0.4.0 and 0.5.0 work with those of this release. */
 import { pathToFileURL } from 'node:url';
 import { type Test, test } from 'tap';
 import * as current from '../../src/entry/lazy.js';
@@ -8,8 +8,8 @@ import { checkRevisions } from './revisions.js';
 
 type Release = typeof current;
 
-const load = (): Promise<Release> =>
-  import(pathToFileURL(previousRelease('src/entry/lazy.js', '0.4.0')).href);
+const load = (release: '0.4.0' | '0.5.0' = '0.4.0'): Promise<Release> =>
+  import(pathToFileURL(previousRelease('src/entry/lazy.js', release)).href);
 
 async function start(t: Test, releases: { server: Release; client: Release }) {
   const [peerPort = 0] = await freePorts(1);
@@ -25,6 +25,21 @@ async function start(t: Test, releases: { server: Release; client: Release }) {
 }
 
 const puts = ['{k}a', '{k}b'].map((key) => ({ key, value: 'v' }));
+
+for (const older of ['server', 'client']) {
+  test(`upgrade: a ${older} of 0.5.0 has locks, checks and watches`, { skip }, async (t) => {
+    const releases = { server: current, client: current, [older]: await load('0.5.0') };
+    const { local, remote } = await start(t, releases);
+    const watch = remote.watch({ prefix: '{k}a' });
+    await watch.next();
+    const held = await remote.lock('{k}lock').acquire();
+    t.has(await remote.atomic({ checks: [held], puts }), { ok: true });
+    t.has((await watch.next()).value, { type: 'put', key: '{k}a' });
+    await held.release();
+    t.has(await remote.atomic({ checks: [held], deletes: ['{k}a'] }), { ok: false });
+    t.equal(await local.get('{k}a'), 'v');
+  });
+}
 
 test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }, async (t) => {
   const { remote } = await start(t, { server: await load(), client: current });
