@@ -3,8 +3,9 @@ import { test } from 'tap';
 import { findScenario, type SimAction } from '../../../src/tools/sim/index.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
+import { inGroup } from '../../../src/tools/viz/stories/claims.js';
 import { asks, type Course, courseOf } from '../../../src/tools/viz/stories/courses.js';
-import { LevelPlayer } from '../../../src/tools/viz/stories/level.js';
+import { type Level, LevelPlayer } from '../../../src/tools/viz/stories/level.js';
 import { LEVELS, levelFromHash, levelHash } from '../../../src/tools/viz/stories/levels.js';
 import { kill, propose, read } from '../../../src/tools/viz/stories/phrases.js';
 import { solve, USER_SECOND } from './level-solutions.js';
@@ -30,6 +31,22 @@ const RESULTS: Readonly<Record<string, string>> = {
   'vanished-item': 'the store confirmed that it added jam, but the cart of ann in group 2 is “tea”',
   'double-order': 'one write has added jam twice: the cart of ann in group 2 is “tea jam jam”',
 };
+
+test('level vanished-item: a write to the incomplete new copy does not solve it', async (t) => {
+  const player = new LevelPlayer(LEVELS.find(({ id }) => id === 'vanished-item') as Level);
+  player.act(asks('move', { shards: [0], gid: 2 }));
+  player.advance(20 * USER_SECOND, undefined, () => inGroup(0, 2, 'installing').holds(player, 0));
+  // By then group 2 has restored the snapshot. Without group 1, the client turns to group 2.
+  player.advance(340_000);
+  for (const node of ['g1n1', 'g1n2', 'g1n3']) player.act(kill(node));
+  player.act(asks('append', { shard: 0 }));
+  player.advance(40 * USER_SECOND);
+  t.match(
+    JSON.stringify(player.recording.pictureAt(player.position)),
+    /"gid":2,"outcome":"notReady"/,
+  );
+  t.same(player.session.violations, []);
+});
 
 for (const level of LEVELS) {
   const { bug = '', ...correct } = level.setup;

@@ -55,7 +55,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
     id: 'vanished-item',
     title: 'A vanished item',
     about: 'The store confirms a write, but the item is not in the cart.',
-    setup: { ...STORE, bug: 'J1-source-serves-on' },
+    setup: { ...STORE, bug: 'J1-frozen-serves' },
     opening: [],
     startMicros: STORE_START_MICROS,
     hint:

@@ -53,14 +53,25 @@ class AligningGroup extends WatchedGroup {
 
 /** Serves any shard whose data it holds, even after the handover. */
 class UnfencedGroup extends WatchedGroup {
+  protected mayServe(_slot: ShardSlot): boolean {
+    return true;
+  }
+
   protected override execute(...args: Parameters<WatchedGroup['execute']>): Uint8Array {
     const [command] = args;
     const slot = command.type === 'operate' ? this.slots[command.shard] : undefined;
-    if (slot === undefined) return super.execute(...args);
+    if (slot === undefined || !this.mayServe(slot)) return super.execute(...args);
     Object.defineProperty(slot, 'serving', { value: slot.content, configurable: true });
     const result = super.execute(...args);
     Reflect.deleteProperty(slot, 'serving');
     return result;
+  }
+}
+
+/** Serves a frozen shard. Unlike `UnfencedGroup`, it refuses a shard that it is still receiving. */
+class UnfrozenGroup extends UnfencedGroup {
+  protected override mayServe({ state }: ShardSlot): boolean {
+    return state.value === 'frozen';
   }
 }
 
@@ -347,6 +358,11 @@ export const SHARDS_BUGS: Readonly<Record<string, InjectedBug>> = {
     what: 'a shard moves without the replies that its sessions keep for retries',
     caughtBy: ['S15', 'S19', 'S22'],
     parts: { group: ReplylessGroup },
+  },
+  'J1-frozen-serves': {
+    what: 'the previous owner executes writes on a frozen shard',
+    caughtBy: ['S20', 'S15', 'S16', 'S22', 'S14'],
+    parts: { group: UnfrozenGroup },
   },
 };
 
