@@ -5,6 +5,7 @@ import { test } from 'tap';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { fromHash } from '../../../src/tools/viz/model/share.js';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
+import { levelFromHash } from '../../../src/tools/viz/stories/levels.js';
 import { StoryRun } from '../../../src/tools/viz/stories/story-run.js';
 
 const FILE = new URL('../../../../test/fixtures/links-0.5.0.json', import.meta.url);
@@ -14,7 +15,7 @@ function replay(link: string): Player | undefined {
   const story = STORIES.find(({ id }) => link === `story=${id}`);
   if (story === undefined) {
     const shared = fromHash(link);
-    return shared && new Player(shared.setup, shared.driven);
+    return shared ? new Player(shared.setup, shared.driven) : levelFromHash(link);
   }
   const run = new StoryRun(story);
   run.playTo(story.parts.length);
