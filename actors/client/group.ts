@@ -45,7 +45,7 @@ interface Lane {
 }
 
 /** A message in flight. */
-interface Message extends Call, WriteMessage {
+export interface Message extends Call, WriteMessage {
   readonly lane: Lane;
   readonly batches: readonly Batch[];
   abandonRequest(): void;

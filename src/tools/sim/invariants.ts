@@ -143,7 +143,7 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
   ],
 
   // MapReduce.
-  S24: ['correct result', "A job's output equals that of a sequential run."],
+  S24: ['output correctness', "A job's output equals that of a sequential run."],
   S25: ['atomic output', 'Partial output is never visible.'],
   S47: ['no worker excluded', 'The coordinator never treats a running worker as dead.'],
   S48: ['task scheduling', 'Waiting tasks get idle workers; only stalled attempts time out.'],

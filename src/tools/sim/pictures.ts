@@ -1,8 +1,13 @@
 /** The data of the example job and the example store, which the visualizer draws as pictures. */
 import type { TaskValue } from '../../../machines/mapreduce/task.js';
 import type { GroupId, Shard } from '../../../machines/shards/configuration.js';
+import type { ScenarioRun } from './scenario.js';
 
-/** @internal */
+/** The run of an example has a picture. Other runs, and the public `ScenarioRun`, have none. */
+export interface PicturedRun extends ScenarioRun {
+  picture?(): Picture;
+}
+
 export type Picture = JobPicture | StorePicture;
 
 export type KeyValues = readonly (readonly [key: string, value: string])[];
@@ -41,6 +46,8 @@ export interface StorePicture {
   readonly copies: readonly ShardCopyPicture[];
   /** The number of the newest configuration that the user's client knows. */
   readonly clientConfiguration: number;
+  /** The owner of the request's shard, if the client knows it only from a redirect. */
+  readonly learnedOwner: GroupId | undefined;
   /** The user's latest request. */
   readonly request: RequestPicture | undefined;
 }
@@ -54,6 +61,7 @@ export interface ShardCopyPicture {
 
 export interface RequestPicture {
   readonly text: string;
+  readonly shard: Shard;
   /** The groups that the client has tried, in order. Group 0 is the controller. */
   readonly hops: readonly Hop[];
   /** Undefined while the client waits. */

@@ -10,7 +10,6 @@ import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import type { LinkSettings } from '../../runtime/router/link-settings.js';
 import type { Histories } from './history.js';
-import type { Picture } from './pictures.js';
 import type { Simulation } from './simulation.js';
 
 /**
@@ -170,8 +169,6 @@ export interface ScenarioRun {
   shards?(): ShardsOverview;
   /** Returns the data that the visualizer shows. An unchanged row must be the same object. */
   data?(): readonly DataRow[];
-  /** @internal Returns the data of an example, which the visualizer draws instead of the nodes. */
-  picture?(): Picture;
   /** Returns statistics of the run, such as the number of completed operations. */
   counters?(): Readonly<Record<string, number>>;
 }

@@ -27,6 +27,7 @@ import type {
 import type { RaftSnapshot } from '../../../../machines/raft/invariants.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import { millis } from '../choices.js';
+import type { PicturedRun } from '../pictures.js';
 import { FAULT_CLASSES, type Scenario, type ScenarioRun, type World } from '../scenario.js';
 import type { SimPortContext } from '../sim-ports.js';
 import type { Endpoint } from '../simulation.js';
@@ -228,7 +229,7 @@ class MapReduceRun {
   }
 
   /** Returns the hooks through which the visualizer reads the job's data. */
-  #shown(): Partial<ScenarioRun> {
+  #shown(): Partial<PicturedRun> {
     const words = new JobWords(this.#job, this.#files);
     const example = this.#example;
     if (example === undefined) return { data: () => words.rowsOf(this.#last?.context) };

@@ -14,6 +14,7 @@ import {
   type SimAction,
   SimulationSession,
 } from '../../sim/index.js';
+import type { PicturedRun } from '../../sim/pictures.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';
 import { isOwnScenario, loadedRaft, scenarioOf, testOf } from './scenarios.js';
@@ -214,7 +215,7 @@ export class Player extends Playback {
   #recordUntraced(session = this.#session): void {
     this.recording.recordLinks();
     this.recording.noteData(session.run.data?.());
-    this.recording.notePicture(session.run.picture?.());
+    this.recording.notePicture((session.run as PicturedRun).picture?.());
     const shards = session.run.shards?.();
     if (shards !== undefined) this.recording.noteShards(shards);
   }

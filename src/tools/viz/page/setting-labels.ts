@@ -39,9 +39,11 @@ const WORDS: Readonly<Record<string, SettingLabel>> = {
   shortLogs: { label: 'short logs', help: 'a minority of the nodes cannot win' },
   shards: { label: 'shards', help: 'key partitions that can move between groups' },
   example: { label: 'example data', help: 'a few sentences or carts, drawn instead of the nodes' },
-  checkOnlyCarts: { label: 'check only carts', help: 'skips the checks of a move’s steps' },
   joined: { label: 'initial groups', help: 'groups that own shards at the start; others can join' },
 };
+
+/** Only a level may turn off a checker, so the dialog does not offer these settings. */
+export const LEVEL_SETTINGS: readonly string[] = ['checkOnlyCarts'];
 
 export function wordsOf(setting: string): SettingLabel {
   const label = setting.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

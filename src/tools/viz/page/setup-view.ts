@@ -14,7 +14,7 @@ import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } fr
 import { readFileText } from './file-text.js';
 import { share } from './moment.js';
 import { scenarioSelects, testSelect } from './scenario-choices.js';
-import { wordsOf } from './setting-labels.js';
+import { LEVEL_SETTINGS, wordsOf } from './setting-labels.js';
 
 const NODES_MAX = 9;
 
@@ -128,7 +128,8 @@ function formOf(setup: Setup): SetupForm {
       read: () => ({ ...common(), scenario: test.value, isCalm: true }),
     };
   }
-  const own = Object.entries(settings).map(([key, usual]) => {
+  const offered = Object.entries(settings).filter(([key]) => !LEVEL_SETTINGS.includes(key));
+  const own = offered.map(([key, usual]) => {
     return { key, usual, input: settingInput(setup.settings?.[key] ?? usual), ...wordsOf(key) };
   });
   const rows = [

@@ -61,8 +61,8 @@ export class ExampleStore {
   }
 
   get picture(): StorePicture {
-    const { clientConfiguration, latest } = this.#world.log;
-    return { type: 'store', copies: this.#copies(), clientConfiguration, request: latest };
+    const { clientConfiguration, learnedOwner, latest: request } = this.#world.log;
+    return { type: 'store', copies: this.#copies(), clientConfiguration, learnedOwner, request };
   }
 
   /** Reads the shard's first cart, or adds the next item to that cart. */

@@ -40,6 +40,7 @@ export const shardsLab: Scenario = {
     /** The minimum election timeout. The maximum is twice this value. */
     electionMillis: 300,
     example: false,
+    /** For the levels: skips the checks of a move's steps, so that a bug shows in a cart. */
     checkOnlyCarts: false,
   },
   network: WATCHABLE,

@@ -1,21 +1,34 @@
-/** Follows the user's latest request from group to group, by reading the client's messages. */
+/** Follows the user's latest request from group to group, by watching the client's batches. */
 import type { Client } from '../../../../../actors/client/client.js';
+import type { Message } from '../../../../../actors/client/group.js';
 import type { Call } from '../../../../../actors/client/host.js';
-import { answerIn, decodeQueries, readEntry } from '../../../../../actors/rsm/wire.js';
-import {
-  decodeGroupCommand,
-  decodeGroupQuery,
-  elsewhereIn,
-} from '../../../../../actors/shards/group-commands.js';
+import { UNSHARDED } from '../../../../../actors/client/request.js';
+import type { Batch } from '../../../../../actors/client/shard-queue.js';
 import { NO_GROUP, type Shard } from '../../../../../machines/shards/configuration.js';
 import type { Hop, RequestPicture } from '../../pictures.js';
 import { interceptCalls, type MakeClient } from '../sim-client.js';
 
+interface LoggedRequest {
+  readonly text: string;
+  readonly shard: Shard;
+  hops: readonly Hop[];
+  result: string | undefined;
+}
+
 export class RequestLog {
-  latest: RequestPicture | undefined;
-  #shard: Shard | undefined;
-  #count = 0;
+  #latest: LoggedRequest | undefined;
   #client: Client | undefined;
+
+  get latest(): RequestPicture | undefined {
+    return this.#latest && { ...this.#latest };
+  }
+
+  /** The group that has served the latest request, if the client's configuration names another. */
+  get learnedOwner(): number | undefined {
+    const { shard = 0, hops = [] } = this.#latest ?? {};
+    const gid = hops.findLast((it) => it.gid !== NO_GROUP && it.outcome === 'served')?.gid;
+    return gid === this.#client?.configuration?.owners[shard] ? undefined : gid;
+  }
 
   get clientConfiguration(): number {
     return this.#client?.configuration?.number ?? 0;
@@ -32,73 +45,52 @@ export class RequestLog {
 
   /** Starts to follow a request. Returns a function that records its result. */
   begin(text: string, shard: Shard): (result: string) => void {
-    const number = ++this.#count;
-    this.latest = { text, hops: [], result: undefined };
-    this.#shard = shard;
+    const request: LoggedRequest = { text, shard, hops: [], result: undefined };
+    this.#latest = request;
     return (result) => {
-      if (number === this.#count && this.latest) this.latest = { ...this.latest, result };
+      request.result = result;
     };
   }
 
-  #follow(call: Call): Partial<Call> {
-    const gid = Number(/^g(\d+)n/.exec(call.to)?.[1] ?? NO_GROUP);
-    const number = this.#count;
-    /** The position of the request's shard among the batches of the message, or -1. */
-    let at = -1;
-    const note = (outcome: Hop['outcome']): void => {
-      if (at >= 0 && number === this.#count) this.#note({ gid, outcome });
+  #follow(call: Call & Partial<Message>): Partial<Call> {
+    const request = this.#latest;
+    if (request === undefined || request.result !== undefined) return {};
+    // A probe for the leader has no batches. The controller's batches belong to no shard.
+    const batch = call.batches?.find(({ queue }) =>
+      [request.shard, UNSHARDED].includes(queue.shard),
+    );
+    if (batch === undefined) return {};
+    const gid = batch.queue.shard === UNSHARDED ? NO_GROUP : batch.queue.gid;
+    noteSent(request, gid);
+    const end = (handle: () => void): void => {
+      const wasWaiting = request.result === undefined;
+      handle();
+      if (!wasWaiting) return;
+      const hop = { gid, outcome: outcomeOf(batch, gid) };
+      request.hops = request.hops.map((it) => (it.gid === gid ? hop : it));
     };
     return {
-      encode: () => {
-        const payload = call.encode();
-        at = gid === NO_GROUP ? 0 : shardsIn(call.kind, payload).indexOf(this.#shard ?? -1);
-        note('sent');
-        return payload;
-      },
-      answered: (from, payload) => {
-        note(gid === NO_GROUP ? 'served' : outcomeOf(payload, at));
-        call.answered(from, payload);
-      },
-      noReply: () => {
-        note('noReply');
-        call.noReply();
-      },
+      answered: (from, payload) => end(() => call.answered(from, payload)),
+      noReply: () => end(() => call.noReply()),
     };
   }
-
-  /** A retry in the same group updates that group's hop. */
-  #note(hop: Hop): void {
-    if (this.latest === undefined || this.latest.result !== undefined) return;
-    const { hops } = this.latest;
-    const known = hops.find(({ gid }) => gid === hop.gid);
-    const isRetry = known !== undefined && known === hops.at(-1);
-    if (isRetry && hop.outcome === 'sent') return;
-    // A client that gets no reply also asks the controller, which says nothing about the request.
-    if (hop.gid === NO_GROUP && hops.some(({ outcome }) => outcome === 'noReply')) return;
-    const others = hops.filter((it) => it !== known);
-    this.latest = { ...this.latest, hops: [...others, hop] };
-  }
 }
 
-/** A message to a group has one batch for each shard. A probe for the leader has none. */
-function shardsIn(kind: Call['kind'], payload: Uint8Array): readonly (Shard | undefined)[] {
-  const shardOf = (batch: object) => (batch as { shard?: Shard }).shard;
-  if (kind === 'rsmRead') return decodeQueries(payload).map(decodeGroupQuery).map(shardOf);
-  const shards: (Shard | undefined)[] = [];
-  readEntry(payload, {
-    begin: () => {},
-    open: () => {},
-    batch: () => true,
-    command: (_, command) => shards.push(shardOf(decodeGroupCommand(command))),
-  });
-  return shards;
+/** Each group has one hop. A retry in the same group keeps the outcome of the previous try. */
+function noteSent(request: LoggedRequest, gid: number): void {
+  const { hops } = request;
+  if (gid === hops.at(-1)?.gid) return;
+  // Omit repeated queries to the controller, and those that only a missing reply has caused.
+  const isNoise = (it: Hop) => it.gid === NO_GROUP || it.outcome === 'noReply';
+  if (gid === NO_GROUP && hops.some(isNoise)) return;
+  request.hops = [...hops.filter((it) => it.gid !== gid), { gid, outcome: 'sent' }];
 }
 
-function outcomeOf(payload: Uint8Array, at: number): Hop['outcome'] {
-  const outer = answerIn(payload);
-  const batch = outer?.status === 'done' ? outer.results[at] : undefined;
-  const answer = batch && answerIn(batch);
-  if (answer?.status === 'done') return 'served';
-  if (answer?.status !== 'misrouted') return 'noReply';
-  return elsewhereIn(answer.leader)?.isNew === false ? 'notReady' : 'redirected';
+/** Reads the outcome from the client's state, after the client has handled the reply of `gid`. */
+function outcomeOf({ kind, requests, queue }: Batch, gid: number): Hop['outcome'] {
+  if (kind !== 'open' && requests.every(({ isOver }) => isOver)) return 'served';
+  // Only a group's refusal makes a queue back off.
+  if (!queue.isBackingOff) return 'noReply';
+  // The old owner names the new one, at which the shard is then due. The new owner names the old.
+  return queue.isLost || (queue.gid !== gid && queue.dueUntil > 0) ? 'redirected' : 'notReady';
 }

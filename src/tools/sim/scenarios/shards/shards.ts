@@ -17,7 +17,8 @@ import {
   type Shard,
 } from '../../../../../machines/shards/configuration.js';
 import type { HistoryOperation } from '../../history.js';
-import type { Scenario, ScenarioRun, World } from '../../scenario.js';
+import type { PicturedRun } from '../../pictures.js';
+import type { Scenario, World } from '../../scenario.js';
 import type { SimActor } from '../../sim-actor.js';
 import { injectedBugs } from '../injected-bugs.js';
 import { CLIENT_PAUSES, type ClientPlan, KvSimClient } from '../kv/clients.js';
@@ -160,7 +161,7 @@ class ShardsRun {
     return this.#members.flatMap(({ names }) => names);
   }
 
-  run(): ScenarioRun {
+  run(): PicturedRun {
     const manualClient = this.#manualClient;
     const example = this.#example;
     return {
