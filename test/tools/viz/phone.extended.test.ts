@@ -38,6 +38,8 @@ for (const size of [PORTRAIT, LANDSCAPE]) {
   const name = `phone, ${size.width}×${size.height}`;
   test(`${name}: every part of a story fits with its cluster`, inChromium, async (t) => {
     const page = await open(t, '', size);
+    // The offer of a lesson covers the scrubber until the first click.
+    await page.click('h1');
     t.same(
       await obscured(page, `${CONTROLS}, .jumps > button, #menu-button, .topics button`),
       [],

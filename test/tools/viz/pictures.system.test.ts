@@ -21,6 +21,23 @@ const shows = (page: Page, id: string, text: string | RegExp) =>
 /** The picture shrinks its font until it fits. */
 const FONT_PIXELS = "parseFloat(document.querySelector('.board').style.fontSize)";
 
+const PHONES = [
+  { width: 390, height: 844 },
+  { width: 375, height: 667 },
+];
+
+/** The states that have a corner below the fold, outside the chart's pane, or under a notice. */
+const HIDDEN_STATES = `(async () => {
+  scrollTo(0, 0);
+  for (let frame = 0; frame < 4; frame++) await new Promise(requestAnimationFrame);
+  const notice = document.querySelector('.status.shown')?.getBoundingClientRect().top ?? Infinity;
+  return [...document.querySelectorAll('g.state[data-badges]')].filter((state) => {
+    const { left, top, right, bottom } = state.getBoundingClientRect();
+    const corners = [document.elementFromPoint(left, top), document.elementFromPoint(right, bottom)];
+    return bottom > notice || corners.some((it) => !it?.closest('svg.chart'));
+  }).map(({ dataset }) => dataset.state);
+})()`;
+
 test('a killed worker’s task runs again, and the totals stay right', inChromium, async (t) => {
   const page = await open(t, 'Task lifecycle');
   await advance(page, 5_000);
@@ -29,6 +46,7 @@ test('a killed worker’s task runs again, and the totals stay right', inChromiu
   await click(page, 'kill a worker');
   await advance(page, 1_000);
   await shows(page, 'map 2', 'w3 lostw2 working');
+  await page.locator('.coordinator', { hasText: /coordinator \d of 3 maps done/ }).waitFor();
   await advance(page, 20_000);
   await shows(page, 'reduce 0', 'chase [1, 1, 1]dogs [1]');
   await shows(page, 'reduce 1 output', 'cats 2mice 2owls 1');
@@ -49,12 +67,20 @@ test('a write to a moving shard is served, waits, and is redirected', inChromium
   await shows(page, 'you', 'add egg to ann: waitinggroup 1: redirected');
   await shows(page, 'group 2 head', 'no leader');
   await advance(page, 4_000);
-  await shows(page, 'you', /done.*group 2: served/);
+  await shows(page, 'you', /learned: shard 0 in group 2.*done.*group 2: served/);
   await shows(page, 'shard 0 in 2', 'ann tea jam eggbob rice');
   t.equal(await page.locator('.replicas').count(), 0);
   await page.click('[data-id="group 2 head"]');
   await shows(page, 'group 2', /g2n1.*g2n2.*g2n3/);
   t.equal(await page.locator('.replicas .faulty').count(), 1);
+  t.equal(await page.locator('.arrows .request').count(), 1);
+  await page.click('[data-id="shard 0 in 2"]');
+  await click(page, 'move to group 1');
+  await advanceUntil(page, 'shard 0 in group 1', 'serving');
+  await page.locator('.arrows .request').waitFor({ state: 'detached' });
+  await page.click('.run-title');
+  await page.getByText('example data').waitFor();
+  t.notMatch(await page.textContent('dialog[open]'), /check only carts/);
 });
 
 /** For each part of a lesson, the element that first appears in it. */
@@ -81,9 +107,21 @@ for (const [tab, added] of Object.entries(LESSONS)) {
   });
 }
 
+test('a lesson cuts neither its earlier text nor the chart’s caption', inChromium, async (t) => {
+  const page = await open(t, 'Task lifecycle');
+  await page.setViewportSize({ width: 1280, height: 720 });
+  await page.goto(`${PAGE}#story=mapreduce-basics&part=9`);
+  const last = page.locator('.chart-caption .last', { hasText: '(attempt finishes)' });
+  const [caption, pane] = [await last.boundingBox(), await page.locator('.side').boundingBox()];
+  t.ok(caption && pane && caption.x + caption.width <= pane.x + pane.width, 'the caption fits');
+  const scrolled = await page.evaluate<number>("document.querySelector('.beats').scrollTop");
+  const tops = "[...document.querySelectorAll('.beat')].map((it) => it.offsetTop)";
+  const starts = await page.evaluate<number[]>(tops);
+  t.ok(scrolled > 0 && starts.some((top) => Math.abs(top - scrolled) <= 1), 'a part is at the top');
+});
+
 test('on a phone, each tab has its statechart on the first screen', inChromium, async (t) => {
   const page = await open(t, 'Raft roles');
-  await page.setViewportSize({ width: 390, height: 844 });
   for (const [tab, state] of [
     ['Raft roles', 'role.leader'],
     ['Task lifecycle', 'done'],
@@ -91,9 +129,10 @@ test('on a phone, each tab has its statechart on the first screen', inChromium, 
   ] as const) {
     await click(page, tab);
     await page.locator(`g.state[data-state="${state}"]`).waitFor();
-    const sheet = await page.locator('.chart-sheet').boundingBox();
-    const fold = (await page.locator('#transport').boundingBox())?.y ?? 0;
-    t.ok(sheet && sheet.y + 0.9 * sheet.height <= fold, tab, { sheet, fold });
+    for (const size of PHONES) {
+      await page.setViewportSize(size);
+      t.same(await page.evaluate(HIDDEN_STATES), [], `${tab}, ${size.width}×${size.height}`);
+    }
   }
 });
 

@@ -82,7 +82,7 @@ export class App {
     // Messages go above the playback controls, whose height depends on the window's width.
     const transport = byId('transport');
     new ResizeObserver(() => {
-      status.style.marginBottom = `${transport.offsetHeight}px`;
+      status.style.setProperty('--transport-height', `${transport.offsetHeight}px`);
     }).observe(transport);
   }
 

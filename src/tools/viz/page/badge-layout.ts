@@ -3,7 +3,8 @@ import type { Size } from '../../charts/geometry.js';
 import type { OverviewLayoutOptions } from '../../charts/overview-layout.js';
 
 export const BADGE_HEIGHT = 16;
-const GAP = 2;
+const GAP = 3;
+const ROW_GAP = 2;
 
 export interface Labelled {
   readonly label: string;
@@ -25,7 +26,8 @@ const NARROW: Size = { width: 350, height: 400 };
 /** Returns the options for laying out a chart's overview, with space for badges in each state. */
 export function layoutOptionsOf(chart: string, isNarrow: boolean): OverviewLayoutOptions {
   if (!isNarrow) return { badges: badgeAreaOf(chart), size: { width: 640, height: 380 } };
-  return { badges: { width: 84, height: chart === 'shard' ? 16 : 34 }, size: NARROW };
+  const badges = { width: chart === 'task' ? 90 : 84, height: chart === 'shard' ? 16 : 34 };
+  return { badges, size: NARROW };
 }
 
 /** Returns the space that each state of a wide overview reserves for badges. */
@@ -73,7 +75,7 @@ function rowsOf<T>(
       rows.push([]);
       x = 0;
     }
-    const y = (rows.length - 1) * (BADGE_HEIGHT + GAP);
+    const y = (rows.length - 1) * (BADGE_HEIGHT + ROW_GAP);
     if (y + BADGE_HEIGHT > area.height) return undefined;
     rows.at(-1)?.push({ ...badge, x, y, width });
     x += width + GAP;
@@ -88,5 +90,5 @@ function rowsOf<T>(
 /** Estimates the width of a badge with text of 12 units. */
 function widthOf(text: string): number {
   const wide = text.match(/[mwMW]/g)?.length ?? 0;
-  return Math.max(14, 6 + 7.6 * text.length + 3 * wide);
+  return Math.max(14, 8 + 7.6 * text.length + 3 * wide);
 }

@@ -1,7 +1,7 @@
 /** The example job as in Figure 1 of the MapReduce paper, from the input down to the output. */
 import type { AttemptPicture, JobPicture, KeyValues, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
-import { isWorker } from '../model/tasks.js';
+import { isCoordinator, isWorker } from '../model/tasks.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
 import { faultOf, selects } from './picture-parts.js';
@@ -9,12 +9,15 @@ import { faultOf, selects } from './picture-parts.js';
 /** The names of a map's files, by the reduce that reads them. */
 const FILE_NAMES = 'AB';
 
+const isDone = ({ value }: TaskPicture): boolean => value === 'done';
+
 export function jobPicture(app: App, { maps, reduces, expected }: JobPicture): HTMLElement {
   const tasks = [...maps, ...reduces];
   const workers = app.player.recording.actors.filter(isWorker);
   return h(
     'div',
     { class: 'job' },
+    coordinatorPart(app, maps, reduces),
     ...stage(
       'maps',
       'workers',
@@ -28,7 +31,7 @@ export function jobPicture(app: App, { maps, reduces, expected }: JobPicture): H
     ),
     ...stage(
       'pairs',
-      'files on shared storage',
+      'shared storage',
       maps.map((task) => filesPart(task, reduces)),
     ),
     ...stage(
@@ -50,6 +53,25 @@ function stage(concept: string, label: string, parts: readonly HTMLElement[]): H
     h('h3', { class: `of-${concept}` }, label),
     h('div', { class: `stage of-${concept}`, role: 'group', 'aria-label': label }, ...parts),
   ];
+}
+
+/** The coordinator has an arrow to each worker that it believes to be running a task. */
+function coordinatorPart(app: App, maps: readonly TaskPicture[], reduces: readonly TaskPicture[]) {
+  const actor = app.player.recording.actors.find(isCoordinator) ?? '';
+  const fault = faultOf(app, actor);
+  const [phase, tasks] = maps.every(isDone) ? ['reduces', reduces] : ['maps', maps];
+  const progress = `${tasks.filter(isDone).length} of ${tasks.length} ${phase} done`;
+  const live = [...maps, ...reduces].flatMap(({ attempts }) => {
+    return attempts.filter(({ status }) => status === 'live').map(({ worker }) => worker);
+  });
+  const links = { 'data-id': actor, 'data-to': live.join(), 'data-arrow': 'move' };
+  const choice = selects(app, { type: 'actor', actor });
+  return h(
+    'button',
+    { class: `worker coordinator of-maps ${fault ? 'faulty' : ''}`, ...links, ...choice },
+    h('b', {}, 'coordinator'),
+    ` ${fault ?? progress}`,
+  );
 }
 
 function workerPart(app: App, actor: string, tasks: readonly TaskPicture[]): HTMLElement {
@@ -129,7 +151,8 @@ function reducePart(app: App, task: TaskPicture, at: number, maps: readonly Task
   });
   for (const map of task.missing)
     lists.push(h('span', { class: 'wrong' }, `no file of map ${map}`));
-  const label = lists.length > 0 ? 'receives' : `waits for every file ${FILE_NAMES[at]}`;
+  const lack = maps.every(isDone) ? 'a worker' : `every file ${FILE_NAMES[at]}`;
+  const label = lists.length > 0 ? 'receives' : `waits for ${lack}`;
   const part = taskPart(app, task, h('span', { class: 'lists' }, h('small', {}, label), ...lists));
   part.classList.add(`part-${at}`);
   return part;

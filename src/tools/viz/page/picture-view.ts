@@ -1,7 +1,7 @@
 /**
  * Draws the example job or the example store instead of the nodes. The picture is HTML, and its
- * parts name each other in attributes: `data-id` names a part, `data-to` draws an arrow to another
- * part, and a new part with `data-from` flies in from there.
+ * parts name each other in attributes: `data-id` names a part, `data-to` draws arrows to the
+ * parts in a comma-separated list, and a new part with `data-from` flies in from there.
  */
 import type { App, View } from './app.js';
 import { h, s } from './dom.js';
@@ -71,12 +71,16 @@ export class PictureView implements View {
       this.#fontPixels -= FONT_PIXELS.step;
       board.style.fontSize = `${this.#fontPixels}px`;
     }
-    this.#arrows.replaceChildren(...this.#partsWith('to').flatMap((part) => this.#arrowOf(part)));
+    const arrows = this.#partsWith('to').flatMap((part) => {
+      return (part.dataset['to'] ?? '').split(',').flatMap((id) => this.#arrowOf(part, id));
+    });
+    this.#arrows.replaceChildren(...arrows);
   }
 
-  #arrowOf(part: HTMLElement): SVGElement[] {
-    const target = this.#partNamed(part.dataset['to']);
-    const isShown = (it: HTMLElement) => getComputedStyle(it).visibility === 'visible';
+  #arrowOf(part: HTMLElement, targetId: string): SVGElement[] {
+    const target = this.#partNamed(targetId);
+    const isShown = (it: HTMLElement) =>
+      it.offsetWidth > 0 && getComputedStyle(it).visibility === 'visible';
     if (target === undefined || !isShown(part) || !isShown(target)) return [];
     const { x, y } = this.#element.getBoundingClientRect();
     const d = arrowPath(part.getBoundingClientRect(), target.getBoundingClientRect());
@@ -107,7 +111,8 @@ function arrowPath(from: DOMRect, to: DOMRect): { line: string; tip: string } {
     const x = from.x + from.width / 2;
     // Arrows from several parts spread over the target's upper edge.
     const middle = to.x + to.width / 2;
-    const end = middle + Math.max(-to.width / 3, Math.min(to.width / 3, (x - middle) / 5));
+    const spread = middle + Math.max(-to.width / 3, Math.min(to.width / 3, (x - middle) / 5));
+    const end = Math.abs(x - middle) < to.width / 5 ? x : spread;
     const bend = (from.bottom + to.top) / 2;
     return {
       line: `M${x} ${from.bottom}C${x} ${bend} ${end} ${bend - TIP} ${end} ${to.top - TIP}`,

@@ -46,7 +46,12 @@ export function storePicture(app: App, picture: StorePicture): HTMLElement {
   return h(
     'div',
     { class: 'sharded', style: `--shards: ${overview.shards.length}` },
-    h('div', { class: 'top of-clients' }, clientPart(picture), controllerPart(app, overview)),
+    h(
+      'div',
+      { class: 'top of-clients' },
+      clientPart(picture, overview),
+      controllerPart(app, overview),
+    ),
     h('div', { class: 'groups' }, ...groups),
     shardKey(),
   );
@@ -65,7 +70,8 @@ function shardKey(): HTMLElement {
   );
 }
 
-function clientPart({ clientConfiguration, request }: StorePicture): HTMLElement {
+function clientPart(picture: StorePicture, { shards }: ShardsOverview): HTMLElement {
+  const { clientConfiguration, learnedOwner, request } = picture;
   const nameOf = (gid: number) => (gid === 0 ? 'controller' : `group ${gid}`);
   const hops = (request?.hops ?? []).map(({ gid, outcome }) => {
     const text = gid === 0 && outcome === 'served' ? 'asked' : OUTCOMES[outcome];
@@ -73,17 +79,23 @@ function clientPart({ clientConfiguration, request }: StorePicture): HTMLElement
   });
   const last = request?.hops.at(-1);
   const isWaiting = request?.result === undefined;
+  // The arrow of a finished request stays until its group stops serving the shard.
+  const holder = request && shards[request.shard]?.holders.find(({ gid }) => gid === last?.gid);
+  const hasArrow = isWaiting || (holder !== undefined && MEANINGS[holder.value] === 'serving');
   const links = {
     'data-id': 'you',
-    'data-to': last && nameOf(last.gid),
+    'data-to': hasArrow && last && nameOf(last.gid),
     'data-arrow': `request ${isWaiting ? 'flowing' : ''}`,
   };
   const result = h('b', { class: isWaiting ? 'waiting' : 'done' }, request?.result ?? 'waiting');
-  const known = h('small', {}, `knows configuration ${clientConfiguration}`);
+  const known =
+    learnedOwner === undefined
+      ? `knows configuration ${clientConfiguration}`
+      : `learned: shard ${request?.shard} in group ${learnedOwner}`;
   return h(
     'div',
     { class: 'card you', ...links },
-    h('p', { class: 'head' }, h('b', {}, 'your client'), known),
+    h('p', { class: 'head' }, h('b', {}, 'your client'), h('small', {}, known)),
     h('p', {}, ...(request ? [`${request.text}: `, result] : ['no request yet'])),
     h('p', { class: 'hops' }, ...hops),
   );
@@ -144,14 +156,16 @@ function shardPart(
     picture.copies.find((it) => it.gid === group && it.shard === shard)?.pairs ?? [];
   const isIncoming = MEANINGS[value] === 'copying';
   const carts = pairsIn(gid).map(([key, items]) => {
-    const isOld = isIncoming && new Map(pairsIn(context.peer)).get(key) !== items;
     const list = items.split(' ');
+    const original = isIncoming ? new Map(pairsIn(context.peer)).get(key) : undefined;
+    const lacking = original?.split(' ').slice(list.length) ?? [];
+    const what = lacking.length === 1 ? lacking[0] : `${lacking.length} items`;
     return h(
       'span',
       { class: 'cart', 'data-id': `${key} ${gid}`, 'data-from': `${key} ${context.peer}` },
       h('b', {}, key),
       `${list.length > ITEMS_MAX ? ' …' : ' '}${list.slice(-ITEMS_MAX).join(' ')}`,
-      isOld && h('small', { class: 'trouble' }, ' outdated'),
+      lacking.length > 0 && h('span', { class: 'lacking' }, `${what} not copied`),
     );
   });
   const links = {

@@ -153,13 +153,18 @@ export class StoryView implements View {
     else parts.scrollTop = wasAt;
   }
 
-  /** Scrolls the story pane to show the current part, or its start if it is too long. */
+  /** Scrolls to the earliest part from which the current one is in view, so no line is sliced. */
   #reveal(): void {
     const parts = this.#pane.querySelector('.beats');
     const now = parts?.querySelector<HTMLElement>('.now');
     if (parts == null || now == null) return;
-    const top = now.offsetTop;
-    parts.scrollTop = Math.min(top, top + now.offsetHeight - parts.clientHeight);
+    const least = Math.max(0, now.offsetTop + now.offsetHeight - parts.clientHeight);
+    const first = [...parts.querySelectorAll<HTMLElement>('.beat')].find(
+      (it) => it.offsetTop >= least,
+    );
+    const top = (first ?? now).offsetTop;
+    this.#pane.style.setProperty('--scroll-slack', `${Math.max(0, top - least)}px`);
+    parts.scrollTop = top;
   }
 
   #content(app: App, run: StoryRun, claims: ReturnType<StoryRun['claims']>): HTMLElement[] {

@@ -78,7 +78,7 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'Each file becomes one piece of work, called a map task. A coordinator hands the tasks ' +
+        'Each file becomes one piece of work, called a map task. The coordinator hands the tasks ' +
         'to the machines w1, w2 and w3, which are called workers. No map needs the result of ' +
         'another, so all three run at once.',
       introduces: 'maps',
@@ -89,7 +89,7 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'For each word, a map writes a pair: “cats 1” means that it has seen “cats” once. A ' +
+        'For each word, a map writes a pair: “cats\u00a01” means that it has seen “cats” once. A ' +
         'fixed rule divides the pairs between two files, so “chase” goes to file A in every ' +
         'map. The files, in the grey band, are on storage that all workers share.',
       introduces: 'pairs',
@@ -106,9 +106,9 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'The coordinator loses contact with w3, and gives map 2 to w2, so the task runs twice. A ' +
-        'slow worker looks the same as a dead one. That is safe: each attempt writes its own ' +
-        'files, and the coordinator accepts only one attempt.',
+        'The coordinator loses contact with w3. It cannot tell a dead worker from a slow one, so ' +
+        'it gives map 2 to w2: the task runs twice. That is safe even if w3 is alive, because ' +
+        'each attempt writes its own files, and only one attempt counts.',
       until: [attempt(W2, 'live', 'map 2'), attempt(W1, 'won', 'map 0')],
       claims: [attempt(W3, 'lost', 'map 2'), attempt(W2, 'live', 'map 2')],
     },

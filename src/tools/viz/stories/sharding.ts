@@ -113,9 +113,9 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'The egg arrives. The frozen shard cannot change, so the copy is complete. Now ' +
-        'group 2 serves the shard, and group 1 deletes its old data. Your client retries, and ' +
-        'group 2 adds the fig.',
+        'The egg reaches group 2. A frozen shard cannot change, so the copy is complete. Group 2 ' +
+        'now serves the shard, and group 1 deletes its old data. Your client retries, group 2 ' +
+        'adds the fig, and the client remembers the new owner.',
       until: [DONE, inGroup(0, 2, 'serving')],
       claims: [cart(2, 'ann', 'tea jam egg fig'), state(1, 'deleting', 'group 1 has no copy')],
     },
@@ -166,12 +166,12 @@ export const retryAcrossMove: Story = {
     },
     {
       say:
-        'The network recovers, and group 1 redirects your retry. Group 2 has never seen this ' +
-        'request, but finds its number in your session. It sends the saved reply, and does not ' +
-        'add the jam again.',
+        'The network recovers. Your client fetches the new configuration, and retries at group ' +
+        '2. That group has never seen this request, but finds its number in your session. It ' +
+        'sends the saved reply, and does not add the jam again.',
       act: [HEAL],
       speed: 0.2,
-      until: [hop(2, 'served', 'group 2 has replied'), DONE, cart(2, 'ann', 'tea jam')],
+      until: [knows(2), hop(2, 'served', 'group 2 has replied'), cart(2, 'ann', 'tea jam')],
     },
   ],
 };
