@@ -91,7 +91,7 @@ export const mapReduceLesson: Story = {
       say:
         'For each word, a map writes a pair: “cats\u00a01” means that it has seen “cats” once. A ' +
         'fixed rule divides the pairs between two files, so “chase” goes to file A in every ' +
-        'map. The files, in the grey band, are on storage that all workers share.',
+        'map. These files are on storage that all workers share.',
       introduces: 'pairs',
       until: [attempt(W2, 'won', 'map 1')],
     },

@@ -79,7 +79,9 @@ export class RequestLog {
 /** Each group has one hop. A retry in the same group keeps the outcome of the previous try. */
 function noteSent(request: LoggedRequest, gid: number): void {
   const { hops } = request;
-  if (gid === hops.at(-1)?.gid) return;
+  const [last, previous] = hops.toReversed();
+  // While the client waits for the controller, it also retries at the previous group.
+  if (gid === last?.gid || (last?.gid === NO_GROUP && gid === previous?.gid)) return;
   // Omit repeated queries to the controller, and those that only a missing reply has caused.
   const isNoise = (it: Hop) => it.gid === NO_GROUP || it.outcome === 'noReply';
   if (gid === NO_GROUP && hops.some(isNoise)) return;
