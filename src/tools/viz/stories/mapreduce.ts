@@ -141,7 +141,7 @@ export const mapReduceLesson: Story = {
       say:
         'The coordinator tracks each task with this statechart. A task is “idle” until a ' +
         'worker takes it, “running” during an attempt, and “done” when one finishes. If it loses ' +
-        'its attempt or its files, it is idle again. Too many errors make it “failed”.',
+        'its attempt or its files, it is idle again. Too many failures make it “failed”.',
       introduces: 'chart',
       forMicros: 10 * MILLI,
       claims: [counts('coordinator', 'reducesDone', 2, 'all maps (m) and reduces (r) are done')],

@@ -101,9 +101,9 @@ export const shardingLesson: Story = {
     },
     {
       say:
-        'So group 1 freezes the shard, and sends the last writes to group 2. A later write, such ' +
-        'as your fig, would miss the copy and be lost. Group 1 therefore redirects your client ' +
-        'to group 2, which is not ready yet. The client waits.',
+        'So group 1 freezes the shard, and sends the last writes to group 2. Now you add a fig. ' +
+        'If group 1 accepted it, the fig would miss the copy and be lost. Group 1 redirects ' +
+        'your client to group 2 instead, which is not ready yet.',
       introduces: 'freezing',
       steps: [
         { until: [inGroup(0, 1, 'frozen')] },
