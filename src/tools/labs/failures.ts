@@ -5,6 +5,7 @@ import { shrink } from '../sim/shrink.js';
 import { fitted } from '../sim/story/diagram.js';
 import { storyOf, transcriptOf } from '../sim/story/story.js';
 import type { LabTest } from './lab-test.js';
+import { TOOL_LIMIT } from './lab-world.js';
 import { CODE_ERROR } from './own/misuse.js';
 import { paperRuleOf } from './paper-rules.js';
 import type { RaftUnderTest } from './raft/raft-test.js';
@@ -55,7 +56,7 @@ export function shortestFailure(
 ): LabRun {
   const runs = [failed];
   // The message of an error in the code matters more than its story, and such runs can be slow.
-  const isError = violationOf(test, failed)?.invariant === CODE_ERROR;
+  const isError = [CODE_ERROR, TOOL_LIMIT].includes(violationOf(test, failed)?.invariant ?? '');
   for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS * share)) {
     if (runs.length < CANDIDATES && violationOf(test, { ...failed, seed }))
       runs.push({ ...failed, seed });
@@ -71,6 +72,7 @@ export function shortestFailure(
 function headlineOf({ invariant }: Pick<Violation, 'invariant'>): string {
   const rule = paperRuleOf(invariant);
   if (rule !== undefined) return `Violation of ${rule.name}`;
+  if (invariant === TOOL_LIMIT) return 'Cannot run';
   return invariant === CODE_ERROR ? 'Error in the code' : 'Failed check';
 }
 

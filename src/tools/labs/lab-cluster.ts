@@ -72,6 +72,11 @@ export class LabCluster {
     if (!isTrue) this.fail(reason);
   }
 
+  /** Like `expect`, for a check that the course's tests do not make. */
+  expectStricter(isTrue: boolean, reason: string): void {
+    if (!isTrue && !this.world.isLenient) this.fail(reason + STRICTER);
+  }
+
   equal<T>(found: T, wanted: T, what: string): void {
     if (found !== wanted) this.fail(`${what}: ${String(found)} instead of ${String(wanted)}`);
   }
@@ -163,11 +168,12 @@ export class LabCluster {
     return yield* awaited(this.world.status(this.name(server)));
   }
 
-  /** The most bytes that a running server's term, vote and log have: the labs' `LogSize`. */
+  /** The labs' `LogSize`. In a world without `savedBytes`, only the running servers count. */
   *logSize(): Script<number> {
     let most = 0;
     for (const server of this.all()) {
-      most = Math.max(most, (yield* this.status(server))?.persistBytes ?? 0);
+      const saved = this.world.savedBytes?.(this.name(server));
+      most = Math.max(most, saved ?? (yield* this.status(server))?.persistBytes ?? 0);
     }
     return most;
   }
@@ -196,8 +202,9 @@ export class LabCluster {
         terms.set(term, server);
         leaders.push(server);
       }
-      const leader = terms.get(newest);
-      if (leader !== undefined && leaders.length === 1) return leader;
+      const { isLenient } = this.world;
+      const leader = terms.get(isLenient ? Math.max(...terms.keys()) : newest);
+      if (leader !== undefined && (isLenient || leaders.length === 1)) return leader;
       const [staleTerm, stale] = [...terms].find(([term]) => term < newest) ?? [];
       problem =
         stale === undefined

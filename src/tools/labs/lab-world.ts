@@ -9,7 +9,8 @@ import type { Prng } from '../../runtime/random/prng.js';
 import type { Network } from '../../runtime/router/network.js';
 import type { Pending, Script } from './script.js';
 
-export type LabStatus = Pick<Status, 'currentTerm' | 'isLeader' | 'persistBytes'>;
+/** A world with `savedBytes` leaves out `persistBytes`. */
+export type LabStatus = Pick<Status, 'currentTerm' | 'isLeader'> & { persistBytes?: number };
 
 export interface LabWorld {
   readonly random: Prng;
@@ -28,12 +29,21 @@ export interface LabWorld {
   // The tester's requests use reliable links. They yield undefined if the server dies meanwhile.
   /** Gives a server a command: the labs' `Start`. */
   propose(server: Address, command: Uint8Array): Pending<ProposeResult | undefined>;
+  /** Calls `Start` for each command before the server does anything else. See `RaftLab`. */
+  proposeBurst?(
+    server: Address,
+    commands: readonly Uint8Array[],
+  ): Pending<readonly (ProposeResult | undefined)[]>;
+  /** The size of the Raft state on the server's disk, even if the server is down. */
+  savedBytes?(server: Address): number;
   /** The server's status: the labs' `GetState` and `PersistBytes`. */
   status(server: Address): Pending<LabStatus | undefined>;
   /** Undefined where it is not counted. */
   readonly traffic: Traffic | undefined;
   /** Nothing happens late: what goes wrong is never the machine's fault. */
   readonly isExact: boolean;
+  /** Turns off the checks that are marked `STRICTER`, which gives the course's own verdict. */
+  readonly isLenient?: boolean;
 }
 
 export interface Traffic {
@@ -45,6 +55,9 @@ export interface Traffic {
 
 /** The name of the violation that a test's own checks report. */
 export const LAB_CHECK = 'lab';
+
+/** The name of the violation for a limit of this tool, which need not be the user's mistake. */
+export const TOOL_LIMIT = 'limit';
 
 /** Ends the message of a check that the course's tests do not make. */
 export const STRICTER = ' (this check is stricter than the course)';

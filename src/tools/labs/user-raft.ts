@@ -1,5 +1,5 @@
 /** A user's Raft in either language, as the command and the playground get it. */
-import type { SwitchListener } from './go/go-module.js';
+import type { GoHooks } from './go/go-module.js';
 import { decodeRpc, isRpcPayload } from './go/go-rpc.js';
 import { goRaft } from './go-raft/go-bed.js';
 import type { GoRaftCode } from './go-raft/go-code.js';
@@ -18,6 +18,6 @@ export function decodeUserMessage(payload: Uint8Array): unknown {
   return isRpcPayload(payload) ? decodeRpc(payload) : decodeOwnMessage(payload);
 }
 
-export function userRaft(code: UserCode, onSwitch?: SwitchListener): RaftUnderTest {
-  return isGoCode(code) ? goRaft(code, onSwitch) : ownRaft(code);
+export function userRaft(code: UserCode, hooks?: GoHooks): RaftUnderTest {
+  return isGoCode(code) ? goRaft(code, hooks) : ownRaft(code);
 }

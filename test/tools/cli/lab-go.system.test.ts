@@ -28,14 +28,32 @@ test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
   });
 });
 
+test('endless recursion is reported as a limit, with its line', withGo, async (t) => {
+  const folder = courseOf(2024, t.testdir());
+  t.match(await conclave(['lab', '3A', folder, '--jobs', '1'], { env: { MISTAKE: 'recurses' } }), {
+    code: 1,
+    stderr: /cannot run 3A\/InitialElection, seed 1: .* at mistakes\.go:\d+ in haveAccident/,
+  });
+});
+
+test("a stricter check does not hide the course's verdict", withGo, async (t) => {
+  const words = ['lab', 'InitialElection', 'BasicAgree', courseOf(2024, t.testdir())];
+  const { code, stdout } = await conclave(words, { env: { MISTAKE: 'resigns' } });
+  t.equal(code, 1);
+  t.match(stdout, /FAILED +InitialElection.*stricter.*passed +BasicAgree/s);
+  t.match(stdout, /The course's tests: +passed .*\nThe stricter checks: FAILED in 1 run/);
+});
+
 test('the command and the playground show the same failure', withBoth, async (t) => {
   const cwd = t.testdir();
   const folder = courseOf(2024, cwd);
   const before = contentsOf(cwd);
-  const env = { MISTAKE: 'panics' };
+  const env = { MISTAKE: 'panics', UNREAD: 'a secret of the user' };
   const { code, stdout } = await conclave(['lab', '3A/InitialElection', 'raft'], { cwd, env });
   t.equal(code, 1);
   t.match(stdout, /do not publish.*go test -race/s);
+  t.match(stdout, 'give MISTAKE the same value');
+  t.notMatch(readFileSync(join(folder, '.conclave/raft.html'), 'utf8'), env.UNREAD);
   t.same(contentsOf(cwd), before, 'the folder is unchanged');
   const [failure = '?'] = /s\d, after RequestVoteReply from s\d at raft\.go:\d+/.exec(stdout) ?? [];
   const browser = await openBrowser(t);
@@ -54,13 +72,13 @@ test('the command and the playground show the same failure', withBoth, async (t)
   await shown('#search', failure);
 
   const mistakes = join(folder, 'mistakes.go');
-  edit(mistakes, ['os.Getenv("MISTAKE")', 'missing']);
+  edit(mistakes, ['"mistake"', 'missing']);
   await shown('.build-error', /mistakes\.go:\d+:\d+: undefined: missing/);
   if (HAS_REPEATS) {
-    edit(mistakes, ['= missing', '= "spins"']);
+    edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("spins")']);
     await shown('.build-error', 'a goroutine loops without waiting');
   }
-  edit(mistakes, [/var mistake = .*/g, 'var mistake = ""']);
+  edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("")']);
   await shown('#search', /Lab 3A: no violation in \d+ run/);
   await page.close();
 });

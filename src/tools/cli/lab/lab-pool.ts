@@ -5,10 +5,12 @@ import { labOf } from '../../labs/course.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
 import { isGoCode } from '../../labs/user-raft.js';
 import { BusyLoop, guarded } from './go/busy-loop.js';
-import type { Jobs, LabTask, WorkerSettings } from './lab-worker.js';
+import type { Jobs, LabTask, TaskResult, WorkerSettings } from './lab-worker.js';
 
 export class LabPool {
-  readonly #pool: TaskPool<LabTask, unknown>;
+  /** The environment variables that a Raft in Go has read so far. */
+  readonly variables: Record<string, string> = {};
+  readonly #pool: TaskPool<LabTask, TaskResult>;
   readonly #code: WorkerSettings['code'];
   readonly #signal: AbortSignal;
 
@@ -24,25 +26,35 @@ export class LabPool {
     });
   }
 
-  /** Rejects with an `INPUT` error if Go is in a busy loop. Its thread runs until `destroy`. */
+  /** Returns the user's code with what a page needs to repeat the runs so far. */
+  codeForPage(): WorkerSettings['code'] {
+    const code = this.#code;
+    if (!isGoCode(code)) return code;
+    return { ...code, program: { ...code.program, environment: this.variables } };
+  }
+
+  /** Rejects with an `INPUT` error if Go meets a limit. A busy loop runs until `destroy`. */
   async call<J extends keyof Jobs>(
     job: J,
     test: TestName,
     seeds: readonly number[],
   ): Promise<ReturnType<Jobs[J]>> {
-    const task = { job, path: pathOf(test), seeds };
-    const run = (it: LabTask) => {
-      return this.#pool.run(it, { signal: this.#signal }) as Promise<ReturnType<Jobs[J]>>;
-    };
-    if (!isGoCode(this.#code)) return await run(task);
-    try {
-      return await guarded(this.#code.program.files, (pulse) => run({ ...task, pulse }));
-    } catch (error) {
-      if (!(error instanceof BusyLoop)) throw error;
+    const cannotRun = (some: readonly number[], reason: string): ConclaveError => {
+      const seed = some.length === 1 ? `seed ${some[0]}` : `seeds ${some[0]}..${some.at(-1)}`;
       const name = `${labOf(test).id}/${test.name}`;
-      const seed = seeds.length === 1 ? `seed ${seeds[0]}` : `seeds ${seeds[0]}..${seeds.at(-1)}`;
-      throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`);
-    }
+      return new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${reason}`);
+    };
+    const task = { job, path: pathOf(test), seeds };
+    const run = (it: LabTask) => this.#pool.run(it, { signal: this.#signal });
+    const running = isGoCode(this.#code)
+      ? guarded(this.#code.program.files, (pulse) => run({ ...task, pulse }))
+      : run(task);
+    const { result, variables, limit } = await running.catch((error: unknown) => {
+      throw error instanceof BusyLoop ? cannotRun(seeds, error.message) : error;
+    });
+    if (limit !== undefined) throw cannotRun([limit.seed], limit.detail);
+    Object.assign(this.variables, variables);
+    return result as ReturnType<Jobs[J]>;
   }
 
   destroy(): Promise<void> {

@@ -11,7 +11,9 @@ import {
   transcript,
   violationOf,
 } from '../../labs/failures.js';
+import type { GoHooks } from '../../labs/go/go-module.js';
 import { type LabTest, pathOf } from '../../labs/lab-test.js';
+import { STRICTER } from '../../labs/lab-world.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { type UserCode, userRaft } from '../../labs/user-raft.js';
@@ -38,10 +40,29 @@ export interface Explained extends Explanation {
   readonly fragment: string;
 }
 
+/** The result of a job, and what a Raft in Go has done during it. */
+export interface TaskResult {
+  result?: unknown;
+  /** The environment variables that it has read. */
+  readonly variables: Record<string, string>;
+  limit?: { readonly seed: number; readonly detail: string };
+}
+
 const { code, ...settings } = workerData as WorkerSettings;
 let currentPulse: Pulse | undefined;
-const onSwitch = (): void => currentPulse && countSwitch(currentPulse, threadId);
-const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, onSwitch);
+let current: TaskResult;
+const hooks: GoHooks = {
+  onSwitch: () => currentPulse && countSwitch(currentPulse, threadId),
+  onLimit: (seed, detail) => {
+    current.limit ??= { seed, detail };
+  },
+  variable: (name) => {
+    const value = process.env[name];
+    if (typeof value === 'string') current.variables[name] = value;
+    return value;
+  },
+};
+const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, hooks);
 const raftTests = new Map(raftTestsOn(raft).map((test) => [pathOf(test), test]));
 // The user's line may be below several frames of XState.
 Error.stackTraceLimit = 30;
@@ -57,7 +78,12 @@ const JOBS = {
       if (outcome.failure === undefined || !raftTest || !settings.checksInvariants) return outcome;
       if (outcome.isCodeError) return outcome;
       const { failure } = test.run({ ...settings, seed, checksInvariants: false });
-      return { ...outcome, passesCourse: failure === undefined };
+      if (failure === undefined || !outcome.failure.endsWith(STRICTER) || code === undefined)
+        return { ...outcome, passesCourse: failure === undefined };
+      return {
+        ...outcome,
+        failure: `${outcome.failure}. The course's checks fail too: ${failure}`,
+      };
     } catch (error) {
       const failure = `exception: ${messageOf(error)}`;
       return {
@@ -99,7 +125,9 @@ function runToShow(test: LabTest, [seed = 1, ...later]: readonly number[]): LabR
   return isSearch(test) ? shortestFailure(test, run, later, raft.searchShare) : run;
 }
 
-export default function runTask({ job, path, seeds, pulse }: LabTask): unknown {
+export default function runTask({ job, path, seeds, pulse }: LabTask): TaskResult {
   currentPulse = pulse;
-  return JOBS[job](path, seeds);
+  current = { variables: {} };
+  current.result = JOBS[job](path, seeds);
+  return current;
 }

@@ -51,7 +51,9 @@ export function readPlan(
   caller: Caller,
 ): Plan {
   const { bug, checksInvariants, trace, steps } = values;
-  const [file, other] = operands.filter(isFile);
+  // In the course's `src/`, the word `raft` is the student's folder and not the lab.
+  const folder = operands.find((it) => it === 'raft' && isGoPath(it));
+  const [file = folder, other] = operands.filter(isFile);
   if (other !== undefined) throw usage(`give one Raft, not both ${file} and ${other}`);
   const names = operands.filter((it) => it !== file);
   if (file !== undefined && names.length === 0) names.push('3');
@@ -103,7 +105,9 @@ export function readPlan(
   };
 }
 
+/** The name of a lab or a test is no path, even if a folder has that name. */
 function isFile(operand: string): boolean {
+  if (findTests(operand).length > 0) return false;
   return MODULE_FILE.test(operand) || /^[./]/.test(operand) || isGoPath(operand);
 }
 
@@ -153,14 +157,18 @@ function namesOf({ id }: CourseLab): readonly string[] {
   return [id, id.replace(/[A-D]$/, '')];
 }
 
-function testsNamed(name: string): readonly TestName[] {
+function findTests(name: string): readonly TestName[] {
   const wanted = currentName(name);
-  const found = [...ALL_TESTS, ...SEARCHES].filter((test) => {
+  return [...ALL_TESTS, ...SEARCHES].filter((test) => {
     const groups = [test.lab, `${test.lab}/${test.part}`, ...namesOf(labOf(test))];
     const names = [test.name, ...groups.map((group) => `${group}/${test.name}`)];
     if (!isSearch(test)) names.push(...groups);
     return names.some((it) => it.toLowerCase() === wanted);
   });
+}
+
+function testsNamed(name: string): readonly TestName[] {
+  const found = findTests(name);
   if (found.length > 0) return found;
   const labs = COURSE.map(({ id }) => id).join(', ');
   throw usage(`there is no lab or test '${name}'; the labs are ${labs}`);

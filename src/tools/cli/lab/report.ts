@@ -41,6 +41,11 @@ export class Report {
     return this.failures.length === 0 && this.#searches.every((it) => it.failedSeed === undefined);
   }
 
+  /** The failures that the course's own checks have too. */
+  get courseFailures(): FailedRun[] {
+    return this.failures.filter(({ outcome }) => !outcome.passesCourse);
+  }
+
   /** Prints a test's outcomes, which are in the order of the plan's seeds. */
   add(test: RunnableTest, outcomes: readonly Outcome[]): void {
     const { seeds, file, showsStatistics } = this.#plan;
@@ -67,7 +72,7 @@ export class Report {
     for (const { seed, outcome } of file === undefined ? failed : failed.slice(0, SEEDS_SHOWN)) {
       const { failure, millis, link } = outcome;
       if (file !== undefined) {
-        const label = outcome.passesCourse ? STRICTER : '';
+        const label = outcome.passesCourse && !failure?.endsWith(STRICTER) ? STRICTER : '';
         output.print(hanging(' '.repeat(10), `seed ${seed}: ${failure}${label}`, output.columns));
         continue;
       }
@@ -116,7 +121,7 @@ export class Report {
   finish(elapsedMs: number): void {
     const { seeds, searches, file, showsStatistics } = this.#plan;
     const output = this.#output;
-    const { hasPassed, failures } = this;
+    const { hasPassed, failures, courseFailures } = this;
     output.report({
       passed: hasPassed,
       tests: this.#tests,
@@ -125,23 +130,25 @@ export class Report {
     });
     const { length } = this.#tests;
     const runs = plural(length * seeds.length, 'run');
-    const summary = `${plural(length, 'test')}, ${runs}, ${failures.length} failed`;
+    const summary = ({ length: failed }: readonly FailedRun[]): string =>
+      `${plural(length, 'test')}, ${runs}, ${failed} failed`;
     if (showsStatistics) {
-      output.print(summary);
+      output.print(summary(failures));
       return;
     }
     output.print('');
-    if (searches.length === 0) output.print(`${summary}, in ${formatDuration(elapsedMs)}`);
-    else {
-      if (length > 0)
-        output.print(`The course's tests:  ${this.#verdict(failures.length === 0)} (${summary})`);
-      output.print(`The stricter search: ${this.#searchVerdict()}`);
+    const stricter = failures.length - courseFailures.length;
+    if (searches.length === 0 && stricter === 0)
+      output.print(`${summary(failures)}, in ${formatDuration(elapsedMs)}`);
+    else if (length > 0) {
+      const verdict = this.#verdict(courseFailures.length === 0);
+      output.print(`The course's tests:  ${verdict} (${summary(courseFailures)})`);
     }
-    const stricter = failures.filter(({ outcome }) => outcome.passesCourse).length;
-    if (stricter > 0)
-      this.remark(
-        `${plural(stricter, 'run')} broke a safety property that the course's own checks miss.`,
-      );
+    if (stricter > 0) {
+      const where = `${plural(stricter, 'run')} that the course's own checks accept`;
+      output.print(`The stricter checks: ${this.#verdict(false)} in ${where}`);
+    }
+    if (searches.length > 0) output.print(`The stricter search: ${this.#searchVerdict()}`);
     if (!hasPassed || file !== undefined) return;
     // A student who forgets the file must not take this result for their own.
     if (this.#plan.tests.every(({ lab }) => lab === 'raft'))
@@ -159,7 +166,7 @@ export class Report {
 
   #searchVerdict(): string {
     const last = this.#searches.at(-1);
-    if (last === undefined) return "starts when the course's tests pass";
+    if (last === undefined) return 'starts when the tests above pass';
     if (last.failedSeed !== undefined) return `${this.#verdict(false)} in ${last.lab}`;
     const runs = this.#searches.reduce((sum, it) => sum + it.runs, 0);
     const labs = this.#searches.map(({ lab }) => lab).join(', ');

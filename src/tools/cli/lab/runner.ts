@@ -4,7 +4,6 @@
 import { setMaxListeners } from 'node:events';
 import { usage } from '../../../runtime/support/errors.js';
 import { labOf } from '../../labs/course.js';
-import type { GoRaftCode } from '../../labs/go-raft/go-code.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
 import { isGoCode, type UserCode } from '../../labs/user-raft.js';
 import { PAGE } from '../../live/page-file.js';
@@ -65,8 +64,8 @@ async function compile(file: string, { output, signal }: LabInvocation): Promise
   }
 }
 
-function* goNotes({ program }: GoRaftCode): Generator<string> {
-  const names = Object.keys(program.environment).filter((it) => it !== 'GODEBUG');
+function* goNotes(variables: object): Generator<string> {
+  const names = Object.keys(variables).sort();
   if (names.length > 0) yield `To repeat these runs, give ${names.join(' and ')} the same value.`;
   yield 'Each goroutine ran until it waited, so data races still need `go test -race`.';
 }
@@ -99,7 +98,8 @@ class LabRunner {
       if (steps && only)
         this.#output.print(`${(await this.#call('transcribe', only, seeds)).join('\n')}\n`);
       await this.#runTests();
-      const first = this.#report.failures.find(({ test }) => test.lab === 'raft');
+      const { courseFailures, failures } = this.#report;
+      const first = [...courseFailures, ...failures].find(({ test }) => test.lab === 'raft');
       const failed =
         (await this.#runSearches()) ?? (first && { test: first.test, seeds: [first.seed] });
       if (failed && !threadTests && !showsStatistics) await this.#explain(failed);
@@ -108,18 +108,21 @@ class LabRunner {
       await this.#pool.destroy();
     }
     this.#report.finish(performance.now());
-    if (isGoCode(this.#code)) for (const note of goNotes(this.#code)) this.#report.remark(note);
+    if (isGoCode(this.#code))
+      for (const note of goNotes(this.#pool.variables)) this.#report.remark(note);
     return this.#report.hasPassed ? 0 : 1;
   }
 
   /**
    * Each part of a user's Raft builds on the one before, so the first part that fails is the last.
+   * A stricter check does not end the run, because the user needs the course's verdict.
    */
   async #runTests(): Promise<void> {
     const { tests, file } = this.#plan;
     if (file === undefined) return await this.#runGroup(tests);
     for (const lab of new Set(tests.map(labOf))) {
-      if (this.#report.hasPassed) await this.#runGroup(tests.filter((it) => labOf(it) === lab));
+      if (this.#report.courseFailures.length === 0)
+        await this.#runGroup(tests.filter((it) => labOf(it) === lab));
       else this.#report.remark(`Lab ${lab.id} is skipped, because an earlier part has failed.`);
     }
   }
@@ -179,7 +182,8 @@ class LabRunner {
     this.#progress('explaining', test.name, 0, 1);
     const explained = await this.#call('explain', test, seeds);
     if (explained === undefined) return;
-    const page = file && this.#code ? writeRaftPage(file, this.#code) : PAGE.href;
+    const code = this.#pool.codeForPage();
+    const page = file && code ? writeRaftPage(file, code) : PAGE.href;
     this.#report.addStory(test, explained, page + explained.fragment);
   }
 

@@ -73,7 +73,7 @@ export async function serveRaft(
   return 0;
 }
 
-/** A busy loop would freeze the page, so a short test runs here first, where it can be stopped. */
+/** A short test runs here first, to learn which environment variables the page needs. */
 async function buildForPage(file: string, changes: FileChanges, signal: AbortSignal) {
   const watch = (folder: string): void => {
     const files = goFilesIn(folder);
@@ -86,7 +86,7 @@ async function buildForPage(file: string, changes: FileChanges, signal: AbortSig
   const tests = RAFT_TESTS.filter(({ name }) => code.tester.tests.includes(name));
   const test = tests.find(({ part }) => part === 'B') ?? tests[0];
   if (test !== undefined) await pool.call('search', test, [1]).finally(() => pool.destroy());
-  return code;
+  return pool.codeForPage();
 }
 
 function changesOf(file: string): FileChanges {

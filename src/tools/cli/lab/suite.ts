@@ -26,7 +26,7 @@ export interface RunOptions {
 export interface Outcome {
   /** The failure message, or undefined if the test passed. */
   readonly failure: string | undefined;
-  /** True if only an invariant has failed, and the test passes without the invariants. */
+  /** True if the test passes without the invariants and the other stricter checks. */
   readonly passesCourse?: boolean;
   /** True for an exception or a panic in a user's Raft. */
   readonly isCodeError?: boolean;

@@ -1,24 +1,25 @@
 /** The simulated fixture for a Raft in Go: its servers and disks, the service and the checker. */
 import { isAnswer } from '../../../../actors/message-kinds.js';
 import type { Micros } from '../../../../actors/ports.js';
+import type { ProposeResult } from '../../../../actors/raft/clients.js';
 import { type Prng, stream } from '../../../runtime/random/prng.js';
 import type { Simulation, Violation } from '../../sim/index.js';
 import type { ProgramHost } from '../../sim/program.js';
-import { GoModule, type SwitchListener } from '../go/go-module.js';
-import { bodyOf } from '../go/go-rpc.js';
-import { LabNetwork } from '../lab-network.js';
+import { type GoHooks, GoModule } from '../go/go-module.js';
+import { bodyOf, watchHandlers } from '../go/go-rpc.js';
+import { KINDS } from '../lab-network.js';
 import type { BedOptions } from '../lab-test.js';
-import { LAB_CHECK, type LabWorld, STRICTER, type Traffic } from '../lab-world.js';
-import type { Command } from '../own/interface.js';
+import { LAB_CHECK, TOOL_LIMIT, type Traffic } from '../lab-world.js';
 import { CODE_ERROR } from '../own/misuse.js';
 import { OWN_RAFT } from '../own/own-bed.js';
 import type { StartResult } from '../own/own-server.js';
 import { INITIAL_STATE, type OwnSnapshot, type OwnState } from '../own/own-state.js';
 import { OWN_DESCRIBER } from '../own/own-story.js';
-import { SafetyChecker } from '../own/safety-checker.js';
+import type { SafetyChecker } from '../own/safety-checker.js';
+import { failOnce, userLab } from '../own/user-lab.js';
 import { decodeCommand } from '../raft/lab-service.js';
-import { RaftLab } from '../raft/raft-lab.js';
-import { networkOf, type RaftLabPlan, serverNames } from '../raft/raft-plan.js';
+import type { RaftLab } from '../raft/raft-lab.js';
+import type { RaftLabPlan } from '../raft/raft-plan.js';
 import type { RaftBed, RaftUnderTest, ServerState } from '../raft/raft-test.js';
 import { Pending } from '../script.js';
 import type { SimWorld } from '../sim-world.js';
@@ -33,16 +34,12 @@ import { GO_STORY_DESCRIBER, outputLines } from './go-story.js';
 const CALL_MICROS_MAX = 7_100_000;
 /** The schedules of the search expect a command to arrive as late as a message would. */
 const SEARCH_START_MICROS = 1000;
-/** Each `persist` encodes the whole log, so a test's cost grows with the square of its length. */
-const CLIENT_PAUSE_MILLIS = 50;
 /** Matches the checks that fail because nothing happens. */
 const STALL = /no leader|no agreement|have committed|not finished|in a deadlock/;
-/** In `go test` a burst of `Start` calls outruns the other goroutines, and may share messages. */
-const BURST_HINT = `. Here your goroutines run after each Start, so they never batch${STRICTER}`;
 const NO_BYTES = new Uint8Array();
 
-export function goRaft(code: GoRaftCode, onSwitch?: SwitchListener): RaftUnderTest {
-  const module = new GoModule(code.program, onSwitch);
+export function goRaft(code: GoRaftCode, hooks?: GoHooks): RaftUnderTest {
+  const module = new GoModule(code.program, hooks);
   const beds = new WeakMap<Simulation, GoBed>();
   return {
     prefix: OWN_RAFT,
@@ -64,6 +61,10 @@ interface LoadedCode extends GoRaftCode {
   readonly module: GoModule;
 }
 
+function accepted(result: StartResult | undefined): ProposeResult | undefined {
+  return result?.isLeader ? { ...result, isLeader: true } : undefined;
+}
+
 class GoBed implements RaftBed {
   readonly lab: RaftLab;
   readonly #sim: Simulation;
@@ -74,28 +75,45 @@ class GoBed implements RaftBed {
   readonly #disks = new Map<string, GoDisk>();
   /** The latest incarnation of each server. */
   readonly #servers = new Map<string, GoServer>();
-  /** The tester's calls that have not returned, each with its server. */
-  readonly #pending = new Map<Pending<StartResult | undefined>, string>();
+  /** A function that ends each of the tester's calls in flight, and the server of that call. */
+  readonly #pending = new Map<() => void, string>();
   /** The first complaint that the user's `labgob` has printed. */
   #gobWarning: string | undefined;
 
   constructor(code: LoadedCode, world: SimWorld, plan: RaftLabPlan, options: BedOptions) {
-    const names = serverNames(plan);
     this.#sim = world.sim;
     this.#code = code;
     this.#plan = plan;
-    const network = new LabNetwork(world.network, networkOf(plan));
-    this.lab = new RaftLab(this.#withDirectCalls(world), network, names, (_, at) => at);
-    this.lab.clientPauseMillis = CLIENT_PAUSE_MILLIS;
-    if (options.checksInvariants) {
-      this.#checker = new SafetyChecker(this.lab.majority, (id, detail) => this.#fail(id, detail));
-    }
-    this.#service = new GoService(this.lab, code.tester, plan.snapshotEvery ?? 0, this.#checker);
+    const { lab, checker } = userLab(world, plan, options, {
+      traffic: this.#countTraffic(world.traffic),
+      kill: (name) => {
+        const killed = world.kill(name);
+        this.#abandonCalls(name);
+        return killed;
+      },
+      propose: (name, command) => this.#call(name, [command], ([it]) => accepted(it)),
+      proposeBurst: (name, commands) => {
+        return this.#call(name, commands, (all) => commands.map((_, at) => accepted(all[at])));
+      },
+      status: (name) => {
+        return this.#call(
+          name,
+          [],
+          ([it]) => it && { currentTerm: it.term, isLeader: it.isLeader },
+        );
+      },
+      savedBytes: (name) => this.#disks.get(name)?.state.length ?? 0,
+      indexOf: (_, at) => at,
+    });
+    lab.hasWideCommands = true;
+    this.lab = lab;
+    this.#checker = checker;
+    this.#service = new GoService(lab, code.tester, plan.snapshotEvery ?? 0, checker);
     world.failureHint = (reason) => {
-      if (/requests for \d+ commands/.test(reason)) return BURST_HINT;
       return this.#service.noOpHint(reason) + blockedHint(this.#running(), this.#sim.now);
     };
-    for (const [server, name] of names.entries()) {
+    if (!plan.isSearch) watchHandlers(world.sim);
+    for (const [server, name] of lab.names.entries()) {
       this.#disks.set(name, { state: NO_BYTES, snapshot: NO_BYTES });
       world.sim.spawnProgram(name, (host) => this.#boot(server, host));
     }
@@ -133,14 +151,18 @@ class GoBed implements RaftBed {
     const program = new GoServer(host, {
       name,
       servers: this.lab.names,
+      kinds: KINDS,
       module,
       disk,
       settings: { ...tester, snapshotEvery: this.#plan.snapshotEvery ?? 0 },
       random: stream(host.random.uint32(), 'go'),
-      ...this.#lossPolicy(stream(host.random.uint32(), 'calls')),
+      ...this.#lossPolicy(name, stream(host.random.uint32(), 'calls')),
       now: () => sim.now,
       hasFailed: () => sim.violations.length > 0,
-      fail: (detail) => this.#fail(CODE_ERROR, detail),
+      fail: (detail, { isLimit }) => {
+        if (isLimit) module.hooks.onLimit?.(Number(sim.kernel.seed), detail);
+        failOnce(sim, isLimit ? TOOL_LIMIT : CODE_ERROR, detail);
+      },
       narrate: (text) => sim.narrate(name, text),
       printed: (text) => {
         if (text.startsWith('labgob ')) this.#gobWarning ??= outputLines(text)[0];
@@ -156,9 +178,13 @@ class GoBed implements RaftBed {
    * The course's network reports a lost reply at once, and the search could then never deliver it
    * late. In the search, a call therefore stays open for a random time.
    */
-  #lossPolicy(random: Prng): Pick<GoServerContext, 'ignoresLoss' | 'callTimeout'> {
-    if (!this.#plan.variesOptions)
-      return { ignoresLoss: false, callTimeout: () => CALL_MICROS_MAX };
+  #lossPolicy(name: string, random: Prng): Pick<GoServerContext, 'ignoresLoss' | 'callTimeout'> {
+    if (!this.#plan.isSearch) {
+      // The playground also has other links than the course's, and they report no loss.
+      const callTimeout = (to: string) =>
+        this.#sim.network.link(name, to).lab ? undefined : CALL_MICROS_MAX;
+      return { ignoresLoss: false, callTimeout };
+    }
     const max: Micros = random.pick([200_000, CALL_MICROS_MAX, CALL_MICROS_MAX]);
     return { ignoresLoss: true, callTimeout: () => random.uniform(100_000, max) };
   }
@@ -166,77 +192,45 @@ class GoBed implements RaftBed {
   /** The checker gets only answers that `GetState` and `Start` have given without waiting. */
   #stepChecker(name: string): GoServerContext['stepped'] {
     let known: OwnState = INITIAL_STATE;
-    return (cause, state, result) => {
+    return (state, started) => {
       if (state === undefined) return this.#checker?.stateUnknown(name);
-      const isInTerm = cause.kind === 'start' && state.isLeader && result?.term === state.term;
-      const step = isInTerm ? { ...cause, result } : ({ kind: 'timer', micros: 0 } as const);
-      this.#checker?.stepped(name, step, known, state);
+      this.#checker?.stepped(name, { kind: 'other', text: '' }, known, state);
       known = state;
+      for (const result of started) {
+        if (state.isLeader && result.isLeader && result.term === state.term)
+          this.#checker?.started(name, result, state);
+      }
     };
   }
 
-  /** Only the first failure counts, because the others follow from it. */
-  #fail(invariant: string, detail: string): void {
-    if (this.#sim.violations.length === 0) this.#sim.violate(invariant, detail);
-  }
-
-  #withDirectCalls(world: SimWorld): LabWorld {
-    const { random, network, isExact } = world;
-    return {
-      random,
-      network,
-      isExact,
-      traffic: this.#countTraffic(world.traffic),
-      nowMillis: () => world.nowMillis(),
-      go: (script) => world.go(script),
-      fail: (reason) => this.#fail(LAB_CHECK, reason),
-      recordFault: (...fault) => world.recordFault(...fault),
-      start: (name) => world.start(name),
-      kill: (name) => {
-        const killed = world.kill(name);
-        this.#abandonCalls(name);
-        return killed;
-      },
-      propose: (name, bytes) => {
-        return this.#call(name, decodeCommand(bytes), (result) => {
-          return result.isLeader ? { ...result, isLeader: true } : undefined;
-        });
-      },
-      status: (name) => {
-        return this.#call(name, undefined, ({ term, isLeader }) => {
-          const persistBytes = this.#disks.get(name)?.state.length ?? 0;
-          return { currentTerm: term, isLeader, persistBytes };
-        });
-      },
-    };
-  }
-
-  /** Calls `Start`, or `GetState` if there is no command. A crash gives undefined. */
-  #call<T>(name: string, command: Command | undefined, convert: (result: StartResult) => T) {
+  /** Calls `Start` for each command, or `GetState` if there is none. A crash ends the answers. */
+  #call<T>(name: string, encoded: readonly Uint8Array[], convert: (answers: StartResult[]) => T) {
     const { kernel } = this.#sim;
-    const returned = new Pending<StartResult | undefined>();
-    const converted = new Pending<T | undefined>();
-    this.#pending.set(returned, name);
-    returned.whenSettled(() => {
-      this.#pending.delete(returned);
+    const commands = encoded.map(decodeCommand);
+    const answers: StartResult[] = [];
+    const result = new Pending<T>();
+    const end = (): void => {
       // The script must not continue in the middle of the server's step.
-      kernel.after(0, () => converted.settle(returned.value && convert(returned.value)));
-    });
-    const answer = (result: StartResult): void => returned.settle(result);
+      if (this.#pending.delete(end)) kernel.after(0, () => result.settle(convert(answers)));
+    };
+    const answer = (it: StartResult): void => {
+      if (answers.push(it) >= commands.length) end();
+    };
+    this.#pending.set(end, name);
     const server = this.#servers.get(name);
-    if (!this.#sim.actor(name).isAlive) returned.settle(undefined);
-    else if (command === undefined) server?.post({ kind: 'getState', answer });
+    if (!this.#sim.actor(name).isAlive) end();
+    else if (commands.length === 0) server?.post({ kind: 'getState', answer });
     else {
-      this.#service.submitted.add(command);
-      const at = kernel.now + (this.#plan.variesOptions ? SEARCH_START_MICROS : 0);
+      for (const command of commands) this.#service.submitted.add(command);
+      const at = kernel.now + (this.#plan.isSearch ? SEARCH_START_MICROS : 0);
       // Equal tie keys keep simultaneous calls in order.
-      kernel.at(at, () => server?.post({ kind: 'start', command, answer }), 0);
+      kernel.at(at, () => server?.post({ kind: 'start', commands, answer }), 0);
     }
-    return converted;
+    return result;
   }
 
   #abandonCalls(name: string): void {
-    for (const [answer, to] of [...this.#pending]) if (to === name) answer.settle(undefined);
+    for (const [end, to] of this.#pending) if (to === name) end();
   }
 
   /** The course counts the gob of each request that is sent, and of each reply that arrives. */

@@ -32,10 +32,13 @@ export type GoEffect =
   | Exclude<GoEvent, { type: 'call' | 'reply' }>
   | { readonly type: 'send'; readonly message: Outgoing & { readonly payload: Uint8Array } };
 
-/** A call of the tester. It may return in a later step, because it may wait for a lock. */
+/**
+ * A call of the tester. It may return in a later step, because it may wait for a lock. One
+ * goroutine calls `Start` for all the commands, and each gets its own answer.
+ */
 export type TesterCall = (
   | { readonly kind: 'getState' }
-  | { readonly kind: 'start'; readonly command: Command }
+  | { readonly kind: 'start'; readonly commands: readonly Command[] }
 ) & { readonly answer: (result: StartResult) => void };
 
 export type GoCause =

@@ -7,8 +7,8 @@ import type { Prng } from '../../../runtime/random/prng.js';
 import type { Program, ProgramHost } from '../../sim/program.js';
 import type { GoModule } from '../go/go-module.js';
 import { GoProcess } from '../go/go-process.js';
-import { RpcEndpoint } from '../go/go-rpc.js';
-import type { Goroutine } from '../go/traceback.js';
+import { RpcEndpoint, type RpcOptions } from '../go/go-rpc.js';
+import type { Crash, Goroutine } from '../go/traceback.js';
 import type { StartResult } from '../own/own-server.js';
 import { INITIAL_STATE, type OwnSnapshot, type OwnState } from '../own/own-state.js';
 import {
@@ -23,9 +23,8 @@ import { causeText, observationOf } from './go-story.js';
 
 export type ServiceEffect = Extract<GoEffect, { type: 'apply' | 'install' | 'snapshotDue' }>;
 
-export interface GoServerContext {
+export interface GoServerContext extends RpcOptions {
   readonly name: string;
-  readonly servers: readonly string[];
   readonly module: GoModule;
   readonly disk: GoDisk;
   readonly random: Prng;
@@ -33,16 +32,14 @@ export interface GoServerContext {
   readonly settings: object;
   /** See `Program.ignoresLoss`. */
   readonly ignoresLoss: boolean;
-  /** Returns the time after which a call without a reply returns false. */
-  callTimeout(): Micros;
   /** Returns the simulator's time. A server's own clock may be slow. */
   now(): Micros;
   hasFailed(): boolean;
-  fail(detail: string): void;
+  fail(detail: string, crash: Crash): void;
   narrate(text: string): void;
   printed(text: string): void;
-  /** `state` is undefined if `GetState` is blocked. `started` is the result of this step's call. */
-  stepped(cause: GoCause, state: OwnState | undefined, started: StartResult | undefined): void;
+  /** `state` is undefined if `GetState` is blocked. `started` has this step's results of `Start`. */
+  stepped(state: OwnState | undefined, started: readonly StartResult[]): void;
   serve(effect: ServiceEffect): void;
 }
 
@@ -73,7 +70,7 @@ export class GoServer implements Program {
     this.#context = context;
     this.ignoresLoss = context.ignoresLoss;
     this.state = { ownRaft: INITIAL_STATE, name, servers, value: 'starting' };
-    this.#rpc = new RpcEndpoint(servers, context.callTimeout);
+    this.#rpc = new RpcEndpoint(context);
     this.#process = new GoProcess<GoEvent>(module, {
       now: () => sim.clock.now(),
       random: context.random,
@@ -113,9 +110,10 @@ export class GoServer implements Program {
         this.#step({ kind: 'lost', rpc, to: input.to }, () => go.send(...delivery));
       } else if (input.type === 'completed') {
         const call = input.event as TesterCall;
-        this.#calls.set(++this.#lastCall, call);
-        const command = call.kind === 'start' ? call.command : undefined;
-        this.#step(call, () => go.send(call.kind, this.#lastCall, command));
+        const commands = call.kind === 'start' ? call.commands : [undefined];
+        const first = this.#lastCall + 1;
+        for (const _ of commands) this.#calls.set(++this.#lastCall, call);
+        this.#step(call, () => go.send(call.kind, first, ...commands));
       }
     }
     if ((go.deadline ?? Infinity) <= this.#sim.clock.now())
@@ -142,15 +140,18 @@ export class GoServer implements Program {
     if (!isIdle && (hasLateAnswer || this.blockedSince === undefined))
       events.push(...this.#probe());
     const effects = events.map((it) => this.#effectOf(it));
-    const started = cause.kind === 'start' ? answerIn(events, this.#lastCall) : undefined;
-    this.#observe(cause, before, effects, started);
+    const started = events.flatMap((it) => {
+      const isOwn = it.type === 'answer' && this.#calls.get(it.id) === cause;
+      return isOwn && cause.kind === 'start' ? it.result : [];
+    });
+    this.#observe(cause, before, effects, started[0]);
     if (go.crash !== undefined) {
       const { place, problem } = go.crash;
-      context.fail(`${context.name}, ${causeText(cause)}${place}, ${problem}`);
+      context.fail(`${context.name}, ${causeText(cause)}${place}, ${problem}`, go.crash);
       return;
     }
     const isKnown = !isIdle && this.blockedSince === undefined;
-    context.stepped(cause, isKnown ? this.state.ownRaft : undefined, started);
+    context.stepped(isKnown ? this.state.ownRaft : undefined, started);
     for (const effect of effects) if (!context.hasFailed()) this.#perform(effect);
     for (const effect of effects) {
       if (effect.type === 'snapshotDue')
@@ -169,10 +170,10 @@ export class GoServer implements Program {
 
   /** Returns true if the events have the answer to the probe. */
   #takeState(events: readonly GoEvent[]): boolean {
-    const result = answerIn(events, PROBE);
-    if (result === undefined) return false;
+    const answer = events.find((it) => it.type === 'answer' && it.id === PROBE);
+    if (answer?.type !== 'answer') return false;
     this.blockedSince = undefined;
-    const { term, isLeader } = result;
+    const { term, isLeader } = answer.result;
     const role = isLeader ? 'leader' : undefined;
     const ownRaft = { term, isLeader, role, view: undefined } as const;
     this.state = { ...this.state, ownRaft, value: role ?? 'not leader' };
@@ -228,9 +229,4 @@ export class GoServer implements Program {
       throw crash;
     }
   }
-}
-
-function answerIn(events: readonly GoEvent[], id: number): StartResult | undefined {
-  for (const event of events) if (event.type === 'answer' && event.id === id) return event.result;
-  return undefined;
 }

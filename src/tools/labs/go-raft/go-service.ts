@@ -90,8 +90,9 @@ export class GoService {
 
   #install(server: number, index: number, namedAt: number | undefined): void {
     if (namedAt === undefined) this.#failForeignSnapshot(server, 'applied');
-    else if (namedAt === index) this.#moveTo(server, index);
-    else {
+    else if (namedAt === index || (this.#lab.world.isLenient && !this.#tester.checksOrder)) {
+      this.#moveTo(server, index);
+    } else {
       const problem = `applied the snapshot of index ${namedAt} with SnapshotIndex ${index}`;
       this.#fail(server, problem + (this.#tester.checksOrder ? '' : STRICTER));
     }

@@ -71,8 +71,11 @@ function eventOf(cause: GoCause, result: StartResult | undefined): Cause & { typ
       const message = decodeRpc(payload);
       return { kind: 'message', type: message.type, from, message, isReply: kind === KINDS.reply };
     }
-    case 'start':
-      return { kind: 'start', type: 'start', command: cause.command, ...(result && { result }) };
+    case 'start': {
+      const [command = '', ...rest] = cause.commands;
+      const more = rest.length;
+      return { kind: 'start', type: 'start', command, more, ...(result && { result }) };
+    }
     case 'snapshot':
       return { ...cause, type: 'snapshot', snapshot: '' };
     case 'lost':
@@ -104,7 +107,7 @@ export function causeText(cause: GoCause): string {
     case 'getState':
       return 'after GetState()';
     case 'start':
-      return `after Start(${brief(cause.command)})`;
+      return `after Start(${brief(cause.commands[0])})`;
     case 'snapshot':
       return `after Snapshot(${cause.index})`;
   }

@@ -11,13 +11,21 @@ export interface GoProgram {
   readonly wasm: string;
   /** The text of wasm_exec, from the Go installation that has built the module. */
   readonly runtime: string;
+  /** The variables that a page has. The command adds only those that the program has read. */
   readonly environment: Readonly<Record<string, string>>;
   /** The user's own files, each with its folder, such as `raft/raft.go`. */
   readonly files: readonly string[];
 }
 
-/** Called before Go gets the thread, and after Go returns it. See `busy-loop.ts`. */
-export type SwitchListener = () => void;
+/** The command observes a program through these functions. */
+export interface GoHooks {
+  /** Called before Go gets the thread, and after Go returns it. See `busy-loop.ts`. */
+  onSwitch?(): void;
+  /** Called when the run of that seed ends at a limit of this tool. */
+  onLimit?(seed: number, detail: string): void;
+  /** Returns an environment variable that the program reads, and that `GoProgram` lacks. */
+  variable?(name: string): string | undefined;
+}
 
 /** The parts of the class `Go` of wasm_exec that a host uses. */
 export interface GoRuntime {
@@ -30,13 +38,13 @@ export interface GoRuntime {
 
 export class GoModule {
   readonly program: GoProgram;
-  readonly onSwitch: SwitchListener;
+  readonly hooks: GoHooks;
   #wasm: WasmModule | undefined;
   #script: ((...values: unknown[]) => void) | undefined;
 
-  constructor(program: GoProgram, onSwitch: SwitchListener = () => {}) {
+  constructor(program: GoProgram, hooks: GoHooks = {}) {
     this.program = program;
-    this.onSwitch = onSwitch;
+    this.hooks = hooks;
   }
 
   /** Runs wasm_exec with these globals instead of the real ones. */

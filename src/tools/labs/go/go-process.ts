@@ -79,7 +79,8 @@ export class GoProcess<Event> {
 
   start(): void {
     const go = this.#module.createRuntime(this.#globals());
-    go.env = this.#module.program.environment;
+    // From Go 1.24, `rand.Seed` does nothing by default. See `shims/environment` for the rest.
+    go.env = { GODEBUG: 'randseednop=0' };
     go.exit = (code) => this.#ended(`exit status ${code}`);
     this.#replaceClocks(go);
     const exports = this.#module.instantiate(go);
@@ -117,16 +118,29 @@ export class GoProcess<Event> {
     if (this.crash !== undefined) return;
     this.#usedNanos += RUN_NANOS;
     this.#clockReads = 0;
-    this.#module.onSwitch();
+    this.#module.hooks.onSwitch?.();
     try {
       enter();
     } catch (error) {
-      if (error instanceof RangeError) this.crash ??= overflowOf(error, this.#module.program.files);
+      if (error instanceof RangeError) this.#overflowed(error);
       else this.#ended(String(error));
     }
-    this.#module.onSwitch();
+    this.#module.hooks.onSwitch?.();
     if (this.#runtimeText !== '' && this.crash === undefined) this.#print(this.#runtimeText);
     this.#runtimeText = '';
+  }
+
+  /**
+   * Recursion fills the stack of JavaScript before Go's, and that stack has no lines. Go's runtime
+   * then resumes on top of the interrupted goroutine, so it can still list that goroutine.
+   */
+  #overflowed(error: RangeError): void {
+    try {
+      this.#handlers['listGoroutines']?.();
+    } catch {
+      // The overflow has interrupted the runtime itself.
+    }
+    this.crash = overflowOf(error, this.#traceback, this.#module.program.files);
   }
 
   #ended(reason: string): void {
@@ -212,6 +226,10 @@ export class GoProcess<Event> {
       handlers: this.#handlers,
       ready: () => {
         this.#isReady = true;
+      },
+      variable: (name: string) => {
+        const { program, hooks } = this.#module;
+        return program.environment[name] ?? hooks.variable?.(name);
       },
       random: () => random.uint32(),
       allocate: (length: number) => new Uint8Array(length),

@@ -2,8 +2,9 @@
  * Carries the calls of `shims/labrpc` over the simulated network. That network returns each call
  * once, and reports a lost one after the same delays as the course's.
  */
+import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, Envelope, Input, Micros, Outgoing } from '../../../../actors/ports.js';
-import { KINDS } from '../lab-network.js';
+import type { Simulation } from '../../sim/index.js';
 import { readGob } from './gob.js';
 
 interface CallEvent {
@@ -34,6 +35,7 @@ type Delivery = readonly [name: string, ...values: unknown[]];
 
 /** A payload has the name of the method, this byte, and the gob. JSON never has this byte. */
 const SEPARATOR = 0;
+const HANDLER_CHECK_MICROS = 100_000;
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder();
 
@@ -71,39 +73,77 @@ function payloadOf(method: string, body: Uint8Array): Uint8Array {
   return payload;
 }
 
+/**
+ * The course's network waits for a handler without a timeout. The call returns false only if a
+ * periodic check finds that the handler's server has been killed or disconnected.
+ */
+export function watchHandlers(sim: Simulation): void {
+  const running = new Map<string, { request: Envelope; incarnation: number }>();
+  let isWatching = false;
+  const check = (): void => {
+    for (const [key, { request, incarnation }] of running) {
+      const { from, to, correlation } = request;
+      const server = sim.actor(to);
+      if (server.isAlive && server.incarnation === incarnation && sim.network.isUp(from, to))
+        continue;
+      running.delete(key);
+      sim.actor(from).lost(correlation);
+    }
+    isWatching = running.size > 0;
+    if (isWatching) sim.after(HANDLER_CHECK_MICROS, check);
+  };
+  sim.watchArrivals((request) => {
+    const { rpc, from, to, correlation } = request;
+    if (rpc !== 'request') return;
+    running.set(`${from} ${correlation}`, { request, incarnation: sim.actor(to).incarnation });
+    if (!isWatching) sim.after(HANDLER_CHECK_MICROS, check);
+    isWatching = true;
+  });
+  sim.watchSends(({ rpc, to, correlation }) => {
+    if (rpc === 'reply') running.delete(`${to} ${correlation}`);
+  });
+}
+
+export interface RpcOptions {
+  readonly servers: readonly Address[];
+  readonly kinds: { readonly request: MessageKind; readonly reply: MessageKind };
+  /** Returns the time after which a call without a reply returns false, if there is one. */
+  callTimeout(to: Address): Micros | undefined;
+}
+
 /** The calls and the requests of one incarnation of one server. */
 export class RpcEndpoint {
-  readonly #servers: readonly Address[];
-  readonly #timeout: () => Micros;
+  readonly #options: RpcOptions;
   /** The method of each call that has not returned. */
   readonly #calls = new Map<number, string>();
   /** The requests whose handlers have not returned. */
   readonly #requests = new Map<number, Envelope>();
   #lastRequest = 0;
 
-  /** A call returns false after `timeout()` if the network has not reported its loss. */
-  constructor(servers: readonly Address[], timeout: () => Micros) {
-    this.#servers = servers;
-    this.#timeout = timeout;
+  constructor(options: RpcOptions) {
+    this.#options = options;
   }
 
   outgoing(event: RpcEvent): Outgoing & { readonly payload: Uint8Array } {
     const { id, body } = event;
+    const { servers, kinds, callTimeout } = this.#options;
     if (event.type === 'call') {
       this.#calls.set(id, event.method);
+      const to = servers[event.peer] as Address;
+      const timeoutMicros = callTimeout(to);
       return {
-        to: this.#servers[event.peer] as Address,
-        kind: KINDS.request,
+        to,
+        kind: kinds.request,
         rpc: 'request',
         correlation: id,
-        timeoutMicros: this.#timeout(),
+        ...(timeoutMicros !== undefined && { timeoutMicros }),
         payload: payloadOf(event.method, body),
       };
     }
     const { from, correlation, payload: request } = this.#requests.get(id) as Envelope;
     this.#requests.delete(id);
     const payload = payloadOf(`${methodOf(request)}Reply`, body);
-    return { to: from, kind: KINDS.reply, rpc: 'reply', correlation, payload };
+    return { to: from, kind: kinds.reply, rpc: 'reply', correlation, payload };
   }
 
   received(envelope: Envelope): Delivery {

@@ -6,6 +6,8 @@ export interface Crash {
   readonly place: string;
   /** Continues a sentence whose subject is the server. */
   readonly problem: string;
+  /** True if `go test` may allow what the program has done. */
+  readonly isLimit?: boolean;
 }
 
 export interface Goroutine {
@@ -39,9 +41,14 @@ const FRAME = /^(created by )?(\S+?)(?:\([^()]*\)| in goroutine \d+)?\n\t(.+):(\
 const FRAMES_SHOWN = 2;
 /** A traceback with this many goroutines explains a lack of memory. */
 const FLOOD_MIN = 1000;
+/** Go prints up to 100 frames of a goroutine. This many of the user's show a recursion. */
+const DEEP_MIN = 15;
 const TOO_DEEP =
-  "overflowed its stack. Look for endless recursion. Conclave's limit is lower than that of " +
-  '`go test`: about 10,000 calls without a wait';
+  'overflowed its stack. Look for endless recursion. If the recursion does end, use a loop: ' +
+  'the stack of about 10,000 calls is a limit of Conclave, and `go test` allows more';
+const TOO_LARGE =
+  'needs more than 128 MB of memory. This is a limit of Conclave, which `go test` does not have. ' +
+  'Look for a huge channel or slice, or for a loop that allocates without end';
 
 /** `files` are the user's own. Goroutines that have nothing to do with them are left out. */
 export function readGoroutines(traceback: string, files: readonly string[]): Goroutine[] {
@@ -69,10 +76,13 @@ export function functionsIn(stack: string, files: readonly string[]): string[] {
   return [...new Set([...stack.matchAll(frame)].map(([, it = '']) => functionName(it)))];
 }
 
-/** Recursion usually fills the stack of JavaScript before Go's. */
-export function overflowOf({ stack = '' }: Error, files: readonly string[]): Crash {
+/** Blames the goroutine with the most frames, or else a function in the stack of JavaScript. */
+export function overflowOf({ stack = '' }: Error, traceback: string, files: readonly string[]) {
   const [name] = functionsIn(stack, files);
-  return { place: name === undefined ? '' : ` in ${name}`, problem: TOO_DEEP };
+  const stacks = readGoroutines(traceback, files).map(({ frames }) => frames);
+  const [deepest = []] = stacks.sort((a, b) => b.length - a.length);
+  const place = deepest.length >= DEEP_MIN ? placeOf(deepest) : name && ` in ${name}`;
+  return { place: place ?? '', problem: TOO_DEEP, isLimit: true };
 }
 
 /** Turns `6.5840/raft.(*Raft).ticker.func1` into `ticker`. */
@@ -97,10 +107,9 @@ export function crashOf(
   if (kind === 'panic') return { place, problem: `panicked: ${message}` };
   if (message === 'out of memory' && goroutines.length >= FLOOD_MIN)
     return floodOf('they have used up its memory', goroutines);
-  if (message === 'stack overflow') return { place, problem: TOO_DEEP };
-  const limit =
-    message === 'out of memory' ? ". Conclave's limit is 128 MB; `go test` has none" : '';
-  return { place, problem: `ended with a fatal error: ${message}${limit}` };
+  if (message === 'stack overflow') return { place, problem: TOO_DEEP, isLimit: true };
+  if (message === 'out of memory') return { place, problem: TOO_LARGE, isLimit: true };
+  return { place, problem: `ended with a fatal error: ${message}` };
 }
 
 /** Blames the `go` statement that has started the most goroutines. */

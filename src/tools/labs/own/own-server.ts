@@ -27,7 +27,8 @@ export type Cause =
       readonly isReply: boolean;
     }
   | { readonly kind: 'timer'; readonly micros: Micros }
-  | { readonly kind: 'start'; readonly command: Command; result?: StartResult }
+  /** In Go, `more` further calls may follow in the same step. */
+  | { readonly kind: 'start'; readonly command: Command; more?: number; result?: StartResult }
   | { readonly kind: 'snapshot'; readonly index: number; readonly snapshot: string }
   /** A cause that only a Raft in Go has. The text continues a sentence about the server. */
   | { readonly kind: 'other'; readonly text: string };

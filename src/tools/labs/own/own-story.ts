@@ -74,12 +74,13 @@ function describe(step: Observation, delay: string): Description {
     case 'snapshot':
       return { ...described(`gets snapshot(${cause.index})`, facts), weight: WEIGHT.major };
     case 'start': {
-      const { result, command } = cause;
+      const { result, command, more = 0 } = cause;
       if (result?.isLeader) facts.unshift([WEIGHT.major, `returns index ${result.index}`]);
       else if (result !== undefined) facts.unshift([WEIGHT.routine, 'refuses it']);
       // The tester tries all servers in turn until one is the leader.
       const isIdle = result !== undefined && !after.isLeader && facts.length === 1;
-      return { ...described(`gets start(${brief(command)})`, facts), isIdle };
+      const others = more === 0 ? '' : `, the first of ${more + 1} in a row`;
+      return { ...described(`gets start(${brief(command)})${others}`, facts), isIdle };
     }
   }
 }

@@ -64,7 +64,7 @@ export class SafetyChecker {
       if (view.log !== oldLog || view.commitIndex > oldCommit || cause.kind === 'boot')
         this.#checkElectable();
     }
-    if (cause.kind === 'start' && cause.result?.isLeader) this.#started(name, cause.result, after);
+    if (cause.kind === 'start' && cause.result?.isLeader) this.started(name, cause.result, after);
   }
 
   /** The server may have moved to any later term since its last `stepped`. */
@@ -89,7 +89,7 @@ export class SafetyChecker {
   }
 
   /** The index of a new command shows the length of the leader's log. */
-  #started(name: string, result: StartResult, { term, isLeader }: OwnState): void {
+  started(name: string, result: StartResult, { term, isLeader }: OwnState): void {
     const { index } = result;
     const leader = this.#leaders.get(term);
     if (!isLeader || leader === undefined) {

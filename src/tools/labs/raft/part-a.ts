@@ -1,6 +1,5 @@
 /** The Raft labs, part A: elections (labs 2A and 3A). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
-import { STRICTER } from '../lab-world.js';
 import type { Script } from '../script.js';
 import type { RaftLab } from './raft-lab.js';
 import { raftTest } from './sim-bed.js';
@@ -16,8 +15,10 @@ function* initialElection(lab: RaftLab): Script {
   lab.expect(term >= 1, `term ${term} is not at least 1`);
   yield* lab.sleep(2 * ELECTION_MILLIS);
   const later = yield* lab.checkTerms();
-  if (lab.world.isExact && later !== term)
-    lab.fail(`the term after two calm seconds: ${later} instead of ${term}${STRICTER}`);
+  lab.expectStricter(
+    later === term || !lab.world.isExact,
+    `the term after two calm seconds: ${later} instead of ${term}`,
+  );
   yield* lab.checkOneLeader();
 }
 

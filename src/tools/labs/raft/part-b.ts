@@ -138,7 +138,7 @@ function* rejoin(lab: RaftLab): Script {
   yield* lab.one(101, { servers: 3, retry: true });
   const first = yield* lab.checkOneLeader();
   lab.disconnect(first);
-  for (const command of [102, 103, 104]) yield* lab.propose(first, command);
+  yield* lab.proposeBurst(first, [102, 103, 104]);
   yield* lab.one(103, { servers: 2, retry: true });
   const second = yield* lab.checkOneLeader();
   lab.disconnect(second);
@@ -155,7 +155,7 @@ function* backup(lab: RaftLab): Script {
   const far = [2, 3, 4].map((steps) => lab.after(first, steps));
   const near = [first, lab.after(first)];
   lab.disconnect(...far);
-  yield* proposeMany(lab, first, 50);
+  yield* lab.proposeBurst(first, lab.commands(50));
   yield* lab.sleep(ELECTION_MILLIS / 2);
   lab.disconnect(...near);
   lab.connect(...far);
@@ -163,17 +163,13 @@ function* backup(lab: RaftLab): Script {
   const second = yield* lab.checkOneLeader();
   const other = second === far[0] ? (far[1] as number) : (far[0] as number);
   lab.disconnect(other);
-  yield* proposeMany(lab, second, 50);
+  yield* lab.proposeBurst(second, lab.commands(50));
   yield* lab.sleep(ELECTION_MILLIS / 2);
   lab.disconnect(...lab.all());
   lab.connect(...near, other);
   yield* agreeOften(lab, 50, 3);
   lab.connect(...lab.all());
   yield* lab.one(lab.command(), { servers: 5, retry: true });
-}
-
-function* proposeMany(lab: RaftLab, leader: number, count: number): Script {
-  for (let n = 0; n < count; n++) yield* lab.propose(leader, lab.command());
 }
 
 function* agreeOften(lab: RaftLab, count: number, servers: number): Script {
@@ -207,12 +203,9 @@ function* countAgreements(lab: RaftLab, calls: () => number): Script<boolean> {
     if (attempt > 0) yield* lab.sleep(3000);
     const leader = yield* lab.checkOneLeader();
     const before = calls();
-    const first = yield* lab.propose(leader, 1);
-    if (first === undefined) continue;
-    const commands = Array.from({ length: AGREEMENTS + 1 }, () => lab.command());
-    const started: (Started | undefined)[] = [];
-    for (const command of commands) started.push(yield* lab.propose(leader, command));
-    if (started.some((it) => it?.term !== first.term)) continue;
+    const commands = lab.commands(AGREEMENTS + 1);
+    const [first, ...started] = yield* lab.proposeBurst(leader, [1, ...commands]);
+    if (first === undefined || started.some((it) => it?.term !== first.term)) continue;
     for (const [offset, it] of started.entries()) {
       lab.equal(it?.index, (first.index as number) + 1 + offset, 'the index of the next command');
     }

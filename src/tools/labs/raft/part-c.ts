@@ -1,6 +1,5 @@
 /** The Raft labs, part C: persistence (labs 2C and 3C). */
 import { ELECTION_MILLIS } from '../lab-cluster.js';
-import { STRICTER } from '../lab-world.js';
 import { awaited, type Script, sleep } from '../script.js';
 import type { Command } from './lab-service.js';
 import type { RaftLab, Started } from './raft-lab.js';
@@ -97,10 +96,7 @@ function* unreliableAgree(lab: RaftLab): Script {
   lab.net.switch({ unreliable: false });
   for (const other of others) yield* awaited(other);
   yield* lab.one(lab.command(), { servers: 5, retry: true });
-  lab.expect(
-    lab.committed >= 246,
-    `only ${lab.committed} of 246 commands are committed${STRICTER}`,
-  );
+  lab.expectStricter(lab.committed >= 246, `only ${lab.committed} of 246 commands are committed`);
 }
 
 function* figure8Unreliable(lab: RaftLab): Script {
@@ -180,7 +176,7 @@ function* checkKept(lab: RaftLab, seen: readonly Command[], last: number): Scrip
   }
   const lost = seen.filter((command) => !kept.has(command));
   lab.equal(lost.length, 0, 'commands that a client saw committed and that are gone');
-  lab.expect(seen.length > 0, `no client saw anything committed${STRICTER}`);
+  lab.expectStricter(seen.length > 0, 'no client saw anything committed');
 }
 
 export const PART_C = [

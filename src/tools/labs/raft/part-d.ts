@@ -45,7 +45,7 @@ function* strike(lab: RaftLab, trouble: Trouble, victim: number): Script<number>
 /** Enough for a snapshot or two: 5 to 14, the 11 of 2021 among them. */
 function* proposeSome(lab: RaftLab, sender: number): Script {
   const count = SNAPSHOT_EVERY / 2 + lab.random.below(SNAPSHOT_EVERY);
-  for (let n = 0; n < count; n++) yield* lab.propose(sender, lab.command());
+  yield* lab.proposeBurst(sender, lab.commands(count));
 }
 
 function* checkLogSize(lab: RaftLab): Script {

@@ -35,6 +35,8 @@ const COMMIT_MILLIS = 2000;
 export class RaftLab extends LabCluster {
   /** The pause between two commands of a client in the churn tests. */
   clientPauseMillis = 0;
+  /** Whether a command needs as many bytes in Go's encoding as the course's `rand.Int()`. */
+  hasWideCommands = false;
   readonly #applied: readonly Applied[];
   /** Raft's index of a committed command → how many commands there are up to it. */
   readonly #indexAt = new Map<number, number>();
@@ -133,7 +135,15 @@ export class RaftLab extends LabCluster {
 
   /** A command like no other so far, of the size of a random whole number. */
   command(): number {
-    return (1 + this.random.below(2 ** 20)) * 2 ** 32 + ++this.#commands;
+    const random = this.random.below(2 ** 20);
+    // This is above 2^55. With four zeros at its end it is exact, and prints as it does in Go.
+    if (this.hasWideCommands) return (4e12 + random * 1e6 + ++this.#commands) * 1e4;
+    return (1 + random) * 2 ** 32 + ++this.#commands;
+  }
+
+  /** Returns that many new commands. */
+  commands(length: number): number[] {
+    return Array.from({ length }, () => this.command());
   }
 
   /** The labs' `Start`; undefined when this server does not lead, or is dead. */
@@ -141,6 +151,15 @@ export class RaftLab extends LabCluster {
     if (!this.isAlive(server)) return undefined;
     const call = this.world.propose(this.name(server), encodeCommand(command));
     return this.#started(yield* awaited(call));
+  }
+
+  /** Calls `Start` in a loop that does not sleep, so a Raft may send the commands together. */
+  *proposeBurst(server: number, commands: readonly Command[]): Script<(Started | undefined)[]> {
+    const burst = this.world.proposeBurst?.(this.name(server), commands.map(encodeCommand));
+    if (burst !== undefined) return (yield* awaited(burst)).map((it) => this.#started(it));
+    const answers: (Started | undefined)[] = [];
+    for (const command of commands) answers.push(yield* this.propose(server, command));
+    return answers;
   }
 
   /** `propose` at all servers at once; what each has answered. */

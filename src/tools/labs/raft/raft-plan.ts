@@ -26,8 +26,8 @@ export interface RaftLabPlan {
   /** Every so many commands a service takes a snapshot. Default: never. */
   readonly snapshotEvery?: number;
   readonly unreliable?: boolean;
-  /** Set by the search. The seed then chooses options of the built-in Raft, such as pre-vote. */
-  readonly variesOptions?: boolean;
+  /** In a search, the seed also chooses options of the built-in Raft, and timeouts of Go's calls. */
+  readonly isSearch?: boolean;
   /** It makes sense in real time too: it counts no calls, and needs no index before a commit. */
   readonly onThreads?: boolean;
 }

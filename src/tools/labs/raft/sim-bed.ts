@@ -96,7 +96,7 @@ class BuiltInBed implements RaftBed {
     const stateIn = (bytes: Uint8Array): number => readSnapshot(bytes).state;
     new CheckedGroup(world.sim, { voters: names, stateIn, isMuted: !checksInvariants }).spawn({
       definition,
-      input: { options: { ...options, ...(plan.variesOptions && variedOptions(world.random)) } },
+      input: { options: { ...options, ...(plan.isSearch && variedOptions(world.random)) } },
       ports: ({ name, complete }) =>
         raftPorts(
           new LabService({
@@ -109,7 +109,7 @@ class BuiltInBed implements RaftBed {
       onStart: (name, { log }) => this.#logs.set(name, log),
     });
     // A slow disk exposes a node that relies on a write before its sync.
-    for (const name of plan.variesOptions ? names : []) {
+    for (const name of plan.isSearch ? names : []) {
       world.sim
         .disk(name)
         .setFaults({ syncMicrosMin: world.random.pick([1000, 1000, 1000, 6000]) });

@@ -59,7 +59,7 @@ export function searchesOf(raft: RaftUnderTest): LabTest[] {
         start: (world, options, { nodes: servers }) => {
           const random = world.sim.stream(`search.${part}`);
           const snapshotEvery = features.hasSnapshots ? random.uniform(2, 5) : 0;
-          const bed = raft.start(world, { servers, snapshotEvery, variesOptions: true }, options);
+          const bed = raft.start(world, { servers, snapshotEvery, isSearch: true }, options);
           const script = search(new FaultInjector(bed, world.sim), world.sim, random, features);
           return { script, operations: () => bed.lab.committed };
         },

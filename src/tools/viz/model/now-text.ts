@@ -23,6 +23,7 @@ const NAMES_MAX = 2;
 export function nowText(moment: Moment, workload?: string): string {
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
+  if (broken?.isLimit) return 'The run has stopped at a limit of Conclave.';
   if (broken?.isCodeError) return 'The run has stopped at an error in the code.';
   if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
   const groups = [...groupsOf(moment.recording.actors)].filter(([, names]) => {

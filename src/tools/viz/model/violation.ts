@@ -7,7 +7,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import { isUpToDate, termAt } from '../../../../machines/raft/log-metadata.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
-import { LAB_CHECK } from '../../labs/lab-world.js';
+import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { CODE_ERROR } from '../../labs/own/misuse.js';
 import { paperRuleOf } from '../../labs/paper-rules.js';
 import { INVARIANTS, invariantIdOf } from '../../sim/invariants.js';
@@ -29,6 +29,8 @@ export interface Broken {
   readonly isLabCheck: boolean;
   /** True if a user's Raft has thrown an exception, or has misused the interface. */
   readonly isCodeError: boolean;
+  /** True if a user's Raft has met a limit of this tool. */
+  readonly isLimit: boolean;
   /** The rule that the invariant states. */
   readonly rule: string;
   /** A sentence that describes the violation. */
@@ -69,6 +71,7 @@ function read(event: Violation, moment: Moment): Broken {
     name: paper?.name ?? known?.name ?? event.invariant,
     isLabCheck: event.invariant === LAB_CHECK,
     isCodeError: event.invariant === CODE_ERROR,
+    isLimit: event.invariant === TOOL_LIMIT,
     rule: paper === undefined ? (known?.says ?? '') : `${paper.says} (${paper.source})`,
     happened: (isOwn ? undefined : clash?.text) ?? sentence(event.detail),
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],

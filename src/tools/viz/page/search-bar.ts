@@ -28,7 +28,7 @@ export function serveSearch(): void {
       pulseMs = performance.now();
       self.postMessage(null);
     };
-    const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, pulse);
+    const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, { onSwitch: pulse });
     for (const progress of quickSearch(raft)) {
       if (!progress.isDone && performance.now() - reportedMs < REPORT_MS) continue;
       reportedMs = performance.now();

@@ -24,12 +24,17 @@ export class BrokenView implements View {
     this.#drawn = broken;
     this.#element.hidden = broken === undefined;
     if (broken === undefined) return;
-    const { name, rule, happened } = broken;
-    const title = broken.isCodeError ? 'Error in the code.' : `Invariant violated: ${name}.`;
+    const { rule, happened } = broken;
     this.#element.replaceChildren(
-      h('b', {}, broken.isLabCheck ? 'The test failed.' : title),
+      h('b', {}, titleOf(broken)),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );
   }
+}
+
+function titleOf({ isLabCheck, isCodeError, isLimit, name }: Broken): string {
+  if (isLabCheck) return 'The test failed.';
+  if (isLimit) return 'Cannot run.';
+  return isCodeError ? 'Error in the code.' : `Invariant violated: ${name}.`;
 }

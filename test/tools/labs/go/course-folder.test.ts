@@ -35,6 +35,19 @@ test('only the tests that the folder has are planned', async (t) => {
   t.match(await conclaveHere(['lab', '3B', folder]), { code: 2, stderr: /has no test of 3B/ });
 });
 
+test('a folder does not hide the lab of the same name', async (t) => {
+  const cwd = t.testdir({ 3: { 'a.go': '' }, '3A': { 'a.go': '' } });
+  courseOf(2020, cwd);
+  for (const [words, tests] of [
+    ['3A ./raft', 3],
+    ['3 raft', 21],
+    ['3', 30],
+  ] as const) {
+    const { stdout } = await conclave(['lab', ...words.split(' '), '--list'], { cwd });
+    t.equal(stdout.match(/^raft\//gm)?.length, tests, words);
+  }
+});
+
 test('a wrong path gets advice', async (t) => {
   const errorOf = async (path: string) => (await conclaveHere(['lab', '3', path])).stderr;
   t.match(await errorOf(join(COURSE, 'labrpc')), /name the folder of your raft\.go/);

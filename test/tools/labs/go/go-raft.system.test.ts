@@ -9,7 +9,8 @@ import { prepareBuild } from '../../../../src/tools/cli/lab/go/overlay.js';
 import { explain, transcript, violationOf } from '../../../../src/tools/labs/failures.js';
 import { goRaft } from '../../../../src/tools/labs/go-raft/go-bed.js';
 import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
-import type { RaftUnderTest } from '../../../../src/tools/labs/raft/raft-test.js';
+import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
+import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
 import { searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
 import { HAS_REPEATS } from '../../../repeats.js';
@@ -20,10 +21,16 @@ import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
 file.setTimeout(0);
 const { signal } = new AbortController();
 const build = (folder: string): Promise<GoRaftCode> => buildGoRaft(folder, signal);
+let built: Promise<GoRaftCode> | undefined;
+
+/** Builds the test Raft once, with the first Go on the PATH. */
+function testRaft(): Promise<GoRaftCode> {
+  built ??= build(join(COURSE, 'raft'));
+  return built;
+}
 
 function withMistake(code: GoRaftCode, MISTAKE: string): RaftUnderTest {
-  const environment = { ...code.program.environment, MISTAKE };
-  return goRaft({ ...code, program: { ...code.program, environment } });
+  return goRaft({ ...code, program: { ...code.program, environment: { MISTAKE } } });
 }
 
 function storyOf(raft: RaftUnderTest, name: string): string {
@@ -33,6 +40,19 @@ function storyOf(raft: RaftUnderTest, name: string): string {
 function stepsOf(raft: RaftUnderTest, name: string): string {
   const lines = transcript(raft, testOf(raft, name), { seed: 1 });
   return lines.join(' ').replace(/[ |]+/g, ' ');
+}
+
+/** Runs a script on three servers, and returns every step, and the failure if there is one. */
+function play(raft: RaftUnderTest, script: RaftScript, snapshotEvery = 0): string {
+  const scripted = testOn(raft, {
+    part: 'B',
+    name: 'X',
+    plan: { servers: 3, snapshotEvery },
+    script,
+  });
+  const failure = violationOf(scripted, { seed: 1 });
+  if (failure !== undefined) return `failed: ${failure.detail}`;
+  return transcript(raft, scripted, { seed: 1 }).join(' ').replace(/[ |]+/g, ' ');
 }
 
 function setVariable(t: Test, name: string, value: string): void {
@@ -45,9 +65,11 @@ function setVariable(t: Test, name: string, value: string): void {
 }
 
 const ACCIDENTS: Readonly<Record<string, RegExp>> = {
-  panics: /raft\.go:\d+ in termAt, called from mistakes\.go:\d+ in haveAccident, panicked: .*index/,
+  panics:
+    /^code: .*raft\.go:\d+ in termAt, called from mistakes\.go:\d+ in haveAccident, panicked: .*index/,
   exits: /ended with exit status 1 after it printed ".*giving up"/,
-  recurses: /in haveAccident, overflowed its stack/,
+  recurses: /^limit: .* at mistakes\.go:\d+ in haveAccident.*, overflowed its stack/,
+  allocates: /^limit: .* at mistakes\.go:\d+ in haveAccident.*, needs more than 128 MB/,
   'unknown-method': /there is no handler "Raft\.Append"/,
   leaks: /flood of goroutines: there are more than 10,000\. Most were started at mistakes\.go:\d+/,
   ...(HAS_REPEATS && { floods: /flood of goroutines: .* Most were started at mistakes\.go:\d+/ }),
@@ -73,7 +95,8 @@ for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
 
     for (const [mistake, message] of Object.entries(ACCIDENTS)) {
       const broken = withMistake(code, mistake);
-      t.match(violationOf(testOf(broken, 'A/InitialElection'), { seed: 1 })?.detail, message);
+      const found = violationOf(testOf(broken, 'A/InitialElection'), { seed: 1 });
+      t.match(`${found?.invariant}: ${found?.detail}`, message);
     }
     const deadlock = storyOf(withMistake(code, 'applies-under-lock'), 'D/SnapshotBasic');
     t.match(deadlock, /may be in a deadlock/);
@@ -86,14 +109,49 @@ for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
   });
 }
 
+test('a burst of Start calls shares its messages', withGo, async (t) => {
+  const raft = withMistake(await testRaft(), 'signals');
+  t.same(failuresOf(raft, /Count/, 0), []);
+  t.match(stepsOf(raft, 'B/Count'), /gets start\(1\), the first of 12 in a row: returns index 1/);
+});
+
+test("the log's size is the course's, also on a server that is down", withGo, async (t) => {
+  const sizes: number[] = [];
+  play(goRaft(await testRaft()), function* (lab) {
+    for (const command of [1, 1, 1, lab.command()]) {
+      yield* lab.one(command, { servers: 3 });
+      sizes.push(yield* lab.logSize());
+    }
+    yield* lab.crash(...lab.all());
+    sizes.push(yield* lab.logSize());
+  });
+  const [, second = 0, third = 0, fourth = 0, down] = sizes;
+  t.equal(fourth - third, third - second + 8, 'gob has 1 byte for 1, and 9 for rand.Int()');
+  t.equal(down, fourth);
+});
+
+test('a call waits for its handler while the server is up and connected', withGo, async (t) => {
+  const raft = withMistake(await testRaft(), 'waits');
+  for (const fault of ['disconnect', 'start'] as const) {
+    const steps = play(raft, function* (lab) {
+      const follower = lab.after(yield* lab.checkOneLeader());
+      yield* lab.sleep(12_000);
+      if (fault === 'disconnect') lab.disconnect(follower);
+      else yield* lab.restart(follower);
+      yield* lab.sleep(150);
+    });
+    t.match(steps, /Wait returns true after 10 s.*Wait returns false after [23] s/, fault);
+  }
+});
+
 test('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
-  const slow = withMistake(await build(join(COURSE, 'raft')), 'slow');
+  const slow = withMistake(await testRaft(), 'slow');
   const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
   t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
 });
 
 test("the default search finds the mistakes that the course's tests miss", withGo, async (t) => {
-  const code = await build(join(COURSE, 'raft'));
+  const code = await testRaft();
   const parts = {
     'forgets-vote': 'C',
     ...(HAS_REPEATS && {
@@ -121,14 +179,11 @@ test('the layouts of all years build unchanged', withGo, async (t) => {
   t.ok(installs, 'the service installs snapshots');
   t.equal(steps.match(/"refuses a snapshot"/g)?.length, installs, 'and none that Raft refuses');
 
-  setVariable(t, 'MISTAKE', 'prints');
-  setVariable(t, 'CONCLAVE_TEST_SECRET', 'secret');
   const code = await build(courseOf(2025, join(root, '2025')));
   t.match(
-    stepsOf(goRaft(code), 'C/Persist3'),
+    stepsOf(withMistake(code, 'prints'), 'C/Persist3'),
     /server: starts: with a ticker.*to a file.*restarts/,
   );
-  t.same(Object.keys(code.program.environment).sort(), ['GODEBUG', 'MISTAKE']);
 });
 
 test('a build that fails says whether the solution or this tool is at fault', withGo, async (t) => {

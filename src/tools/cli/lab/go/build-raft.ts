@@ -2,18 +2,10 @@
 import { basename, dirname, relative, resolve } from 'node:path';
 import { ConclaveError } from '../../../../runtime/support/errors.js';
 import type { GoRaftCode } from '../../../labs/go-raft/go-code.js';
-import {
-  type CourseFolder,
-  cannotRun,
-  goFilesIn,
-  readCode,
-  readCourseFolder,
-} from './course-folder.js';
+import { type CourseFolder, cannotRun, goFilesIn, readCourseFolder } from './course-folder.js';
 import { GoFailure } from './go-tool.js';
 import { prepareBuild } from './overlay.js';
 
-/** wasm_exec has 4 KB for the environment in older versions of Go. */
-const ENVIRONMENT_BYTES_MAX = 3000;
 /** Matches the folder of a package that the student has not written. */
 const THIRD_PARTY = /@v\d|[\\/]vendor[\\/]/;
 const ERRORS_SHOWN = 12;
@@ -37,30 +29,11 @@ export async function buildGoRaft(
     const files = sources
       .filter((it) => basename(dirname(it)) !== 'labgob')
       .map((it) => `${basename(dirname(it))}/${basename(it)}`);
-    const program = { wasm, runtime, environment: environmentFor(sources), files };
+    const program = { wasm, runtime, environment: {}, files };
     return { program, tester: folder.tester };
   } catch (error) {
     throw error instanceof GoFailure ? explained(error, folder) : error;
   }
-}
-
-/**
- * Returns the variables whose name, or a prefix such as `RAFT_`, is a string in the sources. The
- * others would change the program's memory, and so a seed's run, from one shell to the next. They
- * would also put the user's secrets into the playground's page.
- */
-function environmentFor(sources: readonly string[]): Record<string, string> {
-  const words = new Set(sources.flatMap((it) => readCode(it).match(/(?<=["`])\w+(?=["`])/g) ?? []));
-  const prefixes = [...words].filter((it) => /\w_$/.test(it));
-  const named = Object.entries(process.env).flatMap(([name, value = '']) => {
-    return words.has(name) || prefixes.some((it) => name.startsWith(it)) ? [[name, value]] : [];
-  });
-  if (Buffer.byteLength(named.join()) > ENVIRONMENT_BYTES_MAX) {
-    const names = named.map(([name]) => name).join(', ');
-    throw new ConclaveError('INPUT', `the variables ${names} exceed 3 KB; unset the long ones`);
-  }
-  // From Go 1.24, `rand.Seed` does nothing by default.
-  return { ...Object.fromEntries(named), GODEBUG: 'randseednop=0' };
 }
 
 /** Distinguishes the student's own compile errors from those that only this build has. */

@@ -25,6 +25,7 @@ export class GoTool {
   readonly #folder: string;
   readonly #environment: NodeJS.ProcessEnv;
   readonly #signal: AbortSignal;
+  #minorVersion = 0;
 
   /** The commands run in `folder`, where a `go.mod` may select another version of Go. */
   constructor(folder: string, environment: NodeJS.ProcessEnv, signal: AbortSignal) {
@@ -37,8 +38,8 @@ export class GoTool {
   }
 
   async checkVersion(): Promise<void> {
-    const minor = Number(/go1\.(\d+)/.exec(await this.#run('version'))?.[1]);
-    if (minor < MINOR_VERSION_MIN)
+    this.#minorVersion = Number(/go1\.(\d+)/.exec(await this.#run('version'))?.[1] ?? Infinity);
+    if (this.#minorVersion < MINOR_VERSION_MIN)
       throw new ConclaveError('INPUT', `Go 1.${MINOR_VERSION_MIN} or later is needed. ${GET_GO}`);
   }
 
@@ -71,7 +72,10 @@ export class GoTool {
   build(mainFile: string): Promise<Buffer> {
     return this.#withOverlay(async (overlay, scratch) => {
       const module = join(scratch, 'main.wasm');
-      await this.#run('build', '-trimpath', '-race=false', overlay, '-o', module, mainFile);
+      const flags = ['-trimpath', '-race=false', overlay];
+      // From Go 1.23, the linker needs this flag for `shims/environment`.
+      if (this.#minorVersion >= 23) flags.push('-ldflags=-checklinkname=0');
+      await this.#run('build', ...flags, '-o', module, mainFile);
       return withMemoryLimit(readFileSync(module));
     });
   }

@@ -9,6 +9,8 @@ import { GoTool } from './go-tool.js';
 const LABS = fileURLToPath(new URL('../../../labs/', import.meta.url));
 /** The names of the added packages, which no student's folder has. */
 const BRIDGE = 'conclavebridge';
+/** Go initializes independent packages in alphabetical order, and this one must be first. */
+const ENVIRONMENT = '0conclave';
 const MAIN = 'conclavemain';
 const PERSISTER_METHOD = /^func \((\w+) \*Persister\) \w+\((?:[^{]|(?<=interface|struct)\{\})*\{/gm;
 
@@ -33,6 +35,7 @@ export async function prepareBuild(
   const raft = prefix.startsWith('.') ? prefix + basename(folder.path) : own?.importPath;
   const imports: Record<string, string | undefined> = {
     conclave: prefix + BRIDGE,
+    environment: prefix + ENVIRONMENT,
     raft,
     raftapi: solution.includes(`"${prefix}raftapi"`) ? undefined : raft,
     tester1: hasTester1 ? undefined : raft,
@@ -48,6 +51,7 @@ export async function prepareBuild(
   const mainFile = join(root, MAIN, 'main.go');
   overlay.set(mainFile, shim('go-raft/shims/main/main.go'));
   overlay.set(join(root, BRIDGE, 'conclave.go'), shim('go/shims/conclave/conclave.go'));
+  overlay.set(join(root, ENVIRONMENT, 'read.go'), shim('go/shims/environment/environment.go'));
   for (const name of ['labrpc.go', 'codec.go'])
     overlay.set(join(labrpc.folder, name), shim(`go/shims/labrpc/${name}`));
   if (tester1?.folder)

@@ -44,8 +44,10 @@ func main() {
 	})
 	conclave.Handle("start", func(values []js.Value) {
 		<-isMade
-		index, term, isLeader := start(commandFrom(values[1]))
-		conclave.Emit("started", values[0], term, isLeader, index)
+		for at, command := range values[1:] {
+			index, term, isLeader := start(commandFrom(command))
+			conclave.Emit("started", values[0].Int()+at, term, isLeader, index)
+		}
 	})
 	conclave.Handle("snapshot", func([]js.Value) { maySnapshot <- struct{}{} })
 	conclave.Ready()

@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"syscall/js"
+
+	_ "course/environment"
 )
 
 const (

@@ -4,13 +4,16 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"6.5840/labgob"
+	"6.5840/labrpc"
 )
 
 // The tests choose a mistake without another build. The Raft is correct if this is empty or "slow".
-var mistake = os.Getenv("MISTAKE")
+// The name is computed, so that only a run shows which variable the program reads.
+var mistake = os.Getenv(strings.ToUpper("mistake"))
 
 type Marker struct {
 	Weights map[string]float64
@@ -42,6 +45,29 @@ func (rf *Raft) haveAccident() {
 		log.Fatal("giving up")
 	case "recurses":
 		rf.haveAccident()
+	case "allocates":
+		rf.log = make([]Entry, 1<<24)
+	case "resigns":
+		if rf.term == 1 {
+			time.AfterFunc(1500*time.Millisecond, func() { rf.role = follower })
+		}
+	case "waits":
+		go func(peer *labrpc.ClientEnd) {
+			for ok := true; ok; {
+				start := time.Now()
+				ok = peer.Call("Raft.Wait", 1, new(int))
+				log.Printf("Wait returns %v after %.0f s", ok, time.Since(start).Seconds())
+			}
+		}(rf.peers[(rf.me+1)%len(rf.peers)])
+	case "signals":
+		go func() {
+			for range hasNews {
+				rf.mu.Lock()
+				rf.unanswered = make([]int, len(rf.peers))
+				rf.broadcast()
+				rf.mu.Unlock()
+			}
+		}()
 	case "unknown-method":
 		go rf.send((rf.me+1)%len(rf.peers), rf.term, "Raft.Append", Reply{})
 	case "locks-twice":
@@ -62,6 +88,18 @@ func (rf *Raft) haveAccident() {
 		go rf.spin()
 	}
 }
+
+// With "signals", a leader broadcasts after each Start and commit, unless a signal is pending.
+var hasNews = make(chan bool, 1)
+
+func signal() {
+	select {
+	case hasNews <- true:
+	default:
+	}
+}
+
+func (rf *Raft) Wait(int, *int) { time.Sleep(10 * time.Second) }
 
 func (rf *Raft) spin() {
 	for {

@@ -1,0 +1,54 @@
+/** The parts of a fixture that a user's Raft in JavaScript and one in Go have in common. */
+import type { Simulation } from '../../sim/index.js';
+import { LabNetwork } from '../lab-network.js';
+import type { BedOptions } from '../lab-test.js';
+import { LAB_CHECK, type LabWorld } from '../lab-world.js';
+import { RaftLab } from '../raft/raft-lab.js';
+import { networkOf, type RaftLabPlan, serverNames } from '../raft/raft-plan.js';
+import type { SimWorld } from '../sim-world.js';
+import { SafetyChecker } from './safety-checker.js';
+
+/** Each `persist` copies the whole log, so a test's cost grows with the square of its length. */
+const CLIENT_PAUSE_MILLIS = 50;
+
+/** The tester calls the methods of a user's Raft, whereas it sends the built-in one messages. */
+interface DirectCalls extends Partial<LabWorld> {
+  readonly propose: LabWorld['propose'];
+  readonly status: LabWorld['status'];
+  /** Returns the index that the course's `Start` would have returned. */
+  indexOf(term: number, at: number): number | undefined;
+}
+
+/** Without the invariants, a test has only the course's own checks. */
+export function userLab(
+  world: SimWorld,
+  plan: RaftLabPlan,
+  { checksInvariants }: BedOptions,
+  { indexOf, ...calls }: DirectCalls,
+): { lab: RaftLab; checker: SafetyChecker | undefined } {
+  const { sim, random, network, traffic, isExact } = world;
+  const direct: LabWorld = {
+    random,
+    network,
+    traffic,
+    isExact,
+    isLenient: !checksInvariants,
+    nowMillis: () => world.nowMillis(),
+    go: (script) => world.go(script),
+    fail: (reason) => failOnce(sim, LAB_CHECK, reason),
+    recordFault: (...fault) => world.recordFault(...fault),
+    start: (name) => world.start(name),
+    kill: (name) => world.kill(name),
+    ...calls,
+  };
+  const links = new LabNetwork(network, networkOf(plan));
+  const lab = new RaftLab(direct, links, serverNames(plan), indexOf);
+  lab.clientPauseMillis = CLIENT_PAUSE_MILLIS;
+  const checker = new SafetyChecker(lab.majority, (id, detail) => failOnce(sim, id, detail));
+  return { lab, checker: checksInvariants ? checker : undefined };
+}
+
+/** Only the first failure counts, because the others follow from it. */
+export function failOnce(sim: Simulation, invariant: string, detail: string): void {
+  if (sim.violations.length === 0) sim.violate(invariant, detail);
+}
