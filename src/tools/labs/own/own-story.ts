@@ -21,14 +21,11 @@ import {
   type OwnState,
   termRuns,
 } from './own-state.js';
-import { brief, fieldsOf, typeOf } from './plain-data.js';
+import { answerOf, brief, fieldsOf, typeOf } from './plain-data.js';
 import type { Effect } from './server-host.js';
 
 /** The type of a request for a vote. A pre-vote decides nothing. */
 const VOTE_TYPE = /(?<!pre[\W_]?)vote/i;
-/** The usual names by which a reply accepts or refuses its request. */
-const ANSWER_FIELD = /grant|success|^ok$|accept/i;
-const REFUSAL_TYPE = /reject|refus|den(y|ied)/i;
 
 const stateIn = (snapshot: unknown): OwnState => (snapshot as OwnSnapshot).ownRaft;
 
@@ -161,14 +158,10 @@ function* effectFacts(effects: readonly Effect[], cause: Cause): Facts {
  * `view()`, only the reply shows that a server has voted.
  */
 function replyFact(request: unknown, reply: unknown): Fact {
-  const flags = fieldsOf(reply).filter(([, value]) => typeof value === 'boolean');
-  const [name, value] =
-    flags.find(([it]) => ANSWER_FIELD.test(it)) ?? flags.find(([, it]) => it === false) ?? [];
-  const type = typeOf(reply);
-  const answer = `replies with ${name === undefined ? type : `${name} ${value}`}`;
-  if (value === false || (name === undefined && REFUSAL_TYPE.test(type))) {
-    return [WEIGHT.minor, answer];
-  }
+  const { field, isAccepted } = answerOf(reply);
+  const [name, value] = field ?? fieldsOf(reply).find(([, it]) => it === false) ?? [];
+  const answer = `replies with ${name === undefined ? typeOf(reply) : `${name} ${value}`}`;
+  if (value === false || isAccepted === false) return [WEIGHT.minor, answer];
   const isVote = VOTE_TYPE.test(typeOf(request));
   return isVote ? [WEIGHT.major, answer] : [WEIGHT.routine, 'replies'];
 }

@@ -115,6 +115,19 @@ export function fieldsOf(message: unknown): [name: string, value: unknown][] {
   return Object.entries(Object(message)).filter(([, value]) => value !== type);
 }
 
+/** Reads a reply by the usual names. `isAccepted` is undefined if no field or type has one. */
+export function answerOf(reply: unknown): {
+  field?: [name: string, value: unknown];
+  isAccepted?: boolean;
+} {
+  const field = fieldsOf(reply).find(([name, value]) => {
+    return typeof value === 'boolean' && /grant|success|^ok$|accept/i.test(name);
+  });
+  if (field !== undefined) return { field, isAccepted: field[1] === true };
+  if (/reject|refus|den(y|ied)/i.test(typeOf(reply))) return { isAccepted: false };
+  return /accept|grant/i.test(typeOf(reply)) ? { isAccepted: true } : {};
+}
+
 /** Returns a short text for any value. A long array shows only its last items. */
 export function brief(value: unknown, depth = 3, itemsMax = ITEMS_SHOWN): string {
   if (typeof value === 'function') return 'function';

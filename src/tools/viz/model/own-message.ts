@@ -1,6 +1,6 @@
 /** Describes a message of a user's Raft with its own type and fields. */
 import { isAnswer } from '../../../../actors/message-kinds.js';
-import { brief, type Fields, fieldsOf, typeOf } from '../../labs/own/plain-data.js';
+import { answerOf, brief, type Fields, fieldsOf, typeOf } from '../../labs/own/plain-data.js';
 import { decodeUserMessage } from '../../labs/user-raft.js';
 import type { Flight } from './flights.js';
 
@@ -24,9 +24,8 @@ function requestFamily(type: string, message: Fields) {
 }
 
 function replyFamily(type: string, message: Fields) {
-  const verdict = Object.keys(message).find((it) => /^((vote)?granted|success|ok)$/i.test(it));
-  if (verdict === undefined ? /reject|refus|den(y|ied)/i.test(type) : !message[verdict])
-    return 'no';
-  if (verdict === undefined && !/accept|grant/i.test(type)) return 'reply';
+  const { isAccepted } = answerOf(message);
+  if (isAccepted === undefined) return 'reply';
+  if (!isAccepted) return 'no';
   return /vote/i.test(type) ? 'yes' : 'ack';
 }
