@@ -77,6 +77,8 @@ test('the command and the playground show the same failure', withBoth, async (t)
   if (HAS_REPEATS) {
     edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("spins")']);
     await shown('.build-error', 'a goroutine loops without waiting');
+    edit(mistakes, ['Lower("spins")', 'Lower("spins-later")']);
+    await shown('#search', /The search has stopped in 3A.*loops without waiting/);
   }
   edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("")']);
   await shown('#search', /Lab 3A: no violation in \d+ run/);

@@ -5,6 +5,7 @@ import { labOf } from '../../labs/course.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
 import { isGoCode } from '../../labs/user-raft.js';
 import { BusyLoop, guarded } from './go/busy-loop.js';
+import { withJumpLimit } from './go/module-limits.js';
 import type { Jobs, LabTask, TaskResult, WorkerSettings } from './lab-worker.js';
 
 export class LabPool {
@@ -26,11 +27,12 @@ export class LabPool {
     });
   }
 
-  /** Returns the user's code with what a page needs to repeat the runs so far. */
+  /** Returns the user's code with the variables and the limit that a page needs. */
   codeForPage(): WorkerSettings['code'] {
     const code = this.#code;
     if (!isGoCode(code)) return code;
-    return { ...code, program: { ...code.program, environment: this.variables } };
+    const wasm = withJumpLimit(Buffer.from(code.program.wasm, 'base64')).toString('base64');
+    return { ...code, program: { ...code.program, wasm, environment: this.variables } };
   }
 
   /** Rejects with an `INPUT` error if Go meets a limit. A busy loop runs until `destroy`. */

@@ -140,10 +140,7 @@ export class GoServer implements Program {
     if (!isIdle && (hasLateAnswer || this.blockedSince === undefined))
       events.push(...this.#probe());
     const effects = events.map((it) => this.#effectOf(it));
-    const started = events.flatMap((it) => {
-      const isOwn = it.type === 'answer' && this.#calls.get(it.id) === cause;
-      return isOwn && cause.kind === 'start' ? it.result : [];
-    });
+    const started = cause.kind === 'start' ? this.#answersTo(cause, events) : [];
     this.#observe(cause, before, effects, started[0]);
     if (go.crash !== undefined) {
       const { place, problem } = go.crash;
@@ -157,6 +154,12 @@ export class GoServer implements Program {
       if (effect.type === 'snapshotDue')
         this.#step({ kind: 'snapshot', index: effect.index }, () => go.send('snapshot'));
     }
+  }
+
+  #answersTo(call: TesterCall, events: readonly GoEvent[]): StartResult[] {
+    return events.flatMap((it) => {
+      return it.type === 'answer' && this.#calls.get(it.id) === call ? it.result : [];
+    });
   }
 
   /** Calls `GetState`, and returns the events that it causes, apart from its own output. */

@@ -17,6 +17,9 @@ export interface GoProgram {
   readonly files: readonly string[];
 }
 
+/** The loops of a page's module count down here. Go leaves its first 4 KB unused. */
+export const JUMPS_ADDRESS = 8;
+
 /** The command observes a program through these functions. */
 export interface GoHooks {
   /** Called before Go gets the thread, and after Go returns it. See `busy-loop.ts`. */

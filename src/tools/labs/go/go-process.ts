@@ -5,11 +5,13 @@
 import type { Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import { goFiles } from './go-files.js';
-import type { GoModule, GoRuntime } from './go-module.js';
+import { type GoModule, type GoRuntime, JUMPS_ADDRESS } from './go-module.js';
 import {
+  busyLoopText,
   type Crash,
   crashOf,
   floodOf,
+  functionsIn,
   type Goroutine,
   overflowOf,
   readGoroutines,
@@ -39,6 +41,8 @@ const DAY_SECONDS = 86_400;
 const RUN_NANOS = 1009;
 /** Each further read in a run takes that time too, so that a short spin on the clock ends. */
 const FREE_CLOCK_READS = 10_000;
+/** In a page, a run with this many jumps is a busy loop. They take a second or two. */
+const JUMPS_MAX = 200_000_000;
 /** Only a busy loop reaches this limit. Later events are dropped until the loop is stopped. */
 const EVENTS_MAX = 100_000;
 /** The traceback of a flood of goroutines is cut off at this length. */
@@ -56,6 +60,7 @@ export class GoProcess<Event> {
   readonly #timers = new Map<number, { readonly deadline: Micros; readonly fire: () => void }>();
   /** The inputs that arrive before `conclave.Ready`, while an `init` function waits. */
   readonly #early: [name: string, values: unknown[]][] = [];
+  #go: GoRuntime | undefined;
   #isReady = false;
   #lastTimer = 0;
   /** The time that the program has used, and how often it has read the clock in this run. */
@@ -79,6 +84,7 @@ export class GoProcess<Event> {
 
   start(): void {
     const go = this.#module.createRuntime(this.#globals());
+    this.#go = go;
     // From Go 1.24, `rand.Seed` does nothing by default. See `shims/environment` for the rest.
     go.env = { GODEBUG: 'randseednop=0' };
     go.exit = (code) => this.#ended(`exit status ${code}`);
@@ -92,8 +98,10 @@ export class GoProcess<Event> {
 
   /** Starts the handler that the program has given to `conclave.Handle`. */
   send(name: string, ...values: unknown[]): void {
+    // Without `this`, Go has one object less to track for each call.
+    const handler = this.#handlers[name];
     if (!this.#isReady) this.#early.push([name, values]);
-    else this.#run(() => this.#handlers[name]?.(...values));
+    else this.#run(() => handler?.(...values));
   }
 
   /** Wakes the goroutines whose deadline has passed. */
@@ -119,10 +127,12 @@ export class GoProcess<Event> {
     this.#usedNanos += RUN_NANOS;
     this.#clockReads = 0;
     this.#module.hooks.onSwitch?.();
+    this.#go?.mem.setUint32(JUMPS_ADDRESS, JUMPS_MAX, true);
     try {
       enter();
     } catch (error) {
       if (error instanceof RangeError) this.#overflowed(error);
+      else if (this.#go?.mem.getUint32(JUMPS_ADDRESS) === 0) this.#looped(error as Error);
       else this.#ended(String(error));
     }
     this.#module.hooks.onSwitch?.();
@@ -141,6 +151,11 @@ export class GoProcess<Event> {
       // The overflow has interrupted the runtime itself.
     }
     this.crash = overflowOf(error, this.#traceback, this.#module.program.files);
+  }
+
+  #looped({ stack = '' }: Error): void {
+    const loop = busyLoopText(functionsIn(stack, this.#module.program.files));
+    this.crash ??= { place: '', problem: `is stuck: ${loop}`, isLimit: true };
   }
 
   #ended(reason: string): void {

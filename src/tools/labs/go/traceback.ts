@@ -85,6 +85,17 @@ export function overflowOf({ stack = '' }: Error, traceback: string, files: read
   return { place: place ?? '', problem: TOO_DEEP, isLimit: true };
 }
 
+/** `names` are the user's functions on the stack, the innermost first. */
+export function busyLoopText(names: readonly string[]): string {
+  const place = names.length === 0 ? '' : ` in ${names.slice(0, 2).join(', called from ')}`;
+  return (
+    `a goroutine loops without waiting${place}. ` +
+    'This is a limit of Conclave, and may not be a bug: `go test` interrupts such a loop, but ' +
+    'WebAssembly cannot. Add time.Sleep(10 * time.Millisecond) to the loop, or wait on a ' +
+    'sync.Cond or a channel. If the loop should end by itself, check its condition'
+  );
+}
+
 /** Turns `6.5840/raft.(*Raft).ticker.func1` into `ticker`. */
 function functionName(symbol: string): string {
   const parts = symbol.replace(/\[.*\]/, '').split('.');

@@ -1,9 +1,9 @@
 /** Searches the edited Raft for bugs in a web worker, and offers the shortest failure. */
 
-import { LAB_CHECK } from '../../labs/lab-world.js';
+import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
-import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
+import { type UserCode, userRaft } from '../../labs/user-raft.js';
 import { toHash } from '../model/share.js';
 import { sentence } from '../model/words.js';
 import type { App } from './app.js';
@@ -12,23 +12,12 @@ import { showMoment } from './moment.js';
 import { startWorker } from './page-worker.js';
 
 const REPORT_MS = 250;
-/** A Raft in Go shows that it runs after each step. The bar gives up after this many checks. */
-const SILENT_CHECKS_MAX = 40;
-const BUSY_LOOP =
-  'a goroutine loops without waiting, and WebAssembly cannot interrupt it. This is a limit of ' +
-  'Conclave. “conclave lab” names the function.';
 
 /** The entry point of the worker. Without code, it searches the built-in Raft. */
 export function serveSearch(): void {
   self.onmessage = ({ data: { code } }: MessageEvent<{ code: UserCode | undefined }>) => {
     let reportedMs = 0;
-    let pulseMs = 0;
-    const pulse = (): void => {
-      if (performance.now() - pulseMs < REPORT_MS) return;
-      pulseMs = performance.now();
-      self.postMessage(null);
-    };
-    const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code, { onSwitch: pulse });
+    const raft = code === undefined ? BUILT_IN_RAFT : userRaft(code);
     for (const progress of quickSearch(raft)) {
       if (!progress.isDone && performance.now() - reportedMs < REPORT_MS) continue;
       reportedMs = performance.now();
@@ -66,21 +55,15 @@ export class SearchBar {
 
   #search(code: UserCode | undefined): void {
     const worker = startWorker('search');
-    let silentChecks = Number.NEGATIVE_INFINITY;
     const end = (problem?: string): void => {
       worker.terminate();
-      clearInterval(watchdog);
       if (problem === undefined) return;
       set(this.#element, 'data-state', 'stopped');
       setText(this.#passed, `The search has stopped: ${problem}`);
     };
-    const watchdog = setInterval(() => {
-      if (isGoCode(code) && ++silentChecks > SILENT_CHECKS_MAX) end(BUSY_LOOP);
-    }, REPORT_MS);
-    worker.onmessage = ({ data }: MessageEvent<SearchProgress | null>) => {
-      silentChecks = 0;
-      if (data !== null) this.#draw(data);
-      if (data?.isDone) end();
+    worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
+      this.#draw(data);
+      if (data.isDone) end();
     };
     worker.onerror = (event) => {
       event.preventDefault();
@@ -105,7 +88,8 @@ export class SearchBar {
   }
 }
 
-function verdictOf({ lab, test }: FoundFailure): string {
+function verdictOf({ lab, test, violation }: FoundFailure): string {
+  if (violation.invariant === TOOL_LIMIT) return `The search has stopped in ${lab}.`;
   return test === undefined
     ? `The stricter search fails in ${lab}.`
     : `The course’s test ${lab}/${test} fails.`;

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
+import { planOf } from '../../../conformance/plan-of.js';
 import { conclave } from '../../cli/child.js';
 import { conclaveHere } from '../../cli/in-process.js';
 import { COURSE, courseOf, type Year } from './course.js';
@@ -23,6 +24,13 @@ test("the tester's files decide how the service behaves", async (t) => {
   t.equal(traitsOf(2025), '30,checksOrder,expectsReplay');
 });
 
+test("a student's own helper that imports testing is part of the solution", async (t) => {
+  const folder = courseOf(2024, t.testdir());
+  writeFileSync(join(folder, 'util.go'), 'package raft\n\nimport "testing"\n');
+  const { path, solution } = readCourseFolder(folder);
+  t.ok(solution.has(join(path, 'util.go')));
+});
+
 test('only the tests that the folder has are planned', async (t) => {
   const folder = courseOf(2025, t.testdir());
   const names = ['TestPersist13C', 'For2023TestLeaderFailure3B', 'TestSnapshotInit3D'];
@@ -32,19 +40,23 @@ test('only the tests that the folder has are planned', async (t) => {
     const { stdout } = await conclaveHere(['lab', '3', path, '--list']);
     t.equal(stdout, 'raft/C/Persist1\nraft/D/SnapshotInitUnreliable\n');
   }
+  t.match(planOf(['3D/SnapshotInit', folder]), {
+    tests: [{ name: 'SnapshotInitUnreliable' }],
+    notes: [],
+  });
   t.match(await conclaveHere(['lab', '3B', folder]), { code: 2, stderr: /has no test of 3B/ });
 });
 
 test('a folder does not hide the lab of the same name', async (t) => {
   const cwd = t.testdir({ 3: { 'a.go': '' }, '3A': { 'a.go': '' } });
   courseOf(2020, cwd);
-  for (const [words, tests] of [
-    ['3A ./raft', 3],
-    ['3 raft', 21],
-    ['3', 30],
-  ] as const) {
-    const { stdout } = await conclave(['lab', ...words.split(' '), '--list'], { cwd });
-    t.equal(stdout.match(/^raft\//gm)?.length, tests, words);
+  const countOf = (...words: string[]): number => planOf(words).tests.length;
+  const before = process.cwd();
+  process.chdir(cwd);
+  try {
+    t.same([countOf('3A', './raft'), countOf('3', 'raft'), countOf('3')], [3, 21, 30]);
+  } finally {
+    process.chdir(before);
   }
 });
 

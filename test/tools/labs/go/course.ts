@@ -30,7 +30,9 @@ export const withGo = { timeout: 0, skip: GO_FOLDERS.length === 0 && 'golang-go 
 /** Only these names tell the command what the tester of a year does. */
 const TESTERS = {
   2020: 'func make_config() {}\nfunc (cfg *config) start1() {\n\tgo read()\n\tMake()\n}',
-  2021: 'func make_config() {}\nfunc applierSnap(rf *Raft) { rf.CondInstallSnapshot(0, 0, nil) }',
+  2021:
+    'func make_config() {}\nfunc (cfg *config) start1() {\n\tMake()\n\tgo read()\n}\n' +
+    'func applierSnap(rf *Raft) { rf.CondInstallSnapshot(0, 0, nil) }',
   2022:
     'func make_config() {}\nfunc applierSnap(rf *Raft) { rf.CondInstallSnapshot(0, 0, nil) }\n' +
     'func ingestSnap() {}',
@@ -78,7 +80,7 @@ export function courseOf(year: Year, root: string): string {
   };
   if (year === 2020) {
     rmSync(join(root, 'go.mod'));
-    editAll(['"6.5840/', '"../'], ['\n', '\r\n']);
+    editAll(['"6.5840/', '"../'], ['\n', '\r\n'], [/^package/g, '\ufeffpackage']);
   } else if (year <= 2022) {
     write('go.mod', 'module 6.824\n\ngo 1.15\n');
     editAll(['"6.5840/', '"6.824/']);

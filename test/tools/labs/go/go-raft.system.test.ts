@@ -5,12 +5,15 @@ import { delimiter, dirname, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { buildGoRaft } from '../../../../src/tools/cli/lab/go/build-raft.js';
 import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
+import { withJumpLimit } from '../../../../src/tools/cli/lab/go/module-limits.js';
 import { prepareBuild } from '../../../../src/tools/cli/lab/go/overlay.js';
 import { explain, transcript, violationOf } from '../../../../src/tools/labs/failures.js';
+import { decodeRpc } from '../../../../src/tools/labs/go/go-rpc.js';
 import { goRaft } from '../../../../src/tools/labs/go-raft/go-bed.js';
 import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
 import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
 import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
+import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
 import { searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
 import { HAS_REPEATS } from '../../../repeats.js';
@@ -43,11 +46,11 @@ function stepsOf(raft: RaftUnderTest, name: string): string {
 }
 
 /** Runs a script on three servers, and returns every step, and the failure if there is one. */
-function play(raft: RaftUnderTest, script: RaftScript, snapshotEvery = 0): string {
+function play(raft: RaftUnderTest, script: RaftScript): string {
   const scripted = testOn(raft, {
     part: 'B',
     name: 'X',
-    plan: { servers: 3, snapshotEvery },
+    plan: { servers: 3 },
     script,
   });
   const failure = violationOf(scripted, { seed: 1 });
@@ -98,13 +101,27 @@ for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
       const found = violationOf(testOf(broken, 'A/InitialElection'), { seed: 1 });
       t.match(`${found?.invariant}: ${found?.detail}`, message);
     }
+    const wasm = withJumpLimit(Buffer.from(code.program.wasm, 'base64')).toString('base64');
+    const limited = { ...code, program: { ...code.program, wasm } };
+    t.equal(
+      stepsOf(withMistake(limited, 'prints'), 'B/BasicAgree'),
+      steps,
+      'a page has the same run',
+    );
+    t.match(
+      storyOf(withMistake(limited, 'spins-later'), 'A/InitialElection'),
+      /Cannot run .* a goroutine loops without waiting/,
+    );
+
     const deadlock = storyOf(withMistake(code, 'applies-under-lock'), 'D/SnapshotBasic');
     t.match(deadlock, /may be in a deadlock/);
     t.match(deadlock, /waits to send on a channel at raft\.go:\d+ in applier/);
     t.match(deadlock, /waits for a lock at raft\.go:\d+ in Snapshot/);
 
     const noOp = withMistake(code, 'no-op');
-    t.match(storyOf(noOp, 'B/BasicAgree'), /no-op shifts the indexes .* `go test` will fail/);
+    const shifted = storyOf(noOp, 'B/BasicAgree');
+    t.match(shifted, /no-op shifts the indexes .* `go test` will fail/);
+    t.notMatch(shifted, 'goroutines', 'only a stall lists them');
     t.same(failuresOf(noOp, /B\/Rejoin/, 0), [], 'a struct in an interface can be sent again');
   });
 }
@@ -144,6 +161,49 @@ test('a call waits for its handler while the server is up and connected', withGo
   }
 });
 
+test('lost calls and reads of the clock do not stall a correct Raft', withGo, async (t) => {
+  const code = await testRaft();
+  const terms: number[] = [];
+  play(withMistake(code, 'selects'), function* (lab) {
+    lab.disconnect(lab.after(yield* lab.checkOneLeader()));
+    terms.push(yield* lab.checkTerms());
+    yield* lab.sleep(20_000);
+    terms.push(yield* lab.checkTerms());
+  });
+  t.equal(terms[1], terms[0] ?? 0, 'GetState does not keep restarting the heartbeat timer');
+  t.same(failuresOf(withMistake(code, 'reads-the-clock'), /InitialElection/, 0), []);
+});
+
+test('the search takes no current request for an outdated one', withGo, async (t) => {
+  const raft = withMistake(await testRaft(), 'sends-under-lock');
+  let sent: FaultInjector['sent'] = [];
+  const start: RaftUnderTest['start'] = (world, plan, options) => {
+    const bed = raft.start(world, plan, options);
+    ({ sent } = new FaultInjector(bed, world.sim));
+    return bed;
+  };
+  play({ ...raft, start }, (lab) => lab.sleep(1000));
+  t.ok(sent.length > 0);
+  for (const { envelope, term } of sent.slice(0, 2))
+    t.ok(term >= Object(decodeRpc(envelope.payload)).Term);
+});
+
+test('the service rejects what the tester of its year rejects', withGo, async (t) => {
+  const code = await testRaft();
+  const cases = [
+    ['snapshot-in-state', 'SnapshotBasic', {}, /a log of \d+ bytes/],
+    ['truncates-snapshot', 'SnapshotInit$', {}, /a snapshot that is incomplete/],
+    ['wrong-snapshot-index', 'SnapshotInstall$', {}, /with SnapshotIndex \d+$/],
+    ['wrong-snapshot-index', 'SnapshotInstall$', { checksOrder: false }, /stricter/],
+    ['applies-in-make', 'BasicAgree', { readsDuringMake: false }, /deadlock/],
+    ['applies-in-make', 'BasicAgree', { readsDuringMake: true }, /^$/],
+  ] as const;
+  for (const [mistake, name, traits, failure] of cases) {
+    const raft = withMistake({ ...code, tester: { ...code.tester, ...traits } }, mistake);
+    t.match(failuresOf(raft, new RegExp(name), 0).join(), failure, mistake);
+  }
+});
+
 test('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
   const slow = withMistake(await testRaft(), 'slow');
   const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
@@ -170,6 +230,7 @@ test("the default search finds the mistakes that the course's tests miss", withG
 
 test('the layouts of all years build unchanged', withGo, async (t) => {
   const root = t.testdir();
+  setVariable(t, 'GOFLAGS', '-race');
   const old = goRaft(await build(courseOf(2020, join(root, '2020'))));
   t.same(failuresOf(old, /Persist3/, 0), []);
 
@@ -190,18 +251,29 @@ test('a build that fails says whether the solution or this tool is at fault', wi
   const root = t.testdir();
   const cases = [
     [
-      'rf.resetTimer()\n\tgo',
-      'rf.reset()\n\tgo',
+      'go rf.ticker()',
+      'go rf.reset()',
       /does not compile:\n.*raft\.go:\d+:\d+: rf\.reset undefined/,
     ],
     ['300+rand', 'Interval+rand', /^cannot run .* uses Interval from config\.go/],
     ['GetState() (', 'GetState(...int) (', /^cannot run .* must be those of the course/],
+    [
+      /^const \(\n\ttick/gm,
+      'import "syscall"\nvar _ = syscall.SIGUSR1\n$&',
+      /^cannot run .* signals/,
+    ],
   ] as const;
   for (const [at, [from, to, message]] of cases.entries()) {
     const folder = courseOf(2024, join(root, `${at}`));
     edit(join(folder, 'raft.go'), [from, to]);
     await t.rejects(build(folder), { code: 'INPUT', message });
   }
+  const folder = courseOf(2024, join(root, 'field'));
+  edit(join(folder, 'persister.go'), [
+    '\nfunc MakePersister',
+    'func f() {\n\tq.vote = p.vote\n}$&',
+  ]);
+  await t.rejects(build(folder), { message: /^cannot run .* saves the field vote/ });
 });
 
 test('gofmt and go vet accept the shims and the test Raft', withGo, async (t) => {

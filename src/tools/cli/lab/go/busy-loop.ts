@@ -3,7 +3,7 @@
  * pass while it runs, so only another thread can notice it.
  */
 import { sleep } from '../../../../runtime/support/timers.js';
-import { functionsIn } from '../../../labs/go/traceback.js';
+import { busyLoopText, functionsIn } from '../../../labs/go/traceback.js';
 
 /** The memory that one task shares with the main thread. */
 export type Pulse = Int32Array;
@@ -52,16 +52,6 @@ export async function guarded<T>(
   } finally {
     clearInterval(timer);
   }
-}
-
-function busyLoopText(names: readonly string[]): string {
-  const place = names.length === 0 ? '' : ` in ${names.slice(0, 2).join(', called from ')}`;
-  return (
-    `a goroutine loops without waiting${place}. ` +
-    'This is a limit of Conclave, and may not be a bug: `go test` interrupts such a loop, but ' +
-    'WebAssembly cannot. Add time.Sleep(10 * time.Millisecond) to the loop, or wait on a ' +
-    'sync.Cond or a channel. If the loop should end by itself, check its condition'
-  );
 }
 
 /** Returns the user's functions on the thread's stack. The inspector opens no port for this. */

@@ -8,16 +8,13 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { ConclaveError, codeOf } from '../../../../runtime/support/errors.js';
-import { ModuleReader, section, unsigned } from '../../../../services/redis/lua/module-bytes.js';
+import { withMemoryLimit } from './module-limits.js';
 
 /** `go` has printed errors. The message is its output. */
 export class GoFailure extends Error {}
 
 const MINOR_VERSION_MIN = 17;
 const GET_GO = 'Install Go from https://go.dev/dl/, check that `go version` works, and try again';
-const MEMORY_SECTION = 5;
-/** A server may allocate 128 MB, in WebAssembly's pages of 64 KB. */
-const HEAP_PAGES = 2048;
 
 export class GoTool {
   /** The text of each file that `go` sees instead of the disk's. Undefined hides a file. */
@@ -122,26 +119,4 @@ export class GoTool {
       throw new ConclaveError('INPUT', `${problem}. ${GET_GO}`, { cause });
     }
   }
-}
-
-/**
- * Go's linker sets no limit. With one, a loop that allocates without end stops with Go's own
- * traceback, before it has taken 4 GB.
- */
-function withMemoryLimit(module: Buffer): Buffer {
-  const reader = new ModuleReader(module);
-  const sections = reader.sections();
-  const at = sections.findIndex(({ id }) => id === MEMORY_SECTION);
-  const [previous, memory] = [sections[at - 1], sections[at]];
-  if (previous === undefined || memory === undefined) return module;
-  // The section has the number of memories, a flag for a maximum, and the initial size.
-  reader.at = memory.start + 2;
-  const pages = reader.unsigned();
-  const limits = [1, 1, ...unsigned(pages), ...unsigned(pages + HEAP_PAGES)];
-  const replacement = Uint8Array.from(section(MEMORY_SECTION, limits));
-  return Buffer.concat([
-    module.subarray(0, previous.end),
-    replacement,
-    module.subarray(memory.end),
-  ]);
 }

@@ -1,5 +1,7 @@
 package raft
 
+import "time"
+
 type RequestVoteArgs struct {
 	Term         int
 	Candidate    int
@@ -52,6 +54,9 @@ func (rf *Raft) campaign() {
 		if peer != rf.me {
 			go requestVote(peer)
 		}
+	}
+	if mistake == "sends-under-lock" {
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 

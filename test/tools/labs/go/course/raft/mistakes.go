@@ -11,7 +11,7 @@ import (
 	"6.5840/labrpc"
 )
 
-// The tests choose a mistake without another build. The Raft is correct if this is empty or "slow".
+// The tests choose a mistake without another build. Some of them are only unusual styles.
 // The name is computed, so that only a run shows which variable the program reads.
 var mistake = os.Getenv(strings.ToUpper("mistake"))
 
@@ -29,6 +29,8 @@ func (rf *Raft) haveAccident() {
 		marker := Marker{map[string]float64{"a": 1.5}, [2]uint{0, 300}}
 		rf.log = append(rf.log, Entry{rf.term, marker})
 		rf.persist()
+		// Many correct Rafts leak such a goroutine.
+		go func() { make(chan bool) <- true }()
 	case "prints":
 		os.MkdirAll("logs", 0755)
 		file, err := os.Create("logs/raft.log")
@@ -59,6 +61,14 @@ func (rf *Raft) haveAccident() {
 				log.Printf("Wait returns %v after %.0f s", ok, time.Since(start).Seconds())
 			}
 		}(rf.peers[(rf.me+1)%len(rf.peers)])
+	case "reads-the-clock":
+		for reads, start := 0, time.Now(); time.Since(start) < time.Millisecond; reads++ {
+			if reads > 1e6 {
+				panic("the clock has stopped")
+			}
+		}
+	case "spins-later":
+		time.AfterFunc(1500*time.Millisecond, rf.spin)
 	case "signals":
 		go func() {
 			for range hasNews {

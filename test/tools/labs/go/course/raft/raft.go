@@ -86,6 +86,9 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 	rf.snapshot = persister.ReadSnapshot()
 	rf.commitIndex, rf.lastApplied = rf.base, rf.base
 	rf.resetTimer()
+	if mistake == "applies-in-make" {
+		applyCh <- ApplyMsg{}
+	}
 	go rf.ticker()
 	go rf.applier(applyCh)
 	return rf
@@ -94,6 +97,10 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 func (rf *Raft) GetState() (int, bool) {
 	rf.mu.Lock()
 	defer rf.mu.Unlock()
+	if mistake == "selects" && rf.role == leader {
+		// A loop that serves GetState from a select with time.After has this effect.
+		rf.deadline = time.Now().Add(heartbeat)
+	}
 	return rf.term, rf.role == leader
 }
 
@@ -150,6 +157,9 @@ func (rf *Raft) persist() {
 			panic(err)
 		}
 	}
+	if mistake == "snapshot-in-state" {
+		state.Write(rf.snapshot)
+	}
 	rf.persister.Save(state.Bytes(), rf.snapshot)
 }
 
@@ -157,6 +167,9 @@ func (rf *Raft) compact(index int, term int, snapshot []byte) {
 	log := []Entry{{Term: term}}
 	if index < rf.lastIndex() && rf.termAt(index) == term {
 		log = append(log, rf.log[index+1-rf.base:]...)
+	}
+	if mistake == "truncates-snapshot" {
+		snapshot = snapshot[:len(snapshot)-1]
 	}
 	rf.log, rf.base, rf.snapshot = log, index, snapshot
 	rf.persist()
@@ -209,6 +222,9 @@ func (rf *Raft) applier(applyCh chan ApplyMsg) {
 		message := ApplyMsg{SnapshotValid: true, Snapshot: rf.snapshot, SnapshotIndex: rf.base}
 		if rf.lastApplied < rf.base {
 			rf.lastApplied, message.SnapshotTerm = rf.base, rf.termAt(rf.base)
+			if mistake == "wrong-snapshot-index" {
+				message.SnapshotIndex++
+			}
 		} else {
 			rf.lastApplied++
 			command := rf.log[rf.lastApplied-rf.base].Command
