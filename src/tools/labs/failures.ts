@@ -54,14 +54,17 @@ export function shortestFailure(
   laterSeeds: readonly number[],
   share = 1,
 ): LabRun {
-  const runs = [failed];
+  const violation = violationOf(test, failed);
+  const runs = [{ whole: failed, steps: violation?.step ?? Infinity }];
   // The message of an error in the code matters more than its story, and such runs can be slow.
-  const isError = [CODE_ERROR, TOOL_LIMIT].includes(violationOf(test, failed)?.invariant ?? '');
+  const isError = violation?.invariant === CODE_ERROR || violation?.invariant === TOOL_LIMIT;
   for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS * share)) {
-    if (runs.length < CANDIDATES && violationOf(test, { ...failed, seed }))
-      runs.push({ ...failed, seed });
+    const found = runs.length < CANDIDATES && violationOf(test, { ...failed, seed });
+    if (found) runs.push({ whole: { ...failed, seed }, steps: found.step });
   }
-  const shrunk = runs.map((whole) => {
+  const shrunk = runs.map(({ whole, steps }) => {
+    // One run of a livelock can exceed the whole effort, and shrinking would repeat it three times.
+    if (steps > EVENTS_MAX * share) return { run: whole, steps };
     const keep = shrink({ ...whole, scenario: test.scenario }, EVENTS_MAX * share)?.options.keep;
     const run = keep === undefined ? whole : { ...whole, keep };
     return { run, steps: violationOf(test, run)?.step ?? Infinity };
