@@ -60,7 +60,8 @@ export function shortestFailure(
   const isError = violation?.invariant === CODE_ERROR || violation?.invariant === TOOL_LIMIT;
   for (const seed of isError ? [] : laterSeeds.slice(0, MORE_SEEDS * share)) {
     const found = runs.length < CANDIDATES && violationOf(test, { ...failed, seed });
-    if (found) runs.push({ whole: { ...failed, seed }, steps: found.step });
+    if (found && found.invariant !== TOOL_LIMIT)
+      runs.push({ whole: { ...failed, seed }, steps: found.step });
   }
   const shrunk = runs.map(({ whole, steps }) => {
     // One run of a livelock can exceed the whole effort, and shrinking would repeat it three times.

@@ -15,6 +15,8 @@ export interface FoundFailure extends Explanation {
   readonly lab: string;
   /** The name of the course's test. Undefined for a run of the stricter search. */
   readonly test: string | undefined;
+  /** True if that test passes with only the course's own checks. */
+  readonly passesCourse: boolean;
 }
 
 export interface SearchProgress {
@@ -48,6 +50,8 @@ export function* quickSearch(raft: RaftUnderTest): Generator<SearchProgress> {
         scenario: test.scenario.name,
         lab,
         test: isSearch(test) ? undefined : test.name,
+        passesCourse:
+          !isSearch(test) && !violationOf(test, { seed, settings: { invariants: false } }),
       };
       const explanation = explain(raft, test, run);
       if (explanation === undefined)

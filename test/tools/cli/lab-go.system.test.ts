@@ -30,9 +30,9 @@ test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
 
 test('endless recursion is reported as a limit, with its line', withGo, async (t) => {
   const folder = courseOf(2024, t.testdir());
-  t.match(await conclave(['lab', '3A', folder, '--jobs', '1'], { env: { MISTAKE: 'recurses' } }), {
+  t.match(await conclave(['lab', 'InitialElection', folder], { env: { MISTAKE: 'recurses' } }), {
     code: 1,
-    stderr: /cannot run 3A\/InitialElection, seed 1: .* at mistakes\.go:\d+ in haveAccident/,
+    stdout: /cannot run +InitialElection.*The story.*mistakes\.go:\d+.*0 failed, 1 cannot run/s,
   });
 });
 

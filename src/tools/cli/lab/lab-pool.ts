@@ -35,26 +35,23 @@ export class LabPool {
     return { ...code, program: { ...code.program, wasm, environment: this.variables } };
   }
 
-  /** Rejects with an `INPUT` error if Go meets a limit. A busy loop runs until `destroy`. */
+  /** Rejects with an `INPUT` error if Go is in a busy loop. Its thread runs until `destroy`. */
   async call<J extends keyof Jobs>(
     job: J,
     test: TestName,
     seeds: readonly number[],
   ): Promise<ReturnType<Jobs[J]>> {
-    const cannotRun = (some: readonly number[], reason: string): ConclaveError => {
-      const seed = some.length === 1 ? `seed ${some[0]}` : `seeds ${some[0]}..${some.at(-1)}`;
-      const name = `${labOf(test).id}/${test.name}`;
-      return new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${reason}`);
-    };
     const task = { job, path: pathOf(test), seeds };
     const run = (it: LabTask) => this.#pool.run(it, { signal: this.#signal });
     const running = isGoCode(this.#code)
       ? guarded(this.#code.program.files, (pulse) => run({ ...task, pulse }))
       : run(task);
-    const { result, variables, limit } = await running.catch((error: unknown) => {
-      throw error instanceof BusyLoop ? cannotRun(seeds, error.message) : error;
+    const { result, variables } = await running.catch((error: unknown) => {
+      if (!(error instanceof BusyLoop)) throw error;
+      const name = `${labOf(test).id}/${test.name}`;
+      const seed = seeds.length === 1 ? `seed ${seeds[0]}` : `seeds ${seeds[0]}..${seeds.at(-1)}`;
+      throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`);
     });
-    if (limit !== undefined) throw cannotRun([limit.seed], limit.detail);
     Object.assign(this.variables, variables);
     return result as ReturnType<Jobs[J]>;
   }

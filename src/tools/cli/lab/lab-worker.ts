@@ -13,10 +13,10 @@ import {
 } from '../../labs/failures.js';
 import type { GoHooks } from '../../labs/go/go-module.js';
 import { type LabTest, pathOf } from '../../labs/lab-test.js';
-import { STRICTER } from '../../labs/lab-world.js';
+import { STRICTER, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { isSearch } from '../../labs/search/search-test.js';
-import { type UserCode, userRaft } from '../../labs/user-raft.js';
+import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import { ALL_TESTS } from './all-tests.js';
 import { countSwitch, type Pulse } from './go/busy-loop.js';
 import { fragmentOf, labRunOf, type Outcome, type RunOptions, runnable } from './suite.js';
@@ -40,25 +40,25 @@ export interface Explained extends Explanation {
   readonly fragment: string;
 }
 
-/** The result of a job, and what a Raft in Go has done during it. */
 export interface TaskResult {
-  result?: unknown;
-  /** The environment variables that it has read. */
-  readonly variables: Record<string, string>;
-  limit?: { readonly seed: number; readonly detail: string };
+  readonly result: unknown;
+  /** The environment variables that a Raft in Go has read on this thread. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export interface FailedSeed {
+  readonly seed: number;
+  readonly isLimit: boolean;
 }
 
 const { code, ...settings } = workerData as WorkerSettings;
 let currentPulse: Pulse | undefined;
-let current: TaskResult;
+const variables: Record<string, string> = {};
 const hooks: GoHooks = {
   onSwitch: () => currentPulse && countSwitch(currentPulse, threadId),
-  onLimit: (seed, detail) => {
-    current.limit ??= { seed, detail };
-  },
   variable: (name) => {
     const value = process.env[name];
-    if (typeof value === 'string') current.variables[name] = value;
+    if (typeof value === 'string') variables[name] = value;
     return value;
   },
 };
@@ -76,9 +76,10 @@ const JOBS = {
     try {
       const outcome = test.run({ ...settings, seed });
       if (outcome.failure === undefined || !raftTest || !settings.checksInvariants) return outcome;
-      if (outcome.isCodeError) return outcome;
+      // A crash in Go can be slow, and does not depend on the checks.
+      if (outcome.isLimit || (outcome.isCodeError && isGoCode(code))) return outcome;
       const { failure } = test.run({ ...settings, seed, checksInvariants: false });
-      if (failure === undefined || !outcome.failure.endsWith(STRICTER) || code === undefined)
+      if (failure === undefined || !outcome.failure.includes(STRICTER) || code === undefined)
         return { ...outcome, passesCourse: failure === undefined };
       return {
         ...outcome,
@@ -98,9 +99,13 @@ const JOBS = {
   },
 
   /** Returns the first seed that fails. */
-  search(path: string, seeds: readonly number[]): number | undefined {
+  search(path: string, seeds: readonly number[]): FailedSeed | undefined {
     const test = raftTests.get(path) as LabTest;
-    return seeds.find((seed) => violationOf(test, labRunOf(test.scenario, { ...settings, seed })));
+    for (const seed of seeds) {
+      const found = violationOf(test, labRunOf(test.scenario, { ...settings, seed }));
+      if (found !== undefined) return { seed, isLimit: found.invariant === TOOL_LIMIT };
+    }
+    return undefined;
   },
 
   /** Explains the failure of the first seed, or a shorter one among the other seeds of a search. */
@@ -127,7 +132,5 @@ function runToShow(test: LabTest, [seed = 1, ...later]: readonly number[]): LabR
 
 export default function runTask({ job, path, seeds, pulse }: LabTask): TaskResult {
   currentPulse = pulse;
-  current = { variables: {} };
-  current.result = JOBS[job](path, seeds);
-  return current;
+  return { result: JOBS[job](path, seeds), variables };
 }

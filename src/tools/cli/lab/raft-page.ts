@@ -1,5 +1,5 @@
 /** Makes a copy of the visualizer that contains a user's Raft. */
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -26,7 +26,9 @@ export function writeRaftPage(file: string, code: UserCode): string {
   const name = basename(resolve(file));
   const page = raftPage({ name, code });
   const write = (folder: string): string => {
-    if (mkdirSync(folder, { recursive: true })) writeFileSync(join(folder, '.gitignore'), '*\n');
+    const ignored = join(folder, '.gitignore');
+    mkdirSync(folder, { recursive: true });
+    if (!existsSync(ignored)) writeFileSync(ignored, '*\n');
     const path = join(folder, `${name}.html`);
     writeFileSync(path, page);
     return pathToFileURL(path).href;

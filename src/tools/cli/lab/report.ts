@@ -8,7 +8,7 @@ import type { Output } from '../output.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
 import { quoted } from '../sim-story.js';
 import { isGoPath } from './go/course-folder.js';
-import type { Explained } from './lab-worker.js';
+import type { Explained, FailedSeed } from './lab-worker.js';
 import type { Plan, Search } from './plan.js';
 import type { Outcome, RunnableTest } from './suite.js';
 
@@ -27,6 +27,8 @@ export class Report {
   readonly #output: Output;
   readonly #tests: { test: string; runs: number; failedSeeds: number[] }[] = [];
   readonly #searches: { lab: string; runs: number; failedSeed: number | undefined }[] = [];
+  /** The verdict of the last search. */
+  #lastVerdict = '';
   #story: object | undefined;
   #lab: CourseLab | undefined;
   #firstLink: string | undefined;
@@ -67,12 +69,12 @@ export class Report {
         failed.length > 0 && seeds.length > 1
           ? `, in ${failed.length} of ${seeds.length} seeds`
           : '';
-      output.print(`  ${this.#verdict(failed.length === 0)}  ${test.name}${share}`);
+      output.print(`  ${this.#verdict(failed.map((it) => it.outcome))}  ${test.name}${share}`);
     }
     for (const { seed, outcome } of file === undefined ? failed : failed.slice(0, SEEDS_SHOWN)) {
       const { failure, millis, link } = outcome;
       if (file !== undefined) {
-        const label = outcome.passesCourse && !failure?.endsWith(STRICTER) ? STRICTER : '';
+        const label = outcome.passesCourse && !failure?.includes(STRICTER) ? STRICTER : '';
         output.print(hanging(' '.repeat(10), `seed ${seed}: ${failure}${label}`, output.columns));
         continue;
       }
@@ -82,7 +84,8 @@ export class Report {
     }
   }
 
-  addSearch({ test, seeds }: Search, failedSeed: number | undefined): void {
+  addSearch({ test, seeds }: Search, failed: FailedSeed | undefined): void {
+    const failedSeed = failed?.seed;
     const output = this.#output;
     if (this.#searches.length === 0)
       output.print(output.colours.bold('Search for bugs, stricter than the course'));
@@ -92,8 +95,9 @@ export class Report {
     this.#searches.push({ lab, runs, failedSeed });
     const result = hasPassed
       ? `no violation in ${plural(runs, 'run')}`
-      : `a failure with seed ${failedSeed}`;
-    output.print(`  ${this.#verdict(hasPassed)}  ${lab}: ${result}`);
+      : `${failed?.isLimit ? 'a limit' : 'a failure'} with seed ${failedSeed}`;
+    this.#lastVerdict = this.#verdict(failed ? [failed] : []);
+    output.print(`  ${this.#lastVerdict}  ${lab}: ${result}`);
   }
 
   addStory(test: TestName, { run, lines, violation, headline }: Explained, link: string): void {
@@ -124,14 +128,18 @@ export class Report {
     const { hasPassed, failures, courseFailures } = this;
     output.report({
       passed: hasPassed,
+      passedCourse: courseFailures.length === 0,
       tests: this.#tests,
       searches: this.#searches,
       failure: this.#story,
     });
     const { length } = this.#tests;
     const runs = plural(length * seeds.length, 'run');
-    const summary = ({ length: failed }: readonly FailedRun[]): string =>
-      `${plural(length, 'test')}, ${runs}, ${failed} failed`;
+    const summary = (some: readonly FailedRun[]): string => {
+      const limits = some.filter(({ outcome }) => outcome.isLimit).length;
+      const rest = limits === 0 ? '' : `, ${limits} cannot run`;
+      return `${plural(length, 'test')}, ${runs}, ${some.length - limits} failed${rest}`;
+    };
     if (showsStatistics) {
       output.print(summary(failures));
       return;
@@ -141,12 +149,12 @@ export class Report {
     if (searches.length === 0 && stricter === 0)
       output.print(`${summary(failures)}, in ${formatDuration(elapsedMs)}`);
     else if (length > 0) {
-      const verdict = this.#verdict(courseFailures.length === 0);
+      const verdict = this.#verdict(courseFailures.map((it) => it.outcome));
       output.print(`The course's tests:  ${verdict} (${summary(courseFailures)})`);
     }
     if (stricter > 0) {
       const where = `${plural(stricter, 'run')} that the course's own checks accept`;
-      output.print(`The stricter checks: ${this.#verdict(false)} in ${where}`);
+      output.print(`The stricter checks: ${output.colours.red('FAILED')} in ${where}`);
     }
     if (searches.length > 0) output.print(`The stricter search: ${this.#searchVerdict()}`);
     if (!hasPassed || file !== undefined) return;
@@ -167,14 +175,16 @@ export class Report {
   #searchVerdict(): string {
     const last = this.#searches.at(-1);
     if (last === undefined) return 'starts when the tests above pass';
-    if (last.failedSeed !== undefined) return `${this.#verdict(false)} in ${last.lab}`;
+    if (last.failedSeed !== undefined) return `${this.#lastVerdict} in ${last.lab}`;
     const runs = this.#searches.reduce((sum, it) => sum + it.runs, 0);
     const labs = this.#searches.map(({ lab }) => lab).join(', ');
-    return `${this.#verdict(true)} (no violation in ${plural(runs, 'run')} of ${labs})`;
+    return `${this.#lastVerdict} (no violation in ${plural(runs, 'run')} of ${labs})`;
   }
 
-  #verdict(hasPassed: boolean): string {
-    return hasPassed ? this.#output.colours.green('passed') : this.#output.colours.red('FAILED');
+  #verdict(failures: readonly Pick<Outcome, 'isLimit'>[]): string {
+    const { green, yellow, red } = this.#output.colours;
+    if (failures.length === 0) return green('passed');
+    return failures.every(({ isLimit }) => isLimit) ? yellow('cannot run') : red('FAILED');
   }
 
   #introduce(lab: CourseLab): void {

@@ -12,7 +12,7 @@ import type { LabInvocation } from '../commands/lab.js';
 import type { Output } from '../output.js';
 import { isGoPath } from './go/course-folder.js';
 import { LabPool } from './lab-pool.js';
-import type { Jobs } from './lab-worker.js';
+import type { FailedSeed, Jobs } from './lab-worker.js';
 import { type Caller, type Plan, readPlan, type Search } from './plan.js';
 import { writeRaftPage } from './raft-page.js';
 import { Report } from './report.js';
@@ -66,7 +66,8 @@ async function compile(file: string, { output, signal }: LabInvocation): Promise
 
 function* goNotes(variables: object): Generator<string> {
   const names = Object.keys(variables).sort();
-  if (names.length > 0) yield `To repeat these runs, give ${names.join(' and ')} the same value.`;
+  if (names.length > 0)
+    yield `To repeat these runs, give ${names.join(' and ')} the same value. A page contains it.`;
   yield 'Each goroutine ran until it waited, so data races still need `go test -race`.';
 }
 
@@ -123,7 +124,7 @@ class LabRunner {
     for (const lab of new Set(tests.map(labOf))) {
       if (this.#report.courseFailures.length === 0)
         await this.#runGroup(tests.filter((it) => labOf(it) === lab));
-      else this.#report.remark(`Lab ${lab.id} is skipped, because an earlier part has failed.`);
+      else this.#report.remark(`Lab ${lab.id} is skipped, because an earlier part has not passed.`);
     }
   }
 
@@ -155,15 +156,15 @@ class LabRunner {
       const { test, seeds } = search;
       const failure = this.#report.failures.find((it) => labOf(it.test) === labOf(test));
       if (failure !== undefined && failure.outcome.operations < LONG_COMMANDS) break;
-      const seed = await this.#search(search);
-      this.#report.addSearch(search, seed);
-      if (seed !== undefined) return { test, seeds: seeds.slice(seeds.indexOf(seed)) };
+      const failed = await this.#search(search);
+      this.#report.addSearch(search, failed);
+      if (failed !== undefined) return { test, seeds: seeds.slice(seeds.indexOf(failed.seed)) };
       if (failure !== undefined) break;
     }
     return undefined;
   }
 
-  async #search({ test, seeds }: Search): Promise<number | undefined> {
+  async #search({ test, seeds }: Search): Promise<FailedSeed | undefined> {
     const batches = Array.from({ length: Math.ceil(seeds.length / BATCH_SEEDS) }, (_, at) => {
       return () =>
         this.#call('search', test, seeds.slice(at * BATCH_SEEDS, (at + 1) * BATCH_SEEDS));

@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import { formatTrace } from '../../../runtime/trace/trace-file.js';
 import type { LabRun } from '../../labs/failures.js';
 import type { LabTest, TestName } from '../../labs/lab-test.js';
-import { LAB_CHECK } from '../../labs/lab-world.js';
+import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { CODE_ERROR } from '../../labs/own/misuse.js';
 import { PAGE } from '../../live/page-file.js';
 import { type Scenario, simulate, type Violation } from '../../sim/index.js';
@@ -30,6 +30,8 @@ export interface Outcome {
   readonly passesCourse?: boolean;
   /** True for an exception or a panic in a user's Raft. */
   readonly isCodeError?: boolean;
+  /** True if the run has ended at a limit of this tool, and so has no verdict. */
+  readonly isLimit?: boolean;
   readonly millis: number;
   /** Runs on threads have no such count, and no hash. */
   readonly calls: number | undefined;
@@ -81,6 +83,7 @@ function run(scenario: Scenario, options: RunOptions): Outcome {
   return {
     failure,
     isCodeError: result.violations[0]?.invariant === CODE_ERROR,
+    isLimit: result.violations[0]?.invariant === TOOL_LIMIT,
     millis: result.simMicros / 1000,
     calls: counters['lab.calls'],
     bytes: counters['lab.bytes'],
@@ -93,8 +96,8 @@ function run(scenario: Scenario, options: RunOptions): Outcome {
 
 /** One event can fail both a check of the test and an invariant. */
 function failureOf(violations: readonly Violation[]): string | undefined {
-  const own = violations.find(
-    ({ invariant }) => invariant === LAB_CHECK || invariant === CODE_ERROR,
+  const own = violations.find(({ invariant }) =>
+    [LAB_CHECK, CODE_ERROR, TOOL_LIMIT].includes(invariant),
   );
   const other = violations.find((it) => it !== own);
   if (other === undefined) return own?.detail;

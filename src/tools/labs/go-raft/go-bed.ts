@@ -159,10 +159,7 @@ class GoBed implements RaftBed {
       ...this.#lossPolicy(name, stream(host.random.uint32(), 'calls')),
       now: () => sim.now,
       hasFailed: () => sim.violations.length > 0,
-      fail: (detail, { isLimit }) => {
-        if (isLimit) module.hooks.onLimit?.(Number(sim.kernel.seed), detail);
-        failOnce(sim, isLimit ? TOOL_LIMIT : CODE_ERROR, detail);
-      },
+      fail: (detail, { isLimit }) => failOnce(sim, isLimit ? TOOL_LIMIT : CODE_ERROR, detail),
       narrate: (text) => sim.narrate(name, text),
       printed: (text) => {
         if (text.startsWith('labgob ')) this.#gobWarning ??= outputLines(text)[0];

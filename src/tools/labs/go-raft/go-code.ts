@@ -13,6 +13,8 @@ export interface CourseTester {
   readonly checksOrder: boolean;
   /** 2025: after a restart, the tester expects all entries again. */
   readonly expectsReplay: boolean;
+  /** Until 2025: the arguments of `Call` must have the handler's type. */
+  readonly checksTypes: boolean;
 }
 
 export interface GoRaftCode {

@@ -198,6 +198,7 @@ export class GoServer implements Program {
       problem:
         `floods the network: it has made 20,000 calls in a second, most recently ${method}. ` +
         'Look for retries that never end. The course has no such limit, but would be very slow',
+      isLimit: true,
     };
   }
 

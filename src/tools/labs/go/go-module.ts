@@ -24,8 +24,6 @@ export const JUMPS_ADDRESS = 8;
 export interface GoHooks {
   /** Called before Go gets the thread, and after Go returns it. See `busy-loop.ts`. */
   onSwitch?(): void;
-  /** Called when the run of that seed ends at a limit of this tool. */
-  onLimit?(seed: number, detail: string): void;
   /** Returns an environment variable that the program reads, and that `GoProgram` lacks. */
   variable?(name: string): string | undefined;
 }

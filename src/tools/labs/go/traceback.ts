@@ -132,7 +132,9 @@ export function floodOf(evidence: string, goroutines: readonly Goroutine[]): Cra
     place: '',
     problem:
       `has a flood of goroutines: ${evidence}.${most} ` +
-      'Look for a go statement in a loop that does not sleep, or for goroutines that never end',
+      'Look for a go statement in a loop that does not sleep, or for goroutines that never ' +
+      'end. `go test` allows more than Conclave',
+    isLimit: true,
   };
 }
 

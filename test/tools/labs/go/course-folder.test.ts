@@ -17,11 +17,11 @@ test("the tester's files decide how the service behaves", async (t) => {
       ...Object.entries(traits).flatMap(([name, it]) => (it ? name : [])),
     ].join();
   };
-  t.equal(traitsOf(2020), '21,readsDuringMake');
-  t.equal(traitsOf(2021), '30,asksBeforeInstall');
-  t.equal(traitsOf(2022), '30,asksBeforeInstall,checksOrder');
-  t.equal(traitsOf(2024), '30,checksOrder');
-  t.equal(traitsOf(2025), '30,checksOrder,expectsReplay');
+  t.equal(traitsOf(2020), '21,readsDuringMake,checksTypes');
+  t.equal(traitsOf(2021), '30,asksBeforeInstall,checksTypes');
+  t.equal(traitsOf(2022), '30,asksBeforeInstall,checksOrder,checksTypes');
+  t.equal(traitsOf(2024), '30,checksOrder,checksTypes');
+  t.equal(traitsOf(2025), '30,checksOrder,expectsReplay,checksTypes');
 });
 
 test("a student's own helper that imports testing is part of the solution", async (t) => {

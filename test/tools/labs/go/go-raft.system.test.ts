@@ -74,7 +74,7 @@ const ACCIDENTS: Readonly<Record<string, RegExp>> = {
   recurses: /^limit: .* at mistakes\.go:\d+ in haveAccident.*, overflowed its stack/,
   allocates: /^limit: .* at mistakes\.go:\d+ in haveAccident.*, needs more than 128 MB/,
   'unknown-method': /there is no handler "Raft\.Append"/,
-  leaks: /flood of goroutines: there are more than 10,000\. Most were started at mistakes\.go:\d+/,
+  leaks: /^limit: .* more than 10,000\. Most were started at mistakes\.go:\d+/,
   ...(HAS_REPEATS && { floods: /flood of goroutines: .* Most were started at mistakes\.go:\d+/ }),
 };
 
@@ -195,6 +195,8 @@ test('the service rejects what the tester of its year rejects', withGo, async (t
     ['truncates-snapshot', 'SnapshotInit$', {}, /a snapshot that is incomplete/],
     ['wrong-snapshot-index', 'SnapshotInstall$', {}, /with SnapshotIndex \d+$/],
     ['wrong-snapshot-index', 'SnapshotInstall$', { checksOrder: false }, /stricter/],
+    ['wrong-type', 'BasicAgree', { checksTypes: true }, /passes raft\.\w+ to .* takes \*raft/],
+    ['wrong-type', 'BasicAgree', { checksTypes: false }, /^$/],
     ['applies-in-make', 'BasicAgree', { readsDuringMake: false }, /deadlock/],
     ['applies-in-make', 'BasicAgree', { readsDuringMake: true }, /^$/],
   ] as const;
@@ -271,9 +273,9 @@ test('a build that fails says whether the solution or this tool is at fault', wi
   const folder = courseOf(2024, join(root, 'field'));
   edit(join(folder, 'persister.go'), [
     '\nfunc MakePersister',
-    'func f() {\n\tq.vote = p.vote\n}$&',
+    'func f() {\n\tq.snapshotTerm = p.snapshotTerm\n}$&',
   ]);
-  await t.rejects(build(folder), { message: /^cannot run .* saves the field vote/ });
+  await t.rejects(build(folder), { message: /^cannot run .* saves the field snapshotTerm/ });
 });
 
 test('gofmt and go vet accept the shims and the test Raft', withGo, async (t) => {

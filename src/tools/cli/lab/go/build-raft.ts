@@ -20,7 +20,9 @@ export async function buildGoRaft(
   try {
     const { go, mainFile } = await prepareBuild(folder, signal);
     const runtime = await go.runtime();
-    const folders = (await go.sourceFolders(mainFile)).filter((it) => !THIRD_PARTY.test(it));
+    const folders = (await go.sourceFolders(mainFile)).filter((it) => {
+      return !THIRD_PARTY.test(relative(folder.path, it));
+    });
     for (const it of folders) onSource(it);
     const wasm = (await go.build(mainFile)).toString('base64');
     const sources = folders

@@ -114,5 +114,6 @@ function testerOf(solution: string, tester: string): CourseTester {
       hasMethod('CondInstallSnapshot') && (!hasTester || /\.CondInstallSnapshot\(/.test(tester)),
     checksOrder,
     expectsReplay: isTester1 && !/\bRfproxy\b/.test(tester),
+    checksTypes: hasTester && !/\bRfproxy\b/.test(tester),
   };
 }

@@ -27,17 +27,19 @@ export class GoTool {
   /** The commands run in `folder`, where a `go.mod` may select another version of Go. */
   constructor(folder: string, environment: NodeJS.ProcessEnv, signal: AbortSignal) {
     this.#folder = folder;
-    // With `-mod=mod`, Go would rewrite the user's go.mod.
-    const GOFLAGS = process.env['GOFLAGS']?.replace('-mod=mod', '-mod=readonly');
     const target = { GOOS: 'js', GOARCH: 'wasm' };
-    this.#environment = { ...process.env, ...environment, ...target, GOFLAGS, PWD: folder };
+    this.#environment = { ...process.env, ...environment, ...target, PWD: folder };
     this.#signal = signal;
   }
 
-  async checkVersion(): Promise<void> {
+  /** Checks the version of Go. Call this before the other methods. */
+  async prepare(): Promise<void> {
     this.#minorVersion = Number(/go1\.(\d+)/.exec(await this.#run('version'))?.[1] ?? Infinity);
     if (this.#minorVersion < MINOR_VERSION_MIN)
       throw new ConclaveError('INPUT', `Go 1.${MINOR_VERSION_MIN} or later is needed. ${GET_GO}`);
+    // With `-mod=mod`, which `go env -w` may have set, Go would rewrite the user's go.mod.
+    const flags = (await this.#run('env', 'GOFLAGS')).trim();
+    this.#environment['GOFLAGS'] = flags.replace('-mod=mod', '-mod=readonly');
   }
 
   /** Returns the text of wasm_exec. */

@@ -24,7 +24,7 @@ export async function prepareBuild(
   const prefix = /"([^"\s]*\/|)labrpc"/.exec(solution)?.[1];
   if (prefix === undefined) throw cannotRun(folder, "it does not import the course's labrpc");
   const go = toolFor(folder.path, prefix, signal);
-  await go.checkVersion();
+  await go.prepare();
   const hasTester1 = solution.includes(`"${prefix}tester1"`);
   const needed = hasTester1 ? ['labrpc', 'tester1'] : ['labrpc'];
   const [own, labrpc, tester1] = await go.find('.', ...needed.map((it) => prefix + it));
@@ -82,7 +82,8 @@ function connectPersister(go: GoTool, folder: CourseFolder, path: string, disk: 
   if (file === undefined) throw cannotRun(folder, `${path} lacks the course's persister.go`);
   const text = readFileSync(file, 'utf8');
   const [, added] =
-    /^\s*\w+\.(?!raftstate|snapshot)(\w+) = \w+\.\1\s*$/m.exec(readCode(file)) ?? [];
+    /\b(?!(?:raftstate|snapshot)\b)(\w+)(?: =|:) +(?:\w+\()?\w+\.\1\b[^(]/.exec(readCode(file)) ??
+    [];
   if (added !== undefined) {
     const reason = `its Persister saves the field ${added}, which the course's lacks`;
     throw cannotRun(folder, `${reason}. Save it with the Raft state or the snapshot`);

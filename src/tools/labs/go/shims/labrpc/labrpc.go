@@ -29,6 +29,8 @@ var (
 	// The handlers, by names such as "Raft.RequestVote". Requests wait until Serve has run.
 	handlers  = map[string]reflect.Value{}
 	isServing = make(chan struct{})
+	// Until 2025, the course's network gives the handler a value of the caller's type.
+	checksTypes = conclave.Setting("checksTypes").Truthy()
 )
 
 func init() {
@@ -54,6 +56,11 @@ func Ends() []*ClientEnd {
 
 // Call sends a request, and waits for its reply. It returns false if either one is lost.
 func (end *ClientEnd) Call(method string, args interface{}, reply interface{}) bool {
+	if handler, ok := handlers[method]; ok && checksTypes {
+		if wanted := handler.Type().In(0); !reflect.TypeOf(args).AssignableTo(wanted) {
+			panic(fmt.Sprintf("labrpc: Call passes %T to %s, which takes %v", args, method, wanted))
+		}
+	}
 	request := encode(args)
 	lastCall++
 	number, result := lastCall, make(chan []byte, 1)
