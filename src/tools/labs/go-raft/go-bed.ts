@@ -48,6 +48,7 @@ export function goRaft(code: GoRaftCode, hooks?: GoHooks): RaftUnderTest {
     storyDescriber: GO_STORY_DESCRIBER,
     tests: code.tester.tests,
     searchShare: GO_SEARCH_SHARE,
+    repliesOnce: true,
     start: (world, plan, options) => {
       const bed = new GoBed({ ...code, module }, world, plan, options);
       beds.set(world.sim, bed);

@@ -38,7 +38,7 @@ export interface GoServerContext extends RpcOptions {
   fail(detail: string, crash: Crash): void;
   narrate(text: string): void;
   printed(text: string): void;
-  /** `state` is undefined if `GetState` is blocked. `started` has this step's results of `Start`. */
+  /** `state` is undefined if `GetState` is blocked. `started` has the results of `Start`. */
   stepped(state: OwnState | undefined, started: readonly StartResult[]): void;
   serve(effect: ServiceEffect): void;
 }

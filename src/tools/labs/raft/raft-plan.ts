@@ -26,7 +26,7 @@ export interface RaftLabPlan {
   /** Every so many commands a service takes a snapshot. Default: never. */
   readonly snapshotEvery?: number;
   readonly unreliable?: boolean;
-  /** In a search, the seed also chooses options of the built-in Raft, and timeouts of Go's calls. */
+  /** In a search, the seed also chooses the built-in Raft's options, and Go's call timeouts. */
   readonly isSearch?: boolean;
   /** It makes sense in real time too: it counts no calls, and needs no index before a commit. */
   readonly onThreads?: boolean;

@@ -33,6 +33,8 @@ export interface RaftUnderTest {
   readonly tests?: readonly string[];
   /** The share of the search's default seeds, and of the shrinker's effort. Default 1. */
   readonly searchShare?: number;
+  /** True if a reply that has arrived cannot arrive again, as with the course's `Call`. */
+  readonly repliesOnce?: boolean;
   start(world: SimWorld, plan: RaftLabPlan, options: BedOptions): RaftBed;
   /** Returns lines to print below the story of a run that has just failed. */
   diagnose?(sim: Simulation, violation: Violation): readonly string[];

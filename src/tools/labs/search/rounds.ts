@@ -86,6 +86,21 @@ function* lead(
 }
 
 /**
+ * The votes for a candidate arrive when it campaigns again, in a term that a rival has won. Where a
+ * call returns only once, a stale vote must be one that the network has held back. This round
+ * must be the first.
+ */
+export const lateVotes: Round = function* (faults, random) {
+  const [first = 0, second = 0, ...voters] = random.shuffle(faults.lab.all());
+  faults.partition([first, ...voters]);
+  yield* faults.campaign(first, voters, () => voters.every((it) => faults.termOf(it) > 0));
+  const votes = faults.sent.filter(({ isReply, to }) => isReply && to === first);
+  yield* faults.elect(second, voters);
+  yield* faults.campaign(first, [], () => faults.termOf(first) >= faults.termOf(second));
+  yield* faults.redeliver(votes);
+};
+
+/**
  * Two servers become candidates, usually of the same term, while the network holds their requests.
  * The voters then get the first one's requests, may restart, and get the second one's.
  */

@@ -8,7 +8,7 @@ import { type LabTest, labTest, type TestName } from '../lab-test.js';
 import type { RaftUnderTest } from '../raft/raft-test.js';
 import { type Script, sleep } from '../script.js';
 import { FaultInjector, type Servers } from './fault-injector.js';
-import type { Features } from './rounds.js';
+import { type Features, lateVotes } from './rounds.js';
 import { longScheduleOf, scheduleOf } from './schedules.js';
 
 const SEARCH = 'Search';
@@ -60,7 +60,9 @@ export function searchesOf(raft: RaftUnderTest): LabTest[] {
           const random = world.sim.stream(`search.${part}`);
           const snapshotEvery = features.hasSnapshots ? random.uniform(2, 5) : 0;
           const bed = raft.start(world, { servers, snapshotEvery, isSearch: true }, options);
-          const script = search(new FaultInjector(bed, world.sim), world.sim, random, features);
+          const holdsVotes = raft.repliesOnce === true && part === 'A';
+          const faults = new FaultInjector(bed, world.sim);
+          const script = search(faults, world.sim, random, { ...features, holdsVotes });
           return { script, operations: () => bed.lab.committed };
         },
       },
@@ -68,13 +70,19 @@ export function searchesOf(raft: RaftUnderTest): LabTest[] {
   );
 }
 
-function* search(faults: FaultInjector, sim: Simulation, random: Prng, features: Features): Script {
+function* search(
+  faults: FaultInjector,
+  sim: Simulation,
+  random: Prng,
+  features: Features & { readonly holdsVotes: boolean },
+): Script {
   const { lab } = faults;
   const all = lab.all();
   // Stories and the visualizer notice a partition only after an event.
   yield* sleep(0);
   const isLong = features.hasCommands && sim.stream('search.long').bernoulli(1, LONG_LOG_ODDS);
   const schedule = isLong ? longScheduleOf(random, all) : scheduleOf(random, all, features);
+  if (features.holdsVotes && random.bernoulli(1, 3)) schedule.unshift(lateVotes);
   for (const [at, round] of schedule.entries()) {
     // Each round has its own random numbers, which the removal of another round does not change.
     const own = stream(random.uint32(), 'round');

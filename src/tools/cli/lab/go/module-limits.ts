@@ -1,4 +1,4 @@
-/** Adds limits to the WebAssembly module that Go has built. They do not change a run within them. */
+/** Adds limits to the module that Go has built. They do not change a run within them. */
 import {
   EMPTY,
   ModuleReader,

@@ -81,7 +81,7 @@ func (rf *Raft) haveAccident() {
 	case "unknown-method":
 		go rf.send((rf.me+1)%len(rf.peers), rf.term, "Raft.Append", Reply{})
 	case "wrong-type":
-		go rf.send((rf.me+1)%len(rf.peers), rf.term, "Raft.AppendEntries", AppendEntriesArgs{})
+		go rf.send((rf.me+1)%len(rf.peers), 0, "Raft.AppendEntries", AppendEntriesArgs{})
 	case "locks-twice":
 		rf.GetState()
 	case "floods":
