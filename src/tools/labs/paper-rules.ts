@@ -13,7 +13,8 @@ interface PaperRule {
 const COMMIT_RULES =
   'the up-to-date test for votes (Raft §5.4.1); that a candidate counts only votes of its ' +
   "current term; that a leader counts only true replicas of its own term's entries " +
-  '(Raft §5.4.2); and that servers keep and persist what they acknowledge';
+  '(Raft §5.4.2); that a majority of 4 is 3; and that servers keep and persist what they ' +
+  'acknowledge';
 
 const RULES: Readonly<Record<string, PaperRule>> = {
   S1: {

@@ -21,10 +21,10 @@ function contentsOf(root: string): string[] {
 
 test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
   const folder = courseOf(2024, t.testdir());
-  t.match(await conclave(['lab', '3A', folder, '--jobs', '1'], { env: { MISTAKE: 'spins' } }), {
+  const words = ['lab', '3A/Search', folder, '--seeds', '4..9', '--jobs', '1'];
+  t.match(await conclave(words, { env: { MISTAKE: 'spins' } }), {
     code: 1,
-    stderr:
-      /cannot run 3A\/InitialElection, seed 1: a goroutine loops .*\bspin\b.*a limit of Conclave/,
+    stderr: /cannot run 3A\/Search, seed 4: a goroutine loops .*\bspin\b.*a limit of Conclave/,
   });
 });
 

@@ -49,7 +49,8 @@ export class LabPool {
     const { result, variables } = await running.catch((error: unknown) => {
       if (!(error instanceof BusyLoop)) throw error;
       const name = `${labOf(test).id}/${test.name}`;
-      const seed = seeds.length === 1 ? `seed ${seeds[0]}` : `seeds ${seeds[0]}..${seeds.at(-1)}`;
+      const stuck = seeds[seeds.length === 1 ? 0 : error.seedsBegun - 1];
+      const seed = stuck === undefined ? `seeds ${seeds[0]}..${seeds.at(-1)}` : `seed ${stuck}`;
       throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`);
     });
     Object.assign(this.variables, variables);

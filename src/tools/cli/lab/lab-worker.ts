@@ -18,7 +18,7 @@ import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import { ALL_TESTS } from './all-tests.js';
-import { countSwitch, type Pulse } from './go/busy-loop.js';
+import { countSeed, countSwitch, type Pulse } from './go/busy-loop.js';
 import { fragmentOf, labRunOf, type Outcome, type RunOptions, runnable } from './suite.js';
 
 export interface WorkerSettings extends Omit<RunOptions, 'seed'> {
@@ -102,6 +102,7 @@ const JOBS = {
   search(path: string, seeds: readonly number[]): FailedSeed | undefined {
     const test = raftTests.get(path) as LabTest;
     for (const seed of seeds) {
+      if (currentPulse) countSeed(currentPulse);
       const found = violationOf(test, labRunOf(test.scenario, { ...settings, seed }));
       if (found !== undefined) return { seed, isLimit: found.invariant === TOOL_LIMIT };
     }
