@@ -26,9 +26,11 @@ export function corruptFile(directory: Directory, fault: FileFault, random: Prng
 }
 
 /** Implements `LogFiles.assertPresent`. */
-export function assertPresent(directory: Directory, name: string, bytesMin: number): void {
+export function assertPresent(directory: Directory, names: readonly string[], bytesMin = 0): void {
   try {
-    if (directory.find(name).sizeBytes < bytesMin) throw truncated(name, bytesMin);
+    for (const name of names) {
+      if (directory.find(name).sizeBytes < bytesMin) throw truncated(name, bytesMin);
+    }
   } catch (error) {
     throw asMissing(error) ?? error;
   }

@@ -353,7 +353,7 @@ class IncarnationFiles implements LogFiles, HandleOwner {
     this.#disk = disk;
     this.#directory = directory;
     this.path = disk.name;
-    this.assertPresent = disk.clock && ((...file) => assertPresent(directory, ...file));
+    this.assertPresent = disk.clock && ((...given) => assertPresent(directory, ...given));
   }
 
   asMissing(error: unknown): Error | undefined {

@@ -114,9 +114,9 @@ test('node files: segments sort by number, and only published files count as mis
   t.same(files.list(), ['99999999.log', '100000000.log']);
   const missing = { code: 'DATA_MISSING' };
   const absent = (path: string): Error => Object.assign(new Error(), { code: 'ENOENT', path });
-  files.assertPresent('other', 0);
-  t.throws(() => files.assertPresent('other', 1), { code: 'DATA_CORRUPT', message: /truncated/ });
-  t.throws(() => files.assertPresent('00000001.log', 0), missing);
+  files.assertPresent(['other']);
+  t.throws(() => files.assertPresent(['other'], 1), { code: 'DATA_CORRUPT', message: /truncated/ });
+  t.throws(() => files.assertPresent(['other', '00000001.log']), missing);
   t.match(files.asMissing(absent('00000001.log')), missing);
   t.equal(files.asMissing(absent('segment-00.tmp')), undefined);
   t.match(new NodeFiles(join(root, 'gone')).asMissing(absent('segment-00.tmp')), missing);

@@ -275,9 +275,11 @@ export class NodeFiles implements LogFiles {
     syncDirectory(this.path);
   }
 
-  assertPresent(name: string, bytesMin: number): void {
-    const path = this.path + sep + name;
-    if ((assertPresent(path) ?? bytesMin) < bytesMin) throw truncated(path, bytesMin);
+  assertPresent(names: readonly string[], bytesMin = 0): void {
+    for (const name of names) {
+      const path = this.path + sep + name;
+      if ((assertPresent(path) ?? bytesMin) < bytesMin) throw truncated(path, bytesMin);
+    }
   }
 
   asMissing(error: unknown): Error | undefined {

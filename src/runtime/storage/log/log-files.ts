@@ -53,10 +53,10 @@ export interface LogFiles {
   /** Makes earlier renames and deletions durable. */
   syncDirectory(): void;
   /**
-   * Throws `DATA_MISSING` if a published file has been deleted, and `DATA_CORRUPT` if it has fewer
-   * than `bytesMin` bytes. Without this method, a log does not check its files while it is open.
+   * Throws `DATA_MISSING` if one of these published files has been deleted, and `DATA_CORRUPT` if
+   * one has fewer than `bytesMin` bytes. Without this method, an open log does not check its files.
    */
-  readonly assertPresent?: ((name: string, bytesMin: number) => void) | undefined;
+  readonly assertPresent?: ((names: readonly string[], bytesMin?: number) => void) | undefined;
   /** Returns `DATA_MISSING` if the error means that a file or the directory has been deleted. */
   asMissing?(error: unknown): Error | undefined;
   /** A hint that `create` will soon be called with this size. */

@@ -553,7 +553,9 @@ export class SegmentedLog implements ActorLog {
     file.assertPresent?.();
     if (now < this.#checkAt.all) return;
     this.#checkAt.all = now + CHECK_MICROS.all;
-    for (const { name, endOffset = offset } of this.#segments) files.assertPresent(name, endOffset);
+    for (const { name, endOffset = offset } of this.#segments) {
+      files.assertPresent([name], endOffset);
+    }
     this.snapshots?.assertPresent();
     this.#identity?.assertPresent();
   }

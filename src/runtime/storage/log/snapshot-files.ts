@@ -204,7 +204,7 @@ export class StoredSnapshots implements SnapshotFiles {
 
   /** Throws if a snapshot that the log may refer to has been deleted or truncated. */
   assertPresent(): void {
-    for (const [name, sizeBytes] of this.#sizes) this.#files.assertPresent?.(name, sizeBytes);
+    for (const [name, sizeBytes] of this.#sizes) this.#files.assertPresent?.([name], sizeBytes);
   }
 
   /** Closes all open snapshots. */
