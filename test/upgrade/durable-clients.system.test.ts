@@ -110,3 +110,22 @@ for (const older of ['server', 'worker', 'caller']) {
     t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
   });
 }
+
+test('downgrade: 0.5.0 continues the instances that this release stored', { skip }, async (t) => {
+  const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
+  const released: typeof current = await import(url.href);
+  const remind = { actions: raise({ type: 'remind' }, { delay: 86_400_000 }) };
+  const machines = { order: order({ remind }) };
+  const options = { dataDir: t.testdir(), machines, maxRaftState: 4096, onError: t.error };
+  const ids = Array.from({ length: 20 }, (_, at) => `${at}`);
+  {
+    await using newer = await current.startDurable(options);
+    for (const id of ids) await (await newer.create('order', id)).send({ type: 'remind' });
+  }
+  await using older = await released.startDurable(options);
+  for (const ref of ids.map((id) => older.get('order', id))) {
+    await ref.send(PAY);
+    await ref.result();
+    t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+  }
+});
