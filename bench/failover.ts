@@ -13,12 +13,12 @@ import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
 import { summarise } from './framework/statistics.js';
 import { CASES, type FailoverCase, stallableIn } from './peers/failover-cases.js';
 import {
-  allAtOnce,
   backToBack,
   inRounds,
   inTurn,
   MAIN_CASES,
   ROUND_MS,
+  recoveringTogether,
   type Schedule,
 } from './peers/failover-schedules.js';
 import type { Subject } from './peers/failover-trial.js';
@@ -97,7 +97,7 @@ const possible = (cases: readonly FailoverCase[]): FailoverCase[] =>
 const OVERVIEW: Phase = {
   weight: 1,
   msMin: 0,
-  run: trialPhase(allAtOnce, (sandbox, context) =>
+  run: trialPhase(recoveringTogether, (sandbox, context) =>
     startAll(possible(MAIN_CASES), sandbox, context),
   ),
 };
@@ -279,7 +279,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
     ...(has('full load, elections')
       ? [`Full load is ${FULL_LOAD_CLIENTS} clients that write. No server fails during it.`]
       : []),
-    ...(isShared ? ["All systems were running at once. 'bench failover' has more cases."] : []),
+    ...(isShared ? ["The systems took turns. 'bench failover' has more cases."] : []),
     ...(isCut ? ['Time ran out before every case had a trial. Raise --duration.'] : []),
   ];
 }

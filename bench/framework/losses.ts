@@ -117,7 +117,10 @@ function describeRedis(reports: readonly BenchmarkReport[]): string {
     const isNamed = /^idle|^(writes|reads) with 50 clients/.test(subject);
     return benchmark !== 'throughput' || isNamed ? subject + figures : [];
   });
-  return listOf([...costs, ...(lost > 0 ? [`${lost} of ${loads.length} loads in all`] : [])]);
+  return listOf([
+    ...costs,
+    ...(lost > 0 ? [`the throughput of ${lost} of the ${loads.length} measured loads`] : []),
+  ]);
 }
 
 /** The sorting programs are lines of one table, and not columns. */

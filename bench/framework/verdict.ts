@@ -30,7 +30,7 @@ export function verdictOf(ours: readonly number[], theirs: readonly number[]): V
 
 export interface Rating {
   readonly verdict: Verdict;
-  /** Such as `17× faster` or `too few trials`. Rates show their factor: `2.3× etcd`. */
+  /** Such as `17× faster` or `too few trials`. For rates, it is only the factor: `2.3× etcd`. */
   readonly text: string;
 }
 
@@ -44,7 +44,7 @@ export function ratingOf(ratio: ReportedRow, rows: readonly ReportedRow[]): Rati
   const timesOf = (row?: ReportedRow) => row?.samples?.map((it) => (kind === 'rates' ? -it : it));
   const verdict = verdictOf(timesOf(ours) ?? [], timesOf(theirs) ?? []);
   const factor = (value: number): string => formatMedian(summarise([value]), 2);
-  if (kind === 'rates' && verdict !== 'no clear winner') {
+  if (kind === 'rates') {
     // The median of the runs' ratios can differ from the ratio of the two medians next to it.
     const range = [...new Set([ratio.min, ratio.max].map(factor))].join('–');
     return { verdict, text: `${range}× ${peer}` };

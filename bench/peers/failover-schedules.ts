@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RunContext } from '../framework/benchmark.js';
 import type { Budget } from '../framework/budget.js';
+import { TRIALS_MIN } from '../framework/verdict.js';
 import type { Deployment } from '../systems/deployments.js';
 import type { Sandbox } from '../systems/sandbox.js';
 import { CASES, type FailoverCase } from './failover-cases.js';
-import { type Exclusively, runTrial, type Subject } from './failover-trial.js';
+import { type Recover, runTrial, type Subject } from './failover-trial.js';
 
 /** The cases of the overview. They get a trial even in the shortest run. */
 export const MAIN_CASES: readonly FailoverCase[] = [CASES.killed, CASES.frozen];
@@ -18,7 +19,6 @@ interface ScheduleRun {
   readonly budget: Budget;
   readonly context: RunContext;
   readonly sandbox: Sandbox;
-  readonly exclusively?: Exclusively;
 }
 
 export type Schedule = (subjects: readonly Subject[], run: ScheduleRun) => Promise<void>;
@@ -28,7 +28,7 @@ function report({ system, case: { name }, gapsMs }: Subject, context: RunContext
 }
 
 /** The subjects take turns, one trial at a time. */
-export const inTurn: Schedule = async (subjects, { budget, context, exclusively }) => {
+export const inTurn: Schedule = async (subjects, { budget, context }) => {
   const lastTrialMs = new Map<Subject, number>();
   const lastRecoveryMs = new Map<Subject, number>();
   const finished = new Set<Deployment>();
@@ -43,7 +43,7 @@ export const inTurn: Schedule = async (subjects, { budget, context, exclusively 
       if (!isDue(subject)) continue;
       report(subject, context);
       const startMs = performance.now();
-      const recover = await runTrial(subject, context, exclusively);
+      const recover = await runTrial(subject, context);
       const endMs = performance.now();
       lastTrialMs.set(subject, endMs - startMs);
       // A restart takes longer than a trial, so it is skipped if no trial would fit after it.
@@ -56,19 +56,28 @@ export const inTurn: Schedule = async (subjects, { budget, context, exclusively 
 };
 
 /**
- * Much of a trial is warm-up, so the overview saves time by running all systems at once. Only one
- * system at a time has a gap or restarts. Rounds end with the kill, which saves the last restart.
+ * Like `inTurn`, but the overview saves time by letting all systems recover at once, after each
+ * round. The freezes come first, because a restart causes delays that followers learn.
  */
-export const allAtOnce: Schedule = async (subjects, run) => {
-  let previous: Promise<unknown> = Promise.resolve();
-  const exclusively: Exclusively = (step) => {
-    const result = previous.then(step);
-    previous = result.catch(() => {});
-    return result;
-  };
-  const systems = [...new Set(subjects.map(({ system }) => system))];
-  const lanes = systems.map((system) => subjects.filter((it) => it.system === system).reverse());
-  await Promise.all(lanes.map((lane) => inTurn(lane, { ...run, exclusively })));
+export const recoveringTogether: Schedule = async (subjects, { budget, context }) => {
+  const cases = [...new Set(subjects.map((it) => it.case))].reverse();
+  const recoveries: Recover[] = [];
+  for (const [each, ms] of budget.divide(cases, () => 1)) {
+    const endMs = performance.now() + ms;
+    const [ours, ...rivals] = subjects.filter((it) => it.case === each) as [Subject, ...Subject[]];
+    for (let round = 0, roundMs = 0; round < context.option('trials'); round++) {
+      const startMs = performance.now();
+      const leftMs = round < TRIALS_MIN ? budget.remainingMs : endMs - startMs;
+      if (round > 0 && roundMs > leftMs) break;
+      await Promise.all(recoveries.splice(0).map((recover) => recover()));
+      // The default etcd has the longest gap, so the end of a recovery disturbs its trial least.
+      for (const subject of [...rivals, ours]) {
+        report(subject, context);
+        recoveries.push(await runTrial(subject, context));
+      }
+      roundMs = performance.now() - startMs;
+    }
+  }
 };
 
 /** Each subject runs its trials back to back. Its first freeze only prepares the second one. */

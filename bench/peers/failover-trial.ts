@@ -11,7 +11,7 @@ import { stop } from '../systems/sandbox.js';
 import { type FailoverCase, type Fault, WARM_UP_MS } from './failover-cases.js';
 import { longestGap, type SteadyWriter, startWriter, WRITE_EVERY_MS } from './steady-writer.js';
 
-/** The client writes for this long before a fault other than a freeze. */
+/** The client writes for this long before a fault, unless the followers need a warm-up. */
 const BEFORE_MS = 400;
 /** A trial continues for this long after writes resume, in case they stop again. */
 const AFTER_MS = 200;
@@ -38,9 +38,6 @@ export interface Subject {
 
 /** Brings the failed leader back. */
 export type Recover = () => Promise<void>;
-
-/** Runs a step that other trials must not disturb, or that would disturb them. */
-export type Exclusively = <T>(step: () => Promise<T>) => Promise<T>;
 
 async function command(child: ChildProcess, word: string, signal: AbortSignal): Promise<void> {
   const reply = once(child, 'message', { signal });
@@ -103,11 +100,7 @@ async function measureGap(
 }
 
 /** Fails the leader, and adds the gap to the subject's results. */
-export async function runTrial(
-  subject: Subject,
-  context: RunContext,
-  exclusively: Exclusively = (step) => step(),
-): Promise<Recover> {
+export async function runTrial(subject: Subject, context: RunContext): Promise<Recover> {
   const { deployment, gapsMs } = subject;
   const { name, fault, hiccup, isShortFreeze } = subject.case;
   const { signal, seed, run } = context;
@@ -118,25 +111,20 @@ export async function runTrial(
   try {
     if (hiccup === undefined) {
       const jitterMs = stream(seed, `failover ${run} ${name} ${gapsMs.length}`).below(JITTER_MS);
-      await sleep((fault === 'SIGSTOP' ? WARM_UP_MS : BEFORE_MS) + jitterMs, undefined, { signal });
+      const learnsTiming = fault === 'SIGSTOP' && subject.system === 'conclave';
+      await sleep((learnsTiming ? WARM_UP_MS : BEFORE_MS) + jitterMs, undefined, { signal });
     }
-    const gapMs = await exclusively(async () => {
-      // A restarted server can take over the leadership. The fault would then hit a follower.
-      const isLeader = hiccup !== undefined || (await deployment.leader()) === leader;
-      return isLeader ? measureGap(subject, child, writer, context) : undefined;
-    });
-    if (gapMs === undefined) return async () => {};
-    gapsMs.push(gapMs);
+    // A restarted server can take over the leadership. The fault would then hit a follower.
+    if (hiccup === undefined && (await deployment.leader()) !== leader) return async () => {};
+    gapsMs.push(await measureGap(subject, child, writer, context));
   } finally {
     writer.close();
   }
   return async () => {
     if (fault === 'thread') return command(child, 'restart', signal);
     if (fault !== 'SIGSTOP') {
-      await exclusively(() => {
-        deployment.restart(leader);
-        return deployment.ready();
-      });
+      deployment.restart(leader);
+      await deployment.ready();
       return;
     }
     if (isShortFreeze !== true) await sleep(FROZEN_MS, undefined, { signal });

@@ -174,8 +174,3 @@ test('bench summary: each way to be behind is a loss', async (t) => {
   ];
   for (const [rows, loss] of cases) t.match(weaknessOf([await reportOfRuns([rows])]), loss);
 });
-
-test('bench table: two rates whose rounds overlap get no factor', async (t) => {
-  const report = await reportOfRuns([compared('SET', 'rates', 1050, 1000)]);
-  t.equal(tablesOf(report)[0]?.lines[0]?.cells.at(-1), 'no clear winner');
-});
