@@ -52,8 +52,8 @@ test(
   },
 );
 
-test("windows: the README's programs print the documented output", options, async (t) => {
-  const { files, outputs } = examplesOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
+test("windows: a guide's programs print the documented output", options, async (t) => {
+  const { files, outputs } = examplesOf(readFileSync(join(ROOT, 'docs/guides/durable.md'), 'utf8'));
   // It is inside the package, so that `import 'conclave'` finds it.
   const cwd = t.testdir(Object.fromEntries(files));
   t.ok(outputs.size > 0);

@@ -1,8 +1,11 @@
 /** The tests and the search fail wrong Rafts, and pass correct ones of any design. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'tap';
 import { explain, shortestFailure, violationOf } from '../../../../src/tools/labs/failures.js';
 import { BUILT_IN_RAFT } from '../../../../src/tools/labs/raft/sim-bed.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
+import { ROOT } from '../../../docs/documents.js';
 import { HAS_REPEATS, seedCount } from '../../../repeats.js';
 import { type Edit, MISTAKES } from './mistakes.js';
 import { EXAMPLE, edited, failuresOf, guidedRaft, load, testOf, unusualRaft } from './rafts.js';
@@ -20,6 +23,19 @@ for (const [mistake, { edits, caught }] of Object.entries(MISTAKES)) {
     t.equal(violationOf(testOf(example, name), { seed }), undefined, 'the example passes');
   });
 }
+
+test('the README quotes the story of a vote that is not persisted', async (t) => {
+  const { edits = [], caught = ['', 0] } = MISTAKES['the vote is not persisted'] ?? {};
+  const raft = await load({ 'raft.ts': edited(EXAMPLE, edits) });
+  const search = testOf(raft, caught[0]);
+  const story = explain(raft, search, shortestFailure(search, { seed: caught[1] }, []));
+  const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
+  const quoted = /persist its vote:\n\n```text\n(.*?)\n```/s.exec(readme)?.[1]?.split('\n');
+  t.same(
+    story?.lines.filter((line) => quoted?.includes(line)),
+    quoted,
+  );
+});
 
 test('without view(), the story of Figure 8 still fits on a screen and names its rule', async (t) => {
   const [, figure8] = Object.entries(MISTAKES).find(([name]) => name.includes('Figure 8')) ?? [];

@@ -15,7 +15,18 @@ import { after, type Move, movesOf, type Reference, started } from './reference.
 
 const SEED = 1;
 const MARKUP = '</script><img src=x>';
-const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
+const ORDER = `import { fromPromise, setup } from 'xstate';
+  const charge = fromPromise(async () => 'receipt');
+  export const order = setup({ actors: { charge } }).createMachine({
+    context: ({ input }) => ({ cents: input.cents }),
+    initial: 'unpaid',
+    states: {
+      unpaid: { on: { pay: 'paying' }, after: { 86400000: 'cancelled' } },
+      paying: { invoke: { src: 'charge', onDone: 'paid', onError: 'unpaid' } },
+      paid: { type: 'final' },
+      cancelled: { type: 'final' },
+    },
+  });`;
 const GATE = `{ "id": "gate", "initial": "shut",
   "states": { "shut": { "on": { "push": { "guard": "isPaid", "target": "open" } } }, "open": {} } }`;
 
@@ -26,7 +37,7 @@ const STEPS = Array.from({ length: 40 }, (_, at) => {
 
 const FILES = {
   'machines.ts': readFileSync(join(ROOT, 'test/tools/viz/play/machines.ts')),
-  'order.mjs': `${/file=orders\.js\n(.*?)const durable/s.exec(README)?.[1]} export { order };`,
+  'order.mjs': ORDER,
   'gate.json': GATE,
   'server.mjs': `import 'node:fs'; import { createMachine } from 'xstate';
     const gate = ${GATE}; if (process.env.PATH) gate.states.broken = {};
