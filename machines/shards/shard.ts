@@ -212,7 +212,7 @@ export const shardMachine = setup({
       tags: ['serves'],
       on: {
         freezeAsked: {
-          description: 'new owner catches up',
+          description: 'copy is almost done',
           guard: 'isCurrent',
           target: 'frozen',
           actions: 'freeze',

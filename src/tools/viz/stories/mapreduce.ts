@@ -115,8 +115,8 @@ export const mapReduceLesson: Story = {
     {
       say:
         'w3 restarts, and now w1 crashes. It had finished map 0, whose files survive on the ' +
-        'shared storage. Nothing is repeated. (In the MapReduce paper, they are on the disk of ' +
-        'w1, so map 0 would run again.)',
+        'shared storage, so map 0 is not repeated. (Google’s original MapReduce would keep them ' +
+        'on w1’s own disk, and lose them.)',
       act: [restart(W3), kill(W1)],
       forMicros: 300 * MILLI,
       claims: [isDown(W1), copies('map 0', 1, 'the files of map 0 are still there')],
