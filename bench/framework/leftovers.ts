@@ -18,7 +18,8 @@ export function removeLeftovers(directory: string): void {
   for (const pid of existsSync('/proc/self/environ') ? readdirSync('/proc').map(Number) : []) {
     if (!(pid > 0) || pid === process.pid) continue;
     unlessGone(() => {
-      if (readFileSync(`/proc/${pid}/environ`).includes(directory)) process.kill(pid, 'SIGKILL');
+      const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
+      if (variables.includes(`TMPDIR=${directory}`)) process.kill(pid, 'SIGKILL');
     });
   }
   const names = unlessGone(() => readdirSync('.')) ?? [];

@@ -65,10 +65,12 @@ export const recoveringTogether: Schedule = async (subjects, { budget, context }
   for (const [each, ms] of budget.divide(cases, () => 1)) {
     const endMs = performance.now() + ms;
     const [ours, ...rivals] = subjects.filter((it) => it.case === each) as [Subject, ...Subject[]];
-    for (let round = 0, roundMs = 0; round < context.option('trials'); round++) {
+    const trials = (): number => Math.min(...[ours, ...rivals].map((it) => it.gapsMs.length));
+    let roundMs = 0;
+    while (trials() < context.option('trials')) {
       const startMs = performance.now();
-      const leftMs = round < TRIALS_MIN ? budget.remainingMs : endMs - startMs;
-      if (round > 0 && roundMs > leftMs) break;
+      const leftMs = trials() < TRIALS_MIN ? budget.remainingMs : endMs - startMs;
+      if (trials() > 0 && roundMs > leftMs) break;
       await Promise.all(recoveries.splice(0).map((recover) => recover()));
       // The default etcd has the longest gap, so the end of a recovery disturbs its trial least.
       for (const subject of [...rivals, ours]) {

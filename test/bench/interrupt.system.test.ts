@@ -50,11 +50,14 @@ for (const [name, signal] of CASES) {
   });
 }
 
-test('bench: a process that has left the process group is killed too', async (t) => {
+test('bench: the cleanup kills its processes outside the group, and no others', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
   const env = { ...process.env, TMPDIR: directory };
   const child = spawn('sleep', ['1000'], { env, detached: true });
-  await once(child, 'spawn');
+  const other = spawn('sleep', ['1000'], { env: { ...process.env, OLDPWD: directory } });
+  await Promise.all([child, other].map((it) => once(it, 'spawn')));
   removeLeftovers(directory);
-  t.same(await once(child, 'exit'), [null, 'SIGKILL']);
+  other.kill('SIGTERM');
+  await Promise.all([child, other].map((it) => once(it, 'exit')));
+  t.same([child.signalCode, other.signalCode], ['SIGKILL', 'SIGTERM']);
 });
