@@ -151,7 +151,8 @@ function reducePart(app: App, task: TaskPicture, at: number, maps: readonly Task
   });
   for (const map of task.missing)
     lists.push(h('span', { class: 'wrong' }, `no file of map ${map}`));
-  const lack = maps.every(isDone) ? 'a worker' : `every file ${FILE_NAMES[at]}`;
+  const worker = task.value === 'idle' ? 'a worker' : 'its worker to start';
+  const lack = maps.every(isDone) ? worker : `every file ${FILE_NAMES[at]}`;
   const label = lists.length > 0 ? 'receives' : `waits for ${lack}`;
   const part = taskPart(app, task, h('span', { class: 'lists' }, h('small', {}, label), ...lists));
   part.classList.add(`part-${at}`);
