@@ -184,6 +184,7 @@ export class LabCluster {
    */
   *checkOneLeader(): Script<number> {
     let problem = '';
+    let courseLeader: number | undefined;
     for (let attempt = 0; attempt < LEADER_TRIES; attempt++) {
       yield* sleep(450 + this.random.below(100));
       const leaders: number[] = [];
@@ -202,9 +203,9 @@ export class LabCluster {
         terms.set(term, server);
         leaders.push(server);
       }
-      const { isLenient } = this.world;
-      const leader = terms.get(isLenient ? Math.max(...terms.keys()) : newest);
-      if (leader !== undefined && (isLenient || leaders.length === 1)) return leader;
+      const leader = terms.get(newest);
+      if (leader !== undefined && leaders.length === 1) return leader;
+      courseLeader = terms.get(Math.max(...terms.keys())) ?? courseLeader;
       const [staleTerm, stale] = [...terms].find(([term]) => term < newest) ?? [];
       problem =
         stale === undefined
@@ -212,6 +213,8 @@ export class LabCluster {
           : `${this.name(stale)} still leads term ${staleTerm}, although term ${newest} has begun` +
             STRICTER;
     }
+    // A lenient run retries too, so that it repeats the strict run up to that run's failure.
+    if (this.world.isLenient && courseLeader !== undefined) return courseLeader;
     return this.fail(problem);
   }
 

@@ -6,6 +6,7 @@ import { raftTestsOn } from './catalog.js';
 import { labOf } from './course.js';
 import { type Explanation, explain, shortestFailure, violationOf } from './failures.js';
 import type { LabTest } from './lab-test.js';
+import { TOOL_LIMIT } from './lab-world.js';
 import type { RaftUnderTest } from './raft/raft-test.js';
 import { isSearch, searchSeeds } from './search/search-test.js';
 
@@ -15,8 +16,8 @@ export interface FoundFailure extends Explanation {
   readonly lab: string;
   /** The name of the course's test. Undefined for a run of the stricter search. */
   readonly test: string | undefined;
-  /** True if that test passes with only the course's own checks. */
-  readonly passesCourse: boolean;
+  /** True if none of the course's own checks fails in that test. */
+  readonly isStricter: boolean;
 }
 
 export interface SearchProgress {
@@ -50,8 +51,7 @@ export function* quickSearch(raft: RaftUnderTest): Generator<SearchProgress> {
         scenario: test.scenario.name,
         lab,
         test: isSearch(test) ? undefined : test.name,
-        passesCourse:
-          !isSearch(test) && !violationOf(test, { seed, settings: { invariants: false } }),
+        isStricter: !isSearch(test) && !failsCourse(test, seed),
       };
       const explanation = explain(raft, test, run);
       if (explanation === undefined)
@@ -62,6 +62,11 @@ export function* quickSearch(raft: RaftUnderTest): Generator<SearchProgress> {
     yield { passed, failure, isDone: false };
   }
   yield { passed, failure, isDone: true };
+}
+
+function failsCourse(test: LabTest, seed: number): boolean {
+  const violation = violationOf(test, { seed, settings: { invariants: false } });
+  return violation !== undefined && violation.invariant !== TOOL_LIMIT;
 }
 
 function runsOf(raft: RaftUnderTest): { readonly test: LabTest; readonly seed: number }[] {

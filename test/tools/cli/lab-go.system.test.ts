@@ -44,6 +44,21 @@ test("a stricter check does not hide the course's verdict", withGo, async (t) =>
   t.match(stdout, /The course's tests: +passed .*\nThe stricter checks: FAILED in 1 run/);
 });
 
+test("a limit after a stricter check is not the course's failure", withGo, async (t) => {
+  const words = ['lab', '3A', courseOf(2024, t.testdir())];
+  const { stdout } = await conclave(words, { env: { MISTAKE: 'resigns-then-allocates' } });
+  t.match(stdout, /FAILED +InitialElection.*stricter.*The course's tests: +cannot run/s);
+});
+
+test('a busy loop in later seeds does not hide the first failure', withGo, async (t) => {
+  const folder = courseOf(2024, t.testdir());
+  const words = ['lab', '3A/Search', folder, '--seeds', '2..12', '--jobs', '1'];
+  t.match(await conclave(words, { env: { MISTAKE: 'panics-or-spins' } }), {
+    code: 1,
+    stdout: /The shortest failure.*server\s+0\s+leads/s,
+  });
+});
+
 test('the command and the playground show the same failure', withBoth, async (t) => {
   const cwd = t.testdir();
   const folder = courseOf(2024, cwd);

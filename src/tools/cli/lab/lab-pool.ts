@@ -35,23 +35,28 @@ export class LabPool {
     return { ...code, program: { ...code.program, wasm, environment: this.variables } };
   }
 
-  /** Rejects with an `INPUT` error if Go is in a busy loop. Its thread runs until `destroy`. */
+  /** If Go is in a busy loop, ends its thread, and rejects with an `INPUT` error. */
   async call<J extends keyof Jobs>(
     job: J,
     test: TestName,
     seeds: readonly number[],
   ): Promise<ReturnType<Jobs[J]>> {
     const task = { job, path: pathOf(test), seeds };
-    const run = (it: LabTask) => this.#pool.run(it, { signal: this.#signal });
+    const stop = new AbortController();
+    const signal = AbortSignal.any([this.#signal, stop.signal]);
+    const run = (it: LabTask) => this.#pool.run(it, { signal });
     const running = isGoCode(this.#code)
       ? guarded(this.#code.program.files, (pulse) => run({ ...task, pulse }))
       : run(task);
     const { result, variables } = await running.catch((error: unknown) => {
       if (!(error instanceof BusyLoop)) throw error;
+      stop.abort();
       const name = `${labOf(test).id}/${test.name}`;
       const stuck = seeds[seeds.length === 1 ? 0 : error.seedsBegun - 1];
       const seed = stuck === undefined ? `seeds ${seeds[0]}..${seeds.at(-1)}` : `seed ${stuck}`;
-      throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`);
+      throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`, {
+        cause: error,
+      });
     });
     Object.assign(this.variables, variables);
     return result as ReturnType<Jobs[J]>;

@@ -78,7 +78,11 @@ const JOBS = {
       if (outcome.failure === undefined || !raftTest || !settings.checksInvariants) return outcome;
       // A crash in Go can be slow, and does not depend on the checks.
       if (outcome.isLimit || (outcome.isCodeError && isGoCode(code))) return outcome;
-      const { failure } = test.run({ ...settings, seed, checksInvariants: false });
+      const { failure, isLimit } = test.run({ ...settings, seed, checksInvariants: false });
+      if (isLimit) {
+        const both = `${outcome.failure}. The rest of the test cannot run: ${failure}`;
+        return { ...outcome, failure: both, isCourseLimit: true };
+      }
       if (failure === undefined || !outcome.failure.includes(STRICTER) || code === undefined)
         return { ...outcome, passesCourse: failure === undefined };
       return {
@@ -112,10 +116,13 @@ const JOBS = {
   /** Explains the failure of the first seed, or a shorter one among the other seeds of a search. */
   explain(path: string, seeds: readonly number[]): Explained | undefined {
     const test = raftTests.get(path) as LabTest;
-    const found = explain(raft, test, runToShow(test, seeds));
-    return (
-      found && { ...found, fragment: `${fragmentOf(test.scenario, found.run)}&show=violation` }
-    );
+    return explained(test, runToShow(test, seeds));
+  },
+
+  /** Explains the failure of the first seed without shrinking it. */
+  explainWhole(path: string, [seed = 1]: readonly number[]): Explained | undefined {
+    const test = raftTests.get(path) as LabTest;
+    return explained(test, labRunOf(test.scenario, { ...settings, seed }));
   },
 
   transcribe(path: string, seeds: readonly number[]): readonly string[] {
@@ -125,6 +132,11 @@ const JOBS = {
 };
 
 export type Jobs = typeof JOBS;
+
+function explained(test: LabTest, run: LabRun): Explained | undefined {
+  const found = explain(raft, test, run);
+  return found && { ...found, fragment: `${fragmentOf(test.scenario, found.run)}&show=violation` };
+}
 
 function runToShow(test: LabTest, [seed = 1, ...later]: readonly number[]): LabRun {
   const run = labRunOf(test.scenario, { ...settings, seed });

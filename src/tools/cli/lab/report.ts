@@ -45,7 +45,11 @@ export class Report {
 
   /** The failures that the course's own checks have too. */
   get courseFailures(): FailedRun[] {
-    return this.failures.filter(({ outcome }) => !outcome.passesCourse);
+    return this.failures
+      .filter(({ outcome }) => !outcome.passesCourse)
+      .map((run) =>
+        run.outcome.isCourseLimit ? { ...run, outcome: { ...run.outcome, isLimit: true } } : run,
+      );
   }
 
   /** Prints a test's outcomes, which are in the order of the plan's seeds. */
@@ -128,7 +132,7 @@ export class Report {
     const { hasPassed, failures, courseFailures } = this;
     output.report({
       passed: hasPassed,
-      passedCourse: courseFailures.length === 0,
+      passedCourse: this.#tests.length === 0 ? undefined : courseFailures.length === 0,
       tests: this.#tests,
       searches: this.#searches,
       failure: this.#story,

@@ -10,6 +10,7 @@ import { PAGE } from '../../live/page-file.js';
 import type { ExitCode } from '../command.js';
 import type { LabInvocation } from '../commands/lab.js';
 import type { Output } from '../output.js';
+import { BusyLoop } from './go/busy-loop.js';
 import { isGoPath } from './go/course-folder.js';
 import { LabPool } from './lab-pool.js';
 import type { FailedSeed, Jobs } from './lab-worker.js';
@@ -165,13 +166,22 @@ class LabRunner {
   }
 
   async #search({ test, seeds }: Search): Promise<FailedSeed | undefined> {
-    const batches = Array.from({ length: Math.ceil(seeds.length / BATCH_SEEDS) }, (_, at) => {
-      return () =>
-        this.#call('search', test, seeds.slice(at * BATCH_SEEDS, (at + 1) * BATCH_SEEDS));
+    const started: Promise<FailedSeed | undefined>[] = [];
+    const batches = Array.from({ length: Math.ceil(seeds.length / BATCH_SEEDS) }, (_, at) => () => {
+      started[at] = this.#call(
+        'search',
+        test,
+        seeds.slice(at * BATCH_SEEDS, (at + 1) * BATCH_SEEDS),
+      );
+      return started[at];
     });
     let done = 0;
     for await (const failed of inOrder(batches, this.#plan.jobs + 1)) {
-      if (failed !== undefined) return failed;
+      if (failed !== undefined) {
+        // A later batch may lose its thread to a busy loop. A task queued behind it never runs.
+        await Promise.allSettled(started);
+        return failed;
+      }
       done = Math.min(seeds.length, done + BATCH_SEEDS);
       this.#progress('searching', labOf(test).id, done, seeds.length);
     }
@@ -181,7 +191,11 @@ class LabRunner {
   async #explain({ test, seeds }: Search): Promise<void> {
     const { file } = this.#plan;
     this.#progress('explaining', test.name, 0, 1);
-    const explained = await this.#call('explain', test, seeds);
+    const explained = await this.#call('explain', test, seeds).catch((error: Error) => {
+      // A run that is only tried for a shorter story must not hide the failure.
+      if (!(error.cause instanceof BusyLoop)) throw error;
+      return this.#call('explainWhole', test, seeds);
+    });
     if (explained === undefined) return;
     const code = this.#pool.codeForPage();
     const page = file && code ? writeRaftPage(file, code) : PAGE.href;

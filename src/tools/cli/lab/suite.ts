@@ -28,6 +28,8 @@ export interface Outcome {
   readonly failure: string | undefined;
   /** True if the test passes without the invariants and the other stricter checks. */
   readonly passesCourse?: boolean;
+  /** True if the run without those checks has ended at a limit of this tool. */
+  readonly isCourseLimit?: boolean;
   /** True for an exception or a panic in a user's Raft. */
   readonly isCodeError?: boolean;
   /** True if the run has ended at a limit of this tool, and so has no verdict. */

@@ -43,8 +43,10 @@ const RUN_NANOS = 1009;
 const FREE_CLOCK_READS = 10_000;
 /** In a page, a run with this many jumps is a busy loop. They take a second or two. */
 const JUMPS_MAX = 200_000_000;
-/** Only a busy loop reaches this limit. Later events are dropped until the loop is stopped. */
+/** Further events of a step are dropped, so the run then ends without a verdict. */
 const EVENTS_MAX = 100_000;
+/** After this many events, a step's output is dropped, which leaves space for its other events. */
+const PRINTS_MAX = EVENTS_MAX / 2;
 /** The traceback of a flood of goroutines is cut off at this length. */
 const TRACEBACK_CHARS_MAX = 1_000_000;
 const DECODER = new TextDecoder();
@@ -138,6 +140,9 @@ export class GoProcess<Event> {
     this.#module.hooks.onSwitch?.();
     if (this.#runtimeText !== '' && this.crash === undefined) this.#print(this.#runtimeText);
     this.#runtimeText = '';
+    if (this.events.length < EVENTS_MAX) return;
+    const problem = 'has sent, saved or applied too much without waiting, a limit of Conclave';
+    this.crash ??= { place: '', problem, isLimit: true };
   }
 
   /**
@@ -169,7 +174,7 @@ export class GoProcess<Event> {
   }
 
   #print(text: string): void {
-    this.#add({ type: 'print', text });
+    if (this.events.length < PRINTS_MAX) this.#add({ type: 'print', text });
   }
 
   /** wasm_exec has only whole milliseconds for the date. */

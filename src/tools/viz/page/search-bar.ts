@@ -88,9 +88,9 @@ export class SearchBar {
   }
 }
 
-function verdictOf({ lab, test, violation, passesCourse }: FoundFailure): string {
+function verdictOf({ lab, test, violation, isStricter }: FoundFailure): string {
   if (violation.invariant === TOOL_LIMIT) return `The search has stopped in ${lab}.`;
-  if (passesCourse) return `A check that is stricter than the course fails in ${lab}/${test}.`;
+  if (isStricter) return `A check that is stricter than the course fails in ${lab}/${test}.`;
   return test === undefined
     ? `The stricter search fails in ${lab}.`
     : `The course’s test ${lab}/${test} fails.`;

@@ -174,6 +174,15 @@ test('lost calls and reads of the clock do not stall a correct Raft', withGo, as
   t.same(failuresOf(withMistake(code, 'reads-the-clock'), /InitialElection/, 0), []);
 });
 
+test('a flood of output drops no message of its step', withGo, async (t) => {
+  const code = await testRaft();
+  const [quiet, noisy] = ['', 'prints-much'].map((mistake) => {
+    const { scenario } = testOf(withMistake(code, mistake), 'B/BasicAgree');
+    return simulate({ scenario, seed: 1 }).counters['lab.calls'];
+  });
+  t.equal(noisy, quiet ?? 0);
+});
+
 test('the search takes no current request for an outdated one', withGo, async (t) => {
   const raft = withMistake(await testRaft(), 'sends-under-lock');
   let sent: FaultInjector['sent'] = [];

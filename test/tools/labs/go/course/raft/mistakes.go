@@ -41,6 +41,15 @@ func (rf *Raft) haveAccident() {
 		fmt.Println("\x1b[31mto stdout\x1b[0m")
 		log.Print("to the log")
 		println("to stderr")
+	case "prints-much":
+		for line := 0; line < 101000; line++ {
+			os.Stdout.WriteString(".")
+		}
+	case "panics-or-spins":
+		if rf.me == 0 {
+			panic("server 0 leads")
+		}
+		go rf.spin()
 	case "panics":
 		rf.termAt(rf.lastIndex() + 1)
 	case "exits":
@@ -49,6 +58,9 @@ func (rf *Raft) haveAccident() {
 		rf.haveAccident()
 	case "allocates":
 		rf.log = make([]Entry, 1<<24)
+	case "resigns-then-allocates":
+		time.AfterFunc(2600*time.Millisecond, func() { rf.log = make([]Entry, 1<<24) })
+		fallthrough
 	case "resigns":
 		if rf.term == 1 {
 			time.AfterFunc(1500*time.Millisecond, func() { rf.role = follower })
