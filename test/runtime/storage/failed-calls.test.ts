@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
+import { SYNCS_DIRECTORIES } from '../../../src/runtime/platform/system.js';
 import { DataDirectory } from '../../../src/runtime/storage/directory/data-directory.js';
 import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
 import {
@@ -309,4 +310,13 @@ test('journal replay: a corrupt or missing log stays unchanged', async (t) => {
   writeFileSync(segment, readFileSync(segment).fill(7, 550, 560));
   t.throws(() => replayDiskJournal(journal), { code: 'DATA_CORRUPT', message: /conclave recover/ });
   t.equal(disk.descriptors.size, 0);
+});
+
+test('an atomic write syncs its file before the rename, and its directory after it', async (t) => {
+  const disk = new FaultyFs(t.testdir());
+  const calls: string[] = [];
+  disk.fault = (name) => void calls.push(name);
+  writeFileAtomic(join(disk.root, 'a'), [Buffer.from('b')]);
+  const ofDirectory = SYNCS_DIRECTORIES ? ['openSync', 'fsyncSync'] : [];
+  t.same(calls, ['openSync', 'writeSync', 'fsyncSync', 'renameSync', ...ofDirectory]);
 });
