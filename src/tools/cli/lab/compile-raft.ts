@@ -35,12 +35,11 @@ const { transform } = createJiti(import.meta.url, { fsCache: false }).options;
 
 export function requireRaftFile(file: string): void {
   if (MODULE_FILE.test(file) && statSync(file, { throwIfNoEntry: false })?.isFile()) return;
-  const problem = `there is no TypeScript or JavaScript file ${resolve(file)}`;
-  const advice = /\.\w+$/.test(file) ? '' : '. For a Raft in Go, name the folder of its raft.go';
-  throw new ConclaveError(
-    'INPUT',
-    `${problem}; check the path, or create one with 'lab init'${advice}`,
-  );
+  const problem = /\.\w+$/.test(file)
+    ? `there is no TypeScript or JavaScript file ${resolve(file)}; check the path`
+    : `there is no Raft at ${resolve(file)}. For Go, name the folder of your raft.go, such as ` +
+      './src/raft or ./src/raft1. For TypeScript, name the file';
+  throw new ConclaveError('INPUT', `${problem}, or create one with 'lab init'`);
 }
 
 /** Rejects with an `INPUT` error that has the file and the line. */

@@ -63,7 +63,8 @@ test('a folder does not hide the lab of the same name', async (t) => {
 test('a wrong path gets advice', async (t) => {
   const errorOf = async (path: string) => (await conclaveHere(['lab', '3', path])).stderr;
   t.match(await errorOf(join(COURSE, 'labrpc')), /name the folder of your raft\.go/);
-  t.match(await errorOf(COURSE), /For a Raft in Go, name the folder of its raft\.go/);
+  for (const path of [COURSE, join(COURSE, 'missing')])
+    t.match(await errorOf(path), /^error: there is no Raft at .* raft\.go, such as .*raft1/);
   t.match(await errorOf(join(COURSE, 'raft/missing.go')), /there is no file .*missing\.go/);
 });
 
