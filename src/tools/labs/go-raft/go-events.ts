@@ -27,6 +27,19 @@ export const DECODERS = {
 
 export type GoEvent = ReturnType<(typeof DECODERS)[keyof typeof DECODERS]> | Printed;
 
+/**
+ * Lets the last call to each peer overtake the others. Native Go runs the newest goroutine first,
+ * so under `go test` one reply usually commits a whole burst of commands. In the order of sending,
+ * each reply would commit one, and a leader that announces each commit would fail `Count`. Calls
+ * are only delayed, so none moves before a `persist`.
+ */
+export function lastCallFirst(events: readonly GoEvent[]): GoEvent[] {
+  const calls = events.filter((it) => it.type === 'call');
+  const lastTo = new Map(calls.map((it) => [it.peer, it]));
+  const overtaken = new Set<GoEvent>(calls.filter((it) => it !== lastTo.get(it.peer)));
+  return [...events.filter((it) => !overtaken.has(it)), ...overtaken];
+}
+
 /** An event after the RPC layer has turned calls and replies into messages. */
 export type GoEffect =
   | Exclude<GoEvent, { type: 'call' | 'reply' }>

@@ -17,6 +17,7 @@ import {
   type GoDisk,
   type GoEffect,
   type GoEvent,
+  lastCallFirst,
   type TesterCall,
 } from './go-events.js';
 import { causeText, observationOf } from './go-story.js';
@@ -139,7 +140,8 @@ export class GoServer implements Program {
     const hasLateAnswer = this.#takeState(events);
     if (!isIdle && (hasLateAnswer || this.blockedSince === undefined))
       events.push(...this.#probe());
-    const effects = events.map((it) => this.#effectOf(it));
+    const ordered = cause.kind === 'start' ? lastCallFirst(events) : events;
+    const effects = ordered.map((it) => this.#effectOf(it));
     const started = cause.kind === 'start' ? this.#answersTo(cause, events) : [];
     this.#observe(cause, before, effects, started[0]);
     if (go.crash !== undefined) {

@@ -116,7 +116,12 @@ func (rf *Raft) haveAccident() {
 // With "signals", a leader broadcasts after each Start and commit, unless a signal is pending.
 var hasNews = make(chan bool, 1)
 
-func signal() {
+// With "broadcasts", a leader broadcasts at once after every Start and commit.
+func (rf *Raft) announce() {
+	if mistake == "broadcasts" {
+		rf.unanswered = make([]int, len(rf.peers))
+		rf.broadcast()
+	}
 	select {
 	case hasNews <- true:
 	default:

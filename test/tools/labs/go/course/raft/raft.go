@@ -112,7 +112,7 @@ func (rf *Raft) Start(command interface{}) (int, int, bool) {
 	}
 	rf.log = append(rf.log, Entry{rf.term, command})
 	rf.persist()
-	signal()
+	rf.announce()
 	// Commands that arrive within a millisecond share their messages.
 	if soon := time.Now().Add(time.Millisecond); soon.Before(rf.deadline) {
 		rf.deadline = soon

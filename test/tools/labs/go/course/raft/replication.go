@@ -141,6 +141,6 @@ func (rf *Raft) commitIfReplicated(index int) {
 	if index > rf.commitIndex && replicas > len(rf.peers)/2 &&
 		(rf.termAt(index) == rf.term || mistake == "commits-old-terms") {
 		rf.commit(index)
-		signal()
+		rf.announce()
 	}
 }
