@@ -118,6 +118,9 @@ for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
     t.match(deadlock, /waits to send on a channel at raft\.go:\d+ in applier/);
     t.match(deadlock, /waits for a lock at raft\.go:\d+ in Snapshot/);
 
+    const collects = withMistake(code, 'collects-garbage');
+    t.same(failuresOf(collects, /InitialElection/, 0), [], 'the collector may interrupt a call');
+
     const count = testOf(withMistake(code, 'broadcasts'), 'B/Count');
     for (const seed of [1, 2, 3, 4])
       t.equal(violationOf(count, { seed }), undefined, `a burst commits at once, seed ${seed}`);

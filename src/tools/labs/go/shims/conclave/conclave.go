@@ -74,7 +74,7 @@ func work(job func()) {
 	}
 }
 
-// Emit reports an event to the simulator. It never lets another goroutine run.
+// Emit reports an event to the simulator. It does not wait for an answer.
 func Emit(name string, values ...interface{}) {
 	if runtime.NumGoroutine() > goroutinesMax {
 		host.Call("flood", goroutinesMax, traceback())

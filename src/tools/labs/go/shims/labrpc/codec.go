@@ -31,8 +31,10 @@ var (
 
 func encode(value interface{}) []byte {
 	key := reflect.TypeOf(value)
+	mutex.Lock()
 	encoder, ok := encoders[key]
 	delete(encoders, key)
+	mutex.Unlock()
 	if !ok {
 		encoder.buffer = new(bytes.Buffer)
 		encoder.run = labgob.NewEncoder(encoder.buffer).Encode
@@ -45,7 +47,9 @@ func encode(value interface{}) []byte {
 	encoder.buffer.Reset()
 	if header, isReusable := headerOf(message); isReusable {
 		encoder.header = header
+		mutex.Lock()
 		encoders[key] = encoder
+		mutex.Unlock()
 	}
 	return message
 }
@@ -53,8 +57,10 @@ func encode(value interface{}) []byte {
 func decode(message []byte, target interface{}) {
 	header, isReusable := headerOf(message)
 	key := decoderKey{string(header), reflect.TypeOf(target)}
+	mutex.Lock()
 	decoder, ok := decoders[key]
 	delete(decoders, key)
+	mutex.Unlock()
 	if ok && isReusable {
 		decoder.buffer.Write(message[len(header):])
 	} else {
@@ -65,7 +71,9 @@ func decode(message []byte, target interface{}) {
 		panic(fmt.Sprintf("labrpc: cannot decode %T: %v", target, err))
 	}
 	if isReusable {
+		mutex.Lock()
 		decoders[key] = decoder
+		mutex.Unlock()
 	}
 }
 

@@ -4,6 +4,7 @@ package labrpc
 import (
 	"fmt"
 	"reflect"
+	"sync"
 	"syscall/js"
 
 	"course/conclave"
@@ -23,6 +24,9 @@ type ClientEnd struct {
 }
 
 var (
+	// Guards lastCall and all maps of this package. There is only one thread, but any allocation
+	// may start the garbage collector, which lets other goroutines run.
+	mutex    sync.Mutex
 	lastCall int
 	// The calls in flight, by number. A channel gets the reply, or is closed if the call is lost.
 	calls = map[int]chan []byte{}
@@ -40,9 +44,17 @@ func init() {
 		conclave.Emit("reply", values[0], serve(method, conclave.Bytes(values[2])))
 	})
 	conclave.Handle("reply", func(values []js.Value) {
-		calls[values[0].Int()] <- conclave.Bytes(values[1])
+		takeCall(values[0].Int()) <- conclave.Bytes(values[1])
 	})
-	conclave.Handle("lost", func(values []js.Value) { close(calls[values[0].Int()]) })
+	conclave.Handle("lost", func(values []js.Value) { close(takeCall(values[0].Int())) })
+}
+
+func takeCall(number int) chan []byte {
+	mutex.Lock()
+	defer mutex.Unlock()
+	result := calls[number]
+	delete(calls, number)
+	return result
 }
 
 // Ends returns a connection to each server, including this one.
@@ -56,17 +68,18 @@ func Ends() []*ClientEnd {
 
 // Call sends a request, and waits for its reply. It returns false if either one is lost.
 func (end *ClientEnd) Call(method string, args interface{}, reply interface{}) bool {
-	if handler, ok := handlers[method]; ok && checksTypes {
+	mutex.Lock()
+	handler, isKnown := handlers[method]
+	lastCall++
+	number, result := lastCall, make(chan []byte, 1)
+	calls[number] = result
+	mutex.Unlock()
+	if isKnown && checksTypes {
 		if wanted := handler.Type().In(0); !reflect.TypeOf(args).AssignableTo(wanted) {
 			panic(fmt.Sprintf("labrpc: Call passes %T to %s, which takes %v", args, method, wanted))
 		}
 	}
-	request := encode(args)
-	lastCall++
-	number, result := lastCall, make(chan []byte, 1)
-	calls[number] = result
-	defer delete(calls, number)
-	conclave.Emit("call", number, end.server, method, request)
+	conclave.Emit("call", number, end.server, method, encode(args))
 	body, ok := <-result
 	if ok {
 		decode(body, reply)
@@ -76,6 +89,8 @@ func (end *ClientEnd) Call(method string, args interface{}, reply interface{}) b
 
 // Serve makes handlers of the receiver's methods that take arguments and a pointer to a reply.
 func Serve(receiver interface{}) {
+	mutex.Lock()
+	defer mutex.Unlock()
 	value := reflect.ValueOf(receiver)
 	service := reflect.Indirect(value).Type().Name()
 	for at := 0; at < value.NumMethod(); at++ {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -73,6 +74,16 @@ func (rf *Raft) haveAccident() {
 				log.Printf("Wait returns %v after %.0f s", ok, time.Since(start).Seconds())
 			}
 		}(rf.peers[(rf.me+1)%len(rf.peers)])
+	case "collects-garbage":
+		debug.SetGCPercent(1)
+		for count := 0; count < 30; count++ {
+			go func() {
+				for round := 0; round < 100; round++ {
+					rf.send((rf.me+1)%len(rf.peers), 0, "Raft.AppendEntries", &AppendEntriesArgs{})
+					time.Sleep(time.Millisecond)
+				}
+			}()
+		}
 	case "reads-the-clock":
 		for reads, start := 0, time.Now(); time.Since(start) < time.Millisecond; reads++ {
 			if reads > 1e6 {
