@@ -5,6 +5,7 @@
 package environment
 
 import (
+	"sync"
 	"syscall"
 	"syscall/js"
 	_ "unsafe"
@@ -25,7 +26,11 @@ func init() { setLogger(readNames{}) }
 
 type readNames map[string]bool
 
+var mutex sync.Mutex
+
 func (read readNames) Getenv(name string) {
+	mutex.Lock()
+	defer mutex.Unlock()
 	if _, isSet := syscall.Getenv(name); !isSet && !read[name] {
 		if value := js.Global().Get("conclave").Call("variable", name); value.Type() == js.TypeString {
 			syscall.Setenv(name, value.String())

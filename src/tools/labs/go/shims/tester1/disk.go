@@ -6,12 +6,16 @@ package tester
 
 import (
 	conclavebytes "bytes"
+	conclavesync "sync"
 
 	conclavebridge "course/conclave"
 )
 
 // The Persister that survives a crash of this server, and what the simulator has of it.
 var conclaveDisk, conclaveSaved *Persister
+
+// Guards conclaveSaved. The garbage collector may let other goroutines run at any allocation.
+var conclaveMutex conclavesync.Mutex
 
 // ConclaveDisk returns a Persister with what the last incarnation has saved.
 func ConclaveDisk() *Persister {
@@ -26,6 +30,8 @@ func ConclaveDisk() *Persister {
 }
 
 func (p *Persister) conclaveSync() {
+	conclaveMutex.Lock()
+	defer conclaveMutex.Unlock()
 	saved, equal := conclaveSaved, conclavebytes.Equal
 	if p != conclaveDisk || equal(p.raftstate, saved.raftstate) && equal(p.snapshot, saved.snapshot) {
 		return
