@@ -35,9 +35,9 @@ import { installedPeers, PEERS } from './systems/installed.js';
 
 /** The benchmarks of the overview, each with its planned seconds. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
-  throughput: 36,
-  election: 18,
-  failover: 29,
+  throughput: 33,
+  election: 13,
+  failover: 37,
 };
 /**
  * The overview plans to end `seconds` after the process started, which includes any build. It stops

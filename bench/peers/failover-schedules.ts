@@ -56,27 +56,38 @@ export const inTurn: Schedule = async (subjects, { budget, context }) => {
 };
 
 /**
- * Like `inTurn`, but the overview saves time by letting all systems recover at once, after each
+ * Like `inTurn`, but the overview saves time by letting all systems recover at once, before each
  * round. The freezes come first, because a restart causes delays that followers learn.
  */
 export const recoveringTogether: Schedule = async (subjects, { budget, context }) => {
   const cases = [...new Set(subjects.map((it) => it.case))].reverse();
-  const recoveries: Recover[] = [];
-  for (const [each, ms] of budget.divide(cases, () => 1)) {
+  const recoveries = new Map<Deployment, Recover>();
+  const fail = async (subject: Subject): Promise<void> => {
+    report(subject, context);
+    recoveries.set(subject.deployment, await runTrial(subject, context));
+  };
+  // The default etcd waits for a timer of a second, so it need not wait for the others' recovery.
+  const isEarly = ({ system }: Subject): boolean => system === 'etcd' && !context.option('from');
+  // A kill needs a restart, so its rounds are longer.
+  for (const [each, ms] of budget.divide(cases, (it) => (it === CASES.killed ? 3 : 2))) {
     const endMs = performance.now() + ms;
-    const [ours, ...rivals] = subjects.filter((it) => it.case === each) as [Subject, ...Subject[]];
-    const trials = (): number => Math.min(...[ours, ...rivals].map((it) => it.gapsMs.length));
+    const rivals = subjects.filter((it) => it.case === each).reverse();
+    const trials = (): number => Math.min(...rivals.map((it) => it.gapsMs.length));
     let roundMs = 0;
     while (trials() < context.option('trials')) {
       const startMs = performance.now();
-      const leftMs = trials() < TRIALS_MIN ? budget.remainingMs : endMs - startMs;
-      if (trials() > 0 && roundMs > leftMs) break;
-      await Promise.all(recoveries.splice(0).map((recover) => recover()));
-      // The default etcd has the longest gap, so the end of a recovery disturbs its trial least.
-      for (const subject of [...rivals, ours]) {
-        report(subject, context);
-        recoveries.push(await runTrial(subject, context));
-      }
+      // A case may exceed its share to reach a verdict, but leaves a round for the next case.
+      const spareMs = budget.remainingMs - (each === cases.at(-1) ? 0 : roundMs);
+      if (trials() > 0 && roundMs > (trials() < TRIALS_MIN ? spareMs : endMs - startMs)) break;
+      await Promise.all(
+        rivals.map(async (subject) => {
+          await recoveries.get(subject.deployment)?.();
+          if (isEarly(subject)) await fail(subject);
+        }),
+      );
+      // A restart can be slow, and the overview discards a benchmark that overruns its time.
+      if (each === cases.at(-1) && trials() > 0 && budget.remainingMs === 0) return;
+      for (const subject of rivals) if (!isEarly(subject)) await fail(subject);
       roundMs = performance.now() - startMs;
     }
   }
