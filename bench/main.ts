@@ -35,10 +35,12 @@ import { installedPeers, PEERS } from './systems/installed.js';
 
 /** The benchmarks of the overview, each with its planned seconds. Unused time is passed on. */
 const OVERVIEW: Readonly<Record<string, number>> = {
-  throughput: 33,
-  election: 13,
-  failover: 37,
+  throughput: 36,
+  election: 18,
+  failover: 29,
 };
+/** With etcd, failover needs five trials of three systems. */
+const OVERVIEW_WITH_ETCD: typeof OVERVIEW = { throughput: 30, election: 18, failover: 67 };
 /**
  * The overview plans to end `seconds` after the process started, which includes any build. It stops
  * a benchmark that is still running `graceSeconds` later.
@@ -47,8 +49,8 @@ const OVERVIEW_TIME = {
   full: { seconds: 83, graceSeconds: 5 },
   quick: { seconds: 22, graceSeconds: 6 },
 };
-/** With etcd, failover gets this much more time, so that each system has enough trials. */
-const ETCD_SECONDS = 30;
+/** With etcd, a full overview takes this much longer. */
+const ETCD_SECONDS = 32;
 const OVERVIEW_REPORT = 'bench-report.html';
 const PROGRESS_MS = 500;
 const DETAIL_WIDTH = 36;
@@ -267,17 +269,15 @@ async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument,
 /** Gives each job its share of the overview's remaining time, just before the job starts. */
 function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Generator<Job> {
   const { seconds, graceSeconds } = OVERVIEW_TIME[request.quick === true ? 'quick' : 'full'];
-  const extraOf = ({ benchmark, settings }: Job): number =>
-    benchmark.name === 'failover' && settings.against.includes('etcd') && !settings.quick
-      ? ETCD_SECONDS
-      : 0;
+  const hasEtcd = jobs.some(({ settings }) => settings.against.includes('etcd') && !settings.quick);
   const remaining =
-    Math.max(seconds / 2, seconds - process.uptime()) + Math.max(...jobs.map(extraOf));
+    Math.max(seconds / 2, seconds - process.uptime()) + (hasEtcd ? ETCD_SECONDS : 0);
   const given = jobs[0]?.settings.options['duration'];
   const budget = new Budget(given ?? remaining);
   const limitMs = Math.round(1000 * (remaining + graceSeconds));
   const deadline = given === undefined ? AbortSignal.timeout(limitMs) : undefined;
-  const weightOf = (job: Job): number => (OVERVIEW[job.benchmark.name] ?? 1) + extraOf(job);
+  const plan = hasEtcd ? OVERVIEW_WITH_ETCD : OVERVIEW;
+  const weightOf = (job: Job): number => plan[job.benchmark.name] ?? 1;
   for (const [job, ms] of budget.divide(jobs, weightOf)) {
     const duration = Math.max(1, Math.round(ms / 1000 / (request.runs ?? 1)));
     const options = { ...job.settings.options, duration };
