@@ -5,7 +5,7 @@ import { startEtcd } from '../../bench/systems/deployments.js';
 import { isInstalled } from '../../bench/systems/installed.js';
 import { Sandbox } from '../../bench/systems/sandbox.js';
 import { conclave } from '../tools/cli/child.js';
-import { processesIn } from './processes.js';
+import { processesIn, serversIn } from './processes.js';
 
 file.setTimeout(300_000);
 
@@ -20,7 +20,7 @@ test('bench: Ctrl-C leaves no process and no data', async (t) => {
     env: { TMPDIR: directory },
     onStderr: (text, kill) => {
       if (running.length > 0 || !text.includes('warm-up')) return;
-      running = processesIn(directory);
+      running = serversIn(directory);
       kill('SIGINT');
     },
   });

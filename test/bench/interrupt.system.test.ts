@@ -10,7 +10,7 @@ import { BENCHMARKS } from '../../bench/registry.js';
 import { HAS_REPEATS } from '../repeats.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
-import { processesIn } from './processes.js';
+import { processesIn, serversIn } from './processes.js';
 
 file.setTimeout(0);
 
@@ -37,7 +37,7 @@ for (const [name, signal] of CASES) {
     child.stderr.on('data', (text) => {
       stderr += text;
     });
-    const hasServer = () => processesIn(directory).length > 0;
+    const hasServer = () => serversIn(directory).length > 0;
     const hasLocalDirectory = () => readdirSync(directory).length > 1;
     const hasThreeSteps = () => stderr.split(`${name}: `).length > 3;
     await until(() => hasServer() || hasLocalDirectory() || hasThreeSteps());
@@ -46,7 +46,7 @@ for (const [name, signal] of CASES) {
     // Without its supervisor, the benchmark cleans up by itself.
     if (signal === 'SIGKILL') await until(() => readdirSync(directory).length === 0);
     t.same(readdirSync(directory), []);
-    await until(() => !hasServer());
+    await until(() => processesIn(directory).length === 0);
   });
 }
 

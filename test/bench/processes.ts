@@ -12,3 +12,8 @@ export function processesIn(directory: string): string[] {
     }
   });
 }
+
+/** Like `processesIn`, but without the process of the benchmark itself. */
+export function serversIn(directory: string): string[] {
+  return processesIn(directory).filter((line) => !line.includes('supervised.js'));
+}
