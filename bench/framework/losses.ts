@@ -150,7 +150,7 @@ export function weaknessOf(reports: readonly BenchmarkReport[]): string | undefi
       : costsOf(rows);
   }
   const sentences = lists.map(([peer, list], at) => {
-    return `${at === 0 ? 'Conclave' : 'It'} loses to ${peer} in ${list}.`;
+    return `${at === 0 ? 'By the medians, Conclave' : 'It'} loses to ${peer} in ${list}.`;
   });
   return sentences.join(' ');
 }

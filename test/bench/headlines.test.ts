@@ -66,7 +66,8 @@ test("bench table: a ratio does not stand under the other system's heading", asy
 test('bench summary: the sentence names the losses beyond noise, and no others', async (t) => {
   t.equal(
     weaknessOf(await reportsOf(/./)),
-    'Conclave loses to etcd in the first writes after a start (300/s against 600/s) and ' +
+    'By the medians, Conclave loses to etcd in ' +
+      'the first writes after a start (300/s against 600/s) and ' +
       'failover after a freeze (300 ms against 200 ms).',
   );
   t.match(weaknessOf(await reportsOf(/pipeline/)), 'not clearly behind');
@@ -149,7 +150,7 @@ test('bench summary: losses come from every table, also from a case without a ph
   ];
   t.equal(
     weaknessOf(reports),
-    'Conclave loses to etcd in store "list" (30 ms against 20 ms). ' +
+    'By the medians, Conclave loses to etcd in store "list" (30 ms against 20 ms). ' +
       'It loses to the tuned etcd in the p99 of other "scan" (9 ms against 4 ms).',
   );
 });

@@ -24,7 +24,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
   const lines = (stdout + stderr).trimEnd().split('\n');
   t.ok(Math.max(...lines.map(({ length }) => length)) <= 100, stdout);
   // The warnings and the list of losses depend on the machine's load. Five lines are left for them.
-  const variable = /^(Too few trials|Time ran out).*\n|^Conclave loses((?!Report with).+\n)+/gm;
+  const variable = /^(Too few trials|Time ran out).*\n|^By the medians((?!Report with).+\n)+/gm;
   t.ok(stdout.replace(variable, '').trimEnd().split('\n').length <= 40 - 5, stdout);
   t.match(stdout, /Conclave .* etcd .* Redis/);
   for (const load of ['write', 'read']) {
@@ -40,7 +40,7 @@ test('bench --overview: prints three results on one screen, and writes a report'
   for (const fault of ['kill', 'freeze']) {
     t.match(stdout, new RegExp(`^Failover after a ${fault}.* ms .* ms +too few trials$`, 'm'));
   }
-  t.match(stdout, /^Conclave loses to /m);
+  t.match(stdout, /^By the medians, Conclave loses to /m);
   t.notMatch(stdout, /MISSED|NaN|undefined/);
   t.match(stdout, /bench-report\.html\n$/);
   const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
