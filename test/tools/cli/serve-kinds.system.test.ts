@@ -37,7 +37,7 @@ test('serve --store: it has admin commands and metrics, and refuses other client
   for (const other of [['--no-http'], ['--durable', '--peer-port', peerPort]]) {
     await t.rejects(
       runHere(['serve', ...words, ...other]),
-      /open it with 'conclave serve --store'/,
+      /open it with 'conclave serve --store'.* another directory \(--data/,
     );
   }
 });

@@ -42,7 +42,8 @@ export function assertLayoutKind(dataDir: string, kind: LayoutKind): void {
 export function assertContent(dataDir: string, found: string | undefined, wanted: string): void {
   if (found === undefined || found === wanted) return;
   const message = `${dataDir} was made for '${found}', not for '${wanted}'`;
-  throw new ConclaveError('USAGE', `${message}: ${howToOpen(found)}, or use another directory`);
+  const advice = `${howToOpen(found)}, or use another directory (--data, or dataDir)`;
+  throw new ConclaveError('USAGE', `${message}: ${advice}`);
 }
 
 export interface Versioned {
