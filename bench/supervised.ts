@@ -1,6 +1,6 @@
 /** The process in which `framework/supervisor.ts` runs one benchmark. */
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
-import { ConclaveError } from '../src/runtime/support/errors.js';
+import { ConclaveError, codeOf } from '../src/runtime/support/errors.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { killGroup, removeLeftovers } from './framework/leftovers.js';
 import { runBenchmark } from './framework/runner.js';
@@ -27,6 +27,7 @@ process.on('disconnect', endAsOrphan);
 // On Windows, Ctrl-C reaches this process too. Its exit must not look like a crash.
 if (!SENDS_SIGNALS) for (const key of ['SIGINT', 'SIGBREAK']) process.on(key, () => {});
 
+send({ type: 'started' });
 const outcome = await runBenchmark(BENCHMARKS.find((it) => it.name === name) as Benchmark, {
   ...settings,
   signal: new AbortController().signal,
@@ -34,12 +35,12 @@ const outcome = await runBenchmark(BENCHMARKS.find((it) => it.name === name) as 
   onRun: (done, total) => send({ type: 'run', done, total }),
 }).then(
   (report): ChildMessage => ({ type: 'report', report }),
-  (error): ChildMessage => {
-    return {
-      type: 'failure',
-      error,
-      code: error instanceof ConclaveError ? error.code : undefined,
-    };
+  (thrown): ChildMessage => {
+    if (thrown instanceof ConclaveError) {
+      return { type: 'known-failure', message: thrown.message, code: thrown.code };
+    }
+    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    return { type: 'failure', error, code: codeOf(error) };
   },
 );
 send(outcome, () => process.exit());

@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { startFailure } from '../../src/runtime/host/start-failure.js';
 import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
 import { ConclaveError, type ErrorCode } from '../../src/runtime/support/errors.js';
 import { killGroup, removeLeftovers } from './leftovers.js';
@@ -22,12 +23,17 @@ export interface Assignment {
 }
 
 export type ChildMessage =
+  | { readonly type: 'started' }
   | { readonly type: 'progress'; readonly message: string }
   | { readonly type: 'run'; readonly done: number; readonly total: number }
   | { readonly type: 'report'; readonly report: BenchmarkReport }
-  | { readonly type: 'failure'; readonly error: unknown; readonly code: ErrorCode | undefined };
+  // An error loses its class and its code on the way to another process.
+  | { readonly type: 'known-failure'; readonly message: string; readonly code: ErrorCode }
+  | { readonly type: 'failure'; readonly error: Error; readonly code: string | undefined };
 
 const CHILD = new URL('../supervised.js', import.meta.url);
+/** Node.js hangs at its start if it can create only some of its threads. */
+const START_SECONDS_MAX = 45;
 
 /** Like `runBenchmark`, for a benchmark of the registry. */
 export async function runSupervised(name: string, settings: RunSettings): Promise<BenchmarkReport> {
@@ -42,8 +48,10 @@ export async function runSupervised(name: string, settings: RunSettings): Promis
     detached: SENDS_SIGNALS,
   });
   const kill = (): void => killWithServers(child);
+  const startTimer = setTimeout(kill, 1000 * START_SECONDS_MAX);
   let outcome: ChildMessage | undefined;
   child.on('message', (it: ChildMessage) => {
+    clearTimeout(startTimer);
     if (it.type === 'progress') progress(it.message);
     else if (it.type === 'run') onRun?.(it.done, it.total);
     else outcome = it;
@@ -52,17 +60,27 @@ export async function runSupervised(name: string, settings: RunSettings): Promis
   try {
     const [exitCode, exitSignal] = await once(child, 'close');
     signal.throwIfAborted();
-    if (outcome?.type === 'report') return outcome.report;
-    if (outcome?.type !== 'failure') {
-      throw new Error(`the benchmark '${name}' exited with ${exitCode ?? exitSignal}`);
-    }
-    const { error, code } = outcome;
-    throw code === undefined ? error : new ConclaveError(code, (error as Error).message);
+    if (outcome === undefined) throw startError(name, exitCode ?? exitSignal);
+    if (outcome.type === 'report') return outcome.report;
+    if (outcome.type === 'known-failure') throw new ConclaveError(outcome.code, outcome.message);
+    if (outcome.type === 'failure') throw Object.assign(outcome.error, { code: outcome.code });
+    throw new Error(`the benchmark '${name}' exited with ${exitCode ?? exitSignal}`);
   } finally {
+    clearTimeout(startTimer);
     signal.removeEventListener('abort', kill);
     kill();
     removeLeftovers(directory);
   }
+}
+
+function startError(name: string, exit: number | NodeJS.Signals): ConclaveError {
+  const reasons: Record<string, string> = {
+    // Node.js aborts if it cannot create its initial threads.
+    SIGABRT: 'it could not create a thread (EAGAIN)',
+    SIGKILL: 'it was killed or stalled; check the limit on threads (ulimit -u) and the load',
+  };
+  const reason = new Error(reasons[exit] ?? `it exited with ${exit}`);
+  return new ConclaveError('ACTOR_FAILED', startFailure(`the benchmark '${name}'`, reason));
 }
 
 function killWithServers(child: ChildProcess): void {

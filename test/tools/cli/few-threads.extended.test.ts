@@ -15,7 +15,9 @@ const CASES: readonly (readonly [what: string, threads: number, words: readonly 
   ['the thread of an attempt', 2, ['mapreduce', 'wc', 'in.txt', '--workers', '1']],
   ['the process of an app', 0, ['mapreduce', 'app.mjs', 'in.txt']],
   ['a thread for seeds', 3, ['sim', '--seeds', '1..4', '--duration', '1', '--jobs', '4']],
-  ['a thread of a benchmark', 1, ['bench', 'mailbox', '--quick']],
+  ['the process of a benchmark', 1, ['bench', 'mailbox', '--quick']],
+  // That process starts with 11 threads.
+  ['a thread of a benchmark', 12, ['bench', 'mailbox', '--quick']],
 ];
 
 test('cli: a command that gets too few threads ends, and says why', { skip: noSuchUser }, (t) => {
