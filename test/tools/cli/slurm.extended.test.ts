@@ -172,7 +172,8 @@ test('mapreduce --on slurm: a failure is reported in one line with its cause', {
     run('wc', 'o2', '--on-option', '--output=/nowhere/at/all'),
     run('wc', 'o3', '--on-option', '--partition=nowhere'),
   ]);
-  const one = /^error: node n[12]: map task 0 \(in\/a.txt\) failed: not today; to skip .*\n$/;
+  const one =
+    /^error: node n[12]: map task 0 \(in\/a.txt\) failed: not today \(at bad.mjs:1\); to skip .*\n$/;
   t.match(bad, { code: 1, stdout: '', stderr: one });
   t.match(unseen, {
     code: 1,
