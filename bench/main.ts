@@ -124,14 +124,14 @@ export async function bench(
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
   print(headerText(document, { columns, verbose, isBrief: isOverview }));
-  // The overview must fit on one screen, so it has blank lines only between its results.
+  // The overview must be short, so it has blank lines only between its results.
   const margin = isOverview ? '' : '\n';
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);
       if (report === undefined) continue;
       benchmarks.push(report);
-      // The overview fits on one screen, because its summary replaces the failover table.
+      // The overview stays short, because its summary replaces the failover table.
       const isSummarised = isOverview && report.name === 'failover' && !verbose && !check;
       const gap = benchmarks.length === 1 ? margin : '\n';
       if (!isSummarised)
