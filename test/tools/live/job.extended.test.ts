@@ -29,7 +29,7 @@ test(
     await waitFor(/(keeps running)/);
     await page.getByRole('button', { name: 'run a MapReduce job' }).click();
     await page
-      .locator('#status.shown', { hasText: /an inverted index of \d+ documents/ })
+      .locator('#status.shown', { hasText: /an inverted index of [\d,]+ documents/ })
       .waitFor();
     await page.locator('.gantt-summary', { hasText: /\d+ map, 4 reduce/ }).waitFor();
     t.equal(await chart.locator('.attempt.reduce.won').count(), 4, 'only the job of now');
