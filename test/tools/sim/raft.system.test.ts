@@ -130,6 +130,12 @@ test('raft: seed 1215, a leader that is not a voter replicates to a full quorum'
   t.end();
 });
 
+test('raft: seed 2711, a deaf leader with a slow voter steps down late, and is replaced', (t) => {
+  const options = { scenario: 'raft', seed: 2711, nodes: 3, durationMicros: 5_000_000 };
+  t.same(simulate(options).violations, []);
+  t.end();
+});
+
 test('raft: replies from an earlier term do not confirm a re-elected leader (S16, H3)', (t) => {
   // A rejection carried the new term with the round of an old message. A leader that had been
   // deposed during a pause then answered a read immediately.

@@ -10,7 +10,7 @@
 import { isJoint, membersOf } from '../../../../../machines/raft/configuration.js';
 import { roleOf } from '../../../../../machines/raft/invariants.js';
 import { configurationOf, type RaftContext } from '../../../../../machines/raft/state.js';
-import { diskTimeout } from '../../../../../machines/raft/timing.js';
+import { diskTimeout, shortestTimeout } from '../../../../../machines/raft/timing.js';
 import type { Simulation } from '../../simulation.js';
 import type { RaftChecker } from './checker.js';
 import type { RaftClient, RaftOperator } from './clients.js';
@@ -78,6 +78,8 @@ export class Recovery {
   #ledBy: string | undefined;
   /** When a leader last stepped down because it was no longer a voter. */
   #removedAt = 0;
+  /** How much later a lost leader steps down because of a slow disk. */
+  #stepDownDelayMicros = 0;
   #nextCheckAt = 0;
   #askAt = 0;
   /** The time, the term and the message count when all goals were reached. */
@@ -102,6 +104,7 @@ export class Recovery {
     this.#nextCheckAt = sim.now + (plan.options.heartbeatMicros >> 1);
     this.#watchRemoval();
     this.#watchTimeouts();
+    this.#watchLostLeaders();
     const problems = this.#problems();
     const missing = GOALS.filter((id) => problems[id] !== undefined);
     for (const id of GOALS) if (!missing.includes(id)) this.#reached.add(id);
@@ -136,6 +139,17 @@ export class Recovery {
     }
   }
 
+  /** A leader that can only send prevents elections until its wait for a quorum ends. */
+  #watchLostLeaders(): void {
+    const { sim, checker, live } = this.#parts;
+    for (const name of checker.nodes.keys()) {
+      const it = live.includes(name) ? undefined : checker.contextOf(name);
+      if (it?.leader == null) continue;
+      const delay = shortestTimeout(it, sim.actor(name).clock.now()) - it.options.electionMinMicros;
+      this.#stepDownDelayMicros = Math.max(this.#stepDownDelayMicros, delay);
+    }
+  }
+
   /** A candidate waits for the latency that a voter reported, even if that voter is now fast. */
   #waitsForSlowVoter({ id, slowVoter }: RaftContext): boolean {
     const snapshot = this.#parts.checker.snapshotOf(id);
@@ -150,7 +164,8 @@ export class Recovery {
       if (!plan.options.preVote && this.#reached.has(id)) continue;
       const [timeouts, fixedMicros] = DEADLINES[id];
       const catchUp = id === 'L12' && this.#isCatchUpPending() ? CATCH_UP_TIMEOUTS : 0;
-      const micros = fixedMicros + catchUp * plan.options.electionMaxMicros;
+      const micros =
+        this.#stepDownDelayMicros + fixedMicros + catchUp * plan.options.electionMaxMicros;
       const share = plan.options.preVote ? 1 : NO_PRE_VOTE_FACTOR;
       if (sim.now <= from + share * timeouts * this.#timeoutMicros + micros) continue;
       const millis = Math.round((sim.now - from) / 1000);
