@@ -15,21 +15,29 @@ const OVERRIDDEN = ['logCache.chunkBytes', 'redis.chunkBytes', 'redis.storeBytes
 const UNREACHED = ['kv.lockAllowanceBytes', 'redis.runShards', 'topology.removedServers'];
 const EXEMPT = [...OVERRIDDEN, ...UNREACHED];
 
-test('some seed of the swarm reads each limit while it is small', async (t) => {
+const isOfRepair = (name: string) => name.startsWith('repair.');
+const SEARCHES = [
   // The swarm has no durable hosts. The simulations in `test/services/durable` have them.
-  const isExpected = (name: string) => !name.startsWith('durable.') && !EXEMPT.includes(name);
-  const expected = findLimits().declared.filter(isExpected);
-  const unread = new Set(expected.map((name) => `limit.${name}`));
-  for (let seed = 1; seed <= SEEDS_MAX && unread.size > 0; seed++) {
-    if (smallLimits(seed, new Choices()) === undefined) continue;
-    const { violations } = simulate({
-      seed,
-      durationMicros: 5_000_000,
-      watch: ({ kernel }) => {
-        kernel.choices.watcher = ({ source }) => unread.delete(source);
-      },
-    });
-    t.same(violations, [], `SEED=${seed}`);
-  }
-  t.same([...unread], []);
-});
+  ['the swarm', {}, (name: string) => !name.startsWith('durable.') && !isOfRepair(name)],
+  ['raft-bad-files', { scenario: 'raft-bad-files' }, isOfRepair],
+] as const;
+
+for (const [title, options, isExpected] of SEARCHES) {
+  test(`some seed of ${title} reads each of its limits while it is small`, async (t) => {
+    const expected = findLimits().declared.filter((it) => isExpected(it) && !EXEMPT.includes(it));
+    const unread = new Set(expected.map((name) => `limit.${name}`));
+    for (let seed = 1; seed <= SEEDS_MAX && unread.size > 0; seed++) {
+      if (smallLimits(seed, new Choices()) === undefined) continue;
+      const { violations } = simulate({
+        ...options,
+        seed,
+        durationMicros: 5_000_000,
+        watch: ({ kernel }) => {
+          kernel.choices.watcher = ({ source }) => unread.delete(source);
+        },
+      });
+      t.same(violations, [], `SEED=${seed}`);
+    }
+    t.same([...unread], []);
+  });
+}

@@ -40,6 +40,7 @@ export const raftWithBadFiles: Scenario = {
   name: 'raft-bad-files',
   description: 'Raft with files that are deleted, truncated or corrupted while their node runs.',
   defaultNodes: NODES.length,
+  hasSmallLimits: true,
   ...injectedBugs(BUGS),
   start: (world) => new BadFilesRun(world).run(),
 };
