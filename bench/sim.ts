@@ -48,6 +48,7 @@ async function yieldToSignals({ signal }: RunContext): Promise<void> {
  * run is meaningless.
  */
 async function measure(scenario: string, context: RunContext): Promise<readonly Row[]> {
+  context.progress(scenario);
   const seeds = context.option('seeds');
   const started = performance.now();
   let simSeconds = 0;

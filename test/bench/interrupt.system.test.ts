@@ -32,6 +32,7 @@ for (const [name, signal] of CASES) {
       stdio: ['ignore', 'ignore', 'pipe'],
       detached: true,
     });
+    t.teardown(() => void child.kill('SIGINT'));
     const exited = once(child, 'exit');
     let stderr = '';
     child.stderr.on('data', (text) => {
