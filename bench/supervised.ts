@@ -1,6 +1,6 @@
 /** The process in which `framework/supervisor.ts` runs one benchmark. */
+import { describeFailure } from '../src/runtime/host/failure.js';
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
-import { ConclaveError, codeOf } from '../src/runtime/support/errors.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { killGroup, removeLeftovers } from './framework/leftovers.js';
 import { runBenchmark } from './framework/runner.js';
@@ -35,12 +35,6 @@ const outcome = await runBenchmark(BENCHMARKS.find((it) => it.name === name) as 
   onRun: (done, total) => send({ type: 'run', done, total }),
 }).then(
   (report): ChildMessage => ({ type: 'report', report }),
-  (thrown): ChildMessage => {
-    if (thrown instanceof ConclaveError) {
-      return { type: 'known-failure', message: thrown.message, code: thrown.code };
-    }
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-    return { type: 'failure', error, code: codeOf(error) };
-  },
+  (error): ChildMessage => ({ type: 'failure', failure: describeFailure(error) }),
 );
 send(outcome, () => process.exit());

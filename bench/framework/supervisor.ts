@@ -8,9 +8,10 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type Failure, failureError } from '../../src/runtime/host/failure.js';
 import { startFailure } from '../../src/runtime/host/start-failure.js';
 import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
-import { ConclaveError, type ErrorCode } from '../../src/runtime/support/errors.js';
+import { ConclaveError } from '../../src/runtime/support/errors.js';
 import { killGroup, removeLeftovers } from './leftovers.js';
 import type { BenchmarkReport, RunSettings } from './runner.js';
 
@@ -27,9 +28,7 @@ export type ChildMessage =
   | { readonly type: 'progress'; readonly message: string }
   | { readonly type: 'run'; readonly done: number; readonly total: number }
   | { readonly type: 'report'; readonly report: BenchmarkReport }
-  // An error loses its class and its code on the way to another process.
-  | { readonly type: 'known-failure'; readonly message: string; readonly code: ErrorCode }
-  | { readonly type: 'failure'; readonly error: Error; readonly code: string | undefined };
+  | { readonly type: 'failure'; readonly failure: Failure };
 
 const CHILD = new URL('../supervised.js', import.meta.url);
 /** Node.js hangs at its start if it can create only some of its threads. */
@@ -62,8 +61,7 @@ export async function runSupervised(name: string, settings: RunSettings): Promis
     signal.throwIfAborted();
     if (outcome === undefined) throw startError(name, exitCode ?? exitSignal);
     if (outcome.type === 'report') return outcome.report;
-    if (outcome.type === 'known-failure') throw new ConclaveError(outcome.code, outcome.message);
-    if (outcome.type === 'failure') throw Object.assign(outcome.error, { code: outcome.code });
+    if (outcome.type === 'failure') throw failureError(outcome.failure);
     throw new Error(`the benchmark '${name}' exited with ${exitCode ?? exitSignal}`);
   } finally {
     clearTimeout(startTimer);
