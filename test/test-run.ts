@@ -19,6 +19,9 @@ const BATCH_SECONDS: Record<Suite, number> = {
   long: 0,
 };
 
+/** A system test takes roughly this many times as long when the extended suite runs its repeats. */
+const REPEATS_FACTOR = 10;
+
 export interface Counts {
   readonly passed: number;
   readonly failed: number;
@@ -37,7 +40,8 @@ export class TestRun {
       ...(paths.length === 1 && { CONCLAVE_TEST_SOURCE_MAPS: '1' }),
     };
     const files = paths.map((path) => {
-      return { path, name: nameOf(path), expectedSeconds: expectedSeconds(path) };
+      const factor = suite === 'extended' && suiteOf(path) === 'system' ? REPEATS_FACTOR : 1;
+      return { path, name: nameOf(path), expectedSeconds: factor * expectedSeconds(path) };
     });
     const alone = files.filter(({ path }) => runsAlone(path));
     const others = planBatches(
