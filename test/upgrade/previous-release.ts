@@ -29,6 +29,7 @@ export const COMMITS = {
   '0.3.0': 'e779ca13',
   '0.4.0': '97d1adbc',
   '0.5.0': '47c69311',
+  '0.6.0': '047f2a96',
 } as const;
 export type Release = keyof typeof COMMITS;
 
