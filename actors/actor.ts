@@ -13,6 +13,7 @@
  */
 import type { AnyStateMachine, SnapshotFrom } from 'xstate';
 import { createStepper, type Stepper } from '../machines/step.js';
+import { copyData } from './copy-data.js';
 import type { ActorDefinition, NewFiles } from './define-actor.js';
 import type {
   ActorPorts,
@@ -80,6 +81,16 @@ export interface ActorHost<P extends ActorPorts> {
   readonly watchTimer?: (timer: string, deadline: Micros | undefined) => void;
   /** Called for every step of the machine. Traces, invariants and the visualizer use it. */
   readonly observe?: ((observation: Observation) => void) | undefined;
+  /** @internal */
+  readonly lateCalls?: LateCallHost | undefined;
+}
+
+/** Handles the calls to the router, timers and storage that an actor makes between its turns. */
+export interface LateCallHost {
+  /** Called when the handler of an effect returns a value, which may show that it is `async`. */
+  handlerReturned(type: string, handler: { readonly name: string }, result: unknown): void;
+  /** Reports a call such as `router.send`, and returns true, unless the host expects it now. */
+  checkCall(call: string): boolean;
 }
 
 interface Held {
@@ -116,6 +127,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #waiting: Outgoing[] = [];
   /** Messages from earlier turns that are still waiting for the disk, oldest first. */
   #held: Held[] = [];
+  #isInTurn = false;
 
   constructor(definition: ActorDefinition<M, P, In>, host: ActorHost<P>) {
     this.#definition = definition;
@@ -143,6 +155,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
    * Starts the incarnation: enters the initial state and performs its effects as the first turn.
    */
   start(boot: Omit<Boot<In>, 'now' | 'draw'>): void {
+    this.#isInTurn = true;
     this.#now = this.#host.clock.now();
     const input = this.#definition.boot({ ...boot, now: this.#now, draw: this.#draw }, this.#ports);
     const [state, effects] = this.#stepper.initial(input);
@@ -154,6 +167,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
 
   /** Runs one turn: handles `inputs`, then the timers that are due, and then commits. */
   turn(inputs: readonly Input[]): void {
+    this.#isInTurn = true;
     this.#now = this.#host.clock.now();
     if (inputs.length > 0) this.#advance(inputs);
     for (;;) {
@@ -167,6 +181,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   /** The host calls this when every write with a token up to `upTo` is on disk. */
   durable(upTo: number): void {
     if (upTo <= this.#durable) return;
+    this.#isInTurn = true;
     this.#settle(upTo);
     this.#finish();
   }
@@ -201,7 +216,8 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     const handler = table[effect.type];
     if (handler === undefined)
       throw new Error(`'perform' has no handler for the effect '${effect.type}'`);
-    handler(effect, this.#ports);
+    const result: unknown = handler(effect, this.#ports);
+    if (result !== undefined) this.#host.lateCalls?.handlerReturned(effect.type, handler, result);
   }
 
   /** Commits the turn's writes. Repeats if the machine writes more in response to `persisted`. */
@@ -213,6 +229,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       if (!this.#host.commit(this.#written) || !wrote) break;
       this.#settle(this.#written);
     }
+    this.#isInTurn = false;
     const next = this.#timers.next();
     if (next !== this.#alarm) {
       this.#alarm = next;
@@ -261,18 +278,24 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
 
   readonly #draw = (): number => this.#host.random.uint32();
 
-  /** Wraps the timers only if the host watches them, so that there is no overhead otherwise. */
+  /** The ports call this directly, because the host skips a fixed number of stack frames. */
+  #calledLate(call: string): void {
+    // A late timer counts from the call, not from the last turn.
+    if (this.#host.lateCalls?.checkCall(call)) this.#now = this.#host.clock.now();
+  }
+
   #timersPort(): TimersPort {
     const watch = this.#host.watchTimer;
-    if (watch === undefined) return this.#timers;
     return {
       set: (timer, delayMicros) => {
+        if (!this.#isInTurn) this.#calledLate('timers.set');
         this.#timers.set(timer, delayMicros);
-        watch(timer, this.#now + Math.max(1, delayMicros));
+        watch?.(timer, this.#now + Math.max(1, delayMicros));
       },
       cancel: (timer) => {
+        if (!this.#isInTurn) this.#calledLate('timers.cancel');
         this.#timers.cancel(timer);
-        watch(timer, undefined);
+        watch?.(timer, undefined);
       },
     };
   }
@@ -280,8 +303,10 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #routerPort(): RouterPort {
     return {
       send: (message) => {
-        if (message.after === 'durable') this.#waiting.push(message);
-        else this.#host.ports.router.send(message);
+        if (!this.#isInTurn) this.#calledLate('router.send');
+        if (message.after !== 'durable') this.#host.ports.router.send(message);
+        // The caller may reuse the message and its buffers before the sync.
+        else this.#waiting.push({ ...message, payload: copyData(message.payload) });
       },
     };
   }
@@ -289,6 +314,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   #storagePort(): StoragePort {
     return {
       write: (record, token) => {
+        if (!this.#isInTurn) this.#calledLate('storage.write');
         if (token <= this.#written) {
           throw new RangeError(`storage tokens must increase: ${token} after ${this.#written}`);
         }
@@ -297,6 +323,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
         this.#host.ports.storage.write(record, token);
       },
       forget: (before) => {
+        if (!this.#isInTurn) this.#calledLate('storage.forget');
         if (before > this.#durable) {
           throw new RangeError(
             `cannot forget records before token ${before}, which is not durable yet`,

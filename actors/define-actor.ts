@@ -48,7 +48,7 @@ export interface ActorBehaviour<M extends AnyStateMachine, P extends ActorPorts,
     turn: Turn,
     ports: P,
   ) => readonly EventFromLogic<M>[];
-  /** Performs each effect that the machine emits, using the ports. */
+  /** Performs each effect that the machine emits, using the ports. Handlers are synchronous. */
   readonly perform: EffectTable<M, P>;
   /**
    * Writes everything that the actor has stored into new files, from memory. The host calls it

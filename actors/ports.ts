@@ -105,6 +105,7 @@ export interface Outgoing {
 export interface RouterPort {
   /**
    * Passes a message to the network, which may lose it. Never blocks or throws on a network fault.
+   * The message is copied, so the caller may reuse it and its buffers.
    */
   send(message: Outgoing): void;
 }

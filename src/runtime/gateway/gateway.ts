@@ -140,6 +140,7 @@ export class Gateway implements KnownPeers {
       authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
       onChange: (isConnected, reason) => report({ type: 'changed', server, isConnected, reason }),
       onDown: () => onNotice({ type: 'down', node: address, at: now(), isCertain: false }),
+      onOverflow: this.#options.relay.onOverflow,
       onClockSample: () => this.#compareClocks(),
     });
     this.#peers.set(address, peer);

@@ -6,6 +6,7 @@
 
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
+import type { OverflowListener } from '../router/overflow.js';
 import { clearTimeout, setTimeout, unixMs } from '../support/timers.js';
 import { FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
@@ -64,6 +65,8 @@ export interface OutgoingLaneOptions {
   readonly onRefused?: () => void;
   /** The first sample of the other server's clock has arrived on this connection. */
   readonly onClockSample?: () => void;
+  /** Called for each message that is too large or finds the queue full. */
+  readonly onOverflow?: OverflowListener;
 }
 
 export interface LaneStats {
@@ -159,7 +162,9 @@ export class OutgoingLane {
   /** Queues a message, or drops it. `from` and `to` are names without a server part. */
   send(message: Envelope, from: Address, to: Address): void {
     const isFull = this.#writer.sizeBytes > QUEUE_BYTES_MAX[this.#options.lane];
-    if (isFull || message.payload.byteLength > PAYLOAD_BYTES_MAX) {
+    const isTooLarge = message.payload.byteLength > PAYLOAD_BYTES_MAX;
+    if (isFull || isTooLarge) {
+      this.#options.onOverflow?.(isTooLarge ? 'size' : 'connection', message);
       this.#droppedCount++;
       return;
     }

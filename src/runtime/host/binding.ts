@@ -15,6 +15,7 @@ import type {
   RecordArchive,
 } from '../../../actors/ports.js';
 import type { SnapshotFiles } from '../../../actors/raft/snapshot-store.js';
+import type { OverflowListener } from '../router/overflow.js';
 import type { ClusterClock } from '../router/thread-directory.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
@@ -174,4 +175,10 @@ export interface Relay {
   forward(server: Address, message: Envelope): void;
   /** Sends the forwarded messages. */
   flush(): void;
+  /**
+   * Reports an outbound message that the gateway has dropped at a limit.
+   *
+   * @internal
+   */
+  readonly onOverflow: OverflowListener;
 }

@@ -151,6 +151,11 @@ export interface LogLine {
   readonly event?: string;
 }
 
+/** The `LogLine.event` for messages that were dropped at a limit. */
+export const OVERFLOW_EVENT = 'messages_dropped';
+/** The `LogLine.event` for an actor that has used a port after its turn. */
+export const LATE_CALL_EVENT = 'late_port_call';
+
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;
 /**

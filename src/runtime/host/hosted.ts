@@ -126,9 +126,10 @@ export class Hosted {
   }
 
   /** Keeps a copy of a message, because its sender may reuse the payload. */
-  #hold<T extends Pick<Outgoing, 'payload'>>(message: T, pass: (copy: T) => unknown): undefined {
+  #hold<T extends Outgoing>(message: T, pass: (copy: T) => unknown): undefined {
     const copy = { ...message, payload: payloadCopy(message.payload) };
     if (this.#held.length < HELD_MAX) this.#held.push(() => pass(copy));
+    else this.#parts.onOverflow('paused', { from: this.setup.name, ...message });
   }
 
   channel(port: MessagePort): void {
@@ -300,6 +301,7 @@ export class Hosted {
         else router.forward(server, message);
       },
       flush: () => router.flush(),
+      onOverflow: this.#parts.onOverflow,
     };
   };
 

@@ -15,6 +15,7 @@ import type {
 } from '../../../actors/ports.js';
 import { cpuWaitMicros } from '../platform/cpu-wait.js';
 import { stream } from '../random/prng.js';
+import { MAILBOX_INPUTS_MAX, type OverflowListener } from '../router/overflow.js';
 import { PendingRequests } from '../router/pending-requests.js';
 import { RequestNumbers } from '../router/request-numbers.js';
 import type { Directory } from '../router/thread-directory.js';
@@ -31,8 +32,15 @@ import { setImmediate, setTimeout, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, EndpointContext, ThreadContext } from './binding.js';
-import type { ActorSetup, ActorStats, LogLine, ThreadBoot } from './control-protocol.js';
+import {
+  type ActorSetup,
+  type ActorStats,
+  LATE_CALL_EVENT,
+  type LogLine,
+  type ThreadBoot,
+} from './control-protocol.js';
 import { DiskCommits } from './disk-commits.js';
+import { LateCalls } from './late-calls.js';
 import { livenessTicks } from './liveness-ticks.js';
 import type { NoticeListener } from './notices.js';
 import { observedHost } from './observed-host.js';
@@ -40,8 +48,6 @@ import { StateSampler } from './state-sampler.js';
 import type { Resident, ThreadHost } from './thread-host.js';
 import type { ThreadObserver } from './thread-observer.js';
 
-/** The mailbox limit. Further messages are dropped and counted, and senders must retry. */
-const MAILBOX_INPUTS_MAX = 65_536;
 /** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
 const TURN_INPUTS_MAX = 4_096;
 /** The pause before a segment deletion that a full disk prevented is tried again. */
@@ -57,6 +63,7 @@ export interface ThreadParts {
   readonly now: () => Micros;
   readonly publish: NoticeListener;
   readonly onLog: (line: LogLine) => void;
+  readonly onOverflow: OverflowListener;
   /** Called after each turn that ends in a final state. */
   readonly onFinished: () => void;
   /** Called when a replica or the journal has found a corrupt file. */
@@ -85,6 +92,16 @@ function loggerOf({ setup, now, onLog }: LocalActorOptions): ActorPorts['logger'
     log: (level, message, fields) =>
       onLog({ type: 'log', actor: setup.name, at: now(), level, message, fields }),
   };
+}
+
+function lateCallsOf({ setup, host, now, onLog }: LocalActorOptions, actor: Resident): LateCalls {
+  const line = { type: 'log', event: LATE_CALL_EVENT, actor: setup.name, level: 'warn' } as const;
+  return new LateCalls({
+    // The `onStop` cleanups run after the actor has left its host.
+    isExpected: () => host.isGuarding || !host.has(actor),
+    warn: (message) => onLog({ ...line, at: now(), message, fields: undefined }),
+    wake: () => host.soon(actor),
+  });
 }
 
 /** Recovering a long log can block a shared thread for seconds. */
@@ -182,6 +199,7 @@ export class LocalActor implements Mailbox, Resident {
         return commits.commit(upTo, mayBlock);
       },
       syncMicros: () => commits.syncMicros,
+      lateCalls: lateCallsOf(options, this),
       wakeAt: (deadline) => {
         this.#alarm = deadline;
       },
@@ -291,6 +309,7 @@ export class LocalActor implements Mailbox, Resident {
     // it times out.
     if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
       this.#droppedCount++;
+      this.#options.onOverflow('mailbox', received);
       return 'overflow';
     }
     const envelope = this.#numbers.incoming(received);

@@ -70,7 +70,10 @@ export interface ActorSystemOptions {
    * @internal
    */
   readonly gatewayThread?: SharedThreadOptions | undefined;
-  /** Called when an actor starts, exits or logs a line. */
+  /**
+   * Called when an actor starts, exits or logs a line. Without it, crashes, overflows and late
+   * calls to ports are printed on standard error.
+   */
   readonly onEvent?: (event: SystemEvent) => void;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;

@@ -55,6 +55,7 @@ export class ThreadHost {
   #timerDeadline = Number.POSITIVE_INFINITY;
   #urgentCount = 0;
   #isRunning = false;
+  #guardDepth = 0;
   /** When the loop last ran or sent keepalives. */
   #activeAt: Micros = 0;
   /** See `STALL_MICROS`. */
@@ -74,6 +75,11 @@ export class ThreadHost {
     return this.#options.isShared === true;
   }
 
+  /** Whether the current code runs under `guard`. */
+  get isGuarding(): boolean {
+    return this.#guardDepth > 0;
+  }
+
   /** Sets the router after construction, because the router and the host refer to each other. */
   use(router: ThreadRouter): void {
     this.#router = router;
@@ -85,6 +91,10 @@ export class ThreadHost {
     if (resident.isUrgent) this.#urgentCount++;
     if (this.#options.isShared) this.#activeAt = this.#options.now();
     this.guard(resident, start);
+  }
+
+  has(resident: Resident): boolean {
+    return this.#residents.has(resident);
   }
 
   remove(resident: Resident): void {
@@ -213,6 +223,7 @@ export class ThreadHost {
   /** Runs work on behalf of a resident. An exception counts as that resident's failure. */
   guard(resident: Resident, work: () => void): void {
     if (this.#isDead || !this.#residents.has(resident)) return;
+    this.#guardDepth++;
     try {
       work();
       this.alarm(resident.nextDeadline());
@@ -220,6 +231,8 @@ export class ThreadHost {
     } catch (error) {
       if (!this.#options.isShared) this.halt();
       this.#options.onFailure(resident, error);
+    } finally {
+      this.#guardDepth--;
     }
   }
 

@@ -30,6 +30,7 @@ import { describeFailure } from './failure.js';
 import { Hosted } from './hosted.js';
 import type { LocalActor, ThreadParts } from './local-actor.js';
 import type { Notice } from './notices.js';
+import { OverflowReports } from './overflow-reports.js';
 import { reportRepair } from './repair-report.js';
 import { ThreadHost } from './thread-host.js';
 import { ThreadObserver } from './thread-observer.js';
@@ -58,6 +59,7 @@ class ThreadMain {
   readonly #router: ThreadRouter;
   readonly #observer: ThreadObserver;
   readonly #parts: ThreadParts;
+  readonly #overflows: OverflowReports;
   readonly #hosted = new Map<Address, Hosted>();
   /** The tenants that are ending, with their first crash. A tenant may crash while it stops. */
   readonly #ending = new Map<Hosted, Crash | undefined>();
@@ -75,6 +77,7 @@ class ThreadMain {
     const flags = new Int32Array(boot.flags);
     const links = new LinkTable(boot.links, directory.capacity);
     const isShared = boot.setups.length === 0;
+    this.#overflows = new OverflowReports(now, (line) => this.#log(line));
     this.#host = new ThreadHost({
       now,
       flags,
@@ -93,6 +96,7 @@ class ThreadMain {
       arrived: () => this.#host.arrived(),
       wake: () => this.#host.wake(),
       hasTenants: isShared,
+      onOverflow: this.#overflows.add,
     });
     this.#host.use(this.#router);
     this.#observer = new ThreadObserver({
@@ -118,6 +122,7 @@ class ThreadMain {
         this.#post({ type: 'notice', notice, isLocal });
       },
       onLog: (line) => this.#log(line),
+      onOverflow: this.#overflows.add,
       onFinished: () => this.#finish(),
       onCorruption: () => this.#post({ type: 'corruptionFound' }),
     };
@@ -290,6 +295,7 @@ class ThreadMain {
       await hosted.stop().catch((error: unknown) => this.#repairAndExit(hosted, error));
     }
     this.#observer.flush();
+    this.#overflows.flush();
     this.#post({ type: 'stopped', reason });
   }
 
@@ -322,6 +328,7 @@ class ThreadMain {
 
   #exit(actor: string, error: unknown): never {
     this.#observer.flush();
+    this.#overflows.flush();
     this.#post({ type: 'failed', actor, error: describeFailure(error) });
     process.exit(1);
   }

@@ -51,6 +51,8 @@ export interface ThreadChannelsOptions {
   readonly onReadable: () => void;
   /** Called by `drain` with each buffer of packed frames. */
   readonly unpack: (packed: Uint8Array) => void;
+  /** Called with the frames that are dropped at `UNCONNECTED_BYTES_MAX`. */
+  readonly onDropped?: (packed: Uint8Array) => void;
 }
 
 export class ThreadChannels {
@@ -145,7 +147,9 @@ export class ThreadChannels {
     if (packer === undefined || packer.sizeBytes === 0) return;
     const channel = this.#channels.get(thread);
     if (channel === undefined) {
-      if (packer.sizeBytes > UNCONNECTED_BYTES_MAX) packer.take();
+      if (packer.sizeBytes <= UNCONNECTED_BYTES_MAX) return;
+      const dropped = packer.take();
+      this.#options.onDropped?.(dropped);
       return;
     }
     const { port, outgoing } = channel;

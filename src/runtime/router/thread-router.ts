@@ -10,6 +10,7 @@ import type { Address, DropReason, Envelope, Micros, Outgoing } from '../../../a
 import { type FrameHeader, unpackFrames } from './frame.js';
 import { type Frame, HeldFrames } from './held-frames.js';
 import type { LinkPolicy } from './link-policy.js';
+import type { OverflowLimit, OverflowListener } from './overflow.js';
 import { copyPayload, payloadBytes } from './payload.js';
 import { fullAddresses, isServerAddress, splitAddress } from './server-address.js';
 import { ThreadChannels } from './thread-channels.js';
@@ -58,6 +59,8 @@ export interface ThreadRouterOptions {
   readonly hasTenants?: boolean;
   /** Default `HELD_FRAMES_MAX`. */
   readonly heldMax?: number;
+  /** Called for each message that the router drops because one of its own queues is full. */
+  readonly onOverflow?: OverflowListener;
 }
 
 /** @internal */
@@ -96,6 +99,7 @@ export class ThreadRouter {
       posts: options.directory.posts,
       onReadable: () => this.#receive(),
       unpack: (packed) => this.#unpack(packed),
+      onDropped: (packed) => unpackFrames(packed, (it) => this.#reportOverflow('starting', it)),
     });
   }
 
@@ -339,6 +343,15 @@ export class ThreadRouter {
     if (isCurrent) this.#policy.refused(from, to);
     else this.#unknownCount++;
     this.observer?.dropped(header, payload.byteLength, isCurrent ? 'overflow' : 'gone', false);
+    this.#reportOverflow('delayed', header);
+  }
+
+  #reportOverflow(limit: OverflowLimit, header: FrameHeader): void {
+    const from = this.#directory.nameOf(header.from);
+    const to = this.#directory.nameOf(header.to);
+    if (header.lost || from === undefined || to === undefined) return;
+    const names = fullAddresses(from, to, header.elsewhere);
+    this.#options.onOverflow?.(limit, { ...names, kind: header.kind });
   }
 
   #deliver(header: FrameHeader, payload: Uint8Array): void {
@@ -387,7 +400,10 @@ export class ThreadRouter {
     if (isServerAddress(this.#directory.nameOf(to) ?? '')) return false;
     if (this.#directory.incarnationOf(to) <= (this.#ended.get(to) ?? 0)) return false;
     const early = this.#early.get(to) ?? [];
-    if (early.length >= EARLY_FRAMES_MAX) return false;
+    if (early.length >= EARLY_FRAMES_MAX) {
+      this.#reportOverflow('starting', header);
+      return false;
+    }
     early.push({ header: { ...header, delayMicros: 0 }, payload });
     this.#early.set(to, early);
     return true;

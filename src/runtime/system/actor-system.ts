@@ -25,6 +25,7 @@ import { describeFailure } from '../host/failure.js';
 import { tickOnDemand } from '../host/liveness-ticks.js';
 import { type Notice, NoticeBoard } from '../host/notices.js';
 import { type BatchListener, Observation } from '../host/observation.js';
+import { OverflowReports } from '../host/overflow-reports.js';
 import { Registrar } from '../host/registrar.js';
 import { SharedThreads } from '../host/shared-threads.js';
 import {
@@ -57,6 +58,7 @@ import { ConclaveError } from '../support/errors.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { setImmediate } from '../support/timers.js';
 import type { Interest } from '../trace/event-ring.js';
+import { FailurePrinter } from './failure-printer.js';
 import { Servers } from './servers.js';
 import { assertSpelt, checkThreadOptions, SPEC_OPTIONS, THREAD_OPTIONS } from './system-names.js';
 
@@ -103,6 +105,11 @@ export class ActorSystem {
   readonly #sharedThreads = new SharedThreads((options) => this.#startThread(options));
   readonly #notices = new NoticeBoard((notice, isLocal) => this.#broadcast(notice, isLocal));
   readonly #servers: Servers | undefined;
+  readonly #printer = new FailurePrinter();
+  readonly #overflows = new OverflowReports(
+    () => this.now(),
+    (line) => this.#emit(line),
+  );
   #threadCount = MAIN_THREAD + 1;
   #closing: Promise<void> | undefined;
   #stopTicking: (() => void) | undefined;
@@ -176,6 +183,7 @@ export class ActorSystem {
       now,
       arrived: () => this.#host.arrived(),
       wake: () => this.#host.wake(),
+      onOverflow: this.#overflows.add,
     });
     this.#host.use(this.#router);
     this.#router.open();
@@ -265,7 +273,7 @@ export class ActorSystem {
       await booted.finally(unsubscribe);
       if (!signal?.aborted) return;
     } catch (error) {
-      if (!signal?.aborted) throw error;
+      if (!signal?.aborted) this.#printer.rethrow(error);
     }
     await cell.stop();
     throw interrupted('spawn was aborted', signal);
@@ -292,7 +300,7 @@ export class ActorSystem {
   async restart(name: Address, options?: Abortable): Promise<void> {
     const cell = this.#cell(name);
     this.#assertOpen();
-    await abortableCall('restart', options, () => cell.restart());
+    await abortableCall('restart', options, () => cell.restart()).catch(this.#printer.rethrow);
   }
 
   /** Pauses the actor's thread, including its timers, before its next turn. Messages are queued. */
@@ -329,7 +337,10 @@ export class ActorSystem {
   /** Resolves with the reason when the actor's current incarnation ends. */
   exited(name: Address, options?: Abortable): Promise<ThreadDeath> {
     const { dead } = this.#cell(name).thread;
-    return abortableCall('exited', options, () => dead);
+    return abortableCall('exited', options, () => dead).then((death) => {
+      this.#printer.observed(death.error);
+      return death;
+    });
   }
 
   /**
@@ -430,6 +441,8 @@ export class ActorSystem {
     this.#host.halt();
     this.#router.close();
     await this.#pool.destroy();
+    this.#overflows.flush();
+    this.#printer.flush();
     this.#observation.close();
     this.#servers?.close();
     this.#data?.close();
@@ -552,7 +565,8 @@ export class ActorSystem {
 
   #emit(event: SystemEvent): void {
     try {
-      this.#options.onEvent?.(event);
+      if (this.#options.onEvent) this.#options.onEvent(event);
+      else this.#printer.onEvent(event);
     } catch (error) {
       // Rethrow later, so that an exception in the listener cannot leave an actor half started.
       setImmediate(() => {

@@ -7,6 +7,7 @@
  * fresh `Actor`, and compares its outputs after each batch and its state at the end.
  */
 import { Actor, type ActorHost } from '../../../actors/actor.js';
+import { copyData } from '../../../actors/copy-data.js';
 import type { AnyActorDefinition } from '../../../actors/define-actor.js';
 import { codeOfKind } from '../../../actors/message-kinds.js';
 import type { ActorPorts, Address, Boot, Input, Micros, Outgoing } from '../../../actors/ports.js';
@@ -316,7 +317,7 @@ function watchPort(port: string, target: unknown, outputs: TraceHash, returns: u
       return (...args: readonly unknown[]) => {
         foldCall(outputs, port, String(method), args);
         const answer: unknown = Reflect.apply(value, object, args);
-        returns.push([answer !== undefined, answer ?? null]);
+        returns.push([answer !== undefined, copyData(answer) ?? null]);
         return answer;
       };
     },
@@ -347,6 +348,7 @@ function forward(
   const { watchTimer, syncMicros } = host;
   return {
     ...(syncMicros && { syncMicros: () => syncMicros.call(host) }),
+    lateCalls: host.lateCalls,
     commit: (upTo) => host.commit(upTo),
     wakeAt: (deadline) => host.wakeAt(deadline),
     // Look up `observe` on each call, because observers can attach and detach at any time.
@@ -355,9 +357,9 @@ function forward(
   };
 }
 
-/** Copies a message's payload, which may be a view of a reused buffer. */
+/** Copies an input, whose bytes may be a view of a reused buffer. */
 function copyInput(input: Input): Input {
-  if (input.type !== 'message') return input;
+  if (input.type !== 'message') return copyData(input);
   const { envelope } = input;
   return { type: 'message', envelope: { ...envelope, payload: envelope.payload.slice() } };
 }

@@ -5,6 +5,7 @@
  */
 
 import { Actor, type ActorHost, type Observation } from '../../../actors/actor.js';
+import { copyData } from '../../../actors/copy-data.js';
 import type {
   ActorPorts,
   Address,
@@ -15,13 +16,16 @@ import type {
   Outgoing,
 } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
+import { LateCalls } from '../../runtime/host/late-calls.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { describeOverflow, isReported, MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { PendingRequests } from '../../runtime/router/pending-requests.js';
 import { RequestNumbers } from '../../runtime/router/request-numbers.js';
 import type { LogFiles } from '../../runtime/storage/log/log-files.js';
 import type { SaveState } from '../../runtime/storage/log/new-files.js';
 import { TokenSequences } from '../../runtime/storage/log/token-sequences.js';
 import { messageOf } from '../../runtime/support/errors.js';
+import { warnOnce } from '../../runtime/support/misspelt.js';
 import {
   type ActorRecorder,
   type ActorRecording,
@@ -112,6 +116,7 @@ export class Incarnation {
   readonly #processor: Processor;
   #isPaused = false;
   #hasEnded = false;
+  #isRunning = false;
 
   constructor(context: IncarnationContext) {
     this.#context = context;
@@ -165,7 +170,9 @@ export class Incarnation {
 
   /** Runs the ports' cleanup callbacks. Only a clean stop calls this. */
   cleanUp(): void {
+    this.#isRunning = true;
     for (const cleanup of this.#cleanups) cleanup();
+    this.#isRunning = false;
   }
 
   setFailpoint(effects: number): void {
@@ -204,6 +211,10 @@ export class Incarnation {
   deliver(received: Envelope): DropReason | undefined {
     if (this.#mailbox.length >= this.#context.limits.mailboxCapacity) {
       this.#context.kernel.sometimes('mailbox: overflow');
+      // Any other capacity is a fault that the scenario has asked for.
+      if (this.#context.limits.mailboxCapacity === MAILBOX_INPUTS_MAX && isReported(received)) {
+        warnOnce('CONCLAVE_OVERFLOW', describeOverflow('mailbox', received));
+      }
       return 'overflow';
     }
     const envelope = this.#numbers.incoming(received);
@@ -259,6 +270,7 @@ export class Incarnation {
 
   /** Runs actor code. An exception ends the incarnation. */
   #run(part: () => void): void {
+    this.#isRunning = true;
     try {
       part();
     } catch (error) {
@@ -266,6 +278,8 @@ export class Incarnation {
         throw new Error(`an actor threw a value that is not an Error: ${messageOf(error)}`);
       }
       this.#context.died(error === FAILPOINT ? undefined : error);
+    } finally {
+      this.#isRunning = false;
     }
     this.#processor.turnTaken();
   }
@@ -296,6 +310,10 @@ export class Incarnation {
       syncMicros: () => disk.syncMicros,
       wakeAt: (deadline) => this.#setAlarm(deadline),
       record: (_, inputs) => this.#note(inputs),
+      lateCalls: new LateCalls({
+        isExpected: () => this.#isRunning,
+        warn: (message) => warnOnce('CONCLAVE_LATE_CALL', `actor '${name}': ${message}`),
+      }),
       ...this.#observers(),
     };
   }
@@ -324,7 +342,8 @@ export class Incarnation {
     const { kernel, name } = this.#context;
     return {
       log: (level, message, fields) => {
-        const more = fields === undefined ? {} : { fields };
+        if (kernel.recorder === undefined) return;
+        const more = fields === undefined ? {} : { fields: copyData(fields) };
         kernel.record(name, { type: 'log', level, message, ...more });
       },
     };

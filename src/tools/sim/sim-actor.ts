@@ -6,6 +6,7 @@
 import type { Address, DropReason, Envelope, Micros } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { isCorruption } from '../../runtime/storage/corruption.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
@@ -67,6 +68,7 @@ export class SimActor implements Receiver, DiskOwner {
   #current: Incarnation | undefined;
   #isPaused = false;
   #isRefused = false;
+  #lastError: Error | undefined;
   #failpointCrash: Crash = 'power';
 
   constructor(
@@ -84,7 +86,7 @@ export class SimActor implements Receiver, DiskOwner {
     this.#wire = wire;
     this.#binding = binding;
     this.#options = options;
-    const { mailboxCapacity = 65_536, turnInputsMax = 1024 } = options;
+    const { mailboxCapacity = MAILBOX_INPUTS_MAX, turnInputsMax = 1024 } = options;
     this.#limits = { mailboxCapacity, turnInputsMax, latenessMicrosMax: 0 };
     this.#lateness = kernel.stream(`lateness.${name}`);
   }
@@ -100,6 +102,11 @@ export class SimActor implements Receiver, DiskOwner {
   /** True if the actor cannot start because its disk is corrupt. */
   get isRefused(): boolean {
     return this.#isRefused;
+  }
+
+  /** The last exception that the actor's code threw, with its stack. */
+  get lastError(): Error | undefined {
+    return this.#lastError;
   }
 
   /** The number of times that the actor has been started. */
@@ -181,7 +188,7 @@ export class SimActor implements Receiver, DiskOwner {
 
   /** Restores the limits that the actor was spawned with. */
   resetLimits(): void {
-    const { mailboxCapacity = 65_536, turnInputsMax = 1024 } = this.#options;
+    const { mailboxCapacity = MAILBOX_INPUTS_MAX, turnInputsMax = 1024 } = this.#options;
     this.setLimits({ mailboxCapacity, turnInputsMax, latenessMicrosMax: 0 });
   }
 
@@ -254,6 +261,7 @@ export class SimActor implements Receiver, DiskOwner {
       this.failed(error.message, error);
       return;
     }
+    this.#lastError = error as Error;
     this.#keep(current.recording(error));
     this.#end('failed', { error: messageOf(error) });
     if (this.#options.mayThrow !== true) {

@@ -23,6 +23,7 @@ type Handler = Parameters<Transport['dial']>[1];
 class FarEnd {
   readonly got: Envelope[] = [];
   readonly changes: (string | boolean)[] = [];
+  readonly overflows: string[] = [];
   pings = 0;
   dials = 0;
   now = 0;
@@ -42,6 +43,7 @@ class FarEnd {
       transport: { dial: (_, handler) => this.#dial(handler) } as Transport,
       now: () => this.now,
       authenticate: () => undefined,
+      onOverflow: (limit) => this.overflows.push(limit),
       onChange: (isUp, reason) => this.changes.push(reason ?? isUp),
     });
   }
@@ -163,6 +165,7 @@ test('lane: a full lane drops and counts messages, and uses no more memory', (t)
   for (let n = 0; n < 100; n++) far.lane.send(message(n, MIB), 'me', 'you');
   const { droppedCount, waitingBytes } = far.lane.stats();
   t.equal(droppedCount, 96);
+  t.same(far.overflows, new Array(96).fill('connection'));
   t.ok(waitingBytes < 6 * MIB);
   far.tick(3);
   t.equal(far.lane.isUp, true, 'three ticks of silence are none yet');

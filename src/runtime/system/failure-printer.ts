@@ -1,0 +1,55 @@
+/** Prints crashes, overflows and late calls on standard error, for a system without `onEvent`. */
+import { inspect } from 'node:util';
+import type { ThreadDeath } from '../host/actor-thread.js';
+import { LATE_CALL_EVENT, OVERFLOW_EVENT } from '../host/control-protocol.js';
+import type { SystemEvent } from '../host/system-options.js';
+import { setImmediate } from '../support/timers.js';
+
+type Exit = Extract<SystemEvent, { type: 'exited' }>;
+
+export class FailurePrinter {
+  /** The crashes that are not printed yet. The actors of one thread share a crash. */
+  readonly #crashes = new Map<ThreadDeath, readonly [Exit, ...Exit[]]>();
+
+  onEvent(event: SystemEvent): void {
+    if (event.type === 'log') {
+      const isFailure = event.event === OVERFLOW_EVENT || event.event === LATE_CALL_EVENT;
+      if (isFailure) print(`actor '${event.actor}': ${event.message}`);
+    } else if (event.type === 'exited' && event.death.cause === 'failed') {
+      const earlier = this.#crashes.get(event.death);
+      this.#crashes.set(event.death, earlier === undefined ? [event] : [...earlier, event]);
+      // The promises that pass this crash to the application settle first.
+      setImmediate(() => this.flush());
+    }
+  }
+
+  /** Omits the crash with this error, because the application has received it. */
+  observed(error: unknown): void {
+    for (const death of this.#crashes.keys()) {
+      if (death.error === error) this.#crashes.delete(death);
+    }
+  }
+
+  /** A rejection handler for a call that fails with a crash as its `cause`. */
+  readonly rethrow = (error: unknown): never => {
+    if (error instanceof Error) this.observed(error.cause);
+    throw error;
+  };
+
+  flush(): void {
+    for (const [{ actor, error }, exits] of this.#crashes) {
+      const names = exits.map((exit) => `'${exit.actor}'`).join(', ');
+      const who = exits.length === 1 ? `actor ${names}` : `the thread of the actors ${names}`;
+      const where = exits.length > 1 && actor ? ` in '${actor}'` : '';
+      const { restartInMs } = exits[0];
+      const next = restartInMs === undefined ? 'will not restart' : `restarts in ${restartInMs} ms`;
+      print(`${who} crashed${where}, and ${next}: ${inspect(error)}`);
+    }
+    this.#crashes.clear();
+  }
+}
+
+/** A process warning would not do, because `--no-warnings` must not hide a crash. */
+function print(text: string): void {
+  console.error(`conclave: ${text}`);
+}
