@@ -6,6 +6,7 @@ import { anchorsOf, ROOT } from './documents.js';
 /** The pages and headings that released versions name in their statecharts, typings and manual. */
 const RELEASED: Readonly<Record<string, readonly string[]>> = {
   'docs/errors.md': [],
+  'docs/guides/actors.md': ['the-network', 'testing-in-the-simulator'],
   'docs/guides/frameworks.md': ['sharing-a-data-directory', 'servers-workers-and-callers'],
   'docs/guides/simulator.md': ['linearizability-checker', 'mutation-testing'],
   'docs/guides/durable.md': ['api', 'history', 'stored-values', 'limits'],
