@@ -67,8 +67,8 @@ export interface ActorThreadOptions {
   readonly onEvents: (batch: EventBatch) => void;
   /** Called with each notice that the thread publishes. */
   readonly onNotice?: NoticeListener;
-  /** Called when a replica or the journal of this thread has found a corrupt file. */
-  readonly onCorruption?: () => void;
+  /** Called when a replica or the journal of this thread starts to replace its corrupt files. */
+  readonly onRepair?: (directory: string) => void;
   /** Called when a tenant of a shared thread has booted or ended. */
   readonly onTenant?: ((message: FromTenant) => void) | undefined;
 }
@@ -242,13 +242,13 @@ export class ActorThread {
   }
 
   #listen(options: ActorThreadOptions, onReady: () => void): void {
-    const { onLog, onEvents, onNotice, onCorruption, onTenant } = options;
+    const { onLog, onEvents, onNotice, onRepair, onTenant } = options;
     this.#control.on('message', (message: FromThread) => {
       if (message.type === 'ready') onReady();
       else if (message.type === 'clockWanted') processClock.publish();
       else if (message.type === 'log') onLog(message);
       else if (message.type === 'notice') onNotice?.(message.notice, message.isLocal);
-      else if (message.type === 'corruptionFound') onCorruption?.();
+      else if (message.type === 'repairStarted') onRepair?.(message.directory);
       else if (message.type === 'events') {
         onEvents(message.batch);
         Atomics.store(this.#flags, UNTAKEN_FLAG, 0);

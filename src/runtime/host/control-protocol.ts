@@ -126,7 +126,7 @@ export type FromThread =
   /** All actors have stopped cleanly, on request or because their machines are final. */
   | { readonly type: 'stopped'; readonly reason: 'stopped' | 'finished' }
   /** A file has gone bad. Its cause may have hit others, so all threads get `checkFiles`. */
-  | { readonly type: 'corruptionFound' }
+  | { readonly type: 'repairStarted'; readonly directory: string }
   | { readonly type: 'stats'; readonly stats: ThreadStats }
   | {
       readonly type: 'recordings';

@@ -170,9 +170,11 @@ export class Hosted {
    */
   async repair(corruption: Error): Promise<Error> {
     const repair = this.#repair as ReplicaRepair;
-    this.#parts.onCorruption();
+    const directory = this.setup.storageDir as string;
     try {
       try {
+        repair.waitForDeletions();
+        this.#parts.onRepair(directory);
         repair.write((this.actor as LocalActor).save);
       } finally {
         await this.release();
@@ -180,7 +182,7 @@ export class Hosted {
       if (!RENAMES_OPEN_FILES) await sleep(BACKGROUND_WRITES_MS);
       const notice = repair.install();
       const outcome = `The replica has saved its state again, and lost no data. ${notice}`;
-      this.#journal?.forget(basename(this.setup.storageDir as string));
+      this.#journal?.forget(basename(directory));
       reportRepair(this.#parts, this.setup.name, { corruption, outcome });
       return repairedError();
     } catch (failure) {

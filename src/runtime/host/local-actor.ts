@@ -66,8 +66,8 @@ export interface ThreadParts {
   readonly onOverflow: OverflowListener;
   /** Called after each turn that ends in a final state. */
   readonly onFinished: () => void;
-  /** Called when a replica or the journal has found a corrupt file. */
-  readonly onCorruption: () => void;
+  /** Called before a replica or the journal replaces its corrupt files. */
+  readonly onRepair: (directory: string) => void;
 }
 
 export interface LocalActorOptions extends ThreadParts {

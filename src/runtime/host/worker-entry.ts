@@ -10,6 +10,7 @@ import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
 import { ThreadRouter } from '../router/thread-router.js';
+import { RepairGuard } from '../storage/directory/deletion.js';
 import { diskJournal } from '../storage/journal/disk-journal.js';
 import type { ThreadJournal } from '../storage/journal/thread-journal.js';
 import { messageOf } from '../support/errors.js';
@@ -124,7 +125,7 @@ class ThreadMain {
       onLog: (line) => this.#log(line),
       onOverflow: this.#overflows.add,
       onFinished: () => this.#finish(),
-      onCorruption: () => this.#post({ type: 'corruptionFound' }),
+      onRepair: (directory) => this.#post({ type: 'repairStarted', directory }),
     };
     if (isShared) process.on('uncaughtException', (error) => this.#failEndpoints(error));
     for (const setup of boot.setups) this.#hosted.set(setup.name, new Hosted(setup, this.#parts));
@@ -216,16 +217,18 @@ class ThreadMain {
   #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
     if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
     const clusterVersion = (): number => this.#parts.directory.clusterVersion();
-    this.#journal ??= diskJournal(
-      dirname(setup.storageDir),
-      index,
-      clusterVersion,
-      (corruption, notice) => {
+    const actors = dirname(setup.storageDir);
+    const guard = new RepairGuard(dirname(actors));
+    this.#journal ??= diskJournal(actors, index, clusterVersion, {
+      before: (journal) => {
+        guard.waitForDeletions();
+        this.#parts.onRepair(journal);
+      },
+      after: (corruption, notice) => {
         const outcome = `The logs are synced, and do not need this journal. ${notice}`;
         reportRepair(this.#parts, `journal.${index}`, { corruption, outcome });
-        this.#parts.onCorruption();
       },
-    );
+    });
     return this.#journal;
   }
 

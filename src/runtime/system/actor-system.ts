@@ -445,6 +445,7 @@ export class ActorSystem {
     this.#printer.flush();
     this.#observation.close();
     this.#servers?.close();
+    await this.#data?.repairCleanup.run();
     this.#data?.close();
   }
 
@@ -508,7 +509,8 @@ export class ActorSystem {
       onLog: (line) => this.#emit(line),
       onEvents: this.#observation.take,
       onNotice: (notice, isLocal) => this.#broadcast(notice, isLocal, thread),
-      onCorruption: () => {
+      onRepair: (directory) => {
+        this.#data?.repairCleanup.add(directory);
         for (const it of this.#threads.values()) it.command({ type: 'checkFiles' });
       },
     });

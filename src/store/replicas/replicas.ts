@@ -394,7 +394,9 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     this.lifecycle.send({ type: 'stopRequested' });
     this.#liveness?.close();
     await this.system.close().finally(() => this.lifecycle.send({ type: 'threadsStopped' }));
-    if (this.#stopFailure !== undefined && this.missing === undefined) throw this.#stopFailure;
+    if (this.#stopFailure === undefined) return;
+    // If the data directory was deleted, even during the shutdown, there was nothing to repair.
+    if ((this.missing ?? this.#directory?.findMissing()) === undefined) throw this.#stopFailure;
   }
 
   /**

@@ -7,6 +7,10 @@ import { test } from 'tap';
 import { packEntries } from '../../../actors/log-cache.js';
 import { entriesHeader, markerRecord } from '../../../actors/raft/records.js';
 import { NO_MEMBERS } from '../../../machines/raft/configuration.js';
+import {
+  VERSION_FILE,
+  writeVersion,
+} from '../../../src/runtime/storage/directory/data-directory.js';
 import { checkReplica } from '../../../src/runtime/storage/directory/replica-check.js';
 import { ReplicaRepair } from '../../../src/runtime/storage/directory/replica-repair.js';
 import { openDiskLog } from '../../../src/runtime/storage/disk/disk-log.js';
@@ -60,6 +64,7 @@ test('a failed repair leaves the complete new files, or a replica that fails its
   failEachCall(t, ({ root }) => {
     const directory = join(root, 'actors', 'n1');
     mkdirSync(directory, { recursive: true });
+    writeVersion(join(root, VERSION_FILE));
     const identity = new LogIdentityRecorder(new DiskIdentityFile(directory), crc32);
     const log = openDiskLog({ directory, identity, segmentSizes: SEGMENT_SIZES });
     log.sync();

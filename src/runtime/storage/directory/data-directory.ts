@@ -15,10 +15,11 @@ import { LOG_IDS } from '../disk/log-identity-file.js';
 import { syncDirectory, TEMPORARY_SUFFIX, writeFileAtomic } from '../files/atomic-file.js';
 import { makePrivate, PRIVATE_DIRECTORY, PRIVATE_FILE } from '../files/file-modes.js';
 import { hasStore, listedReplicas, listsServers } from '../files/layout-file.js';
-import { makeDirectories } from '../files/make-directories.js';
+import { makeDirectories, makeSubdirectory } from '../files/make-directories.js';
 import { metadataMissing } from '../files/metadata-errors.js';
 import { isNewerThan, supportedVersionOf, VERSION_FILE } from '../files/version-file.js';
 import { ACTORS, actorPath, directoryNameOf } from './actor-path.js';
+import { RepairCleanup } from './deletion.js';
 import { recoverJournals } from './journal-recovery.js';
 import { holdDirectory, isLockName } from './process-lock.js';
 
@@ -32,12 +33,14 @@ const OF_SYSTEM = [...OF_VOLUME, ...OF_DESKTOP];
 /** @internal */
 export class DataDirectory {
   readonly path: string;
+  readonly repairCleanup: RepairCleanup;
   readonly #release: () => void;
   #version: number;
   #isOpen = true;
 
   private constructor(path: string, version: number, release: () => void) {
     this.path = path;
+    this.repairCleanup = new RepairCleanup(path);
     this.#version = version;
     this.#release = release;
   }
@@ -87,10 +90,10 @@ export class DataDirectory {
     if (!this.#isOpen) throw new ConclaveError('CLOSED', `${this.path} has been closed`);
     const path = actorPath(this.path, name);
     try {
-      makeDirectory(dirname(path));
+      makeSubdirectory(dirname(path), () => syncDirectory(this.path), PRIVATE_DIRECTORY);
       // No sync here: `openDiskLog` does it on the actor's thread, so that actors start in parallel
       // even on a slow disk.
-      makeDirectories(path, undefined, PRIVATE_DIRECTORY);
+      makeSubdirectory(path, undefined, PRIVATE_DIRECTORY);
     } catch (error) {
       throw asStorageError(path, error);
     }

@@ -8,18 +8,11 @@
  *
  * One cause often hits many files, so one bad file makes every replica of the server check all its
  * files and its journal. A clean stop waits for a repair as long as the repair makes progress. If
- * the repair fails, `close()` rejects, and `conclave serve` exits with code 1.
+ * the repair fails, `close()` rejects, and `conclave serve` exits with code 1. A deleted data
+ * directory is not repaired, and `close()` then resolves (`deletion.ts`).
  */
 
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  realpathSync,
-  type Stats,
-  statSync,
-  symlinkSync,
-} from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { storageError } from '../../support/errors.js';
@@ -31,13 +24,13 @@ import { syncMarkOf } from '../disk/sync-mark.js';
 import { syncDirectory } from '../files/atomic-file.js';
 import { PRIVATE_DIRECTORY } from '../files/file-modes.js';
 import { removeTree, renameDirectory } from '../files/held-files.js';
-import { makeDirectories } from '../files/make-directories.js';
-import { assertPresent } from '../files/missing-files.js';
+import { makeSubdirectory } from '../files/make-directories.js';
 import { keepCorruptDirectory } from '../files/retired-folder.js';
 import type { FsyncPolicy } from '../log/actor-log.js';
 import { LogIdentityRecorder, MemoryIdentityFile } from '../log/log-identity.js';
 import { type SaveState, writeNewFiles } from '../log/new-files.js';
 import { copyPath } from './actor-path.js';
+import { RepairGuard } from './deletion.js';
 
 /** No client waits for the replica's turns, so its snapshot needs few syncs. */
 const SNAPSHOT_SYNC_BYTES = 8 * 1024 * 1024;
@@ -54,7 +47,7 @@ export interface RepairOptions {
 export class ReplicaRepair {
   readonly #options: RepairOptions;
   readonly #dataDir: string;
-  readonly #dataDirStats: Stats;
+  readonly #guard: RepairGuard;
   /** The replica's directory, or its target if it is a link to another disk. */
   readonly #place: string;
   readonly #copy: string;
@@ -64,7 +57,7 @@ export class ReplicaRepair {
   constructor(options: RepairOptions) {
     this.#options = options;
     this.#dataDir = dirname(dirname(options.directory));
-    this.#dataDirStats = statSync(this.#dataDir);
+    this.#guard = new RepairGuard(this.#dataDir);
     const isLink = lstatSync(options.directory).isSymbolicLink();
     this.#place = isLink ? realpathSync(options.directory) : options.directory;
     this.#copy = copyPath(this.#place);
@@ -72,13 +65,18 @@ export class ReplicaRepair {
     removeTree(this.#copy);
   }
 
+  /** Call before `write`. Throws `DATA_MISSING` if the whole data directory is being deleted. */
+  waitForDeletions(): void {
+    this.#guard.waitForDeletions(this.#options.onProgress);
+  }
+
   /** Writes the new files. The old ones must still be open, because `save` may read them. */
   write(save: SaveState): void {
     const { fsync, mayRecordIdentity, onProgress } = this.#options;
     const directory = this.#copy;
-    this.#assertSameDataDir();
+    this.#guard.assertPresent();
     const actors = dirname(this.#options.directory);
-    makeDirectories(actors, () => syncDirectory(this.#dataDir), PRIVATE_DIRECTORY);
+    makeSubdirectory(actors, () => syncDirectory(this.#dataDir), PRIVATE_DIRECTORY);
     mkdirSync(directory, PRIVATE_DIRECTORY);
     const opened: { close(): void }[] = [];
     try {
@@ -102,7 +100,7 @@ export class ReplicaRepair {
   /** The old files must be closed. Returns a sentence for the log that says where they are. */
   install(): string {
     const { directory } = this.#options;
-    this.#assertSameDataDir();
+    this.#guard.assertPresent();
     try {
       // The identity comes first. An emptied one could allow a replica without a log to start.
       new DiskIdentityFile(directory).replace(this.#identity.read());
@@ -116,10 +114,5 @@ export class ReplicaRepair {
     } catch (cause) {
       throw storageError(`its new files in ${this.#copy} could not replace ${this.#place}`, cause);
     }
-  }
-
-  /** A directory that has replaced the data directory is not locked, and may belong to others. */
-  #assertSameDataDir(): void {
-    assertPresent(this.#dataDir, this.#dataDirStats);
   }
 }

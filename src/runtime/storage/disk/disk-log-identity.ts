@@ -104,8 +104,13 @@ export function recordedLogsIn(actors: string): readonly string[] {
 
 /** The directories of the actors that have a log, or have recorded one that may be put back. */
 export function logsIn(actors: string): readonly string[] {
-  const present = actorNamesIn(actors).map((name) => join(actors, name));
-  return [...new Set([...present.filter(newestSegmentIn), ...recordedLogsIn(actors)])];
+  return [...new Set([...presentLogsIn(actors), ...recordedLogsIn(actors)])];
+}
+
+/** The directories of the actors that have a log. */
+export function presentLogsIn(actors: string): readonly string[] {
+  const directories = actorNamesIn(actors).map((name) => join(actors, name));
+  return directories.filter(newestSegmentIn);
 }
 
 /**

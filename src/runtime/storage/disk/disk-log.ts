@@ -1,11 +1,12 @@
 /** Opens an actor's log and snapshots on a real disk. Worker threads use this. */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { storageError } from '../../support/errors.js';
 import { syncDirectory } from '../files/atomic-file.js';
 import { PRIVATE_DIRECTORY } from '../files/file-modes.js';
+import { makeSubdirectory } from '../files/make-directories.js';
 import type { FsyncPolicy } from '../log/actor-log.js';
 import { LOG_ID_BYTES } from '../log/log-format.js';
 import type { LogJournal, SegmentedLogOptions, SegmentSizes } from '../log/segmented-log.js';
@@ -71,7 +72,7 @@ export function openDiskSnapshots(
 ): StoredSnapshots {
   const path = join(directory, SNAPSHOTS);
   try {
-    mkdirSync(path, { recursive: true, mode: PRIVATE_DIRECTORY });
+    makeSubdirectory(path, undefined, PRIVATE_DIRECTORY);
     // Sync even if the snapshot directory already existed. The incarnation that created it may have
     // died before syncing.
     if (!isLogAhead) syncDirectory(directory);

@@ -9,7 +9,7 @@ import { closeAfterUse, syncDirectory, syncFile, writeFileAtomic } from '../file
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../files/file-modes.js';
 import { writeFully } from '../files/full-transfers.js';
 import { removeFile } from '../files/held-files.js';
-import { makeDirectories } from '../files/make-directories.js';
+import { makeSubdirectory } from '../files/make-directories.js';
 import { readWithRetry } from '../files/retried-reads.js';
 import type { LogIdentityFile } from '../log/log-identity.js';
 
@@ -39,7 +39,7 @@ export function removeNewMark(directory: string): void {
 }
 
 export function makeFolderFor(path: string): void {
-  makeDirectories(dirname(path), (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
+  makeSubdirectory(dirname(path), (made) => syncDirectory(dirname(made)), PRIVATE_DIRECTORY);
 }
 
 /** Returns undefined if the file is missing. Throws `STORAGE`. */

@@ -11,6 +11,15 @@ export function makeDirectories(path: string, made?: (path: string) => void, mod
   if (isDirectory(path)) return;
   // The root of a missing drive has no parent to create.
   if (dirname(path) !== path) makeDirectories(dirname(path), made);
+  makeSubdirectory(path, made, mode);
+}
+
+/**
+ * Like `makeDirectories`, but the parent must exist. A running store uses this function, so that it
+ * never recreates a data directory that was deleted.
+ */
+export function makeSubdirectory(path: string, made?: (path: string) => void, mode = 0o777): void {
+  if (isDirectory(path)) return;
   try {
     mkdirSync(path, mode);
   } catch (error) {

@@ -69,13 +69,20 @@ export class DirectoryWatch {
   }
 
   check(): void {
-    if (!this.#isOpen) return;
+    const error = this.#isOpen ? this.findMissing() : undefined;
+    if (error === undefined) return;
+    this.close();
+    this.#onMissing(error);
+  }
+
+  /** Returns an error if the directory or an entry is gone. It also works after `close`. */
+  findMissing(): ConclaveError | undefined {
     try {
       assertPresent(this.#path, this.#stats);
       for (const entry of this.#entries) assertPresent(entry);
+      return undefined;
     } catch (error) {
-      this.close();
-      this.#onMissing(error as ConclaveError);
+      return error as ConclaveError;
     }
   }
 

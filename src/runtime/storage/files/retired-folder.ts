@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import { codeOf } from '../../support/errors.js';
 import { syncDirectory } from './atomic-file.js';
 import { renameDirectory } from './held-files.js';
-import { makeDirectories } from './make-directories.js';
+import { makeSubdirectory } from './make-directories.js';
 
 export const RETIRED = 'retired';
 
@@ -36,7 +36,7 @@ export function keepCorruptDirectory(dataDir: string, directory: string, nowMs: 
 }
 
 export function moveTo(directory: string, target: string): void {
-  makeDirectories(dirname(target));
+  makeSubdirectory(dirname(target));
   renameDirectory(directory, target);
   syncDirectory(dirname(directory));
 }

@@ -15,7 +15,7 @@ import { syncDirectory, TEMPORARY_SUFFIX } from '../files/atomic-file.js';
 import { PRIVATE_DIRECTORY } from '../files/file-modes.js';
 import { removeTree, renameDirectory } from '../files/held-files.js';
 import { hasStore } from '../files/layout-file.js';
-import { makeDirectories } from '../files/make-directories.js';
+import { makeSubdirectory } from '../files/make-directories.js';
 import { keepCorruptDirectory } from '../files/retired-folder.js';
 import type { SegmentFile } from '../log/log-files.js';
 import { CorruptLogError } from '../log/log-recovery.js';
@@ -98,15 +98,19 @@ export function removeJournal(path: string): void {
   removeTree(renamed);
 }
 
-/**
- * The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap.
- * `onRetired` is called after corrupt files have been moved aside.
- */
+interface RetireHooks {
+  /** Called before corrupt files are moved aside. If it throws, they stay in place. */
+  before(journal: string): void;
+  /** `notice` says where the corrupt files are. */
+  after(corruption: Error, notice: string): void;
+}
+
+/** The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap. */
 export function diskJournal(
   actors: string,
   thread: number,
   clusterVersion: () => number,
-  onRetired: (corruption: Error, notice: string) => void = () => {},
+  onRetire?: RetireHooks,
 ): ThreadJournal {
   const path = join(actors, `journal.${thread}`);
   return new ThreadJournal({
@@ -119,9 +123,11 @@ export function diskJournal(
     remove: () => removeJournal(path),
     findCorruption: (member) => findCorruption(path, member),
     retire: (corruption) => {
+      onRetire?.before(path);
       // From this write on, a crash costs no replica.
       if (hasJournalRecord(path)) writeJournalRecord(path, NO_MEMBERS);
-      onRetired(corruption, retireJournal(path));
+      const notice = retireJournal(path);
+      onRetire?.after(corruption, notice);
     },
     removeMember: (actor) => removeMember(path, actor),
     setCheckpointTimer: (run) => {
@@ -169,7 +175,7 @@ function createJournal(directory: string): OpenJournal | undefined {
     segments.close();
   };
   try {
-    makeDirectories(directory, undefined, PRIVATE_DIRECTORY);
+    makeSubdirectory(directory, undefined, PRIVATE_DIRECTORY);
     const log = openDiskLog({ directory, files, segmentSizes: SEGMENT_SIZES });
     // Opening ends with a blocking sync, which must not wait for the first copy.
     log.sync();
