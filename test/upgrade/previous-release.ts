@@ -115,7 +115,8 @@ function build(cwd: string, commit: string): void {
     renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
   }
   const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
-  run(process.execPath, tsc, '--noCheck', '--declaration', 'false', '--sourceMap', 'false');
+  const omitted = ['--declaration', '--sourceMap', '--inlineSources'];
+  run(process.execPath, tsc, '--noCheck', ...omitted.flatMap((flag) => [flag, 'false']));
   for (const script of BUILD_SCRIPTS) {
     if (existsSync(join(cwd, 'build', script))) run(process.execPath, `build/${script}`);
   }
