@@ -4,6 +4,8 @@
  *
  *     node build/if-stale.mjs dist/src/cli/main.js bench --overview
  *
+ * The tests are built only if the first argument is `--tests`, or `CONCLAVE_BUILD_TESTS` is 1.
+ *
  * The program runs in this process, so it receives signals directly and its uptime includes the
  * build. The build writes to standard error, which keeps the program's output clean.
  *
@@ -13,14 +15,15 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
+const hasFlag = process.argv[2] === '--tests';
+if (hasFlag) process.argv.splice(2, 1);
+const withTests = hasFlag || process.env.CONCLAVE_BUILD_TESTS === '1';
+
 // The package has no sources and no build steps. A deployed clone may lack them too.
 if (existsSync(new URL('../src/', import.meta.url))) {
   const shell = process.ppid;
-  const { buildIfStale } = await import('./steps.mjs');
-  await buildIfStale().catch((error) => {
-    console.error(`${error.message}\nThe build failed.`);
-    process.exit(1);
-  });
+  const { buildIfStale, exitWithFailure } = await import('./steps.mjs');
+  await buildIfStale({ withTests }).catch(exitWithFailure);
   // npm forwards SIGTERM only to its shell. A server that started now would be an orphan.
   if (process.env.npm_lifecycle_script !== undefined && process.ppid !== shell) process.exit(1);
 }

@@ -12,14 +12,17 @@ import { COMPILED, contentOf, hashOf, ROOT, sourcesIn, versionOf } from './sourc
 import { outputsOf, removeOrphans } from './tidy.mjs';
 
 const STAMPS = 'dist/stamps/';
+/** Like `tsconfig.json`, but without the tests. */
+const PRODUCT_PROJECT = 'build/tsconfig.product.json';
+/** Both projects write the same output files, so they must share the state that describes them. */
 const INCREMENTAL_STATE = 'dist/tsconfig.tsbuildinfo';
 /** This file exists while the compiler runs. */
 const COMPILING = `${ROOT}${STAMPS}compiling`;
 /** Every step depends on these files and on `build/`. */
-const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
+const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json', PRODUCT_PROJECT];
 /** npm's list of the installed packages. After a pull, it is older than `package-lock.json`. */
 const INSTALLED = 'node_modules/.package-lock.json';
-const FOLDERS = ['build', ...COMPILED];
+const ERROR_OUTSIDE_TESTS = /^(?!test\/)\S/m;
 const NO_COMPILER =
   'The build is out of date, and the compiler is not installed.\n' +
   "Run 'npm ci --include=dev' in Conclave's folder.\n" +
@@ -27,9 +30,12 @@ const NO_COMPILER =
 
 const COMPILER = {
   name: 'compiler',
-  inputs: /(ts|\.go)$/,
+  inputs: /^(?!test\/).*(ts|\.go)$/,
   outputs: ['dist/actors/codec/msgpackr.cjs', 'dist/.npmignore'],
 };
+/** The same run of the compiler, if it includes the tests. */
+const TEST_COMPILER = { name: 'test-compiler', inputs: /ts$/, outputs: [] };
+const COMPILERS = [COMPILER, TEST_COMPILER];
 /** These scripts of `build/` run in parallel, after the compiler. */
 const SCRIPTS = [
   { name: 'page', inputs: /^(machines|actors|src)\//, outputs: ['dist/playground/index.html'] },
@@ -39,24 +45,39 @@ const SCRIPTS = [
     outputs: ['dist/bundles/serve.cjs'],
   },
   { name: 'lua', inputs: /^src\//, outputs: ['dist/lua/lua5.1.wasm'] },
-  {
-    name: 'tap',
-    inputs: /^test\/(tap-module|strict-comparisons)\.ts$/,
-    outputs: ['dist/test/node_modules/tap/package.json'],
-  },
 ];
+const TAP = {
+  name: 'tap',
+  inputs: /^test\/(tap-module|strict-comparisons)\.ts$/,
+  outputs: ['dist/test/node_modules/tap/package.json'],
+};
+
+const WITHOUT_TESTS = {
+  folders: ['build', ...COMPILED.filter((it) => it !== 'test')],
+  steps: [COMPILER, ...SCRIPTS],
+};
+const WITH_TESTS = {
+  folders: ['build', ...COMPILED],
+  steps: [...COMPILERS, ...SCRIPTS, TAP],
+};
 
 const exists = (path) => existsSync(ROOT + path);
 /** A copy of a build may lack hidden files. A deployment without the compiler needs none. */
 const isMissing = (path) => !exists(path) && (exists(TSC) || !path.includes('/.'));
 const remove = (path) => rmSync(ROOT + path, { force: true });
 
-/** The contents of all sources at one moment. */
+/** The contents of a target's sources at one moment. */
 class Snapshot {
-  paths = [...SETTINGS, ...sourcesIn(FOLDERS)];
-  #lines = this.paths.map((path) => `${path} ${hashOf(contentOf(path))}`);
+  #steps;
+  #lines;
   /** Ends each stamp. It is empty after `npm prune --omit=dev`, which keeps a build valid. */
   #packages = exists(TSC) ? hashOf(contentOf(INSTALLED)) : '';
+
+  constructor({ folders, steps }) {
+    this.paths = [...SETTINGS, ...sourcesIn(folders)];
+    this.#steps = steps;
+    this.#lines = this.paths.map((path) => `${path} ${hashOf(contentOf(path))}`);
+  }
 
   get isCompiled() {
     return outputsOf(this.paths).every(exists);
@@ -66,15 +87,18 @@ class Snapshot {
     const isInput = (it) => SETTINGS.includes(it) || /^build\//.test(it) || step.inputs?.test(it);
     const lines = this.#lines.filter((_, at) => isInput(this.paths[at]));
     // The compiler may have run alone, on sources that have since been restored.
-    if (step === COMPILER) lines.push(hashOf(contentOf(INCREMENTAL_STATE)));
+    if (COMPILERS.includes(step)) lines.push(hashOf(contentOf(INCREMENTAL_STATE)));
     return `${hashOf(lines.join())} ${this.#packages}`;
   }
 
   staleSteps() {
-    return [COMPILER, ...SCRIPTS].filter((step) => {
+    const stale = this.#steps.filter((step) => {
       if (step.outputs.some(isMissing) || (step === COMPILER && !this.isCompiled)) return true;
       return !String(contentOf(STAMPS + step.name)).startsWith(this.stampOf(step));
     });
+    // A run of the compiler changes its incremental state, which is part of both of its stamps.
+    if (stale.some((it) => COMPILERS.includes(it))) stale.push(...COMPILERS);
+    return this.#steps.filter((it) => stale.includes(it));
   }
 }
 
@@ -86,41 +110,66 @@ async function runScripts(names) {
   if (failed >= 0) throw new Error(`build/${names[failed]}.mjs failed.`);
 }
 
-async function runCompiler() {
+/**
+ * Resolves with the errors. A switch between the two projects compiles every file again, so tests
+ * that were compiled once stay in the build, unless only they have errors.
+ */
+async function compileFor(target) {
+  const hasTests = contentOf(INCREMENTAL_STATE).includes('"../test/');
+  if (target === WITH_TESTS) {
+    // Starting again is faster than updating the other project's state.
+    if (!hasTests) remove(INCREMENTAL_STATE);
+    return compile('tsconfig.json');
+  }
+  if (hasTests) {
+    const errors = await compile('tsconfig.json');
+    if (errors === '' || ERROR_OUTSIDE_TESTS.test(errors)) return errors;
+    remove(INCREMENTAL_STATE);
+  }
+  return compile(PRODUCT_PROJECT);
+}
+
+async function runCompiler(target) {
   // An interrupted compiler may have written output that its incremental state does not describe.
   if (existsSync(COMPILING)) remove(INCREMENTAL_STATE);
   writeFileSync(COMPILING, '');
   removeOrphans();
-  const errors = await compile('tsconfig.json');
+  const errors = await compileFor(target);
   rmSync(COMPILING);
   if (errors !== '') throw new Error(errors);
 }
 
-async function runStaleSteps() {
-  const version = versionOf(FOLDERS);
-  const before = new Snapshot();
+async function runStaleSteps(target) {
+  const version = versionOf(target.folders);
+  const before = new Snapshot(target);
   const steps = before.staleSteps();
   for (const { name } of steps) remove(STAMPS + name);
   if (steps.includes(COMPILER)) {
-    await runCompiler();
+    await runCompiler(target);
     if (!before.isCompiled) {
       // The compiler replaces deleted output only if it has no incremental state.
       remove(INCREMENTAL_STATE);
-      await runCompiler();
+      await runCompiler(target);
     }
     await runScripts(['msgpackr', 'thread-modules', 'go-shims', 'package-files']);
   }
-  await runScripts(steps.filter((it) => it !== COMPILER).map(({ name }) => name));
+  await runScripts(steps.filter((it) => !COMPILERS.includes(it)).map(({ name }) => name));
   // After a save during the build, it is unknown which version each step has read.
-  if (versionOf(FOLDERS) !== version) return;
+  if (versionOf(target.folders) !== version) return;
   for (const step of steps) writeFileSync(ROOT + STAMPS + step.name, before.stampOf(step));
 }
 
 /** Brings `dist/` up to date. Rejects with a message for the user. */
-export async function buildIfStale() {
-  if (new Snapshot().staleSteps().length === 0) return;
+export async function buildIfStale({ withTests }) {
+  const target = withTests ? WITH_TESTS : WITHOUT_TESTS;
+  if (new Snapshot(target).staleSteps().length === 0) return;
   if (!exists(TSC)) throw new Error(NO_COMPILER);
   console.error('Building…');
   mkdirSync(ROOT + STAMPS, { recursive: true });
-  await withLock(`${STAMPS}lock`, runStaleSteps);
+  await withLock(`${STAMPS}lock`, () => runStaleSteps(target));
+}
+
+export function exitWithFailure(error) {
+  console.error(`${error.message}\nThe build failed.`);
+  process.exit(1);
 }

@@ -5,13 +5,14 @@
  *
  * Each folder has the `node` of another Node.js line, on which quick tests are repeated. Commands
  * and test files share one queue. The last line of the output is `N passed, N failed`.
+ * `RECORD_DURATIONS=1` updates `durations.json` from this run.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { expectedSeconds } from './durations.js';
+import { expectedSeconds, recordDurations } from './durations.js';
 import { type Job, runJobs } from './job-queue.js';
 import { endAllOnSignal } from './run-file.js';
 import { COMPILED, concurrencyOf, filesOf, ROOT } from './suites.js';
@@ -24,9 +25,15 @@ const CHECK_SECONDS = 170;
 const suite = process.argv[2] === 'extended' ? 'extended' : 'system';
 const otherNodes = process.argv.slice(3);
 /** For each change, other lines repeat only the tests of the code that calls Node's APIs most. */
-const repeated =
-  suite === 'extended' ? 'dist/test' : 'dist/test/runtime dist/test/store dist/test/tools/cli';
+const NODE_API_TESTS = ['dist/test/runtime', 'dist/test/store', 'dist/test/tools/cli'];
+const isRecording = process.env['RECORD_DURATIONS'] === '1';
 const counts: Counts[] = [];
+
+/** The arguments that select the quick tests for a line. The two suites share the first line. */
+function selectionFor(folder: string): string {
+  if (suite === 'system') return NODE_API_TESTS.join(' ');
+  return folder === otherNodes[0] ? NODE_API_TESTS.map((it) => `--except ${it}`).join(' ') : '';
+}
 
 /** Prints the output in one piece at the end, because other jobs print at the same time. */
 async function runCommand(command: string, env = process.env): Promise<boolean> {
@@ -56,14 +63,16 @@ async function runQuickTests(command: string, env = process.env): Promise<void> 
 
 /** The runs of the quick tests are one job, because they use the same temporary folders. */
 const quickTests: Job = {
-  expectedSeconds: filesOf('quick').reduce((sum, path) => sum + expectedSeconds(path), 0),
+  expectedSeconds:
+    otherNodes.length * filesOf('quick').reduce((sum, it) => sum + expectedSeconds(it), 0),
   run: async () => {
-    if (suite === 'system') await runQuickTests('npm test -- --jobs 1');
+    const flags = isRecording ? ' --record-durations' : '';
+    if (suite === 'system') await runQuickTests(`npm test -- --jobs 1${flags}`);
     for (const folder of otherNodes) {
       const env = { ...process.env, PATH: folder + delimiter + process.env['PATH'] };
       // If the folder had no `node`, the tests would pass with the default one.
       const version = `"${folder}/node" --version`;
-      await runQuickTests(`${version} && npm test -- --jobs 1 ${repeated}`, env);
+      await runQuickTests(`${version} && npm test -- --jobs 1 ${selectionFor(folder)}`, env);
     }
   },
 };
@@ -79,6 +88,7 @@ const jobs = [
 ];
 await runJobs(jobs, concurrencyOf(suite));
 counts.push(testRun.finish());
+if (isRecording) recordDurations(testRun.runs, suite);
 
 const sum = (key: keyof Counts): number => counts.reduce((total, it) => total + it[key], 0);
 if (sum('skipped') > 0) {

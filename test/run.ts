@@ -3,6 +3,7 @@
  *
  *     node dist/test/run.js [system | extended | long] [OPTION…] [FILE | FOLDER…]
  *
+ *     --except PATH         leave out a file or folder; may be repeated
  *     --jobs N              the number of test processes at a time
  *     --one-process         run all files as one batch, to repeat a batch that has failed
  *     --record-durations    update `test/durations.json` from this run
@@ -21,6 +22,7 @@ import { TestRun } from './test-run.js';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    except: { type: 'string', multiple: true },
     jobs: { type: 'string' },
     'one-process': { type: 'boolean' },
     'record-durations': { type: 'boolean' },
@@ -29,8 +31,10 @@ const { values, positionals } = parseArgs({
 const [first, ...more] = positionals;
 const suite = first === 'system' || first === 'extended' || first === 'long' ? first : 'quick';
 const named = suite === 'quick' ? positionals : more;
-const paths =
-  named.length > 0 ? named.flatMap((it) => filesAt(compiledPathOf(it), suite)) : filesOf(suite);
+const filesNamed = (given: string): string[] => filesAt(compiledPathOf(given), suite);
+const included = named.length > 0 ? named.flatMap(filesNamed) : filesOf(suite);
+const excluded = new Set(values.except?.flatMap(filesNamed));
+const paths = included.filter((it) => !excluded.has(it));
 
 endAllOnSignal();
 const testRun = new TestRun();
@@ -38,7 +42,5 @@ const jobs = testRun.jobsFor(paths, suite, values['one-process'] ? Infinity : un
 await runJobs(jobs, Number(values.jobs ?? concurrencyOf(suite)));
 const counts = testRun.finish();
 writeFileSync(join(COMPILED, 'results.json'), `${JSON.stringify(counts)}\n`);
-if (values['record-durations']) {
-  recordDurations(new Map(testRun.runs.map(({ name, seconds }) => [name, seconds])));
-}
+if (values['record-durations']) recordDurations(testRun.runs, suite);
 process.exitCode = counts.failed === 0 && testRun.runs.length > 0 ? 0 : 1;

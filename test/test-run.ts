@@ -19,9 +19,6 @@ const BATCH_SECONDS: Record<Suite, number> = {
   long: 0,
 };
 
-/** A system test takes roughly this many times as long when the extended suite runs its repeats. */
-const REPEATS_FACTOR = 10;
-
 export interface Counts {
   readonly passed: number;
   readonly failed: number;
@@ -33,15 +30,14 @@ export class TestRun {
 
   jobsFor(paths: readonly string[], suite: Suite, batchSeconds = BATCH_SECONDS[suite]): Job[] {
     const env = {
-      ...(suite === 'extended' && { REPEATS: 'all' }),
+      ...(suite === 'extended' && { REPEATS: 'only' }),
       // The slow suites keep V8's default flags, which users of the library have.
       ...((suite === 'quick' || suite === 'system') && { CONCLAVE_TEST_SHORT: '1' }),
       // Loading the source maps takes a quarter of a small file's time.
       ...(paths.length === 1 && { CONCLAVE_TEST_SOURCE_MAPS: '1' }),
     };
     const files = paths.map((path) => {
-      const factor = suite === 'extended' && suiteOf(path) === 'system' ? REPEATS_FACTOR : 1;
-      return { path, name: nameOf(path), expectedSeconds: factor * expectedSeconds(path) };
+      return { path, name: nameOf(path), expectedSeconds: expectedSeconds(path, suite) };
     });
     const alone = files.filter(({ path }) => runsAlone(path));
     const others = planBatches(

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { removeLeftovers } from '../../bench/framework/leftovers.js';
 import { BENCHMARKS } from '../../bench/registry.js';
-import { HAS_REPEATS } from '../repeats.js';
+import { HAS_SAMPLE, isSelected, scaledTest, test } from '../repeats.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
 import { processesIn, serversIn } from './processes.js';
@@ -17,11 +17,14 @@ file.setTimeout(0);
 /** One starts servers, and the other blocks its thread and writes to the working directory. */
 const SAMPLE = ['restart', 'disk-log'];
 
-const NAMES = HAS_REPEATS ? BENCHMARKS.map((it) => it.name) : SAMPLE;
-const CASES = [...NAMES.map((name) => [name, 'SIGINT'] as const), ['restart', 'SIGKILL'] as const];
+const NAMES = BENCHMARKS.map((it) => it.name).filter((it) => isSelected(it, SAMPLE));
+const CASES = [
+  ...NAMES.map((name) => [name, 'SIGINT'] as const),
+  ...(HAS_SAMPLE ? [['restart', 'SIGKILL'] as const] : []),
+];
 
 for (const [name, signal] of CASES) {
-  test(`bench ${name}: ${signal} leaves no process and no directory`, async (t) => {
+  scaledTest(`bench ${name}: ${signal} leaves no process and no directory`, async (t) => {
     // The path of a test's own directory is too long for Chromium's socket.
     const directory = mkdtempSync(join(tmpdir(), 'interrupt-'));
     t.teardown(() => rmSync(directory, { recursive: true }));

@@ -4,9 +4,9 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { ROOT } from '../installation/forms.js';
-import { firstOrAll, HAS_REPEATS } from '../repeats.js';
+import { firstOrRest, isSelected, scaledTest, test } from '../repeats.js';
 
 file.setTimeout(0);
 const UNTIMED = { timeout: 0 };
@@ -81,13 +81,13 @@ test('npm start works in a deployment without sources or build scripts', UNTIMED
   t.same(await shell(`cd deployed && ${scripts.start}`), { stdout: '2\n', stderr: '' });
 });
 
-test('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
+scaledTest('every script that needs the build stops at a compile error', UNTIMED, async (t) => {
   save('"text"');
   const stderr = /^machines\/value\.ts\(1,14\): error TS2322.*\nThe build failed\.\n$/m;
   const names = Object.keys(scripts).filter((it) => !['clean', 'fix'].includes(it));
   for (const name of names)
     t.match(scripts[name], /^node (-e .*)?build\/(if-stale|hooks)\.mjs/, name);
-  for (const name of HAS_REPEATS ? names : ['start']) {
+  for (const name of names.filter((it) => isSelected(it, ['start']))) {
     await t.rejects(shell(scripts[name]), { code: 1, stdout: /^$/, stderr }, name);
   }
   save('2');
@@ -129,9 +129,40 @@ test('npm install --global refuses a git URL, and gives the reason', UNTIMED, as
   await t.rejects(installed, { code: 1, stderr: /cannot be installed globally from a git URL/ });
 });
 
+test('only the scripts that need the tests build them', UNTIMED, async (t) => {
+  t.notOk(fs.existsSync(at('dist/test')));
+  write('test/a.ts', 'export const wrong: number = "text";');
+  write(
+    'src/tools/cli/lab/npm-script.ts',
+    'declare const console: { log: unknown }; export const main = console.log;',
+  );
+  t.equal((await shell(scripts.lab)).stdout, 'lab\n');
+  t.same(await shell(scripts.prepare), { stdout: '', stderr: '' });
+  await t.rejects(shell(`${scripts.lab} --threads`), { code: 1, stderr: /test\/a\.ts.*TS2322/ });
+  t.equal((await start()).stdout, '2\n', 'an error in a test stops no other script');
+  fs.rmSync(at('test/a.ts'));
+  for (const script of Object.values<string>(scripts)) t.notMatch(script, /mjs dist\/test/);
+});
+
+test('builds with and without the tests can alternate', UNTIMED, async (t) => {
+  write('test/a.ts', 'export {};');
+  await shell(scripts.prepare, { CONCLAVE_BUILD_TESTS: '1' });
+  t.ok(fs.existsSync(at(OUTPUTS.tap)));
+  save('3');
+  t.equal((await start()).stdout, '3\n');
+  save('2');
+  await shell(scripts.build);
+  t.same(await start(), { stdout: '2\n', stderr: '' });
+  t.equal((await shell(scripts.build)).stderr, '');
+});
+
 test('the build follows added, renamed and deleted files', UNTIMED, async (t) => {
   const built = async (): Promise<string[]> => {
-    t.notMatch((await start()).stderr, /step (page|bundles)/, 'a test needs only the compiler');
+    t.notMatch(
+      (await shell(scripts.build)).stderr,
+      /step (page|bundles)/,
+      'a test needs only the compiler',
+    );
     return fs.readdirSync(at('dist/test')).filter((name) => name.endsWith('.js'));
   };
   write('test/a.ts', 'export {};');
@@ -144,15 +175,19 @@ test('the build follows added, renamed and deleted files', UNTIMED, async (t) =>
   t.same(await built(), []);
 });
 
-test('undoing an edit after a failed or killed build restores the output', UNTIMED, async (t) => {
-  for (const end of firstOrAll(["process.kill(process.ppid, 'SIGKILL')", 'process.exit(1)'])) {
-    save('3');
-    await t.rejects(start({ IN_bundles: end }));
-    save('2');
-    t.equal((await start()).stdout, '2\n');
-    t.match(fs.readFileSync(at(OUTPUTS.bundles), 'utf8'), 'value = 2');
-  }
-});
+scaledTest(
+  'undoing an edit after a failed or killed build restores the output',
+  UNTIMED,
+  async (t) => {
+    for (const end of firstOrRest(["process.kill(process.ppid, 'SIGKILL')", 'process.exit(1)'])) {
+      save('3');
+      await t.rejects(start({ IN_bundles: end }));
+      save('2');
+      t.equal((await start()).stdout, '2\n');
+      t.match(fs.readFileSync(at(OUTPUTS.bundles), 'utf8'), 'value = 2');
+    }
+  },
+);
 
 test('undoing an edit after a killed compiler restores the output', UNTIMED, async (t) => {
   fs.renameSync(at('node_modules'), at('packages'));

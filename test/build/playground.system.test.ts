@@ -5,11 +5,11 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { RAFT_TESTS } from '../../src/tools/labs/catalog.js';
 import { commandLinesOf } from '../docs/examples.js';
 import { copyInstallation, copyWorkingTree, ROOT, run } from '../installation/forms.js';
-import { HAS_REPEATS } from '../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../repeats.js';
 import { inChromium, openBrowser, openPage } from '../tools/viz/chromium.js';
 import { jumpTo } from '../tools/viz/controls.js';
 
@@ -59,12 +59,16 @@ const currentRun = () =>
   page.evaluate(`(({ player, story }) => JSON.stringify(
     [player.title, player.session.driven, player.position, story?.at]))(conclave)`);
 
-test('the edit violates election safety, and undo restores the run', options, async (t) => {
-  t.equal(original.split(right).length, 2, "the README's line is in the chart once");
+async function openRun(): Promise<void> {
   page = await openPage(file, await openBrowser(file), address);
   await page.keyboard.press('e');
   await jumpTo(page, 'commit');
   await page.getByRole('button', { name: 'kill the leader' }).click();
+}
+
+test('the edit violates election safety, and undo restores the run', options, async (t) => {
+  t.equal(original.split(right).length, 2, "the README's line is in the chart once");
+  await openRun();
   const before = await currentRun();
 
   await reloadWith(edited);
@@ -84,7 +88,8 @@ test('the edit violates election safety, and undo restores the run', options, as
 });
 
 if (HAS_REPEATS) {
-  test('the page shows each kind of mistake, and recovers', options, async (t) => {
+  scaledTest('the page shows each kind of mistake, and recovers', options, async (t) => {
+    if (!HAS_SAMPLE) await openRun();
     const before = await currentRun();
     save(original.replace(right, right.replace("'leader'", "'<b>boss'")));
     await shown('.build-error', '<b>boss');
@@ -101,7 +106,7 @@ if (HAS_REPEATS) {
   });
 
   for (const hash of ['story=figure-8&part=2', 'level=power-cut']) {
-    test(`a reload stays in ${hash}`, options, async (t) => {
+    scaledTest(`a reload stays in ${hash}`, options, async (t) => {
       await page.goto('about:blank');
       await page.goto(`${address}#${hash}`);
       await page.evaluate("conclave.act({ type: 'heal' })");
@@ -114,7 +119,7 @@ if (HAS_REPEATS) {
     });
   }
 
-  test('a failed lab test runs to its end when the fix is saved', options, async (t) => {
+  scaledTest('a failed lab test runs to its end when the fix is saved', options, async (t) => {
     await reloadWith(edited);
     await page.goto(`${address}#scenario=${RAFT_TESTS[0]?.scenario.name}&show=violation`);
     await shown('.run-title', 'Lab 3A');
@@ -124,7 +129,7 @@ if (HAS_REPEATS) {
   });
 
   // This compiles the whole copy, because its packages have other paths.
-  test("the README's simulator command fails after the edit", options, async (t) => {
+  scaledTest("the README's simulator command fails after the edit", options, async (t) => {
     await page.close();
     server.kill('SIGTERM');
     await closed;

@@ -1,4 +1,5 @@
-/** `npm run lab 3B`: runs one seed of each test of a lab. */
-import { main } from './npm-script.js';
+/** `npm run lab` with the variants on worker threads; see `build/lab.mjs`. */
+import { main } from '../../src/tools/cli/lab/npm-script.js';
+import { LAB_TESTS } from './labs.js';
 
-await main('lab');
+await main('lab', LAB_TESTS);

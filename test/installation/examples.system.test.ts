@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { envWithCertificates } from '../extra-certificates.js';
-import { HAS_REPEATS } from '../repeats.js';
+import { HAS_REPEATS, scaledTest, test } from '../repeats.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
 import { until } from '../until.js';
@@ -103,46 +103,54 @@ test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, 
 
 // Installing and building Next.js takes over a minute.
 if (HAS_REPEATS) {
-  test('nextjs shares orders between its page and its route', {
-    ...inChromium,
-    timeout: 0,
-  }, async (t) => {
-    const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
-    const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
-    const closed = once(child, 'close');
-    t.teardown(async () => {
-      // Like Ctrl-C, this signals the whole process group.
-      if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGINT');
-      await closed;
-    });
-    let output = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (text) => {
-        output += text;
+  scaledTest(
+    'nextjs shares orders between its page and its route',
+    {
+      ...inChromium,
+      timeout: 0,
+    },
+    async (t) => {
+      const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
+      const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
+      const closed = once(child, 'close');
+      t.teardown(async () => {
+        // Like Ctrl-C, this signals the whole process group.
+        if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGINT');
+        await closed;
       });
-    }
-    await until(async () => output.includes('Ready') || child.exitCode !== null);
-    t.equal(child.exitCode, null, output);
+      let output = '';
+      for (const stream of [child.stdout, child.stderr]) {
+        stream.on('data', (text) => {
+          output += text;
+        });
+      }
+      await until(async () => output.includes('Ready') || child.exitCode !== null);
+      t.equal(child.exitCode, null, output);
 
-    const origin = `http://127.0.0.1:${port}`;
-    const put = async () => (await fetch(`${origin}/orders/42`, { method: 'PUT' })).json();
-    const page = await (await openBrowser(t)).newPage();
-    page.setDefaultTimeout(200_000);
-    t.same(await put(), { id: '42', state: 'unpaid' });
-    await page.goto(origin);
-    await page.getByRole('button', { name: 'Pay' }).click();
-    await page.getByText('42 paid').waitFor();
-    t.same(await put(), { id: '42', state: 'paid' });
-    await page.getByRole('button', { name: 'New order' }).click();
-    await page.getByText('unpaid', { exact: true }).waitFor();
-  });
+      const origin = `http://127.0.0.1:${port}`;
+      const put = async () => (await fetch(`${origin}/orders/42`, { method: 'PUT' })).json();
+      const page = await (await openBrowser(t)).newPage();
+      page.setDefaultTimeout(200_000);
+      t.same(await put(), { id: '42', state: 'unpaid' });
+      await page.goto(origin);
+      await page.getByRole('button', { name: 'Pay' }).click();
+      await page.getByText('42 paid').waitFor();
+      t.same(await put(), { id: '42', state: 'paid' });
+      await page.getByRole('button', { name: 'New order' }).click();
+      await page.getByText('unpaid', { exact: true }).waitFor();
+    },
+  );
 }
 
-test('the files that the examples write are neither tracked nor packed', {
-  timeout: 0,
-}, async (t) => {
-  t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
-  const latest = HAS_REPEATS ? 'examples/nextjs' : '../my-bank';
-  const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
-  t.notMatch(packed, /node_modules|\.tgz|\/out\//);
-});
+scaledTest(
+  'the files that the examples write are neither tracked nor packed',
+  {
+    timeout: 0,
+  },
+  async (t) => {
+    t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
+    const latest = HAS_REPEATS ? 'examples/nextjs' : '../my-bank';
+    const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
+    t.notMatch(packed, /node_modules|\.tgz|\/out\//);
+  },
+);

@@ -33,7 +33,7 @@ export async function copyWorkingTree(folder: string): Promise<void> {
 /** Gives a copy of the working tree the packages and the build that `npm ci` would. */
 export function copyInstallation(folder: string): void {
   copyBuild(folder);
-  for (const name of ['test', 'drawings', 'stamps', 'tsconfig.tsbuildinfo']) {
+  for (const name of ['drawings', 'stamps', 'tsconfig.tsbuildinfo']) {
     cpSync(join(ROOT, 'dist', name), join(folder, 'dist', name), { recursive: true });
   }
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));

@@ -12,9 +12,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import ts from 'typescript';
-import { firstOrAll, HAS_REPEATS } from '../repeats.js';
+import { firstOrAll, HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../repeats.js';
 import {
   commitWorkingTree,
   copyInstallation,
@@ -52,35 +52,38 @@ async function useEverything(t: Test, { project, entry }: Installation): Promise
 
 // Each of these two forms builds the project again. Without them, the tarball has the tested build.
 if (HAS_REPEATS) {
-  test('a clone works after npm ci', { timeout: 0 }, async (t) => {
+  scaledTest('a clone works after npm ci', { timeout: 0 }, async (t) => {
     await useEverything(t, await installClone(clone));
   });
 
-  test('a git URL works', { timeout: 0 }, async (t) => {
+  scaledTest('a git URL works', { timeout: 0 }, async (t) => {
     await useEverything(t, await installGitUrl(clone, git));
   });
 } else copyInstallation(clone);
 
-test('a tarball works', { timeout: 0 }, async (t) => {
+scaledTest('a tarball works', { timeout: 0 }, async (t) => {
   const installation = await installTarball(clone, tarball);
-  await useEverything(t, installation);
+  if (HAS_SAMPLE) await useEverything(t, installation);
   if (HAS_REPEATS) await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
-test('every form has the bundles of the tested build, and the package has no src/', async (t) => {
-  const installed = join(tarball, 'node_modules/conclave');
-  const paths = readdirSync(installed, { recursive: true }) as string[];
-  const files = paths.filter((path) => statSync(join(installed, path)).isFile());
-  t.ok(files.includes('dist/lua/LICENSE'));
-  t.same(
-    files.filter((path) => /^(src|test|dist\/test)\//.test(path)),
-    [],
-  );
-  const bundles = (folder: string): string[] => readdirSync(join(folder, 'dist/bundles'));
-  for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
-    t.same(bundles(other), bundles(ROOT), other);
-  }
-});
+scaledTest(
+  'every form has the bundles of the tested build, and the package has no src/',
+  async (t) => {
+    const installed = join(tarball, 'node_modules/conclave');
+    const paths = readdirSync(installed, { recursive: true }) as string[];
+    const files = paths.filter((path) => statSync(join(installed, path)).isFile());
+    t.ok(files.includes('dist/lua/LICENSE'));
+    t.same(
+      files.filter((path) => /^(src|test|dist\/test)\//.test(path)),
+      [],
+    );
+    const bundles = (folder: string): string[] => readdirSync(join(folder, 'dist/bundles'));
+    for (const other of firstOrAll([installed, clone, join(git, 'node_modules/conclave')])) {
+      t.same(bundles(other), bundles(ROOT), other);
+    }
+  },
+);
 
 test('the package has no script that npm runs in a dependency', async (t) => {
   const packed = readFileSync(join(tarball, 'node_modules/conclave/package.json'), 'utf8');

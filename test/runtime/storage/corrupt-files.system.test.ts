@@ -5,14 +5,14 @@
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { recover } from '../../../src/entry/lazy.js';
 import { directoryNameOf } from '../../../src/runtime/storage/directory/data-directory.js';
 import { KvStore } from '../../../src/services/kv/start-store.js';
 import { type OpenStoreOptions, openStore } from '../../../src/store/store.js';
 import { localAccess } from '../../../src/store/store-access.js';
 import { Telemetry } from '../../../src/store/telemetry/telemetry.js';
-import { HAS_REPEATS } from '../../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { ALL_FAULTS, copyData, type FileFault, fingerprint, injectFault } from './file-faults.js';
@@ -38,8 +38,13 @@ const SAMPLE = [
   'cluster: three JSON files are garbage',
   'cluster: a server moves',
 ];
+
 /** `CASES` selects cases by a regular expression. */
-const SELECTED = new RegExp(process.env['CASES'] ?? (HAS_REPEATS ? '' : SAMPLE.join('|')));
+function isWanted(name: string): boolean {
+  const { CASES } = process.env;
+  if (CASES !== undefined) return new RegExp(CASES).test(name);
+  return SAMPLE.some((it) => name.startsWith(it)) ? HAS_SAMPLE : HAS_REPEATS;
+}
 
 function open(options: OpenStoreOptions) {
   return openStore(KV, { ...SIZE, ...options }, async (it) => {
@@ -343,12 +348,12 @@ test('the only member of a cluster does not wait for peers to rebuild a file', a
 });
 
 for (const mode of ['one server', 'cluster']) {
-  test(`corrupt files: ${mode}`, async (t) => {
+  scaledTest(`corrupt files: ${mode}`, async (t) => {
     const deployment = new Deployment(t.testdir(), await freePorts(mode === 'cluster' ? 3 : 0));
     await deployment.fill();
-    if (mode === 'cluster') await checkLostDescriptions(t, deployment);
+    if (mode === 'cluster' && HAS_SAMPLE) await checkLostDescriptions(t, deployment);
     for (const [title, check] of Object.entries(mode === 'cluster' ? CLUSTER_CASES : {})) {
-      if (SELECTED.test(`cluster: ${title}`)) await t.test(title, (t) => check(t, deployment));
+      if (isWanted(`cluster: ${title}`)) await t.test(title, (t) => check(t, deployment));
     }
     for (const stop of ['clean stop', 'kill']) {
       const files = deployment.filesOf(stop, deployment.nodes[0] as string);
@@ -363,7 +368,7 @@ for (const mode of ['one server', 'cluster']) {
       });
       for (const given of cases) {
         const name = `${mode}, ${stop}: ${given.kind} is ${given.fault}`;
-        if (!SELECTED.test(name) || !deployment.prepare(stop, [given.path], given.fault)) continue;
+        if (!isWanted(name) || !deployment.prepare(stop, [given.path], given.fault)) continue;
         await t.test(name, async (t) => {
           await checkCase(t, deployment, given);
           const hasSecond = mode === 'one server' && expectation(given) === 'rebuild';

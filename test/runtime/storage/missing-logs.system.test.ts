@@ -11,10 +11,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { RaftCluster, startServer, startStore } from '../../../src/entry/lazy.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
-import { firstOrAll } from '../../repeats.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { ask, Fleet } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
 import { until } from '../../until.js';
@@ -187,7 +187,7 @@ test('missing logs: a node does not restart without its log, unless it is added 
   t.match(await raft.changeMembership({ voters: ['n1', 'n2', 'n3'], learners: [] }), { ok: true });
 });
 
-const CLUSTER_LOSSES = firstOrAll([
+const CLUSTER_LOSSES = firstOrRest([
   {
     name: 'a log that was cut short',
     message:
@@ -205,28 +205,31 @@ const CLUSTER_LOSSES = firstOrAll([
 ]);
 
 for (const { name, message, lose } of CLUSTER_LOSSES) {
-  test(`missing logs: a server with ${name} waits for a majority, which rebuilds it`, async (t) => {
-    const fleet = await Fleet.of(t, ['a', 'b', 'c']);
-    await fleet.startAll();
-    await fleet.get('c').end('SIGTERM');
-    t.equal(await ask(fleet.get('a').port, 'SET', 'paid', 'yes'), 'OK');
-    await fleet.killAll();
-    const actors = join(fleet.dataOf('b'), 'actors');
-    const lost = readdirSync(actors).find((name) => name.startsWith('g1')) as string;
-    lose(join(actors, lost));
-    const lostFiles = () => fingerprint(actors).filter((it) => it.startsWith(lost));
-    const before = lostFiles();
+  scaledTest(
+    `missing logs: a server with ${name} waits for a majority, which rebuilds it`,
+    async (t) => {
+      const fleet = await Fleet.of(t, ['a', 'b', 'c']);
+      await fleet.startAll();
+      await fleet.get('c').end('SIGTERM');
+      t.equal(await ask(fleet.get('a').port, 'SET', 'paid', 'yes'), 'OK');
+      await fleet.killAll();
+      const actors = join(fleet.dataOf('b'), 'actors');
+      const lost = readdirSync(actors).find((name) => name.startsWith('g1')) as string;
+      lose(join(actors, lost));
+      const lostFiles = () => fingerprint(actors).filter((it) => it.startsWith(lost));
+      const before = lostFiles();
 
-    const [b, c] = [fleet.start('b'), fleet.start('c')];
-    const outcome = await Promise.race([b.ended, c.ready().then(() => 'c serves')]);
-    t.equal(outcome, 1);
-    t.match(b.stderr, message);
-    t.same(lostFiles(), before);
+      const [b, c] = [fleet.start('b'), fleet.start('c')];
+      const outcome = await Promise.race([b.ended, c.ready().then(() => 'c serves')]);
+      t.equal(outcome, 1);
+      t.match(b.stderr, message);
+      t.same(lostFiles(), before);
 
-    await Promise.all([fleet.start('a').ready(), c.ready()]);
-    await fleet.start('b').ready();
-    await until(async () => !existsSync(join(actors, lost)));
-    await fleet.get('a').end('SIGKILL');
-    t.equal(await ask(c.port, 'GET', 'paid'), 'yes', 'b and c form a majority again');
-  });
+      await Promise.all([fleet.start('a').ready(), c.ready()]);
+      await fleet.start('b').ready();
+      await until(async () => !existsSync(join(actors, lost)));
+      await fleet.get('a').end('SIGKILL');
+      t.equal(await ask(c.port, 'GET', 'paid'), 'yes', 'b and c form a majority again');
+    },
+  );
 }

@@ -18,9 +18,9 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { RaftCluster, startReplicated, startStore } from '../../../src/entry/lazy.js';
-import { HAS_REPEATS } from '../../repeats.js';
+import { HAS_REPEATS, isSelected, scaledTest, test } from '../../repeats.js';
 import { MAIN } from '../../tools/cli/child.js';
 import { until } from '../../until.js';
 import {
@@ -128,8 +128,8 @@ for (const [layout, [count, words]] of Object.entries(LAYOUTS)) {
     for (const end of ['a kill', 'a clean stop']) {
       const name = `${layout}: ${fault}, then ${end}`;
       if (fault.includes('journals') && words !== SHARDED) continue;
-      if (!HAS_REPEATS && !SAMPLE.includes(name)) continue;
-      test(name, async (t) => checkCase(t, await startServers(t, count, words), fault, end));
+      if (!isSelected(name, SAMPLE)) continue;
+      scaledTest(name, async (t) => checkCase(t, await startServers(t, count, words), fault, end));
     }
   }
 }
@@ -233,7 +233,7 @@ test('a node of a RaftCluster saves its entries again, although its service cann
 });
 
 if (HAS_REPEATS) {
-  test('a server does not rebuild a replica forever', async (t) => {
+  scaledTest('a server does not rebuild a replica forever', async (t) => {
     const [a, b] = (await startServers(t, 3, ['--groups', '1'])) as [Server, Server];
     for (let count = 1; count <= 6; count++) {
       // A new replica that is not a voter yet would not be replaced.
@@ -248,7 +248,7 @@ if (HAS_REPEATS) {
   });
 
   for (const words of [['--replicas', '1'], SHARDED]) {
-    test(`a clean stop waits for a repair that outlasts its timeout: ${words}`, async (t) => {
+    scaledTest(`a clean stop waits for a repair that outlasts its timeout: ${words}`, async (t) => {
       const [server] = await startServers(t, 1, words);
       for (const key of 'abcd') await server.ask('SET', key, 'v'.repeat(1_000_000));
       await server.ask('CONCLAVE.ADMIN', 'snapshot', '1');

@@ -2,8 +2,8 @@
  * A server starts with a file whose reads fail with `EIO`. The replica is rebuilt if its group has
  * an intact majority. Otherwise nothing is moved. The system suite runs a sample.
  */
-import { t as file, test } from 'tap';
-import { HAS_REPEATS } from '../../repeats.js';
+import { t as file } from 'tap';
+import { isSelected, scaledTest, test } from '../../repeats.js';
 import { assertFilled, endAll, fill, setBad, startServers } from './bad-disk-servers.js';
 
 file.setTimeout(0);
@@ -25,8 +25,8 @@ const SAMPLE = ['one server: log', 'cluster: log'];
 for (const [layout, words] of Object.entries(LAYOUTS)) {
   for (const [kind, pattern] of Object.entries(FILES)) {
     const name = `${layout}: ${kind}`;
-    if (name === 'no fsync: journal' || (!HAS_REPEATS && !SAMPLE.includes(name))) continue;
-    test(`${name} is unreadable after a kill`, async (t) => {
+    if (name === 'no fsync: journal' || !isSelected(name, SAMPLE)) continue;
+    scaledTest(`${name} is unreadable after a kill`, async (t) => {
       const servers = await startServers(t, layout === 'cluster' ? 3 : 1, words);
       const [a, ...others] = servers;
       await fill(servers);

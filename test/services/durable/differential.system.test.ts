@@ -1,14 +1,14 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import * as xstate from 'xstate';
 import * as newest from 'xstate-newest';
-import { seedCount } from '../../repeats.js';
+import { scaledTest, seedsFrom, test } from '../../repeats.js';
 import { compare } from './differential.js';
 import type { XState } from './generated-machine.js';
 import { TestCluster } from './test-cluster.js';
 
 file.setTimeout(0);
 
-const MACHINES = seedCount({ system: 30, extended: 60 });
+const MACHINES = { system: 30, extended: 60 };
 const STEPS = 50;
 const COPIES: readonly [name: string, copy: XState, firstSeed: number][] = [
   ["Conclave's XState", xstate, 1],
@@ -16,16 +16,17 @@ const COPIES: readonly [name: string, copy: XState, firstSeed: number][] = [
 ];
 
 for (const [name, copy, first] of COPIES) {
-  test(`differential: generated machines of ${name} agree with plain XState`, async (t) => {
+  scaledTest(`differential: generated machines of ${name} agree with plain XState`, async (t) => {
     let steps = 0;
     const differences: string[] = [];
-    for (let seed = first; seed < first + MACHINES; seed++) {
+    const seeds = seedsFrom(first, MACHINES);
+    for (const seed of seeds) {
       steps += await compare(copy, seed, STEPS).catch(
         (error) => 0 * differences.push(error.message),
       );
     }
     t.same(differences, []);
-    t.ok(steps > (MACHINES * STEPS) / 2, `${steps} steps were compared`);
+    t.ok(steps > (seeds.length * STEPS) / 2, `${steps} steps were compared`);
   });
 }
 

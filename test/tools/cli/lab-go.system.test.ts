@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
-import { HAS_REPEATS } from '../../repeats.js';
+import { t as file } from 'tap';
+import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { courseOf, edit, withGo } from '../labs/go/course.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -59,7 +59,7 @@ test('a busy loop in later seeds does not hide the first failure', withGo, async
   });
 });
 
-test('the command and the playground show the same failure', withBoth, async (t) => {
+scaledTest('the command and the playground show the same failure', withBoth, async (t) => {
   const cwd = t.testdir();
   const folder = courseOf(2024, cwd);
   const before = contentsOf(cwd);

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { skeletonFor } from '../../../src/tools/cli/lab/skeleton.js';
 import { ROOT } from '../../docs/documents.js';
-import { HAS_REPEATS } from '../../repeats.js';
+import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { EXAMPLE, edited, guidedRaft, unusualRaft } from '../labs/own/rafts.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -39,7 +39,7 @@ test("the skeleton, the guide's result and the example have no type errors", slo
   t.same([status, stdout], [0, '']);
 });
 
-test('lab 3C fails with the bug of Figure 8 in the built-in Raft', slow, async (t) => {
+scaledTest('lab 3C fails with the bug of Figure 8 in the built-in Raft', slow, async (t) => {
   // `plan.test.ts` shows that 3C includes its search.
   const words = [
     HAS_REPEATS ? '3C' : '3C/Search',
@@ -48,7 +48,7 @@ test('lab 3C fails with the bug of Figure 8 in the built-in Raft', slow, async (
     '--jobs',
     '1',
   ];
-  t.match(await conclave(words, { entry: join(ROOT, 'dist/test/conformance/lab.js') }), {
+  t.match(await conclave(words, { entry: join(ROOT, 'build/lab.mjs') }), {
     code: 1,
     stdout: /Violation of Leader Completeness.*The stricter search: FAILED in 3C/s,
   });

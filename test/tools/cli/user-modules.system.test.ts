@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
-import { firstOrAll } from '../../repeats.js';
+import { firstOrRest, HAS_SAMPLE, scaledTest, test } from '../../repeats.js';
 import { conclave } from './child.js';
 import { type Files, moduleWith, projectWith, runAll, TYPESCRIPT } from './user-project.js';
 
@@ -18,14 +17,16 @@ const TYPESCRIPT_FORMS: Readonly<Record<string, Files>> = {
   },
 };
 const WORKING: Readonly<Record<string, Files>> = {
-  ...Object.fromEntries(firstOrAll(Object.entries(TYPESCRIPT_FORMS))),
-  'a module that logs and leaves a timer open': {
-    'app.mjs': moduleWith("console.log('logged'); setInterval(() => {}, 1000);"),
-  },
+  ...Object.fromEntries(firstOrRest(Object.entries(TYPESCRIPT_FORMS))),
+  ...(HAS_SAMPLE && {
+    'a module that logs and leaves a timer open': {
+      'app.mjs': moduleWith("console.log('logged'); setInterval(() => {}, 1000);"),
+    },
+  }),
 };
 
 for (const [name, files] of Object.entries(WORKING)) {
-  test(`modules: every command runs ${name}`, async (t) => {
+  scaledTest(`modules: every command runs ${name}`, async (t) => {
     const cwd = projectWith(t, files);
     for (const { code, stdout, stderr } of await runAll(files, { cwd })) {
       t.equal(code, 0, stderr);

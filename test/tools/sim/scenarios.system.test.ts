@@ -3,9 +3,9 @@
  * Most scenarios have their own file, with enough seeds to reach their rare states.
  */
 import { readFileSync } from 'node:fs';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
-import { HAS_REPEATS } from '../../repeats.js';
+import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -44,7 +44,7 @@ for (const scenario of SCENARIOS) {
 
   // In the system suite, `all-bugs.system.test.ts` injects bugs into every scenario.
   if (!HAS_REPEATS) continue;
-  test(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
+  scaledTest(`${scenario.name}: an injected bug is caught (${bug})`, (t) => {
     let seed = 1;
     while (run(seed, { bug }).violations.length === 0 && seed < 20) seed++;
     t.ok(seed < 20, `by seed ${seed}`);

@@ -1,10 +1,10 @@
 /** A beginner's path through the visualizer: the first story, the levels, and single messages. */
 import type { Browser, Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import tap, { type Test } from 'tap';
 import { basics } from '../../../src/tools/viz/stories/basics.js';
 import { storiesOf } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
-import { firstOrAll, HAS_REPEATS } from '../../repeats.js';
+import { firstOrAll, HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 import { advance, click } from './controls.js';
 
@@ -116,7 +116,7 @@ test('a first visit offers the first story, which leads to the next', inChromium
   t.equal(await page.getByText('New to Raft?').count(), 0, 'a second visit has no offer');
 });
 
-test('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
+scaledTest('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
   const page = await open(t, `#story=${storiesOf('Raft').at(-1)?.id}&part=99`);
   await click(page, 'Find the bug');
   for (const { id, title, setup, answer } of firstOrAll(LEVELS)) {

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { buildGoRaft } from '../../../../src/tools/cli/lab/go/build-raft.js';
 import { readCourseFolder } from '../../../../src/tools/cli/lab/go/course-folder.js';
 import { withJumpLimit } from '../../../../src/tools/cli/lab/go/module-limits.js';
@@ -16,7 +16,7 @@ import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft
 import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
 import { searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
-import { HAS_REPEATS } from '../../../repeats.js';
+import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../../repeats.js';
 import { ROOT } from '../../../suites.js';
 import { failuresOf, testOf } from '../own/rafts.js';
 import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
@@ -75,16 +75,22 @@ const ACCIDENTS: Readonly<Record<string, RegExp>> = {
   allocates: /^limit: .* at mistakes\.go:\d+ in haveAccident.*, needs more than 128 MB/,
   'unknown-method': /there is no handler "Raft\.Append"/,
   leaks: /^limit: .* more than 10,000\. Most were started at mistakes\.go:\d+/,
-  ...(HAS_REPEATS && { floods: /flood of goroutines: .* Most were started at mistakes\.go:\d+/ }),
 };
 
 for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
-  test(`the test Raft works with the Go in ${folder}`, withGo, async (t) => {
+  scaledTest(`the test Raft works with the Go in ${folder}`, withGo, async (t) => {
     setVariable(t, 'PATH', folder + delimiter + process.env['PATH']);
     const code = await build(join(COURSE, 'raft'));
     const raft = goRaft(code);
     const quick = /ReElection|RPCBytes|Count|Persist1|SnapshotAllCrash$|Search/;
     t.same(failuresOf(raft, HAS_REPEATS ? /./ : quick, HAS_REPEATS ? 50 : 2), []);
+    if (HAS_REPEATS) {
+      const found = violationOf(testOf(withMistake(code, 'floods'), 'A/InitialElection'), {
+        seed: 1,
+      });
+      t.match(found?.detail, /flood of goroutines: .* Most were started at mistakes\.go:\d+/);
+    }
+    if (!HAS_SAMPLE) return;
 
     const { scenario } = testOf(raft, 'D/SnapshotInitUnreliable');
     const hashOf = (seed: number) => simulate({ scenario, seed }).traceHash;
@@ -222,29 +228,33 @@ test('the service rejects what the tester of its year rejects', withGo, async (t
   }
 });
 
-test('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
+scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
   const slow = withMistake(await testRaft(), 'slow');
   const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
   t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
 });
 
-test("the default search finds the mistakes that the course's tests miss", withGo, async (t) => {
-  const code = await testRaft();
-  const parts = {
-    'forgets-vote': 'C',
-    ...(HAS_REPEATS && {
-      'counts-old-votes': 'A',
-      'always-truncates': 'B',
-      'commits-old-terms': 'B',
-    }),
-  };
-  for (const [mistake, part] of Object.entries(parts)) {
-    const raft = withMistake(code, mistake);
-    const search = testOf(raft, `${part}/Search`);
-    const fails = (seed: number) => /^S\d/.test(violationOf(search, { seed })?.invariant ?? '');
-    t.ok(searchSeeds(search, raft.searchShare).some(fails), mistake);
-  }
-});
+scaledTest(
+  "the default search finds the mistakes that the course's tests miss",
+  withGo,
+  async (t) => {
+    const code = await testRaft();
+    const parts = {
+      ...(HAS_SAMPLE && { 'forgets-vote': 'C' }),
+      ...(HAS_REPEATS && {
+        'counts-old-votes': 'A',
+        'always-truncates': 'B',
+        'commits-old-terms': 'B',
+      }),
+    };
+    for (const [mistake, part] of Object.entries(parts)) {
+      const raft = withMistake(code, mistake);
+      const search = testOf(raft, `${part}/Search`);
+      const fails = (seed: number) => /^S\d/.test(violationOf(search, { seed })?.invariant ?? '');
+      t.ok(searchSeeds(search, raft.searchShare).some(fails), mistake);
+    }
+  },
+);
 
 test('the layouts of all years build unchanged', withGo, async (t) => {
   const root = t.testdir();

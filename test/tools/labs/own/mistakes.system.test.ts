@@ -1,12 +1,11 @@
 /** The tests and the search fail wrong Rafts, and pass correct ones of any design. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
 import { explain, shortestFailure, violationOf } from '../../../../src/tools/labs/failures.js';
 import { BUILT_IN_RAFT } from '../../../../src/tools/labs/raft/sim-bed.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { ROOT } from '../../../docs/documents.js';
-import { HAS_REPEATS, seedCount } from '../../../repeats.js';
+import { HAS_REPEATS, scaledTest, seedCount, test } from '../../../repeats.js';
 import { type Edit, MISTAKES } from './mistakes.js';
 import { EXAMPLE, edited, failuresOf, guidedRaft, load, testOf, unusualRaft } from './rafts.js';
 
@@ -126,7 +125,7 @@ test('the search finds votes of an older term in the built-in Raft', async (t) =
   t.ok(searchSeeds(search).some((seed) => violationOf(search, { seed, bug: 'old-votes-counted' })));
 });
 
-test('the example and the built-in Raft pass', async (t) => {
+scaledTest('the example and the built-in Raft pass', async (t) => {
   t.same(failuresOf(example, TESTS, SEEDS), []);
   t.same(failuresOf(BUILT_IN_RAFT, /Search/, SEEDS), []);
 });
@@ -137,7 +136,7 @@ for (const options of [
   { tickMs: 10, electionTicks: 15, flushMs: 3, hasView: true },
   { sendsOnlyHeartbeats: true, appliesOnTick: true },
 ]) {
-  test(`an unusual Raft passes: ${JSON.stringify(options)}`, async (t) => {
+  scaledTest(`an unusual Raft passes: ${JSON.stringify(options)}`, async (t) => {
     t.same(failuresOf(await load({ 'raft.js': unusualRaft(options) }), TESTS, SEEDS), []);
   });
 }

@@ -1,13 +1,14 @@
 /** `npm run lab` and `npm run conformance`: `conclave lab` with the variants on worker threads. */
-import { usage } from '../../src/runtime/support/errors.js';
-import { type CommandSpec, defineCommand } from '../../src/tools/cli/command.js';
-import { lab } from '../../src/tools/cli/commands/lab.js';
-import { runLab } from '../../src/tools/cli/lab/runner.js';
-import { text, toggle, type ValuesOf } from '../../src/tools/cli/options.js';
-import { runToExit } from '../../src/tools/cli/run.js';
-import { LAB_TESTS } from './labs.js';
+import { usage } from '../../../runtime/support/errors.js';
+import { type CommandSpec, defineCommand } from '../command.js';
+import { lab } from '../commands/lab.js';
+import { text, toggle, type ValuesOf } from '../options.js';
+import { runToExit } from '../run.js';
+import { runLab } from './runner.js';
+import type { RunnableTest } from './suite.js';
 
 type NpmScript = 'lab' | 'conformance';
+type Tests = readonly RunnableTest[];
 
 const options = {
   ...lab.options,
@@ -19,28 +20,29 @@ const NOTE =
   "With npm, options follow '--'. 'npm run conformance' runs 20 seeds of the selected tests, or " +
   'of all, without the search. More bugs are in src/tools/labs/raft/lab-bugs.ts.';
 
-export async function main(script: NpmScript): Promise<void> {
+/** `--threads` selects from `tests`. */
+export async function main(script: NpmScript, tests: Tests = []): Promise<void> {
   const words = process.argv.slice(2);
   if (script === 'lab' && words.length === 0) words.push('--help');
-  await runToExit(['lab', ...words], [commandOf(script)]);
+  await runToExit(['lab', ...words], [commandOf(script, tests)]);
 }
 
-export function commandOf(script: NpmScript): CommandSpec {
+export function commandOf(script: NpmScript, tests: Tests): CommandSpec {
   return defineCommand({
     ...lab,
     options,
     notes: [...lab.notes, NOTE],
     run: (invocation) => {
       refuseNpmOptions(script);
-      const { values, caller } = settingsOf(script, invocation.values);
+      const { values, caller } = settingsOf(script, invocation.values, tests);
       return runLab({ ...invocation, values }, caller);
     },
   });
 }
 
-export function settingsOf(script: NpmScript, given: ValuesOf<typeof options>) {
+export function settingsOf(script: NpmScript, given: ValuesOf<typeof options>, tests: Tests) {
   const showsStatistics = script === 'conformance';
-  const threadTests = given.threads ? LAB_TESTS.filter((it) => it.runOnThreads) : undefined;
+  const threadTests = given.threads ? tests.filter((it) => it.runOnThreads) : undefined;
   const values = {
     ...given,
     bug: given.bug ?? given.zoo,
