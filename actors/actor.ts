@@ -132,13 +132,13 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   constructor(definition: ActorDefinition<M, P, In>, host: ActorHost<P>) {
     this.#definition = definition;
     this.#host = host;
-    this.#stepper = createStepper(definition.machine);
     this.#ports = {
       ...host.ports,
       timers: this.#timersPort(),
       router: this.#routerPort(),
       storage: this.#storagePort(),
     } as unknown as P;
+    this.#stepper = definition.stepper?.(this.#ports) ?? createStepper(definition.machine);
   }
 
   /** The machine's current snapshot. Do not modify it. */

@@ -4,6 +4,7 @@
  */
 import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom, SnapshotFrom } from 'xstate';
 import type { SnapshotBytes } from '../machines/raft/messages.js';
+import type { Stepper } from '../machines/step.js';
 import type { ActorPorts, Boot, Input, Turn } from './ports.js';
 import { assertSupported } from './unsupported-features.js';
 
@@ -83,6 +84,12 @@ export interface NewFiles {
 export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts, In>
   extends ActorBehaviour<M, P, In> {
   readonly machine: M;
+  /**
+   * Creates each incarnation's stepper, for a machine that `createStepper` would refuse.
+   *
+   * @internal
+   */
+  stepper?(ports: P): Stepper<M>;
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: a host runs actors of every type.

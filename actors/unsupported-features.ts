@@ -48,7 +48,8 @@ export function assertSupported(machine: AnyStateMachine): void {
   visit(machine.root);
 }
 
-function actionsOf(state: AnyStateNode): unknown[] {
+/** The actions of a state and of its own transitions. */
+export function actionsOf(state: AnyStateNode): unknown[] {
   const transitions = [...state.transitions.values(), state.always ?? []].flat();
   const initial = state.type === 'compound' ? state.initial.actions : [];
   return [...state.entry, ...state.exit, ...initial, ...transitions.flatMap((it) => it.actions)];

@@ -114,6 +114,12 @@ export interface ActorBinding {
    * @internal
    */
   readonly isMostlyIdle?: boolean;
+  /**
+   * The actor keeps running after its machine has reached a final state.
+   *
+   * @internal
+   */
+  readonly outlivesMachine?: boolean;
 }
 
 /**

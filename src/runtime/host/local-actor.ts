@@ -262,8 +262,9 @@ export class LocalActor implements Mailbox, Resident {
     return this.#options.setup.name;
   }
 
-  /** Whether the machine has reached a final state. */
+  /** Whether the machine has reached a final state, and that ends the actor. */
   get isFinished(): boolean {
+    if (this.#options.binding.outlivesMachine) return false;
     return (this.#actor.state as { status?: string } | undefined)?.status === 'done';
   }
 

@@ -75,6 +75,18 @@ export interface ActorSystemOptions {
    * calls to ports are printed on standard error.
    */
   readonly onEvent?: (event: SystemEvent) => void;
+  /**
+   * Like `onEvent`, but failures are still printed.
+   *
+   * @internal
+   */
+  readonly eventObserver?: (event: SystemEvent) => void;
+  /**
+   * An actor may store a request, and reply to it after a restart of the process.
+   *
+   * @internal
+   */
+  readonly storesRequests?: boolean;
   /** Aborts the start, which then rejects with `INTERRUPTED`. It has no effect afterwards. */
   readonly signal?: AbortSignal;
 }

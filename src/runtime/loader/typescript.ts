@@ -8,6 +8,7 @@ import { isModuleNamespaceObject } from 'node:util/types';
 import { createJiti, type Jiti, type JitiOptions } from 'jiti';
 import { localPath } from '../support/user-module.js';
 import { isDrawing, isIgnoredAsset } from './assets.js';
+import { compiledFiles } from './compiled.js';
 import { importInOrder } from './import-order.js';
 import { IMPORT_NAMES } from './syntax.js';
 
@@ -33,10 +34,16 @@ export function jitiFor(path: string): Jiti {
     interopDefault: false,
     virtualModules: { [WRAPPER]: wrapLoaders },
     transform: (input) => {
+      const { filename, source } = input;
+      const key = `${filename} ${input.async} ${isDrawing}`;
+      const known = compiledFiles.get(key);
+      if (known?.source === source) return { code: known.code };
       const plugins = [...(input.babel?.['plugins'] ?? []), IMPORT_NAMES];
       const babel = { ...input.babel, ...(isDrawing && { plugins }) };
       const result = compile({ ...input, babel, interopDefault: true });
-      return { ...result, code: PRELUDE + result.code.replace(/^#!/, '//') };
+      const code = PRELUDE + result.code.replace(/^#!/, '//');
+      if (!result.error) compiledFiles.set(key, { source, code });
+      return { ...result, code };
     },
   };
   try {

@@ -144,9 +144,9 @@ export class ActorSystem {
     this.epochMicros = options.epochMicros ?? processClock.now();
     this.#clock = new SystemClock(this.epochMicros);
     this.#seed = String(options.network?.seed ?? processClock.now());
-    // Only another server can hold a reply while this process restarts.
-    const hasPeers = options.server !== undefined;
-    this.#processOffset = hasPeers ? processOffset(() => randomInt(2 ** 32)) : 0;
+    // Only another server or a disk can hold a request while this process restarts.
+    const hasLateReplies = options.server !== undefined || options.storesRequests;
+    this.#processOffset = hasLateReplies ? processOffset(() => randomInt(2 ** 32)) : 0;
     const now = () => this.#clock.now();
     this.#directory = new Registrar({
       ...(options.namesMax !== undefined && { capacity: options.namesMax }),
@@ -567,6 +567,7 @@ export class ActorSystem {
 
   #emit(event: SystemEvent): void {
     try {
+      this.#options.eventObserver?.(event);
       if (this.#options.onEvent) this.#options.onEvent(event);
       else this.#printer.onEvent(event);
     } catch (error) {

@@ -23,6 +23,8 @@ const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   onQuestion: 0,
   gatewayThread: 0,
   onEvent: 0,
+  eventObserver: 0,
+  storesRequests: 0,
   signal: 0,
 };
 

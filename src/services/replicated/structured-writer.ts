@@ -21,11 +21,13 @@ export interface StructuredOptions {
    * methods.
    */
   readonly isStrict: boolean;
+  /** Refuses an instance whose class would be lost, other than an error. */
+  readonly refusesClasses?: boolean;
 }
 
 /** Throws `NotCloneable`, or a `RangeError` if the value is nested too deeply. */
-export function writeStructured(value: unknown, { isStrict }: StructuredOptions): Uint8Array {
-  return new StructuredWriter(isStrict).finish(value);
+export function writeStructured(value: unknown, options: StructuredOptions): Uint8Array {
+  return new StructuredWriter(options).finish(value);
 }
 
 /** Built-in classes whose instances are bound to one thread. */
@@ -35,16 +37,21 @@ const THREAD_BOUND = new Set([
   ...['Blob', 'File', 'MessagePort', 'ReadableStream', 'WritableStream'],
 ]);
 
+/** The classes that decoding restores. `Object` stands for a plain object of another realm. */
+const KEPT_CLASSES = ['Object', 'Date', 'Map', 'Set', 'RegExp', 'ArrayBuffer'];
+
 type Plain = Readonly<Record<string, unknown>>;
 
 class StructuredWriter {
   readonly #bytes = new ByteWriter();
   readonly #isStrict: boolean;
+  readonly #refusesClasses: boolean;
   readonly #known = new Map<object, number>();
   /** The most recent key or index, for error messages. */
   #place: string | number | undefined;
 
-  constructor(isStrict: boolean) {
+  constructor({ isStrict, refusesClasses = false }: StructuredOptions) {
+    this.#refusesClasses = refusesClasses;
     this.#isStrict = isStrict;
   }
 
@@ -119,6 +126,10 @@ class StructuredWriter {
 
   #instance(value: object): void {
     const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    const name = value.constructor?.name;
+    if (this.#refusesClasses && !KEPT_CLASSES.includes(name) && !(value instanceof Error)) {
+      throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
+    }
     if (kind === 'Date') {
       this.#begin(value, KIND.date).number((value as Date).getTime());
       return;

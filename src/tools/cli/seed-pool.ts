@@ -19,17 +19,26 @@ export interface SeedPoolOptions {
 const IDLE_MS = 1_000;
 
 export class SeedPool {
-  readonly #pool: TaskPool<SeedTask, SeedOutcome>;
+  readonly #create: () => TaskPool<SeedTask, SeedOutcome>;
+  #pool: TaskPool<SeedTask, SeedOutcome>;
   readonly #signal: AbortSignal;
 
   constructor({ worker, jobs, signal }: SeedPoolOptions) {
     this.#signal = signal;
-    this.#pool = new TaskPool({
-      what: `a thread of --jobs ${jobs}`,
-      filename: worker.href,
-      maxThreads: jobs,
-      idleTimeout: IDLE_MS,
-    });
+    this.#create = () =>
+      new TaskPool({
+        what: `a thread of --jobs ${jobs}`,
+        filename: worker.href,
+        maxThreads: jobs,
+        idleTimeout: IDLE_MS,
+      });
+    this.#pool = this.#create();
+  }
+
+  /** Replaces the threads with new ones, which load their modules again. */
+  async renew(): Promise<void> {
+    await this.destroy();
+    this.#pool = this.#create();
   }
 
   async run(task: SeedTask): Promise<SeedOutcome> {

@@ -1,36 +1,65 @@
 /** Loads the module of `conclave sim MODULE`, and runs its seeds on worker threads. */
 
+import { relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isMainThread } from 'node:worker_threads';
 import { getOrAdd } from '../../../actors/get-or-add.js';
+import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
-import { isNear } from '../../runtime/support/misspelt.js';
+import { isNear, type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import type { Machines } from '../../services/durable/options.js';
 import { isMachine } from '../../services/durable/xstate/internals.js';
 import { stateMachineOf } from '../../services/replicated/plain-machine.js';
+import { systemOf } from '../../services/system/load.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
 import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
+import { defaultNodesOf } from '../sim/prepared-run.js';
+import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
+import { type SystemSearch, searchOf } from './sim-system.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
 
 const MACHINE_EXPORTS = ['operations', 'questions', 'invariant'];
 
+const SCENARIO_FIELDS: NamesOf<Scenario> = {
+  name: 0,
+  description: 0,
+  defaultNodes: 0,
+  drawNodes: 0,
+  bugs: 0,
+  caughtBy: 0,
+  rareStates: 0,
+  settings: 0,
+  network: 0,
+  namesMax: 0,
+  needsWholeSources: 0,
+  hasSmallLimits: 0,
+  isScripted: 0,
+  watchdogs: 0,
+  isSource: 0,
+  start: 0,
+};
+
 const scenarios = new Map<string, Promise<Scenario>>();
 
 /** The entry point for `inspectModule`. Rejects if the module cannot be simulated. */
-export async function inspect(url: string): Promise<void> {
+export async function inspect(url: string): Promise<SystemSearch | undefined> {
   await loadScenario(url);
+  const system = systemOf(await loadModule(url));
+  return system && searchOf(system);
 }
 
 async function loadScenario(url: string): Promise<Scenario> {
   const module = await loadModule(url);
-  if (!isStateMachine(module)) return durableScenario(workflowOf(module));
+  const system = systemOf(module);
+  if (system !== undefined) return searchScenario(system, locate);
+  if (!isStateMachine(module)) return workflowOrScenario(module);
   refuseMisspeltExports(module, MACHINE_EXPORTS);
   const path = fileURLToPath(url);
   const copy = await copierOf(path, module);
@@ -39,6 +68,45 @@ async function loadScenario(url: string): Promise<Scenario> {
     const exports = Object.fromEntries(MACHINE_EXPORTS.map((name) => [name, fresh.named(name)]));
     return { ...exports, create: stateMachineOf(fresh, path) } as MachineModule;
   });
+}
+
+function locate(stack: string): string | undefined {
+  const frame = firstUserFrame(stack);
+  return frame && `${relative('.', frame.path)}:${frame.line}`;
+}
+
+/** A module that exports machines is a durable workflow, as in earlier releases. */
+function workflowOrScenario(module: UserModule): Scenario {
+  const workflow = workflowOf(module);
+  const scenario = scenarioOf(module);
+  if (workflow !== undefined) {
+    const remedy = 'to run its Scenario, export only that';
+    if (scenario) warn(`the module's machines run as a durable workflow; ${remedy}`);
+    return durableScenario(workflow);
+  }
+  if (scenario !== undefined) return checkedScenario(scenario);
+  throw new Error(
+    'it exports no XState machine, and no state machine with apply(), snapshot() and restore(); ' +
+      'for actors, export the result of defineSystem() or a Scenario',
+  );
+}
+
+/** The default export comes first. */
+function scenarioOf(module: UserModule): Partial<Scenario> | undefined {
+  const fits = (it: unknown): boolean => typeof Object(it).start === 'function' && !isMachine(it);
+  const exports = [module.whole(fits), ...module.entries().map(([, value]) => value)];
+  return exports.find((it) => typeof it === 'object' && fits(it)) as Partial<Scenario> | undefined;
+}
+
+function checkedScenario(given: Partial<Scenario>): Scenario {
+  refuseMisspelt('the Scenario', given, SCENARIO_FIELDS);
+  const start = (given as Scenario).start.bind(given);
+  return { name: '', description: '', defaultNodes: 1, bugs: {}, ...given, start };
+}
+
+/** Warns only in the process that inspects the module, and not again on each thread. */
+function warn(message: string): void {
+  if (isMainThread) process.stderr.write(`warning: ${escapeMessage(message)}\n`);
 }
 
 function isStateMachine(module: UserModule): boolean {
@@ -57,17 +125,13 @@ async function copierOf(path: string, loaded: UserModule): Promise<() => UserMod
     return copy;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    // Warn only in the process that inspects the module, and not again on each thread.
-    if (isMainThread) {
-      const message = `the replicas share the module variables of ${path}: ${error.message}`;
-      process.stderr.write(`warning: ${escapeMessage(message)}\n`);
-    }
+    warn(`the replicas share the module variables of ${path}: ${error.message}`);
     return () => loaded;
   }
 }
 
 /** The workflow is the default export, or its fields are the named exports. */
-function workflowOf(module: UserModule): Workflow | (() => Workflow) {
+function workflowOf(module: UserModule): Workflow | (() => Workflow) | undefined {
   const whole = module.whole((it) => typeof it === 'function' || isMachine(it) || 'machines' in it);
   if (typeof whole === 'function') return whole as () => Workflow;
   refuseMisspeltExports(module, ['stubs', 'workload', 'invariant', 'finalCheck']);
@@ -75,10 +139,7 @@ function workflowOf(module: UserModule): Workflow | (() => Workflow) {
   const exported = module.entries().filter(([name, it]) => name !== 'default' && isMachine(it));
   if (isMachine(whole) && exported.length === 0) exported.push([whole.id, whole]);
   const machines = module.named('machines') ?? Object.fromEntries(exported);
-  if (Object.keys(machines).length === 0)
-    throw new Error(
-      'it exports no XState machine, and no state machine with apply(), snapshot() and restore()',
-    );
+  if (Object.keys(machines).length === 0) return undefined;
   return { ...Object.fromEntries(fields), machines: machines as Machines };
 }
 
@@ -97,7 +158,8 @@ export default async function runModuleSeed(task: SeedTask): Promise<SeedOutcome
   try {
     const loading = getOrAdd(scenarios, name, () => loadScenario(pathToFileURL(name).href));
     const scenario = { ...(await loading), name };
-    return runSeed({ ...task, nodes: task.nodes ?? scenario.defaultNodes }, undefined, scenario);
+    const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);
+    return runSeed({ ...task, nodes }, undefined, scenario);
   } finally {
     await flushOutput();
   }

@@ -26,6 +26,13 @@ import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
 import { printStory, replayCommand, type Spelling } from './sim-story.js';
+import {
+  NOT_DETERMINISTIC,
+  printPassedSearch,
+  type SystemSearch,
+  searchDefaults,
+  unreachedStates,
+} from './sim-system.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
 /** The value of `--bug` that tries every injected bug in turn. */
@@ -48,7 +55,8 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
   refuseToOverwriteSource(values, module);
-  if (module !== undefined) await checkModule(module, values, signal);
+  const search = module === undefined ? undefined : await checkModule(module, values, signal);
+  if (search !== undefined) Object.assign(values, searchDefaults(invocation));
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
   const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
@@ -68,7 +76,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (values.coverage && isAllBugs) {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
-  const run = new SimRun(scenario, range, invocation);
+  const run = new SimRun(scenario, range, invocation, search);
   const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
   const worker = module === undefined ? builtIn : './sim-module.js';
   const { jobs, shrink } = values;
@@ -99,7 +107,11 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
 }
 
 /** Loads a user's module before the first seed, so that a mistake in it is reported once. */
-async function checkModule(module: string, values: SimValues, signal: AbortSignal): Promise<void> {
+async function checkModule(
+  module: string,
+  values: SimValues,
+  signal: AbortSignal,
+): Promise<SystemSearch | undefined> {
   const { scenario, zoo, coverage, history } = values;
   if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
     throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
@@ -107,7 +119,7 @@ async function checkModule(module: string, values: SimValues, signal: AbortSigna
   if (!existsSync(module)) {
     throw usage(`there is no file '${module}'; to run a built-in scenario, use --scenario`);
   }
-  await inspectModule(pathToFileURL(module).href, {
+  return inspectModule(pathToFileURL(module).href, {
     inspector: new URL('./sim-module.js', import.meta.url),
     prefix: `cannot simulate '${module}'`,
     code: () => 'APP',
@@ -121,6 +133,7 @@ class SimRun {
   /** If the scenario is retired, this notice replaces the summary, which would claim a pass. */
   readonly retirement: string | undefined;
   readonly #spelling: Spelling;
+  readonly #search: SystemSearch | undefined;
   readonly #range: SeedRange;
   readonly #values: SimValues;
   readonly #output: Output;
@@ -137,12 +150,18 @@ class SimRun {
   #last: SeedResult | undefined;
   #shrunk: object | undefined;
 
-  constructor(scenario: string, range: SeedRange, { values, output, operands }: SimInvocation) {
+  constructor(
+    scenario: string,
+    range: SeedRange,
+    { values, output, operands }: SimInvocation,
+    search?: SystemSearch,
+  ) {
+    this.#search = search;
     const { nodes, zoo: bug, keep, variant } = values;
     const durationMicros = Math.round(values.durationSeconds * 1_000_000);
     this.task = { scenario, nodes, durationMicros, bug, keep, variant };
     const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
-    this.#spelling = { isModule: operands.length > 0, bugFlag };
+    this.#spelling = { isModule: operands.length > 0, isSystem: search !== undefined, bugFlag };
     const named = values.scenario === 'swarm' ? undefined : findScenario(values.scenario);
     this.retirement = retirementNotice(named, undefined);
     this.#range = range;
@@ -184,11 +203,12 @@ class SimRun {
     const explain = this.#values.shrink ? 'shrunk' : 'unchanged';
     this.#output.close();
     if (explain === 'shrunk') this.#output.note(`shrinking seed ${seed}…`);
+    // As in the replay command, the module's variables must not remember earlier seeds.
+    if (this.#search !== undefined) await pool.renew();
     const { explanation } = await pool.run({ ...this.task, seed, explain });
     if (explanation === undefined) {
-      this.#output.warn(
-        `seed ${seed} has no story, because its failure cannot be repeated exactly`,
-      );
+      const problem = `seed ${seed} has no story, because its failure cannot be repeated exactly`;
+      this.#output.warn(this.#search ? `${problem}. ${NOT_DETERMINISTIC}` : problem);
     } else this.#shrunk = printStory(explanation, this.#spelling, this.#output);
   }
 
@@ -249,6 +269,7 @@ class SimRun {
       ratio,
       traceHash,
       counters,
+      ...(this.#search && { unreached: unreachedStates(counters) }),
       ...(coverage && { coverage }),
       ...(this.retirement && { retired: this.retirement }),
     });
@@ -264,6 +285,8 @@ class SimRun {
       this.#output.detail(`${name} ${formatCount(count)}`);
     }
     printInterventions(counters, this.#output);
+    if (this.#search && failures.length === 0)
+      printPassedSearch(this.#search, counters, this.#output);
     // Report unreached states only for large runs. A small run is expected to miss some.
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);

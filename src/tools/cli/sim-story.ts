@@ -14,18 +14,21 @@ import type { Explanation, SeedTask } from './sim-worker.js';
 /** How the user named the scenario and the bug. */
 export interface Spelling {
   readonly isModule: boolean;
+  /** A system chooses its own nodes and duration, and has no operations. */
+  readonly isSystem?: boolean;
   readonly bugFlag: string;
 }
 
-export function replayCommand(task: SeedTask, { isModule, bugFlag }: Spelling): string {
+export function replayCommand(task: SeedTask, spelling: Spelling): string {
+  const { isModule, isSystem, bugFlag } = spelling;
   const { scenario, seed, nodes, durationMicros, bug, variant, keep } = task;
   const words = [
     'conclave sim',
     isModule ? quoted(scenario) : `--scenario ${scenario}`,
     `--seed ${seed}`,
   ];
-  if (nodes !== undefined) words.push(`--nodes ${nodes}`);
-  words.push(`--duration ${durationMicros / 1_000_000}`);
+  if (nodes !== undefined && !isSystem) words.push(`--nodes ${nodes}`);
+  if (!isSystem) words.push(`--duration ${durationMicros / 1_000_000}`);
   if (bug !== undefined) words.push(`${bugFlag} ${bug}`);
   if (variant) words.push(`--variant ${variant}`);
   if (keep !== undefined) words.push(`--keep ${keep}`);
@@ -46,7 +49,8 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
   const { task, shrunk, story, threadMs } = explanation;
   if (shrunk !== undefined) {
     const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
-    const summary = `Shrunk from ${sizeText(shrunk.from)} to ${sizeText(shrunk.to)} (${effort}).`;
+    const text = spelling.isSystem ? ({ faults }: RunSize) => plural(faults, 'fault') : sizeText;
+    const summary = `Shrunk from ${text(shrunk.from)} to ${text(shrunk.to)} (${effort}).`;
     output.print(fitted(summary).join('\n'));
   }
   const replay = replayCommand(task, spelling);
@@ -58,6 +62,8 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
     from: shrunk?.from,
     ...story.violation,
     story: story.lines,
+    seed: task.seed,
+    keep: task.keep,
     replay,
     link,
   };

@@ -16,6 +16,7 @@ import {
 import { type Shrunk, shrink } from '../sim/shrink.js';
 import { recordRun } from '../sim/story/recorded-run.js';
 import { type Story, storyOf } from '../sim/story/story.js';
+import type { SearchScenario } from '../system-sim/scenario.js';
 import type { RunCode } from './code-coverage.js';
 import { crashedRun, type SeedResult } from './seed-runs.js';
 
@@ -62,7 +63,7 @@ export interface SeedOutcome {
 export default function runSeed(
   { explain, ...task }: SeedTask,
   watch?: (simulation: Simulation) => void,
-  loaded?: Scenario,
+  loaded?: Scenario & Partial<SearchScenario>,
 ): SeedOutcome {
   const outcome = simulateSeed(task, watch, loaded);
   const { failure, scenario, nodes = usualNodes(task.scenario, task.seed) } = outcome.result;
@@ -70,9 +71,9 @@ export default function runSeed(
     return outcome;
   const startedMs = threadMs();
   const original = { ...task, scenario: loaded ?? scenario, nodes, crc: crc32 };
-  const shrunk = explain === 'shrunk' ? shrink(original) : undefined;
+  const shrunk = explain === 'shrunk' ? shrink(original, loaded?.shrinkEventsMax) : undefined;
   const options = { ...original, ...shrunk?.options };
-  const story = storyOf(options);
+  const story = storyOf(options, loaded?.storyStyle);
   const explanation = story && {
     task: { ...task, scenario, nodes, ...shrunk?.options },
     shrunk,

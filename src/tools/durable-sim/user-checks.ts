@@ -1,9 +1,9 @@
 /** Runs a workflow's `invariant` or `finalCheck`, and identifies its failure for the shrinker. */
 import type { AnyMachineSnapshot } from 'xstate';
 import { idOf, machineOf } from '../../../actors/durable/protocol.js';
-import { messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../services/durable/definition.js';
 import { changesOf, failedCondition } from '../replicated-sim/fingerprint.js';
+import { runCheck } from '../sim/run-check.js';
 import type { Check, SimulatedInstance } from './workflow.js';
 
 /** A failed check shows the states of this many instances. */
@@ -15,15 +15,11 @@ type Instances = readonly SimulatedInstance[];
 export type Fingerprint = (check: Check, instances: Instances) => string;
 
 export function problemOf(name: string, check: Check, instances: Instances): string | undefined {
-  try {
-    const result = check(instances);
-    if (result instanceof Promise) return `${name} returned a promise; remove its 'async'`;
-    if (result instanceof Error) return `${name} returned ${result}`;
-    if (result === false) return `${name} returned false for ${summaryOf(instances)}`;
-    return typeof result === 'string' && result !== '' ? result : undefined;
-  } catch (error) {
-    return messageOf(error);
-  }
+  return runCheck(
+    name,
+    () => check(instances),
+    () => summaryOf(instances),
+  );
 }
 
 /** The same condition must fail after a commit that changes an instance in the same way. */

@@ -104,8 +104,7 @@ export class PreparedRun {
     this.#options = options;
     this.seed = seed;
     this.scenario = scenario;
-    this.nodes =
-      options.nodes ?? scenario.drawNodes?.(stream(seed, 'nodes')) ?? scenario.defaultNodes;
+    this.nodes = options.nodes ?? defaultNodesOf(scenario, seed);
     this.durationMicros = options.durationMicros ?? DEFAULT_DURATION_MICROS;
     checkOptions(scenario, this.nodes, this.durationMicros, options);
     this.sim = new Simulation({
@@ -113,7 +112,11 @@ export class PreparedRun {
       order: options.order ?? (stream(seed, 'order').bernoulli(1, 5) ? 'fifo' : 'random'),
       recorder: options.recorder,
       crc: options.crc,
-      watchdogs: { ...(options.isOpen && { simMicros: Infinity }), ...options.watchdogs },
+      watchdogs: {
+        ...(options.isOpen && { simMicros: Infinity }),
+        ...scenario.watchdogs,
+        ...options.watchdogs,
+      },
       ...scenario.network,
       capacity: Math.max(scenario.namesMax ?? 64, 4 * this.nodes),
     });
@@ -217,6 +220,10 @@ export class PreparedRun {
       },
     };
   }
+}
+
+export function defaultNodesOf(scenario: Scenario, seed: Seed): number {
+  return scenario.drawNodes?.(stream(seed, 'nodes')) ?? scenario.defaultNodes;
 }
 
 export function chooseScenario(choice: string | Scenario, seed: bigint): Scenario {

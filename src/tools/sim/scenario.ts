@@ -10,6 +10,7 @@ import type { ShardsOverview } from '../../../machines/shards/overview.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import type { LinkSettings } from '../../runtime/router/link-settings.js';
 import type { Histories } from './history.js';
+import type { Watchdogs } from './kernel.js';
 import type { Simulation } from './simulation.js';
 
 /**
@@ -226,5 +227,9 @@ export interface Scenario {
    * as soon as `isDone` returns true, and report an exception as a violation.
    */
   readonly isScripted?: boolean;
+  /** @internal The defaults of `RunOptions.watchdogs`. */
+  readonly watchdogs?: Partial<Watchdogs>;
+  /** @internal Whether `keep` may name this source, even if it does not occur in the run. */
+  readonly isSource?: (source: string) => boolean;
   start(world: World): ScenarioRun;
 }

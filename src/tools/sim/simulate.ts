@@ -80,7 +80,7 @@ export function simulate(options: SimulateOptions): SimulationResult {
     for (const action of actions) prepared.place(action);
     prepared.goTo(end.step, end.at);
   }
-  if (driven === undefined && sim.violations.length === 0) checkKeep(options, sim);
+  if (driven === undefined && sim.violations.length === 0) checkKeep(options, prepared);
   const result: SimulationResult = {
     scenario: prepared.scenario.name,
     seed: prepared.seed.toString(),
@@ -111,9 +111,14 @@ export function usualNodes(choice: string, seed: Seed): number | undefined {
 }
 
 /** A misspelt source removes the faults that it should keep, so the run would pass by mistake. */
-function checkKeep({ keep = 'none', ...options }: RunOptions, sim: Simulation): void {
+function checkKeep(
+  { keep = 'none', ...options }: RunOptions,
+  { sim, scenario }: PreparedRun,
+): void {
   const { sources } = sim.kernel.choices;
-  const missing = sourcesOfKeep(keep).filter((it) => !sources.includes(it));
+  const missing = sourcesOfKeep(keep).filter(
+    (it) => !sources.includes(it) && !scenario.isSource?.(it),
+  );
   if (missing.length === 0) return;
   // After a bug is fixed, a valid source may occur only in the run with all faults.
   const watch = ({ kernel }: Simulation): void => {

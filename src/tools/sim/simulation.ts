@@ -19,7 +19,7 @@ import { type Invariant, Kernel, type KernelOptions, type Violation } from './ke
 import type { ProgramFactory } from './program.js';
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
 import type { Crash } from './simulated-disk.js';
-import { type Flight, type LaneOf, Wire, type WireOptions } from './wire.js';
+import { type Flight, type Interceptor, type LaneOf, Wire, type WireOptions } from './wire.js';
 
 /**
  * The options of a `Simulation`. Only `seed` is required.
@@ -228,6 +228,14 @@ export class Simulation {
   /** Postpones the message with this id in the trace, unless it has already arrived. */
   delayMessage(message: number, micros: Micros): void {
     this.#wire.delay(message, micros);
+  }
+
+  /**
+   * Lets a scenario decide on the faults of each message when that message is about to arrive.
+   * @internal
+   */
+  interceptArrivals(interceptor: Interceptor): void {
+    this.#wire.interceptor = interceptor;
   }
 
   /** The number of messages sent so far. Their ids count from 0. */

@@ -40,6 +40,9 @@ export interface Flight {
 /** Returns a message's lane (0, 1, …). Order is preserved only within one link and lane. */
 export type LaneOf = (from: Address, to: Address, kind: MessageKind) => number;
 
+/** Takes over each message at its arrival time. It may call `deliver` later, or several times. */
+export type Interceptor = (envelope: Envelope, message: number, deliver: () => void) => void;
+
 /** The last arrival scheduled on a link. It keeps simultaneous arrivals in order. */
 interface Arrival {
   at: Micros;
@@ -59,6 +62,7 @@ export class Wire implements Directory {
   readonly table: LinkTable;
   /** The allocator for copies of messages and records. */
   readonly slab = new ByteSlab();
+  interceptor: Interceptor | undefined;
   readonly #kernel: Kernel;
   /** One policy per lane, each with its own ordering. All share the link table and counters. */
   readonly #policies: LinkPolicy[] = [];
@@ -289,7 +293,9 @@ export class Wire implements Directory {
       watcher({ message: id, envelope, sentAt: this.#kernel.now, arrivesAt: at });
     }
     const tie = this.#tie(link, at, lane);
-    this.#kernel.at(at, () => this.#arrive(fromId, toId, id, envelope), tie);
+    const arrive = (): void => this.#arrive(fromId, toId, id, envelope);
+    const { interceptor } = this;
+    this.#kernel.at(at, interceptor ? () => interceptor(envelope, id, arrive) : arrive, tie);
   }
 
   /**

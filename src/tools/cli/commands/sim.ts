@@ -115,13 +115,15 @@ export const sim = {
   summary: 'run the system in the deterministic simulator, with faults',
   usage: '[module] [options]',
   operands: {
-    '[module]': 'your own state machine or durable workflow (default: a built-in scenario)',
+    '[module]':
+      'your own actors, state machine, durable workflow or Scenario (default: a built-in scenario)',
   },
   options,
   notes: [
     'The same seed and options reproduce the same run, with the same trace hash, on any ' +
       'machine. The exit code is 1 if an invariant fails. Each failing seed is printed with ' +
       'the command that reproduces it.',
+    'For a module with defineSystem, the defaults are --seeds 1..1000 and --shrink.',
     'Some scenarios record a history for each of two models. In that case --history ' +
       'run.jsonl also writes run.versioned-kv.jsonl.',
     '--coverage counts, for each transition, the seeds that took it and the seeds in which ' +
@@ -133,6 +135,7 @@ export const sim = {
   examples: [
     { line: 'sim --seeds 1..1000 --jobs 2', does: 'search for an invariant violation' },
     { line: 'sim --seed 17 --trace run.jsonl', does: 'rerun one seed and save its trace' },
+    { line: 'sim ./commit.ts', does: 'search your own actors for bugs' },
     { line: 'sim ./bank.js --shrink', does: 'test your state machine, and explain a failure' },
     { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
     { line: 'sim ./order.js --seeds 1..100', does: 'test your own durable statechart' },

@@ -53,6 +53,8 @@ export interface NodeDescriber {
   /** Returns the symbol in the node's column. */
   symbolOf(state: unknown): string;
   stateText(state: unknown): string;
+  /** Default: the event's field `from`. */
+  senderOf?(event: Observation['event']): Address | undefined;
   /** Rewords the simulator's description of a fault. */
   faultText(text: string): string;
   /** `delay` is empty, or says when a late message was sent. */
@@ -70,6 +72,8 @@ export interface StoryStyle {
   readonly linesMax?: number;
   /** Default: `ROW_CHARS`. */
   readonly rowCharsMax?: number;
+  /** Returns the rows that the story may show. */
+  readonly select?: (rows: readonly Row[], violation: Violation) => readonly Row[];
   /** Replaces the words that introduce the violation in the last sentence. */
   readonly headline?: (violation: Violation) => string;
 }
@@ -205,7 +209,8 @@ class StoryRecorder implements Recorder, Narrator {
   }
 
   #describedStep(actor: Address, step: Observation, describer: NodeDescriber): void {
-    const { from } = step.event as { from?: Address };
+    const { senderOf = (event) => (event as { from?: Address }).from } = describer;
+    const from = senderOf(step.event);
     // These nodes handle one message in each step, in the order of arrival.
     const sentAt = this.#arrived.get(`${from} ${actor}`)?.sentAt.shift() ?? this.#sim.now;
     const delay = this.#sim.now - sentAt < LATE_MICROS ? '' : `, sent at ${millis(sentAt)}`;
@@ -239,7 +244,7 @@ class StoryRecorder implements Recorder, Narrator {
       ...this.#finalStates(suspects),
       `${headline} at ${millis(atMicros)}: ${sentence}.`,
     ].flatMap((it) => fitted(it));
-    const relevant = this.#relevantRows(problem);
+    const relevant = this.#style.select?.(this.#rows, violation) ?? this.#relevantRows(problem);
     const ranked = rankRows(relevant, suspects, subjects, this.#style.isTerse ? 1 : Infinity);
     // The columns, the legend and the line breaks all depend on which rows are shown.
     for (let count = linesMax; ; count--) {

@@ -1,0 +1,100 @@
+/** The types of `startSystem`: its options, the running system, and references to actors. */
+import type {
+  AnyEventObject,
+  AnyMachineSnapshot,
+  AnyStateMachine,
+  EventFromLogic,
+  SnapshotFrom,
+} from 'xstate';
+import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/system-options.js';
+import type { Abortable } from '../../runtime/support/aborted.js';
+import type { ActorSystem } from '../../runtime/system/actor-system.js';
+import type { SystemDefinition } from './define.js';
+
+type StorageOption = 'dataDir' | 'fsync';
+type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';
+
+/**
+ * The options of `startSystem`.
+ *
+ * @example
+ * const options: SystemOptions = { module: './commit.ts', network: { preset: 'lossy' } };
+ */
+export interface SystemOptions
+  extends Pick<ActorSystemOptions, StorageOption | ServerOption | 'network' | 'onEvent' | 'signal'>,
+    Pick<ThreadOptions, 'supervision' | 'limits'> {
+  /** The JavaScript or TypeScript file that exports the system: a URL, or a path. */
+  readonly module: URL | string;
+  /** Called with every new snapshot of every actor, from the first one on. */
+  readonly onSnapshot?: (actor: string, snapshot: AnyMachineSnapshot) => void;
+  /** Called with each event of an `emit` action. */
+  readonly onEmit?: (actor: string, event: AnyEventObject) => void;
+  /**
+   * Runs before the actors start, so that an observer sees their first steps.
+   *
+   * @internal
+   */
+  readonly beforeStart?: (system: ActorSystem) => unknown;
+}
+
+export interface CallOptions extends Abortable {
+  /** Rejects with `TIMEOUT` after this time. Default 5,000, but `waitFor` has no default limit. */
+  readonly timeoutMs?: number;
+}
+
+/**
+ * Sends events to an actor, which may be on another server. A call rejects with `FINISHED` if the
+ * machine is in a final state. After `TIMEOUT`, the event may or may not have been handled.
+ *
+ * @example
+ * const add = (counter: RemoteRef) => counter.send({ type: 'add', amount: 2 });
+ */
+export interface RemoteRef<M extends AnyStateMachine = AnyStateMachine> {
+  readonly name: string;
+  /** Resolves when the actor has handled the event and, with `persist`, has stored the step. */
+  send(event: EventFromLogic<M>, options?: CallOptions): Promise<void>;
+  /** Resolves with the first event that an actor sends to this event's sender. */
+  ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: CallOptions): Promise<Reply>;
+}
+
+/**
+ * An actor of this process. The reference stays valid across restarts.
+ *
+ * @example
+ * const finished = (actor: MachineRef) => actor.waitFor(({ status }) => status === 'done');
+ */
+export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends RemoteRef<M> {
+  /** Reads the current snapshot. If the actor is down, this waits for its restart. */
+  getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M>>;
+  /** Calls the listener with each later snapshot. */
+  subscribe(listener: (snapshot: SnapshotFrom<M>) => void): { unsubscribe(): void };
+  /**
+   * Resolves with the first snapshot from now on that passes the test. Rejects with `FINISHED` if
+   * the machine finishes first, and with `ACTOR_FAILED` if the supervisor gives up on the actor.
+   */
+  waitFor(
+    test: (snapshot: SnapshotFrom<M>) => boolean,
+    options?: CallOptions,
+  ): Promise<SnapshotFrom<M>>;
+}
+
+/**
+ * The result of `startSystem`.
+ *
+ * @example
+ * const isolate = (system: RunningSystem) => system.network.disconnect('a');
+ */
+export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
+  extends Pick<ActorSystem, 'network' | 'servers' | 'close' | typeof Symbol.asyncDispose> {
+  readonly actors: {
+    readonly [Name in keyof S['actors']]: MachineRef<S['actors'][Name]['machine']>;
+  };
+  /** The lower level, for `pause`, `stats` and `visualize`. */
+  readonly actorSystem: ActorSystem;
+  /** Returns a reference to the actor `NAME@SERVER`. */
+  remote<M extends AnyStateMachine = AnyStateMachine>(address: string): RemoteRef<M>;
+  /** Terminates the actor's thread at once. The actor stays down until `restart`. */
+  kill(name: keyof S['actors'] & string, options?: Abortable): Promise<void>;
+  /** Kills the actor if it is running, and starts it again. */
+  restart(name: keyof S['actors'] & string, options?: Abortable): Promise<void>;
+}

@@ -1,0 +1,142 @@
+/**
+ * The log records of a persistent actor. A record is a version byte and the whole state after a
+ * step, so a restart needs only the last record.
+ */
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import { encodeInPool } from '../../../actors/codec/positional.js';
+import type { Address, Micros } from '../../../actors/ports.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { leavesOf } from '../durable/definition.js';
+import {
+  historyOf,
+  isSameState,
+  orderOf,
+  type SnapshotData,
+  snapshotOf,
+} from '../durable/xstate/snapshots.js';
+import { decodeStructured, encodeStructured } from '../replicated/structured.js';
+import { LOSSLESS } from './messages.js';
+
+const RECORD_VERSION = 1;
+
+/** A pending `after`, or a delayed `raise` or `sendTo`. */
+export interface Timer {
+  readonly event: AnyEventObject;
+  readonly delayMicros: Micros;
+  /** The id by which `cancel` finds the timer. */
+  readonly id: string | undefined;
+  /** The receiver of a `sendTo`, which may be the actor itself. */
+  readonly to: Address | undefined;
+  /** As in XState, only the latest timer with an id can be cancelled. */
+  isCancellable: boolean;
+}
+
+/** An invoked promise that has not settled. */
+export interface Invoke {
+  readonly id: string;
+  /** The name of the logic. XState generates one for inline logic. */
+  readonly src: string;
+  readonly input: unknown;
+}
+
+export interface ActorState {
+  readonly snapshot: AnyMachineSnapshot;
+  readonly timers: readonly Timer[];
+  readonly invokes: readonly Invoke[];
+}
+
+interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, 'snapshot'> {
+  readonly machine: string;
+  readonly status: string;
+  readonly output: unknown;
+  /** See `declaredWork`. */
+  readonly declared: string;
+}
+
+/** Throws `USAGE` if the state has a value that a restart would lose. */
+export function encodeRecord(state: ActorState): Uint8Array {
+  try {
+    return withVersion(encodeStructured(recordOf(state), LOSSLESS, encodeInPool));
+  } catch (error) {
+    const rule = 'its context, output, delayed events and invoke inputs must be plain data';
+    throw usage(`cannot store the state of a persistent actor: ${messageOf(error)}; ${rule}`);
+  }
+}
+
+/** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
+export function encodeSnapshot(snapshot: AnyMachineSnapshot): Uint8Array {
+  const record = recordOf({ snapshot, timers: [], invokes: [] });
+  return withVersion(encodeStructured(record, { isStrict: false }, encodeInPool));
+}
+
+/** Throws `DATA_VERSION` or `INCOMPATIBLE` if the machine cannot continue from the record. */
+export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): ActorState {
+  if (bytes[0] !== RECORD_VERSION) {
+    throw unloadable('DATA_VERSION', 'a later release or another kind of actor has written it');
+  }
+  const record = decodeStructured(bytes.subarray(1)) as ActorRecord;
+  const snapshot = snapshotOf(machine, { ...record, children: {} });
+  const problem = mismatchOf(record, machine, snapshot);
+  if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
+  const { timers, invokes, output } = record;
+  return { snapshot: Object.assign(snapshot as AnyMachineSnapshot, { output }), timers, invokes };
+}
+
+function recordOf({ snapshot, timers, invokes }: ActorState): ActorRecord {
+  return {
+    machine: snapshot.machine.id,
+    status: snapshot.status,
+    value: snapshot.value,
+    context: snapshot.context,
+    output: snapshot.output,
+    history: historyOf(snapshot),
+    order: orderOf(snapshot._nodes),
+    declared: declaredWork(snapshot),
+    timers,
+    invokes,
+  };
+}
+
+function withVersion(body: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + body.length);
+  bytes[0] = RECORD_VERSION;
+  bytes.set(body, 1);
+  return bytes;
+}
+
+/**
+ * Lists the delays and invokes of the active states. They start only when their state is entered,
+ * so after an edit of one of them, a restored actor could wait forever.
+ */
+function declaredWork({ _nodes: states }: AnyMachineSnapshot): string {
+  const work = new Set<string>();
+  for (const state of states) {
+    for (const { delay } of state.after) work.add(`after ${delay} in ${state.id}`);
+    for (const { id, src } of state.invoke) work.add(`invoke ${src} as ${id}`);
+  }
+  return [...work].sort().join(', ');
+}
+
+function mismatchOf(
+  record: ActorRecord,
+  machine: AnyStateMachine,
+  snapshot: AnyMachineSnapshot | undefined,
+): string | undefined {
+  if (record.machine !== machine.id) {
+    return `it belongs to the machine '${record.machine}', not to '${machine.id}'`;
+  }
+  const state = `the state '${leavesOf(record.value).join(', ')}'`;
+  if (snapshot?.status !== record.status || !isSameState(snapshot.value, record.value)) {
+    return `${state} was removed or restructured`;
+  }
+  const [history] = record.history.find(([id]) => !(id in snapshot.historyValue)) ?? [];
+  if (history !== undefined) return `the history '${history}' has a state that was removed`;
+  const declared = declaredWork(snapshot);
+  if (declared === record.declared || record.status === 'done') return undefined;
+  return `the timers and invokes of ${state} changed from [${record.declared}] to [${declared}]`;
+}
+
+function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): ConclaveError {
+  const remedy = 'Run the code that wrote it, or use another data directory';
+  return new ConclaveError(code, `cannot load the stored state: ${reason}. It is kept. ${remedy}`);
+}

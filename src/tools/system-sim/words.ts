@@ -1,0 +1,126 @@
+/** Describes the states, events and steps of a user's machines, with the user's own names. */
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { Observation } from '../../../actors/actor.js';
+import { leavesOf } from '../../services/durable/definition.js';
+import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
+import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';
+import type { Effect } from '../../services/system/stepper.js';
+
+/** Deeper parts of a value are left out, which also ends cycles. */
+const DEPTH_MAX = 5;
+/** A longer value loses its middle. */
+const VALUE_CHARS_MAX = 100;
+
+export function valueText(value: unknown): string {
+  const text = fullText(value, DEPTH_MAX);
+  const half = VALUE_CHARS_MAX / 2;
+  return text.length > VALUE_CHARS_MAX ? `${text.slice(0, half)}…${text.slice(-half)}` : text;
+}
+
+function fullText(value: unknown, depth: number): string {
+  if (typeof value === 'string') {
+    return /^\p{L}[\p{L}\d_.-]*$/u.test(value) ? value : JSON.stringify(value);
+  }
+  if (typeof value === 'function') return 'a function';
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (value instanceof Error) return JSON.stringify(value.message);
+  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
+  if (depth === 0) return '…';
+  const inner = (part: unknown): string => fullText(part, depth - 1);
+  if (Array.isArray(value) || value instanceof Set) return `[${[...value].map(inner).join(', ')}]`;
+  if ('toJSON' in value && typeof value.toJSON === 'function') return inner(value.toJSON());
+  const entries = value instanceof Map ? [...value] : Object.entries(value);
+  const fields = entries.map(([key, part]) => `${String(key)}: ${inner(part)}`);
+  return nameOfPeer(value) ?? `{${fields.join(', ')}}`;
+}
+
+function fieldsText(fields: object): string {
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  const text = given.map(([name, value]) => `${name} ${valueText(value)}`).join(', ');
+  return text && `(${text})`;
+}
+
+/** Replaces the types that XState generates with the words of the machine's source. */
+export function eventName(type: string): string {
+  const [, delay] = /^xstate\.after\.(\d+(?:\.\d+)?(?=\.)|[^.]+)/.exec(type) ?? [];
+  if (delay !== undefined) return `after ${delay}`;
+  if (type.startsWith('xstate.done.')) return 'onDone';
+  return type.startsWith('xstate.error.') ? 'onError' : type;
+}
+
+export function eventText({ type, ...fields }: AnyEventObject): string {
+  if (type.startsWith('xstate.')) delete fields['actorId'];
+  return eventName(type) + fieldsText(fields);
+}
+
+export function messageText(payload: Uint8Array): string {
+  return eventText((decodeMessage(payload) as SystemMessage).event);
+}
+
+function statesOf({ value }: AnyMachineSnapshot): string {
+  return leavesOf(value).join(' + ');
+}
+
+/** The active states and the context. */
+export function stateText(snapshot: AnyMachineSnapshot): string {
+  return `${statesOf(snapshot) || 'running'} ${fieldsText(snapshot.context)}`.trim();
+}
+
+/** Says what the actor handles. `delay` is empty, or says when a late message was sent. */
+export function causeText(event: AnyEventObject, delay = ''): string {
+  const from = senderIfAny(event);
+  if (event.type.startsWith('xstate.after.')) return `times out (${eventName(event.type)})`;
+  return `gets ${eventText(event)}${from === undefined ? '' : ` from ${from}`}${delay}`;
+}
+
+/** Describes a step without its actor's name: the cause, the changes and the effects. */
+export function stepText(step: Observation, delay = ''): string {
+  const before = step.before as AnyMachineSnapshot | undefined;
+  const after = step.after as AnyMachineSnapshot;
+  const effects = step.effects as readonly Effect[];
+  if (before === undefined) {
+    return [`starts as ${stateText(after)}`, ...effectTexts(effects)].join('; ');
+  }
+  const passed = effects.flatMap((it) => (it.type === 'microstep' ? [statesOf(it.snapshot)] : []));
+  const path = [statesOf(before), ...passed].filter((state, at, all) => state !== all[at - 1]);
+  const results = [
+    path.length > 1 ? path.join(' → ') : '',
+    changesOf(before.context, after.context).join(', '),
+    ...effectTexts(effects),
+  ];
+  const nothing = `${passed.length > 0 ? 'no change' : 'ignored'}${path[0] && ` in ${path[0]}`}`;
+  return `${causeText(step.event, delay)}: ${results.filter(Boolean).join('; ') || nothing}`;
+}
+
+/** A field that is too long to show is replaced by its changed parts. */
+function changesOf(before: unknown, after: object, path: readonly string[] = []): string[] {
+  return Object.keys({ ...Object(before), ...after }).flatMap((key) => {
+    const [old, value] = [before, after].map((it) => Object(it)[key]);
+    const text = fullText(value, DEPTH_MAX);
+    if (text === fullText(old, DEPTH_MAX)) return [];
+    const isLong = text.length > VALUE_CHARS_MAX / 2 && path.length < DEPTH_MAX;
+    const isRecord = [old, value].every((it) => it?.constructor === Object);
+    if (isLong && isRecord) return changesOf(old, value, [...path, key]);
+    return [`${[...path, key].join('.')} = ${valueText(value)}`];
+  });
+}
+
+function effectTexts(effects: readonly Effect[]): string[] {
+  const texts: string[] = [];
+  for (const effect of effects) {
+    if (effect.type === 'send') {
+      const start = `sends ${eventText(effect.event)} to `;
+      texts.push(
+        texts.at(-1)?.startsWith(start) ? `${texts.pop()}, ${effect.to}` : start + effect.to,
+      );
+    } else if (effect.type === 'setTimer' && effect.timer.to !== undefined) {
+      const { event, to, delayMicros } = effect.timer;
+      texts.push(`will send ${eventText(event)} to ${to} in ${delayMicros / 1000} ms`);
+    } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);
+    else if (effect.type === 'invoke') {
+      const { id, src, input } = effect.invoke;
+      texts.push(`invokes ${src.startsWith('xstate.') ? id : src}${fieldsText({ input })}`);
+    }
+  }
+  return texts;
+}

@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Test, test } from 'tap';
+import { ROOT } from '../../docs/documents.js';
+import { examplesOf } from '../../docs/examples.js';
+import { conclave } from '../cli/child.js';
+import { conclaveHere } from '../cli/in-process.js';
+import { projectWith } from '../cli/user-project.js';
+
+const IMPORTS = `import { defineSystem } from 'conclave/system'; import { createMachine } from 'xstate';`;
+const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
+
+function sim(t: Test, source: string, ...words: string[]) {
+  return conclaveHere(['sim', join(projectWith(t, { 'a.mjs': source }), 'a.mjs'), ...words]);
+}
+
+test("sim: it tells the guide's story by default, and the printed command replays it", async (t) => {
+  const guide = read('docs/guides/actors.md');
+  const cwd = projectWith(t, { 'commit.mjs': `${examplesOf(guide).files.get('commit.js')}` });
+  const story = `${/```text story=commit.js\n(.*?)```/s.exec(guide)?.[1]}`;
+  const found = await conclave(['sim', 'commit.mjs'], { cwd });
+  t.match(found, { code: 1, stdout: story });
+  const replay = `${/^Replay: conclave (.*)/m.exec(found.stdout)?.[1]}`.split(' ');
+  t.match(await conclave(replay, { cwd }), { code: 1, stdout: story });
+});
+
+test('sim: a passing search lists the states that it never reached', async (t) => {
+  const source = `${IMPORTS}
+    export const machine = createMachine({ initial: 'a', states: { a: { always: 'b' }, b: { always: 'c' }, c: {}, d: {} } });
+    export default defineSystem({ actors: { one: { machine }, two: { machine } } });`;
+  const stdout = /only that no actor throws.*States never reached: d \(one, two\)\n1,000 seeds/s;
+  t.match(await sim(t, source), { code: 0, stdout });
+});
+
+test('sim: an exception has its line, and a failure that does not replay says so', async (t) => {
+  const throwing = (condition: string) => `${IMPORTS} let starts = 0;
+    const machine = createMachine({ entry: () => { if (${condition}) throw new Error('oops'); } });
+    export default defineSystem({ actors: { a: { machine } } });`;
+  t.match(await sim(t, throwing('true')), { code: 1, stderr: /a: oops \(.*a\.mjs:2\)/ });
+  for (const condition of ['++starts === 20', '++starts > 20']) {
+    t.match(await sim(t, throwing(condition)), { code: 1, stderr: /code is not deterministic/ });
+  }
+});
+
+test("sim: a user's Scenario runs, shrinks and replays", async (t) => {
+  const source = `import { defineActor } from 'conclave/actors'; import { createMachine } from 'xstate';
+    const definition = defineActor(createMachine({}), { boot() {}, receive: () => [], perform: {} });
+    function start({ sim }) {
+      const actor = sim.spawn('a', { definition });
+      sim.invariant('once', () => (actor.incarnation > 1 ? 'it restarted' : undefined));
+      return { faults: { actors: ['a'], network: [] }, isDone: () => true, livenessMicros: 1 };
+    }
+    export const scenario = { name: 's', description: '', defaultNodes: 1, bugs: {}, start };`;
+  const { stdout } = await sim(t, source, '--seeds', '1..30', '--shrink');
+  t.match(stdout, /to 1 fault.*it restarted/s);
+  const replay = `${/^Replay: .* (--seed .*)/m.exec(stdout)?.[1]}`.split(' ');
+  t.match(await sim(t, source, ...replay), { code: 1, stdout: 'it restarted' });
+});

@@ -1,0 +1,39 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { type Test, test } from 'tap';
+import { loadModule } from '../../../src/runtime/loader/load.js';
+import { requireSystem } from '../../../src/services/system/load.js';
+import runSeed from '../../../src/tools/cli/sim-worker.js';
+import { SEARCH_SEEDS, searchScenario } from '../../../src/tools/system-sim/scenario.js';
+import { ROOT } from '../../docs/documents.js';
+import { firstOrAll, seedCount } from '../../repeats.js';
+import { projectWith } from '../cli/user-project.js';
+import { MISTAKES } from './mistakes.js';
+
+/** Returns the story of the first failure as one line, without the diagram. */
+async function search(t: Test, source: string, seeds: number): Promise<string | undefined> {
+  const url = pathToFileURL(join(projectWith(t, { 'a.ts': source }), 'a.ts')).href;
+  const scenario = searchScenario(requireSystem(await loadModule(url)));
+  const task = { scenario: 'a', nodes: 1, durationMicros: 0, explain: 'shrunk' } as const;
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { result, explanation } = runSeed({ ...task, seed }, undefined, scenario);
+    if (result.failure === undefined) continue;
+    return `seed ${seed}: ${explanation?.story.lines.join(' ').replace(/[ |]+/g, ' ')}`;
+  }
+  return undefined;
+}
+
+for (const [file, mistakes] of Object.entries(MISTAKES)) {
+  const source = readFileSync(join(ROOT, file), 'utf8');
+
+  test(`search: ${file} passes`, async (t) => {
+    t.equal(await search(t, source, seedCount({ system: 40, extended: SEARCH_SEEDS })), undefined);
+  });
+
+  for (const [name, { edit, step }] of firstOrAll(Object.entries(mistakes))) {
+    test(`search: the story shows the faulty step if ${name}`, async (t) => {
+      t.match(await search(t, source.replace(...edit), SEARCH_SEEDS), step);
+    });
+  }
+}
