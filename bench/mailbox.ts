@@ -6,8 +6,9 @@
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { ActorSystem } from '../src/runtime/system/actor-system.js';
+import { PARTS, secondsOf } from './framework/alternate.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
-import { summarise } from './framework/statistics.js';
+import { machineRoundTrip, machineThroughput } from './mailbox-machines.js';
 import type { ToBarePeer } from './peers/bare-peer.js';
 import { ACK_EVERY, type LoadSpec } from './peers/mailbox-load.js';
 import { STARTER } from './peers/router-peer.js';
@@ -74,7 +75,6 @@ async function barePeers(names: readonly string[]): Promise<Peers> {
   };
 }
 
-type Loads = ReadonlyMap<string, LoadSpec>;
 type Transport = 'postMessage' | 'router';
 type Pair = Readonly<Record<Transport, Peers>>;
 
@@ -84,8 +84,6 @@ const TRANSPORTS: readonly Transport[] = ['postMessage', 'router'];
  * µs to 25 µs.
  */
 const WARM_UP_PINGS = 10_000;
-/** Each load is split into this many parts, and the transports alternate between parts. */
-const PARTS = 8;
 
 async function openPair(names: readonly string[]): Promise<Pair> {
   return { postMessage: await barePeers(names), router: await routerPeers(names) };
@@ -93,28 +91,6 @@ async function openPair(names: readonly string[]): Promise<Pair> {
 
 async function closePair(pair: Pair): Promise<void> {
   for (const transport of TRANSPORTS) await pair[transport].close();
-}
-
-/**
- * Returns the median seconds per part for each transport. The transports take turns, because the
- * machine's speed can change within a second by more than the difference between the transports.
- * The warm-up is not measured.
- */
-async function secondsOf(
-  pair: Pair,
-  part: Loads,
-  warmUp: Loads = part,
-): Promise<Record<Transport, number>> {
-  const seconds: Record<Transport, number[]> = { postMessage: [], router: [] };
-  for (let turn = 0; turn <= PARTS; turn++) {
-    for (const transport of TRANSPORTS) {
-      const started = performance.now();
-      await pair[transport].run(turn === 0 ? warmUp : part);
-      if (turn > 0) seconds[transport].push((performance.now() - started) / 1000);
-    }
-  }
-  const median = (transport: Transport): number => summarise(seconds[transport]).median;
-  return { postMessage: median('postMessage'), router: median('router') };
 }
 
 async function onePair(context: RunContext): Promise<Row[]> {
@@ -220,6 +196,24 @@ const PARTS_OF_BENCHMARK: readonly Part[] = [
       { of: 'router, all to all, 256 bytes', to: 'postMessage, all to all, 256 bytes' },
     ],
   },
+  {
+    options: ['messages'],
+    measure: machineThroughput,
+    comparisons: [
+      { of: 'startSystem, statechart events', to: 'createActor, statechart events', atLeast: 1.5 },
+    ],
+  },
+  {
+    options: ['pings'],
+    measure: machineRoundTrip,
+    comparisons: [
+      {
+        of: 'startSystem, statechart round trip',
+        to: 'createActor, statechart round trip',
+        atMost: 1.3,
+      },
+    ],
+  },
 ];
 
 function chosenParts(context: RunContext): readonly Part[] {
@@ -231,7 +225,7 @@ function chosenParts(context: RunContext): readonly Part[] {
 export const mailbox: Benchmark = {
   name: 'mailbox',
   description:
-    'router throughput and round trip by size and actor count, compared with postMessage',
+    'throughput and round trip of the router and of statechart actors, compared with postMessage',
   options: [
     {
       name: 'messages',
