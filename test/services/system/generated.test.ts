@@ -9,6 +9,8 @@ import { TestHost } from './test-host.js';
 
 const SEEDS = Number(process.env['SEEDS'] ?? 60);
 const STEPS = 30;
+/** The timers of some machines multiply in each step. */
+const TIMERS_MAX = 100;
 
 /** Runs the machine under `createActor`, with a manual clock. */
 function startReference(x: typeof oldest, seed: number) {
@@ -31,7 +33,7 @@ function startReference(x: typeof oldest, seed: number) {
     clearTimeout: (timer: never) => timers.delete(timer),
   };
   const machine = generateMachine(x, stream(seed, 'machine'), { other, promise, act });
-  const actor = x.createActor(machine as oldest.AnyActorLogic, { clock });
+  const actor: oldest.Actor<oldest.AnyStateMachine> = new x.Actor(machine, { clock });
   actor.on('*', (event) => seen.emitted.push(event));
   return { actor: actor.start(), seen, promises, timers, clock };
 }
@@ -42,7 +44,7 @@ function essenceOf({ value, context, status, output }: oldest.AnyMachineSnapshot
 
 /** Returns the number of steps that it compared. */
 async function compare(seed: number, persist: boolean): Promise<number> {
-  const x = (seed % 2 ? oldest : newest) as typeof oldest;
+  const x = ([newest, oldest] as unknown[])[seed % 2] as typeof oldest;
   const { actor, seen, promises, timers, clock } = startReference(x, seed);
   const actions: string[] = [];
   const promise = x.fromPromise(async () => {});
@@ -55,7 +57,7 @@ async function compare(seed: number, persist: boolean): Promise<number> {
     const { sent, emitted, snapshot } = host.sync();
     deepStrictEqual(essenceOf(snapshot), essenceOf(actor.getSnapshot()));
     deepStrictEqual({ sent, emitted, actions }, seen);
-    if (step === STEPS || !isActive()) return step;
+    if (step === STEPS || timers.size > TIMERS_MAX || !isActive()) return step;
     deepStrictEqual([...host.promises.keys()], [...promises.keys()]);
     deepStrictEqual(
       [...host.timers.values()],

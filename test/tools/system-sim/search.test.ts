@@ -3,7 +3,7 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, peer, type SystemConfig } from '../../../src/services/system/index.js';
 import { simulate, simulateVerified } from '../../../src/tools/sim/index.js';
-import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
+import { calmScenario, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
 const x: any = xstate;
 const NONE = { loss: false, duplicate: false, reorder: false, delay: false, crash: false };
@@ -67,6 +67,12 @@ test('search: each kind of fault has its effect, and no other', async (t) => {
     t.same(failuresOf({ actors, eventually, faults: { ...NONE, ...faults } }), []);
     t.same([...seen].sort(), effects, JSON.stringify(faults));
   }
+});
+
+test('calm scenario: it injects no fault', async (t) => {
+  const eventually = ({ sink }: any) => sink.context.got.length === 6;
+  const scenario = calmScenario(defineSystem({ actors, eventually }));
+  for (const seed of [1, 2, 3]) t.same(simulate({ scenario, seed, isCalm: true }).violations, []);
 });
 
 test('search: checks see each synced state, before its messages arrive', async (t) => {

@@ -1,0 +1,16 @@
+import { test } from 'tap';
+import { peer } from '../../../src/services/system/index.js';
+import { eventText } from '../../../src/tools/system-sim/words.js';
+
+test("story: an event appears in the user's words", async (t) => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  const events = {
+    'put(from Oslo, key "1", n 1)': { type: 'put', from: 'Oslo', key: '1', n: 1 },
+    'put(to a, map {k: [1]})': { type: 'put', to: peer('a'), map: new Map([['k', new Set([1])]]) },
+    'put(cycle [[[[[…]]]]])': { type: 'put', cycle },
+    'after 1.5': { type: 'xstate.after.1.5.machine.state' },
+    'onError(error "no")': { type: 'xstate.error.actor.0', actorId: '0', error: new Error('no') },
+  };
+  for (const [text, event] of Object.entries(events)) t.equal(eventText(event), text);
+});
