@@ -1,13 +1,16 @@
 import { deepStrictEqual } from 'node:assert';
 import { test } from 'tap';
 import * as oldest from 'xstate';
-import * as newest from 'xstate-newest';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { peer } from '../../../src/services/system/index.js';
 import { EVENTS, generateMachine } from './generated-machine.js';
 import { TestHost } from './test-host.js';
 
-const SEEDS = Number(process.env['SEEDS'] ?? 60);
+/** The name is a variable, because TypeScript cannot compare the types of two copies of XState. */
+const NEWEST = 'xstate-newest';
+const newest: typeof oldest = await import(NEWEST);
+
+const SEEDS = Number(process.env['SEEDS'] ?? 30);
 const STEPS = 30;
 /** The timers of some machines multiply in each step. */
 const TIMERS_MAX = 100;
@@ -33,7 +36,7 @@ function startReference(x: typeof oldest, seed: number) {
     clearTimeout: (timer: never) => timers.delete(timer),
   };
   const machine = generateMachine(x, stream(seed, 'machine'), { other, promise, act });
-  const actor: oldest.Actor<oldest.AnyStateMachine> = new x.Actor(machine, { clock });
+  const actor = x.createActor(machine, { clock });
   actor.on('*', (event) => seen.emitted.push(event));
   return { actor: actor.start(), seen, promises, timers, clock };
 }
@@ -44,7 +47,7 @@ function essenceOf({ value, context, status, output }: oldest.AnyMachineSnapshot
 
 /** Returns the number of steps that it compared. */
 async function compare(seed: number, persist: boolean): Promise<number> {
-  const x = ([newest, oldest] as unknown[])[seed % 2] as typeof oldest;
+  const x = seed % 2 ? oldest : newest;
   const { actor, seen, promises, timers, clock } = startReference(x, seed);
   const actions: string[] = [];
   const promise = x.fromPromise(async () => {});

@@ -1,4 +1,4 @@
-/** Runs one machine in the real actor loop, with a disk, timers and promises that a test controls. */
+/** Runs one machine in the real actor loop, with a manual disk, timers and promises. */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { Actor } from '../../../actors/actor.js';
 import type { Envelope, Input, Outgoing } from '../../../actors/ports.js';
