@@ -83,9 +83,14 @@ export class Chaos {
     // Generate a random value for every class, even one that is not allowed, so that disallowing a
     // class does not change which other classes are enabled.
     const isOn = FAULT_CLASSES.map(() => this.#plan.bernoulli(1, 2));
-    const canRot = this.#targets.rot !== undefined;
+    const { actors, network, rot } = this.#targets;
+    const hasTargets = (name: FaultClass): boolean => {
+      if (name === 'rot') return rot !== undefined;
+      if (name === 'partition' || name === 'clog') return network.length > 0;
+      return name === 'network' || actors.length > 0;
+    };
     const classes = FAULT_CLASSES.filter(
-      (name, i) => isOn[i] && allowed.includes(name) && (name !== 'rot' || canRot),
+      (name, i) => isOn[i] && allowed.includes(name) && hasTargets(name),
     );
     this.#sim.kernel.vary(variant);
     const tools = this.#tools();
