@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { loadModule } from '../../../src/runtime/loader/load.js';
 import { requireSystem } from '../../../src/services/system/load.js';
 import runSeed from '../../../src/tools/cli/sim-worker.js';
 import { SEARCH_SEEDS, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
-import { firstOrAll, seedCount } from '../../repeats.js';
+import { firstOrRest, scaledTest, seedCount } from '../../repeats.js';
 import { projectWith } from '../cli/user-project.js';
 import { MISTAKES } from './mistakes.js';
 
@@ -27,12 +27,12 @@ async function search(t: Test, source: string, seeds: number): Promise<string | 
 for (const [file, mistakes] of Object.entries(MISTAKES)) {
   const source = readFileSync(join(ROOT, file), 'utf8');
 
-  test(`search: ${file} passes`, async (t) => {
+  scaledTest(`search: ${file} passes`, async (t) => {
     t.equal(await search(t, source, seedCount({ system: 40, extended: SEARCH_SEEDS })), undefined);
   });
 
-  for (const [name, { edit, step }] of firstOrAll(Object.entries(mistakes))) {
-    test(`search: the story shows the faulty step if ${name}`, async (t) => {
+  for (const [name, { edit, step }] of firstOrRest(Object.entries(mistakes))) {
+    scaledTest(`search: the story shows the faulty step if ${name}`, async (t) => {
       t.match(await search(t, source.replace(...edit), SEARCH_SEEDS), step);
     });
   }
