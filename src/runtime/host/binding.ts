@@ -120,6 +120,8 @@ export interface ActorBinding {
    * @internal
    */
   readonly outlivesMachine?: boolean;
+  /** @internal Lowers the number of inputs that a thread handles in one turn. */
+  readonly turnInputsMax?: number;
 }
 
 /**

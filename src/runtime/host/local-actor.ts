@@ -330,9 +330,10 @@ export class LocalActor implements Mailbox, Resident {
     this.#notifyDurable();
     for (const noReply of this.#requests.expire(now)) this.#put(noReply);
     const inbox = this.#inbox;
-    const all = inbox.length <= TURN_INPUTS_MAX;
-    const batch = all ? inbox : inbox.slice(0, TURN_INPUTS_MAX);
-    this.#inbox = all ? [] : inbox.slice(TURN_INPUTS_MAX);
+    const { turnInputsMax = TURN_INPUTS_MAX } = this.#options.binding;
+    const all = inbox.length <= turnInputsMax;
+    const batch = all ? inbox : inbox.slice(0, turnInputsMax);
+    this.#inbox = all ? [] : inbox.slice(turnInputsMax);
     this.#turnCount++;
     this.#inputCount += batch.length;
     this.#actor.turn(batch);

@@ -2,7 +2,7 @@
 import { ByteReader } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { decodeCopying } from '../../../actors/codec/positional.js';
-import { ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
+import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
 
 /** The result shares no memory with `bytes`. Throws if the bytes are in neither format. */
 export function decodeStructured(bytes: Uint8Array): unknown {
@@ -150,7 +150,12 @@ class StructuredReader {
     if (value.name !== name) define(value, 'name', name, false);
     for (let left = this.#bytes.u32(); left > 0; left--) {
       const field = this.#bytes.text();
-      define(value, field, this.value(), field === 'code');
+      define(
+        value,
+        field,
+        this.value(),
+        field === 'code' || !ERROR_FIELDS.some((it) => it === field),
+      );
     }
     return value;
   }

@@ -21,7 +21,7 @@ export interface StructuredOptions {
    * methods.
    */
   readonly isStrict: boolean;
-  /** Refuses an instance whose class would be lost, other than an error. */
+  /** Keeps all fields of an error, and refuses any other instance whose class would be lost. */
   readonly refusesClasses?: boolean;
 }
 
@@ -126,8 +126,12 @@ class StructuredWriter {
 
   #instance(value: object): void {
     const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    if (this.#refusesClasses && value instanceof Error) {
+      this.#error(value, Object.keys(value));
+      return;
+    }
     const name = value.constructor?.name;
-    if (this.#refusesClasses && !KEPT_CLASSES.includes(name) && !(value instanceof Error)) {
+    if (this.#refusesClasses && !KEPT_CLASSES.includes(name)) {
       throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
     }
     if (kind === 'Date') {
@@ -194,9 +198,9 @@ class StructuredWriter {
     for (const it of value) this.#value(it);
   }
 
-  #error(value: Error): void {
+  #error(value: Error, ownFields: readonly string[] = []): void {
     const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
-    const fields = ERROR_FIELDS.filter((field) => {
+    const fields = [...new Set([...ERROR_FIELDS, ...ownFields])].filter((field) => {
       // A DOMException has its message in a getter of its prototype.
       if (field === 'message' && value.message) return true;
       return Object.hasOwn(value, field) && (field !== 'stack' || typeof value.stack === 'string');

@@ -4,18 +4,26 @@
  * simulator run this same code, each with its own `MachineHost`.
  */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { copyData } from '../../../actors/copy-data.js';
 import type { AnyActorDefinition } from '../../../actors/define-actor.js';
 import type { ActorPorts, Address, Envelope, Input } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import type { SystemActor } from './define.js';
 import { decodeMessage, encodeMessage, outgoing, replyAddress } from './messages.js';
-import { withSender } from './peers.js';
+import { hideSender, withSender } from './peers.js';
 import { decodeRecord, encodeRecord, type Invoke } from './records.js';
 import { type Effect, MachineStepper, type Step, type StepperOptions } from './stepper.js';
 
 /** The log may delete older records after this many bytes. Each such request can cost a sync. */
 const FORGET_BYTES = 256 * 1024;
+/** Once the records of a batch are this large, subscribers skip to its last one. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * Messages leave at the end of a turn, so short turns let their receivers work in parallel. A
+ * persistent actor keeps long turns, because each one costs a sync.
+ */
+const VOLATILE_TURN_INPUTS_MAX = 64;
 
 /** How an invoked promise has settled. */
 export type Outcome = { readonly output: unknown } | { readonly error: unknown };
@@ -62,6 +70,7 @@ export function machineBinding(
     definition,
     ports: (context) => ({ actor: new MachineActor(spec, context, hostOf(context)) }),
     outlivesMachine: true,
+    ...(!spec.persist && { turnInputsMax: VOLATILE_TURN_INPUTS_MAX }),
   };
 }
 
@@ -75,6 +84,8 @@ class MachineActor {
   #stored: Uint8Array | undefined;
   /** The record of the latest step. */
   #record: Uint8Array | undefined;
+  /** The records since the last write. Only the last one is written, but all are published. */
+  #batch: Uint8Array[] = [];
   /** The tokens of the latest record, of the last one written, and of the last one on disk. */
   readonly #tokens = { latest: 0, written: 0, synced: 0 };
   /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
@@ -152,6 +163,7 @@ class MachineActor {
       return taken;
     }, event);
     if (!this.#spec.persist) this.#host.publish(step[0]);
+    else if (event !== undefined) hideSender(event);
     return step;
   }
 
@@ -199,7 +211,8 @@ class MachineActor {
   }
 
   #invoke(invoke: Invoke): void {
-    const abort = this.#host.invoke(invoke, (outcome) => {
+    // The promise may consume its input, but a restart needs all of it.
+    const abort = this.#host.invoke(this.#spec.persist ? copyData(invoke) : invoke, (outcome) => {
       this.#aborts.delete(invoke);
       this.#settled.push({ invoke, outcome });
       this.#context.complete('invoke', invoke.id);
@@ -224,13 +237,22 @@ class MachineActor {
     if (last?.length === record.length && last.every((byte, at) => byte === record[at])) return;
     this.#record = record;
     this.#tokens.latest = this.#tokens.written + 1;
-    this.#whenStored(() => this.#host.publish(record));
+    const batch = this.#batch;
+    // The whole batch is published before its effects leave, so a caller can read its own write.
+    if (batch.length === 0) {
+      this.#whenStored(() => {
+        for (const each of batch) this.#host.publish(each);
+      });
+    }
+    if (batch.length * record.length > BATCH_BYTES_MAX) batch.pop();
+    batch.push(record);
   }
 
   #write(): void {
     const { latest, written } = this.#tokens;
     if (this.#record === undefined || latest === written) return;
     this.#tokens.written = latest;
+    this.#batch = [];
     this.#bytesSinceForget += this.#record.length;
     this.#ports.storage.write(this.#record, latest);
   }

@@ -11,6 +11,10 @@ export const APPLICATION = 'application';
 
 const SENDER = Symbol.for('conclave.sender');
 
+interface Received extends EventObject {
+  readonly [SENDER]?: { readonly name: Address; isReadable: boolean };
+}
+
 /**
  * Returns a target for `sendTo`: the actor with this name, or `NAME@SERVER`. With the receiver's
  * machine as its type argument, TypeScript checks the event.
@@ -45,10 +49,10 @@ export function nameOfPeer(target: unknown): Address | undefined {
  * const count = assign({ votes: ({ context, event }) => [...context.votes, senderOf(event)] });
  */
 export function senderOf(event: EventObject): string {
-  const name = senderIfAny(event);
-  if (name !== undefined) return name;
+  const origin = (event as Received)[SENDER];
+  if (origin?.isReadable) return origin.name;
   throw usage(
-    `the event '${event.type}' has no sender, because it is not a received message; ` +
+    `the event '${event.type}' has no sender, because it is not the current message; ` +
       'to reply later, keep senderOf(event) in the context when the message arrives',
   );
 }
@@ -65,10 +69,16 @@ export function sender(args: object): AnyActorRef {
 }
 
 export function senderIfAny(event: EventObject): Address | undefined {
-  return (event as { readonly [SENDER]?: Address })[SENDER];
+  return (event as Received)[SENDER]?.name;
+}
+
+/** A record omits the sender, so a later `senderOf` must always fail, not only after a crash. */
+export function hideSender(event: EventObject): void {
+  const origin = (event as Received)[SENDER];
+  if (origin !== undefined) origin.isReadable = false;
 }
 
 /** Records the sender in a hidden property, so that the event's own fields stay as they are. */
 export function withSender<E extends EventObject>(event: E, name: Address): E {
-  return Object.defineProperty(event, SENDER, { value: name });
+  return Object.defineProperty(event, SENDER, { value: { name, isReadable: true } });
 }

@@ -213,7 +213,7 @@ export class MachineStepper {
     if (to === undefined) throw unsupported('sendTo or forwardTo without peer()', this.#where);
     const isRemote = to.includes('@');
     if (actors.includes(to) || to === APPLICATION) return to;
-    if (isRemote ? server !== '' : /#\d+$/.test(to)) return to;
+    if (isRemote ? server !== '' : to.startsWith(`${APPLICATION}#`)) return to;
     const advice = isRemote
       ? "only a system that was started with the 'server' option reaches other servers"
       : `the actors are ${actors.join(', ')}`;
@@ -275,7 +275,7 @@ export class MachineStepper {
   #inspect({ type, snapshot, _transitions: transitions = [] }: Inspection): void {
     if (type !== '@xstate.microstep') return;
     if (++this.#microsteps > MICROSTEPS_MAX) {
-      const advice = "look for a cycle of 'always' transitions or of raised events";
+      const advice = "look for a cycle of 'always' transitions, raised events or events to self";
       throw usage(`${this.#where} took ${MICROSTEPS_MAX} transitions in one step; ${advice}`);
     }
     if (transitions.length === 0) return;

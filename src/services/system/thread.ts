@@ -85,7 +85,6 @@ class Reporter {
   }
 
   publish(state: AnyMachineSnapshot | Uint8Array): void {
-    if (state === this.#state) return;
     this.#state = state;
     Atomics.add(this.#input.published, 0, 1);
     if (Atomics.load(this.#input.subscribers, 0) > 0) this.#postState('changed', state);

@@ -2,7 +2,7 @@
 import { usage } from '../../runtime/support/errors.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
 import { SEARCH_SEEDS } from '../system-sim/scenario.js';
-import { REACHED } from '../system-sim/simulated-system.js';
+import { FALSY_PASS, REACHED } from '../system-sim/simulated-system.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
@@ -58,4 +58,6 @@ export function printPassedSearch(
   print('Checks', checks, "only that no actor throws; add 'invariant' or 'eventually'");
   print('Faults', faults, 'none');
   print('States never reached', unreachedStates(counters), 'none');
+  if (counters[FALSY_PASS] === undefined) return;
+  output.note("'eventually' returned undefined, null or 0, which passes; return false to fail");
 }

@@ -38,6 +38,8 @@ const EMPHASES = [0, 1, 1, 2.5];
 const SHORT_MICROS = 5_000;
 /** A step's record is on disk, and its messages have left, after this time. */
 const STEP_MICROS = 2_500;
+/** About 100 days. A longer timer, which may stand for "never", does not lengthen the faults. */
+const SCALE_MICROS_MAX = 2 ** 43;
 /** A late message may wait for up to this many steps of its receiver. */
 const WAITED_STEPS_MAX = 8;
 
@@ -96,6 +98,7 @@ export class AimedFaults implements FaultHooks {
     for (const effect of step.effects as readonly Effect[]) {
       if (effect.type !== 'setTimer') continue;
       const { event, delayMicros } = effect.timer;
+      if (delayMicros > SCALE_MICROS_MAX) continue;
       this.delays.set(event.type, Math.max(delayMicros, this.delays.get(event.type) ?? 0));
     }
     for (const late of this.#late) {
@@ -111,12 +114,12 @@ export class AimedFaults implements FaultHooks {
     this.#inject('partition', site, (random) => this.#partition(actor, random));
   }
 
-  onSettle(actor: Address, settle: () => void): void {
+  onInvoke(actor: Address, what: string, proceed: () => void): void {
     const isSlow = this.#inject('stall', { actors: [actor], type: 'invoke' }, (random) => {
-      this.#report(actor, 'waits long for its invoke');
-      this.#repairLater(random, settle);
+      this.#report(actor, `waits long for ${what}`);
+      this.#repairLater(random, proceed);
     });
-    if (!isSlow) settle();
+    if (!isSlow) proceed();
   }
 
   #onArrival(envelope: Envelope, id: number, arrive: () => void): void {
@@ -162,7 +165,7 @@ export class AimedFaults implements FaultHooks {
   /** Decides whether the fault strikes now. If so, calls `strike` and returns true. */
   #inject(fault: Fault, { actors, type }: Site, strike: (random: Prng) => void): boolean {
     const percent = this.#percents.get(fault);
-    if (percent === undefined || !this.#allows(fault, actors)) return false;
+    if (!percent || !this.#allows(fault, actors)) return false;
     const { seed, choices } = this.#sim.kernel;
     const source = `${fault}.${actors.join('.')}.${type}`;
     const { random, ppm } = getOrAdd(this.#sources, source, () => {

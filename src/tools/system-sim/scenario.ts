@@ -14,6 +14,8 @@ export const SEARCH_SEEDS = 1000;
 
 /** The faults of a seed last for one of these numbers of steps. Short runs give short stories. */
 const FAULT_STEPS = [25, 50, 50, 100, 100, 100, 200, 200, 400, 1000];
+/** Heartbeats can use up those steps, so some seeds go on until the longest timer has fired. */
+const LONG_RUN = { everySeeds: 100, longestDelays: 2, stepsMax: 20_000 };
 /** A run continues for this many steps after the faults, so that their late effects can show. */
 const SETTLING_STEPS = 50;
 /** `eventually` fails once the recovery has exceeded all three of these limits. */
@@ -89,24 +91,31 @@ function startSearch(
   const faults = new AimedFaults(sim, system, random);
   const run = new SimulatedSystem(sim, system, { faults, locate });
   const isIdle = (): boolean => (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
-  let stoppedAt: Micros | undefined;
+  const longestDelay = (): Micros => Math.max(0, ...faults.delays.values());
+  const isLong = Number(sim.kernel.seed) % LONG_RUN.everySeeds === 0;
+  const hasFaults = (): boolean => {
+    if (faults.steps < faultSteps) return true;
+    if (!isLong || faults.steps >= LONG_RUN.stepsMax) return false;
+    return sim.now < LONG_RUN.longestDelays * longestDelay();
+  };
+  let stopped: { readonly at: Micros; readonly steps: number } | undefined;
   const isOverdue = (steps: number, micros: Micros): boolean => {
     if (steps < RECOVERY.steps) return false;
-    const timers = RECOVERY.longestDelays * Math.max(0, ...faults.delays.values());
+    const timers = RECOVERY.longestDelays * longestDelay();
     return steps >= RECOVERY_STEPS_MAX || micros >= Math.max(RECOVERY.micros, timers);
   };
   const isDone = (): boolean => {
-    if (stoppedAt === undefined) {
-      if (faults.steps < faultSteps && !isIdle()) return false;
-      stoppedAt = sim.now;
+    if (stopped === undefined) {
+      if (hasFaults() && !isIdle()) return false;
+      stopped = { at: sim.now, steps: faults.steps };
       faults.stop();
     }
-    const steps = faults.steps - faultSteps;
+    const steps = faults.steps - stopped.steps;
     if (steps < SETTLING_STEPS && !isIdle()) return false;
     const problem = run.check('eventually');
     if (problem === undefined) return true;
     if (isIdle()) run.violate('eventually', `${problem}, and no message, timer or invoke is left`);
-    else if (isOverdue(steps, sim.now - stoppedAt)) {
+    else if (isOverdue(steps, sim.now - stopped.at)) {
       run.violate('eventually', `${problem}, even ${steps} steps after the faults stopped`);
     }
     return false;

@@ -2,7 +2,7 @@
 import type { AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
-import type { Address, Micros } from '../../../actors/ports.js';
+import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { nodesOf } from '../../services/durable/xstate/internals.js';
@@ -23,21 +23,23 @@ import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import { runCheck } from '../sim/run-check.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
-import { causeText, valueText } from './words.js';
+import { causeText, invokeText, valueText } from './words.js';
 
 /** `Date.now()` at the start of each run: the first of January 2030. */
 const EPOCH_MS = 1_893_456_000_000;
-/** Without a fault, a stub's promise settles within this time. */
-const STUB_MICROS_MAX = 10_000;
+/** Without a fault, a stub runs within this time, and its result takes as long again. */
+const STUB_MICROS_MAX = 5_000;
 /** The start of the name of each counter that says whether a run has reached a state. */
 export const REACHED = 'reached: ';
+/** Counts the passes with a result such as undefined, which a `?.` may have given by mistake. */
+export const FALSY_PASS = 'eventually: falsy result';
 
 /** The events of a run at which faults can be injected. */
 export interface FaultHooks {
   /** Called after each step, before its effects. */
   onStep(actor: Address, step: Observation): void;
-  /** Called when a promise is about to settle. It must call `settle`, now or later. */
-  onSettle(actor: Address, settle: () => void): void;
+  /** Called before a stub runs, and before its result arrives. It may postpone `proceed`. */
+  onInvoke(actor: Address, what: string, proceed: () => void): void;
 }
 
 export interface RunParts {
@@ -107,7 +109,11 @@ export class SimulatedSystem {
     const check = this.#system[name];
     if (check === undefined) return undefined;
     const actors = Object.fromEntries(this.#snapshots);
-    return runCheck(name, () => this.#withGlobals(() => check(actors, this.#tools)));
+    return runCheck(name, () => {
+      const result = this.#withGlobals(() => check(actors, this.#tools));
+      if (name === 'eventually' && !result && result !== false) this.#sim.sometimes(FALSY_PASS);
+      return result;
+    });
   }
 
   violate(name: string, problem: string): void {
@@ -189,22 +195,40 @@ export class SimulatedSystem {
           throw error;
         }
       },
-      invoke: (invoke, settle) => {
-        const outcome = this.#runStub(name, invoke, stubRandom);
-        const delayMicros: Micros = stubRandom.uniform(1, STUB_MICROS_MAX);
-        const { faults } = this.#parts;
-        const finish = (): void => settle(outcome);
-        return context.after(delayMicros, () =>
-          faults ? faults.onSettle(name, finish) : finish(),
-        );
-      },
+      invoke: (invoke, settle) => this.#invoke(context, invoke, stubRandom, settle),
       // The checks read the steps and the disk instead.
       publish: () => {},
       emit: () => {},
     };
   }
 
-  /** A stub runs when its promise starts, because real I/O may take effect despite a crash. */
+  /** As with real I/O, an abort or a crash may or may not prevent the effect. */
+  #invoke(
+    { name, incarnation }: SimPortContext,
+    invoke: Invoke,
+    random: Prng,
+    settle: (outcome: Outcome) => void,
+  ): () => void {
+    const { faults } = this.#parts;
+    const actor = this.#sim.actor(name);
+    const text = invokeText(invoke);
+    const later = (what: string, next: () => void): void => {
+      const proceed = faults ? () => faults.onInvoke(name, what, next) : next;
+      this.#sim.after(random.uniform(1, STUB_MICROS_MAX), proceed);
+    };
+    let isAborted = false;
+    later(`the start of ${text}`, () => {
+      const isAbandoned = isAborted || !actor.isAlive || actor.incarnation !== incarnation;
+      if (isAbandoned && random.bernoulli(1, 2)) return;
+      this.#sim.narrate(name, isAbandoned ? `has abandoned ${text}, but it runs` : `runs ${text}`);
+      const outcome = this.#runStub(name, invoke, random);
+      if (!isAbandoned) later(`the result of ${text}`, () => settle(outcome));
+    });
+    return () => {
+      isAborted = true;
+    };
+  }
+
   #runStub(actor: Address, invoke: Invoke, stream: Prng): Outcome {
     const stub = stubOf(this.#system, invoke);
     const random = (): number => stream.uint32() / 2 ** 32;

@@ -4,6 +4,7 @@ import type { Observation } from '../../../actors/actor.js';
 import { leavesOf } from '../../services/durable/definition.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';
+import type { Invoke } from '../../services/system/records.js';
 import type { Effect } from '../../services/system/stepper.js';
 
 /** Deeper parts of a value are left out, which also ends cycles. */
@@ -55,6 +56,11 @@ export function eventText({ type, ...fields }: AnyEventObject): string {
 
 export function messageText(payload: Uint8Array): string {
   return eventText((decodeMessage(payload) as SystemMessage).event);
+}
+
+export function invokeText({ id, src, input }: Invoke): string {
+  const fields = input?.constructor === Object ? input : { input };
+  return (src.startsWith('xstate.') ? id : src) + fieldsText(fields);
 }
 
 function statesOf({ value }: AnyMachineSnapshot): string {
@@ -117,10 +123,7 @@ function effectTexts(effects: readonly Effect[]): string[] {
       const { event, to, delayMicros } = effect.timer;
       texts.push(`will send ${eventText(event)} to ${to} in ${delayMicros / 1000} ms`);
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);
-    else if (effect.type === 'invoke') {
-      const { id, src, input } = effect.invoke;
-      texts.push(`invokes ${src.startsWith('xstate.') ? id : src}${fieldsText({ input })}`);
-    }
+    else if (effect.type === 'invoke') texts.push(`invokes ${invokeText(effect.invoke)}`);
   }
   return texts;
 }

@@ -151,3 +151,31 @@ test('system: a misspelled or malformed field is refused', async (t) => {
     t.throws(() => defineSystem({ actors: { a: { machine } }, ...config }), new RegExp(error));
   }
 });
+
+test('system: a restart gives a promise its whole input, and an error all its fields', async (t) => {
+  const error = Object.assign(new RangeError('busy'), { status: 503 });
+  const invoke = { src: promise, input: () => new Set([[1, 2]]) };
+  const spec = persistent({ context: { error }, invoke });
+  const host = new TestHost(spec).sync();
+  for (const [todo] of host.promises.keys() as any) todo.shift();
+  const { promises, snapshot } = new TestHost(spec, host.turn(go).records).sync();
+  t.same([...promises.keys()], [new Set([[1, 2]])]);
+  t.same({ ...snapshot.context.error }, { status: 503 });
+});
+
+test('system: a persistent actor cannot rely on the sender of an earlier event', async (t) => {
+  const keep = x.assign(({ context, event }: any) => ({
+    event,
+    by: senderOf(context.event ?? event),
+  }));
+  t.throws(() => new TestHost(onGo(keep)).turn(go, go), /keep senderOf\(event\) in the context/);
+});
+
+test('system: a batch holds a bounded number of large snapshots', async (t) => {
+  const count = x.assign(({ context }: any) => ({
+    n: (context.n ?? 0) + 1,
+    bytes: new Uint8Array(1e6),
+  }));
+  const { published, records } = new TestHost(onGo(count)).turn(...Array(30).fill(go)).sync();
+  t.ok(published.length < 20 && published.at(-1) === records.at(-1));
+});

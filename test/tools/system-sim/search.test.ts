@@ -105,3 +105,35 @@ test('search: a stub replaces each promise, and the seed sets random numbers', a
   const scenario = searchScenario(defineSystem(correct));
   t.same(simulateVerified({ scenario, seed: 64 }).violations, []);
 });
+
+function ticker(more: object = {}) {
+  const states = { on: { after: { 10: { target: 'on', reenter: true } } } };
+  return { machine: x.createMachine({ context: {}, initial: 'on', states, ...more }) };
+}
+
+test('search: at most one actor crashes permanently, and an endless timer does no harm', async (t) => {
+  const actors = { a: ticker(), b: ticker(), c: ticker({ after: { Infinity: {} } }) };
+  const eventually = (_: unknown, { isDown }: any) => [...'abc'].filter(isDown).length < 2;
+  t.same(failuresOf({ actors, eventually, faults: { permanentCrash: true } }), []);
+});
+
+test('search: heartbeats do not end every run before a long timer fires', async (t) => {
+  const a = ticker({ after: { 15000: { actions: x.assign({ problem: 'fired' }) } } });
+  const invariant = ({ a }: any) => a.context.problem;
+  t.same(failuresOf({ actors: { a }, invariant, faults: NONE }, 1), ['fired']);
+});
+
+test('search: an abandoned invoke can take effect after a later one', async (t) => {
+  const writing = (input: number) => ({ id: 'write', src: x.fromPromise(() => {}), input });
+  const states = {
+    first: { invoke: writing(1), after: { 100: 'next' } },
+    next: { invoke: writing(2) },
+  };
+  const config = {
+    actors: { a: { machine: x.createMachine({ initial: 'first', states }) } },
+    stubs: { write: ({ input, memory }: any) => Object.assign(memory, { input }) },
+    eventually: (_: unknown, { memory }: any) => memory.input === 2,
+  };
+  t.same(failuresOf({ ...config, faults: NONE }), []);
+  t.equal(failuresOf({ ...config, faults: { ...NONE, delay: true } }, 400).length, 1);
+});
