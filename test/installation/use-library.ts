@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as conclave from 'conclave';
+import { startSystem } from 'conclave/system';
 import { createMachine } from 'xstate';
 
 const { exports } = createRequire(import.meta.url)('conclave/package.json');
@@ -51,6 +52,12 @@ for (const layout of [{}, { groups: 1 }]) {
 const echo = 'export default class { apply(it) { return it; } snapshot() {} restore() {} }';
 writeFileSync('echo.mjs', echo);
 await (await conclave.startReplicated({ stateMachine: resolve('echo.mjs'), replicas: 1 })).close();
+
+const actors = `import { defineSystem } from 'conclave/system';
+import { createMachine } from 'xstate';
+export default defineSystem({ actors: { a: { machine: createMachine({}) } } }) as unknown;`;
+writeFileSync('actors.ts', actors);
+await (await startSystem({ module: 'actors.ts' })).close();
 
 const system = await conclave.ActorSystem.start();
 const visualizer = await conclave.visualize(system);

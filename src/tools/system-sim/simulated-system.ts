@@ -23,6 +23,7 @@ import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import { runCheck } from '../sim/run-check.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
+import { narrateLosses } from './story.js';
 import { causeText, invokeText, valueText } from './words.js';
 
 /** `Date.now()` at the start of each run: the first of January 2030. */
@@ -140,7 +141,9 @@ export class SimulatedSystem {
 
   #spawn(name: Address, actor: SystemActor): void {
     const binding = machineBinding(actor, (it) => this.#hostOf(actor, it as SimPortContext));
+    const noteLosses = narrateLosses(this.#sim, name, actor);
     const observe = (step: Observation): void => {
+      noteLosses(step);
       this.#noteStates(step);
       // A crash before the first sync would repeat the first step, so the search injects none.
       if (!actor.persist || !this.#hasStarted) this.#show(name, step.after as AnyMachineSnapshot);

@@ -1,8 +1,11 @@
 /** How the story of a failure describes a user's system. */
 import type { AnyMachineSnapshot } from 'xstate';
+import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
-import type { Envelope } from '../../../actors/ports.js';
+import type { Address, Envelope } from '../../../actors/ports.js';
+import type { SystemActor } from '../../services/system/define.js';
 import { senderIfAny } from '../../services/system/peers.js';
+import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { type Row, shapeOf, WEIGHT } from '../sim/story/diagram.js';
 import type { StoryStyle } from '../sim/story/story.js';
@@ -29,7 +32,8 @@ export const SYSTEM_STORY: StoryStyle = {
   },
   select: (rows, { invariant }) => {
     const lastFault = rows.findLastIndex(({ weight }) => weight === WEIGHT.fault);
-    const start = invariant === 'eventually' ? lastFault + 1 : rows.length;
+    const isStall = invariant === 'eventually' && rows.length - lastFault > LINES_MAX;
+    const start = isStall ? lastFault + 1 : rows.length;
     const stall = foldRepeats(rows.slice(start), shapeOf);
     // The steps next to a fault or to the violation matter, even if they have occurred before.
     const key = (row: Row, at: number): string => {
@@ -48,6 +52,38 @@ export function narrateArrival(sim: Simulation, { from, to, payload }: Envelope)
   if (status === 'active') return;
   const reason = status === undefined ? 'is down, and misses' : 'is in a final state, and ignores';
   narrator.say(to, `${reason} ${messageText(payload)} from ${from}`, from);
+}
+
+/**
+ * A step's row lists its changes and messages, which a crash may then undo. This adds rows that say
+ * so. It returns a function that must see each step of the actor.
+ */
+export function narrateLosses(
+  sim: Simulation,
+  name: Address,
+  { persist }: SystemActor,
+): (step: Observation) => void {
+  if (sim.kernel.narrator === undefined) return () => {};
+  const unsent: string[] = [];
+  const textOf = ({ payload, to }: Pick<Envelope, 'payload' | 'to'>): string =>
+    `${messageText(payload)} to ${to}`;
+  let last: string | undefined;
+  sim.watchSends((envelope) => {
+    if (envelope.from === name && unsent[0] === textOf(envelope)) unsent.shift();
+  });
+  // An invariant runs after each event. This one never fails.
+  sim.invariant('losses', (): undefined => {
+    if (unsent.length === 0 || sim.actor(name).isAlive) return;
+    sim.narrate(name, `crashed before it could send ${unsent.splice(0).join(', ')}`);
+  });
+  return ({ before, after, effects }) => {
+    const state = stateText(after as AnyMachineSnapshot);
+    if (persist && before === undefined && state !== (last ?? state)) {
+      sim.narrate(name, 'had crashed before its last step was on disk');
+    }
+    last = state;
+    for (const it of effects as Effect[]) if (it.type === 'send') unsent.push(textOf(it));
+  };
 }
 
 /** Keeps the first rows with each key, and says how many more there are. */

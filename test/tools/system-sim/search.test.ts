@@ -3,6 +3,7 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, peer, type SystemConfig } from '../../../src/services/system/index.js';
 import { simulate, simulateVerified } from '../../../src/tools/sim/index.js';
+import { storyOf } from '../../../src/tools/sim/story/story.js';
 import { calmScenario, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
 const x: any = xstate;
@@ -104,6 +105,19 @@ test('search: a stub replaces each promise, and the seed sets random numbers', a
   t.match(failuresOf(withStub(() => 'b')), [/no message, timer or invoke is left/]);
   const scenario = searchScenario(defineSystem(correct));
   t.same(simulateVerified({ scenario, seed: 64 }).violations, []);
+});
+
+test('story: it says which step and which message a crash has undone', async (t) => {
+  const eventually = () => false;
+  const faults = { ...NONE, crash: ['source'] };
+  const scenario = searchScenario(defineSystem({ actors, eventually, faults }));
+  const stories = Array.from({ length: 40 }, (_, seed) => {
+    const { lines = [] } = storyOf({ scenario, seed }, scenario.storyStyle) ?? {};
+    return lines.join(' ').replace(/[ |]+/g, ' ');
+  }).join();
+  const count = (text: string) => stories.split(text).length - 1;
+  t.ok(count('before its last step was on disk') > 0);
+  t.equal(count('sends n('), count('gets n(') + count('before it could send n('));
 });
 
 function ticker(more: object = {}) {
