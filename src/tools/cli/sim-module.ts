@@ -41,6 +41,7 @@ const SCENARIO_FIELDS: NamesOf<Scenario> = {
   needsWholeSources: 0,
   hasSmallLimits: 0,
   isScripted: 0,
+  hasVariants: 0,
   watchdogs: 0,
   isSource: 0,
   start: 0,

@@ -231,7 +231,9 @@ class SimRun {
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
     this.#output.print(`${this.#output.colours.red(line)} ${replay}`);
-    this.#output.note(`  ${detail}`);
+    this.#output.note(
+      `  ${this.#search && this.#values.shrink ? 'before shrinking: ' : ''}${detail}`,
+    );
     if (id === undefined || this.#explained.has(id)) return;
     this.#explained.add(id);
     this.#output.note(`  violated invariant ${id}: ${says}`);

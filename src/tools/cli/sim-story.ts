@@ -63,6 +63,7 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
     ...story.violation,
     story: story.lines,
     seed: task.seed,
+    variant: task.variant,
     keep: task.keep,
     replay,
     link,

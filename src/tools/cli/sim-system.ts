@@ -27,9 +27,9 @@ export function searchOf(system: SystemDefinition): SystemSearch {
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
-  if (['nodes', 'durationSeconds', 'variant'].some((option) => given.has(option))) {
+  if (given.has('nodes') || given.has('durationSeconds')) {
     throw usage(
-      '--nodes, --duration and --variant do not apply to a system: the module lists its actors, ' +
+      '--nodes and --duration do not apply to a system: the module lists its actors, ' +
         'and a run is measured in steps. To search longer, use --seeds',
     );
   }

@@ -125,6 +125,7 @@ export class PreparedRun {
     const { hasSmallLimits = SCENARIOS.includes(scenario) } = scenario;
     if (hasSmallLimits && !isCalm) kernel.limits = smallLimits(seed, kernel.choices);
     if (options.keep !== undefined) kernel.choices.filter = parseKeep(options.keep);
+    if (scenario.hasVariants) kernel.vary(variant);
     options.watch?.(this.sim);
     this.run = kernel.enter(() => scenario.start(this.#world()));
     this.phases = new RunPhases(this.sim, this.run, {

@@ -227,6 +227,8 @@ export interface Scenario {
    * as soon as `isDone` returns true, and report an exception as a violation.
    */
   readonly isScripted?: boolean;
+  /** @internal A scripted scenario whose faults differ with `RunOptions.variant`. */
+  readonly hasVariants?: boolean;
   /** @internal The defaults of `RunOptions.watchdogs`. */
   readonly watchdogs?: Partial<Watchdogs>;
   /** @internal Whether `keep` may name this source, even if it does not occur in the run. */

@@ -137,9 +137,15 @@ class Shrinker {
     return typeof scenario === 'object' && scenario.isScripted === true;
   }
 
+  get #hasVariants(): boolean {
+    const { scenario } = this.#options;
+    return typeof scenario === 'object' && scenario.hasVariants === true;
+  }
+
   search(): Shrunk {
     if (!this.#isScripted) this.#searchSchedules();
     this.#reduce(this.#best);
+    if (this.#hasVariants) this.#spend(0.3, () => this.#searchVariants());
     const { shape, choices } = this.#best;
     return {
       options: { ...shape, keep: formatKeep(choices) },
@@ -164,6 +170,19 @@ class Shrinker {
       this.#spend(0.1, () => this.#reduce(found));
       // A reduction costs as much as many schedules.
       misses = costOf(this.#best) < cost ? 0 : misses + SCHEDULES / 4;
+    }
+  }
+
+  /** Runs other variants of a script, each with fewer faults than the best run has. */
+  #searchVariants(): void {
+    for (let variant = 1; this.#events < this.#eventsLimit; variant++) {
+      const { faults } = sizeOf(this.#best.choices, 0);
+      if (faults <= 1) return;
+      let left = faults - 1;
+      const percent = this.#random.pick([20, 50, 100]);
+      const filter = (): boolean => this.#random.bernoulli(percent, 100) && left-- > 0;
+      const found = this.#try(this.#best, filter, { variant });
+      if (found !== undefined) this.#reduce(found);
     }
   }
 
@@ -272,7 +291,8 @@ class Shrinker {
       outcome = attempt(
         options,
         this.#inUnits(filter),
-        1.25 * base.violation.atMicros + SECOND / 2,
+        // Such a script limits its own steps, and its virtual time varies widely.
+        this.#hasVariants ? Infinity : 1.25 * base.violation.atMicros + SECOND / 2,
       );
     } catch (error) {
       // A scenario may refuse to start with so few nodes.

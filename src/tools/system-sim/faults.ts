@@ -60,6 +60,7 @@ export class AimedFaults implements FaultHooks {
   /** The longest delay of each type of timer that the protocol has set so far. */
   readonly delays = new Map<string, Micros>();
   readonly #sim: Simulation;
+  readonly #seed: number;
   readonly #system: SystemDefinition;
   /** The rate of each fault that this seed enables, in percent. */
   readonly #percents = new Map<Fault, number>();
@@ -77,6 +78,7 @@ export class AimedFaults implements FaultHooks {
   constructor(sim: Simulation, system: SystemDefinition, random: Prng) {
     this.#sim = sim;
     this.#system = system;
+    this.#seed = random.uint32();
     const share = random.pick([30, 50, 80]);
     for (const [fault, { percents }] of Object.entries(FAULTS)) {
       if (random.bernoulli(share, 100)) this.#percents.set(fault as Fault, random.pick(percents));
@@ -166,11 +168,11 @@ export class AimedFaults implements FaultHooks {
   #inject(fault: Fault, { actors, type }: Site, strike: (random: Prng) => void): boolean {
     const percent = this.#percents.get(fault);
     if (!percent || !this.#allows(fault, actors)) return false;
-    const { seed, choices } = this.#sim.kernel;
+    const { choices } = this.#sim.kernel;
     const source = `${fault}.${actors.join('.')}.${type}`;
     const { random, ppm } = getOrAdd(this.#sources, source, () => {
-      const emphasis = stream(seed, `${fault} ${type}`).pick(EMPHASES);
-      return { random: stream(seed, source), ppm: 10_000 * percent * emphasis };
+      const emphasis = stream(this.#seed, `${fault} ${type}`).pick(EMPHASES);
+      return { random: stream(this.#seed, source), ppm: 10_000 * percent * emphasis };
     });
     if (!random.bernoulli(ppm)) return false;
     const ownSeed = random.uint32();

@@ -23,7 +23,7 @@ const RECOVERY = { steps: 3_000, micros: 30_000_000, longestDelays: 10 };
 /** It also fails after this many steps, however little time they took. */
 const RECOVERY_STEPS_MAX = 100_000;
 /** The shrinker's budget, which takes a few seconds. */
-const SHRINK_EVENTS_MAX = 500_000;
+const SHRINK_EVENTS_MAX = 400_000;
 
 export interface SearchScenario extends Scenario {
   /** A recording of the run includes the charts and the messages. */
@@ -51,6 +51,7 @@ export function searchScenario(
   return {
     ...scenario,
     isScripted: true,
+    hasVariants: true,
     isUserSystem: true,
     isSource: isFaultSource,
     storyStyle: SYSTEM_STORY,

@@ -24,10 +24,10 @@ import { runCheck } from '../sim/run-check.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { narrateLosses } from './story.js';
-import { causeText, invokeText, valueText } from './words.js';
+import { causeText, invokeText, stateText, valueText } from './words.js';
 
-/** `Date.now()` at the start of each run: the first of January 2030. */
-const EPOCH_MS = 1_893_456_000_000;
+/** `Date.now()` at the start of each run. A round number, so that times are easy to read. */
+const EPOCH_MS = 1_900_000_000_000;
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
 const STUB_MICROS_MAX = 5_000;
 /** The start of the name of each counter that says whether a run has reached a state. */
@@ -156,13 +156,20 @@ export class SimulatedSystem {
 
   #show(name: Address, snapshot: AnyMachineSnapshot): void {
     this.#snapshots.set(name, snapshot);
-    this.#checkInvariant();
+    this.#checkInvariant(name);
   }
 
-  #checkInvariant(): void {
+  /** `changed` is the actor whose state has changed, if there is one. */
+  #checkInvariant(changed = ''): void {
     if (!this.#hasStarted || this.#sim.violations.length > 0) return;
     const problem = this.check('invariant');
-    if (problem !== undefined) this.violate('invariant', problem);
+    if (problem === undefined) return;
+    const snapshot = this.#snapshots.get(changed);
+    // Other steps may have run since this one, while it waited for the disk.
+    if (snapshot && this.#system.actors[changed]?.persist) {
+      this.#sim.narrate(changed, `has stored ${stateText(snapshot)}, which breaks the invariant`);
+    }
+    this.violate('invariant', problem);
   }
 
   #noteStates({ before, after, effects }: Observation): void {
@@ -171,6 +178,11 @@ export class SimulatedSystem {
     // XState reports no microstep for the initial states.
     if (before === undefined) passed.push(last.machine.resolveState({ value: {}, context: {} }));
     for (const { _nodes } of [...passed, last]) for (const it of _nodes) this.#reached.add(it);
+  }
+
+  #errorText(error: unknown): string {
+    const place = this.#parts.locate?.(String(Object(error).stack));
+    return messageOf(error) + (place ? ` (${place})` : '');
   }
 
   #globalsOf(random: Prng): ReturnType<typeof fakeGlobals> {
@@ -192,9 +204,8 @@ export class SimulatedSystem {
           return withGlobals(step);
         } catch (error) {
           const cause = event === undefined ? 'starts' : causeText(event);
-          const place = this.#parts.locate?.((error as Error).stack ?? '');
           this.#sim.narrate(name, `${cause}: throws`);
-          this.violate('exception', `${name}: ${messageOf(error)}${place ? ` (${place})` : ''}`);
+          this.violate('exception', `${name}: ${this.#errorText(error)}`);
           throw error;
         }
       },
@@ -247,6 +258,7 @@ export class SimulatedSystem {
       }
       return { output };
     } catch (error) {
+      this.#sim.narrate(actor, `has a stub that throws: ${this.#errorText(error)}`);
       return { error };
     } finally {
       // The stub may have changed the memory.

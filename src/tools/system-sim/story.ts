@@ -4,7 +4,7 @@ import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { SystemActor } from '../../services/system/define.js';
-import { senderIfAny } from '../../services/system/peers.js';
+import { APPLICATION, senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { type Row, shapeOf, WEIGHT } from '../sim/story/diagram.js';
@@ -19,6 +19,7 @@ const SIMILAR_MAX = 2;
 export const SYSTEM_STORY: StoryStyle = {
   linesMax: LINES_MAX,
   isTerse: true,
+  columnsChars: 42,
   describer: {
     legend: () => [],
     symbolOf: () => '*',
@@ -44,10 +45,18 @@ export const SYSTEM_STORY: StoryStyle = {
   },
 };
 
+/** Adds a row and returns true if a partition stops the message. */
+function narrateCut(sim: Simulation, { from, to, payload }: Envelope): boolean {
+  if (sim.network.isUp(from, to)) return false;
+  sim.narrate('', `the partition drops ${messageText(payload)} from ${from} to ${to}`);
+  return true;
+}
+
 /** Adds a row for an arriving message that causes no step. */
-export function narrateArrival(sim: Simulation, { from, to, payload }: Envelope): void {
+export function narrateArrival(sim: Simulation, envelope: Envelope): void {
+  const { from, to, payload } = envelope;
   const { narrator } = sim.kernel;
-  if (narrator === undefined) return;
+  if (narrator === undefined || narrateCut(sim, envelope)) return;
   const status = sim.state<AnyMachineSnapshot>(to)?.status;
   if (status === 'active') return;
   const reason = status === undefined ? 'is down, and misses' : 'is in a final state, and ignores';
@@ -55,7 +64,7 @@ export function narrateArrival(sim: Simulation, { from, to, payload }: Envelope)
 }
 
 /**
- * A step's row lists its changes and messages, which a crash may then undo. This adds rows that say
+ * A step's row lists its changes and messages, which a fault may then undo. This adds rows that say
  * so. It returns a function that must see each step of the actor.
  */
 export function narrateLosses(
@@ -69,7 +78,9 @@ export function narrateLosses(
     `${messageText(payload)} to ${to}`;
   let last: string | undefined;
   sim.watchSends((envelope) => {
-    if (envelope.from === name && unsent[0] === textOf(envelope)) unsent.shift();
+    if (envelope.from !== name) return;
+    if (unsent[0] === textOf(envelope)) unsent.shift();
+    if (envelope.to !== APPLICATION) narrateCut(sim, envelope);
   });
   // An invariant runs after each event. This one never fails.
   sim.invariant('losses', (): undefined => {

@@ -69,7 +69,7 @@ function statesOf({ value }: AnyMachineSnapshot): string {
 
 /** The active states and the context. */
 export function stateText(snapshot: AnyMachineSnapshot): string {
-  return `${statesOf(snapshot) || 'running'} ${fieldsText(snapshot.context)}`.trim();
+  return `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || '(no state)';
 }
 
 /** Says what the actor handles. `delay` is empty, or says when a late message was sent. */
@@ -94,7 +94,9 @@ export function stepText(step: Observation, delay = ''): string {
     changesOf(before.context, after.context).join(', '),
     ...effectTexts(effects),
   ];
-  const nothing = `${passed.length > 0 ? 'no change' : 'ignored'}${path[0] && ` in ${path[0]}`}`;
+  const isGuarded = before._nodes.some((state) => state.transitions.has(step.event.type));
+  const reason = isGuarded ? 'no guard passes' : 'ignored';
+  const nothing = `${passed.length > 0 ? 'no change' : reason}${path[0] && ` in ${path[0]}`}`;
   return `${causeText(step.event, delay)}: ${results.filter(Boolean).join('; ') || nothing}`;
 }
 

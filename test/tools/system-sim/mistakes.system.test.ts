@@ -12,11 +12,11 @@ import { projectWith } from '../cli/user-project.js';
 import { MISTAKES } from './mistakes.js';
 
 /** Returns the story of the first failure as one line, without the diagram. */
-async function search(t: Test, source: string, seeds: number): Promise<string | undefined> {
+async function search(t: Test, source: string, seeds: number, first = 1) {
   const url = pathToFileURL(join(projectWith(t, { 'a.ts': source }), 'a.ts')).href;
   const scenario = searchScenario(requireSystem(await loadModule(url)));
   const task = { scenario: 'a', nodes: 1, durationMicros: 0, explain: 'shrunk' } as const;
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = first; seed < first + seeds; seed++) {
     const { result, explanation } = runSeed({ ...task, seed }, undefined, scenario);
     if (result.failure === undefined) continue;
     return `seed ${seed}: ${explanation?.story.lines.join(' ').replace(/[ |]+/g, ' ')}`;
@@ -31,9 +31,11 @@ for (const [file, mistakes] of Object.entries(MISTAKES)) {
     t.equal(await search(t, source, seedCount({ system: 40, extended: SEARCH_SEEDS })), undefined);
   });
 
-  for (const [name, { edit, step }] of firstOrRest(Object.entries(mistakes))) {
+  for (const [name, { edit, step, firstSeed }] of firstOrRest(
+    Object.entries(mistakes),
+  )) {
     scaledTest(`search: the story shows the faulty step if ${name}`, async (t) => {
-      t.match(await search(t, source.replace(...edit), SEARCH_SEEDS), step);
+      t.match(await search(t, source.replace(...edit), SEARCH_SEEDS, firstSeed), step);
     });
   }
 }

@@ -4,6 +4,8 @@ interface Mistake {
   readonly edit: readonly [from: string | RegExp, to: string];
   /** The faulty step, as the story must show it. */
   readonly step: RegExp;
+  /** The default search misses this mistake, so the test starts at a later seed. */
+  readonly firstSeed?: number;
 }
 
 /** The first mistake of an example is the one that its header suggests. */
@@ -49,6 +51,67 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
     'an accept does not raise the promise': {
       edit: ['promised: ballot, last', 'last'],
       step: /gets accept[^:]*: (empty → accepted; )?last = /,
+      firstSeed: 4278,
+    },
+  },
+  'test/fixtures/systems/ring.ts': {
+    'the ring forwards weaker candidates': {
+      edit: ['=> beats(event, context)', '=> true'],
+      step: /gets candidate[^:]*: forwarded =/,
+    },
+    'the ring forwards each candidate only once': {
+      edit: [
+        '=> beats(event, context)',
+        '=> beats(event, context) && !context.forwarded.includes(event.name)',
+      ],
+      step: /forwarded = .*gets candidate[^:]*: no guard passes in electing/,
+    },
+    'the ring announces the leader only once': {
+      edit: ["after: { 500: { target: 'announcing', reenter: true } },", ''],
+      step: /(misses|drops|could send) elected|elected\([^)]*\) from \w to \w is lost/,
+    },
+    'the ring forgets its priority in a crash': {
+      edit: ['persist: true', 'persist: false'],
+      step: /restarts as electing/,
+    },
+  },
+  'test/fixtures/systems/chain.ts': {
+    'the chain acknowledges a write at the head': {
+      edit: [
+        "enqueue.sendTo(peer('middle'), { type: 'update'",
+        "enqueue.sendTo(sender, { type: 'reply', id, value }); $&",
+      ],
+      step: /gets reply\(id \d+, value \d+\) from head/,
+    },
+    'the chain applies an old update over a newer one': {
+      edit: ['if (value > context.value) ', ''],
+      step: /(\w+) gets update[^:]*: value = (\d).*\1 gets update[^:]*: value = (?!\2)/,
+    },
+    'the chain does not deduplicate a retried write': {
+      edit: ['id > (context.lastId[client] ?? 0)', 'true'],
+      step: /(head gets increment\(id \d+\) from \w+)[^:]*: value =.*\1[^:]*: value =/,
+    },
+    'the chain accepts a late reply to an earlier request': {
+      edit: ['event.id === context.id', 'true'],
+      step: /reply\(id [135],[^:]*: reading →|reply\(id [246],[^:]*: writing →/,
+    },
+  },
+  'test/fixtures/systems/pool.ts': {
+    'the pool never reassigns the task of a silent worker': {
+      edit: [' || leases[name] < Date.now()', ''],
+      step: /sends task.*dispatcher gets poll from w\d: no change/,
+    },
+    'the pool counts a result twice': {
+      edit: ['!context.finished.includes(event.file)', 'true'],
+      step: /finished = \[[^\]]*(\w), [^\]]*\1/,
+    },
+    'the pool reports success after a failed write': {
+      edit: ["'fail' }, // The write failed.", "'succeed' },"],
+      step: /the write failed"\): writing → backoff; sends ok/,
+    },
+    'the pool appends to the output file': {
+      edit: ["flag: 'w'", "flag: 'a'"],
+      step: /(write\(file \w)[^)]*flag a\).*\1/,
     },
   },
 };

@@ -60,7 +60,7 @@ const options = {
   }),
   seeds: seedRange('--seeds <a..b>', {
     text: 'run the seeds from a to b, inclusive',
-    shown: 'one seed',
+    shown: 'one seed; for a system of actors, 1..1000',
   }),
   nodes: integer('--nodes <n>', {
     text: 'number of simulated nodes',

@@ -101,7 +101,11 @@ export function rankRows(
 }
 
 /** Returns the padded heading of each node that gets a column. */
-function headingsOf(rows: readonly Row[], nodes: readonly Address[]): Map<Address, string> {
+function headingsOf(
+  rows: readonly Row[],
+  nodes: readonly Address[],
+  charsMax: number,
+): Map<Address, string> {
   const activity = (name: Address): number => {
     return rows.filter(({ actor, from }) => actor === name || from === name).length;
   };
@@ -111,7 +115,7 @@ function headingsOf(rows: readonly Row[], nodes: readonly Address[]): Map<Addres
   const isAmbiguous = new Set(active.map(abbreviated)).size < active.length;
   const headingOf = (name: Address) => padded(isNarrow || isAmbiguous ? name : abbreviated(name));
   const kept = active.toSorted((a, b) => activity(b) - activity(a));
-  while (kept.map(headingOf).join('').length > COLUMNS_CHARS) kept.pop();
+  while (kept.map(headingOf).join('').length > charsMax) kept.pop();
   return new Map(active.filter((it) => kept.includes(it)).map((it) => [it, headingOf(it)]));
 }
 
@@ -129,8 +133,12 @@ export function symbolLegend(rows: readonly Row[]): string[] {
 }
 
 /** Returns a heading and the lines of each row. The most active `nodes` get a column. */
-export function drawDiagram(rows: readonly Row[], nodes: readonly Address[]): string[] {
-  const headings = headingsOf(rows, nodes);
+export function drawDiagram(
+  rows: readonly Row[],
+  nodes: readonly Address[],
+  columnsChars = COLUMNS_CHARS,
+): string[] {
+  const headings = headingsOf(rows, nodes, columnsChars);
   const columns = [...headings.keys()];
   const timeOf = (micros: Micros): string => String(Math.floor(micros / 1000));
   const timeChars = Math.max('ms'.length, timeOf(rows.at(-1)?.atMicros ?? 0).length);

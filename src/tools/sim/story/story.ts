@@ -70,6 +70,8 @@ export interface StoryStyle {
   readonly isTerse?: boolean;
   /** Default: `LINES_MAX`. */
   readonly linesMax?: number;
+  /** The width of all the nodes' columns together. */
+  readonly columnsChars?: number;
   /** Default: `ROW_CHARS`. */
   readonly rowCharsMax?: number;
   /** Returns the rows that the story may show. */
@@ -250,7 +252,11 @@ class StoryRecorder implements Recorder, Narrator {
     for (let count = linesMax; ; count--) {
       const shown = new Set(ranked.slice(0, count));
       const rows = relevant.filter((it) => shown.has(it));
-      const [heading, ...diagram] = drawDiagram(rows, actors.length > 0 ? actors : named);
+      const [heading, ...diagram] = drawDiagram(
+        rows,
+        actors.length > 0 ? actors : named,
+        this.#style.columnsChars,
+      );
       const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
       const legend =
         describer?.legend(rows) ?? this.#legend([...rows.map(({ text }) => text), ...end]);
