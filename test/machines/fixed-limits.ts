@@ -32,6 +32,7 @@ const INPUT_LIMITS = `
   machines/shards/configuration.ts GROUPS_MAX SHARDS_MAX WEIGHT_MAX
   src/runtime/gateway/frames.ts FRAME_BYTES_MAX HELLO_BYTES_MAX
   src/runtime/storage/log/actor-log.ts RECORD_BYTES_MAX
+  src/services/durable/instance/draft.ts FREE_HANDLER_BYTES
   src/services/durable/options.ts ATTEMPTS_MAX NAME_LENGTH_MAX
   src/services/kv/operation-check.ts TICKET_BYTES_MAX
   src/services/redis/protocol/limits.ts ARGUMENTS_MAX INLINE_BYTES_MAX LENGTH_LINE_BYTES_MAX
@@ -58,7 +59,7 @@ const ENDS_OF_GUARANTEES = `
   actors/kv/change-log.ts CHEAP_VALUE_BYTES
   src/runtime/router/server-identity.ts MARKS_MAX
   src/services/durable/jobs/job-runner.ts WAITING_EVENTS_MAX
-  src/services/durable/xstate/delays.ts RETIRED_MAX
+  src/services/durable/xstate/stored-delays.ts RETIRED_MAX
 `;
 
 /** They bound waits, retries or endless loops, and not a size. */

@@ -109,6 +109,9 @@ export type Effect =
       readonly type: 'message';
       readonly key: string;
       readonly body: string;
+      /** The part of `body` that lists the sender's handlers; see `handlers.ts`. */
+      readonly handlerBytes: number;
+
       readonly creates: boolean;
     }
   /** A plain action has subscribed to an actor. The subscription ends if the step is undone. */
@@ -197,7 +200,7 @@ export const FAILED = '#failed';
 export const SUSPENDED = '#suspended';
 /** An instance in backoff has this path in addition to the paths of its states. */
 export const RETRYING = '#retrying';
-/** The same for an instance that has set a delayed event aside; see `handlers.ts`. */
+/** The same for an instance that has set a delayed event aside; see `kept-events.ts`. */
 export const SET_ASIDE = '#set-aside';
 
 /**

@@ -120,23 +120,53 @@ export function messageDropped(key: string): ConclaveError {
   return instanceError(key, 'NOT_FOUND', message);
 }
 
-const MISSING_HANDLER = 'whose handler was removed or rolled back';
+const HANDLER_CHANGES = {
+  removed: 'whose handler was removed or rolled back',
+  guard: 'whose guards have changed since it was sent, and now reject it',
+  overridden: 'whose handler is now overridden by an empty transition',
+  /** A record does not store why an event was set aside. */
+  unknown: 'whose handler or guard has changed since it was sent',
+};
+export type HandlerChange = keyof typeof HANDLER_CHANGES;
+
 const SET_ASIDE_ADVICE =
   'deploy a machine that handles it and call retry() to deliver it, or call skip() to drop it';
 
-export function eventWithoutHandler(key: string, type: string): ConclaveError {
-  const problem = `${key} has the event '${type}', ${MISSING_HANDLER}`;
+export function eventWithoutHandler(
+  key: string,
+  type: string,
+  change: HandlerChange,
+): ConclaveError {
+  const problem = `${key} has the event '${type}', ${HANDLER_CHANGES[change]}`;
   const advice = 'deploy a machine that handles it, or call skip() to drop it';
   return instanceError(key, 'INCOMPATIBLE', `${problem}; ${advice}`);
 }
 
-/** Whether a stored error is an `eventWithoutHandler`, in the words of any release. */
-export function lacksHandler(message: string): boolean {
-  return message.includes(MISSING_HANDLER) || message.includes('only handler was rolled back');
+export function messageWouldBlock(
+  key: string,
+  sender: string,
+  type: string,
+  change: HandlerChange,
+): ConclaveError {
+  const problem = `${key} would be blocked by the delayed message '${type}' from ${sender}`;
+  const advice =
+    'keep its handler, add a last transition with an action and no guard, ' +
+    'or call skip() when it arrives';
+  return instanceError(key, 'INCOMPATIBLE', `${problem}, ${HANDLER_CHANGES[change]}; ${advice}`);
 }
 
-export function eventSetAside(key: string, type: string): ConclaveError {
-  const problem = `${key} has set aside the delayed event '${type}', ${MISSING_HANDLER}`;
+/** Whether a stored error is an `eventWithoutHandler`, in the words of any release. */
+export function lacksHandler(message: string): boolean {
+  const causes = [...Object.values(HANDLER_CHANGES), 'only handler was rolled back'];
+  return causes.some((it) => message.includes(it));
+}
+
+export function eventSetAside(
+  key: string,
+  type: string,
+  change: HandlerChange = 'unknown',
+): ConclaveError {
+  const problem = `${key} has set aside the delayed event '${type}', ${HANDLER_CHANGES[change]}`;
   return instanceError(key, 'INCOMPATIBLE', `${problem}; ${SET_ASIDE_ADVICE}`);
 }
 

@@ -20,7 +20,7 @@ import {
 import { Operator } from './histories/operator.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
-const { assign, createMachine, fromCallback, raise, sendTo } = untyped;
+const { and, or, assign, createMachine, fromCallback, raise, sendTo } = untyped;
 
 const CALLER = clientAddress('caller', 'web');
 const NOTED = { actions: note };
@@ -111,6 +111,59 @@ test('an edit that makes a handler reject or miss an event keeps that event', as
     const wanted = outcome === 'kept' ? ['set-aside', 'retrying'] : ['active', 'active'];
     t.same(await statuses(), wanted, name);
   }
+});
+
+test('the check predicts each blocked recipient, and the error names the cause', async (t) => {
+  const no = () => false;
+  const guards = { yes: () => true, no, never: no };
+  const on = (guard: unknown) => ({ on: { remind: { ...NOTED, guard } } });
+  const inA = (guard: unknown, more = {}) => chart(on(guard)).provide({ guards: more });
+  const inRoot = (more: object, a = {}) => chart(a, { on: { ...SENDS, ...more } });
+  const inC = (guard: unknown) => chart({}, { initial: 'c', states: { c: on(guard) } });
+  const GUARD = 'guards have changed';
+  const edits = {
+    'another build': [inA({ type: 'no', params: no }), inA({ type: 'no', params: () => false })],
+    'another notation': [inA('no'), inA({ type: 'no' })],
+    'moved to the parent': [inA('no'), inRoot(on('no').on)],
+    'a renamed state': [inA(no), inC(no)],
+    'a renamed state and a stricter guard': [inA('yes'), inC('no'), GUARD],
+    'a renamed guard': [inA('no'), inA('never'), GUARD],
+    'one operand more': [inA(and(['yes'])), inA(and(['yes', 'no'])), GUARD],
+    'another operator': [inA(or(['yes', 'no'])), inA(and(['yes', 'no'])), GUARD],
+    'an operand in setup': [inA('x', { x: and(['yes']) }), inA('x', { x: and(['no']) }), GUARD],
+    'a wildcard and a stricter guard': [inA('yes'), inRoot({ '*': NOTED }, on('no')), GUARD],
+    'another order': [
+      inRoot({ remind: [NOTED, {}] }),
+      inRoot({ remind: [{}, NOTED] }),
+      'overridden',
+    ],
+    'no handler': [HANDLES, IGNORES, 'removed'],
+  };
+  const migrate = { m: (({ context }) => ({ value: 'c', context })) as Migrate };
+  for (const [name, [before, after, cause]] of Object.entries(edits)) {
+    const machinesOf = (it: Untyped) => ({ m: it.provide({ guards }), sender: IGNORES });
+    const { cluster, old, operator } = await serving(before, { machines: machinesOf(before) });
+    await (await old.create('1', undefined, 'sender')).send({ type: 'tellLater' });
+    const machines = machinesOf(after);
+    const report = await operator.check({ machines: { m: machines.m }, migrate });
+    t.match(report, { broken: cause ? 1 : 0, text: cause ?? 'break 0' }, name);
+    const next = await replace(cluster, old, after, { machines, migrate });
+    await cluster.advance(LATER_MS);
+    t.match(
+      await next
+        .get('2')
+        .send(GO)
+        .then(() => 'works', String),
+      cause ?? 'works',
+      name,
+    );
+  }
+});
+
+test('the check predicts a delayed message that would create and block its recipient', async (t) => {
+  const actions = sendTo(instanceRef('m', 'new', { create: true }), REMIND, { delay: LATER_MS });
+  const { operator } = await serving(chart({ entry: actions, on: { remind: NOTED } }));
+  t.match(await operator.check({ machines: { m: IGNORES } }), { broken: 1, text: /^m\/new would/ });
 });
 
 test('renaming a state keeps no event that both releases ignore', async (t) => {
@@ -217,20 +270,42 @@ test('a timer that has fired does not fire again after its numbers or ids change
   }
 });
 
-test('a removed timer returns only on its side of an unchanged timer', async (t) => {
-  const kept = { [DAY_MS]: noting('kept') };
-  for (const [addedMs, pendingMs] of [
-    [2 * DAY_MS, [DAY_MS, 2 * DAY_MS]],
-    [700, [DAY_MS]],
-  ] as const) {
-    const { cluster, old } = await serving(chart({ after: { 500: noting('removed'), ...kept } }));
-    await cluster.advance(1_000);
-    const second = await replace(cluster, old, chart({ after: kept }));
-    const after = { ...kept, [addedMs]: noting('added') };
-    const third = await replace(cluster, second, chart({ after }));
-    const delays = (await third.get('1').timers()).map(({ delayMs }) => delayMs);
-    t.same([await notesOf(third), delays], [['removed'], pendingMs]);
-  }
+test('a timer that passes another one is refused, until a deploy has named both', async (t) => {
+  const actions = { remind: noting('remind').actions, fee: noting('fee').actions };
+  const bill = (ms: number, { remind, fee }: Untyped = actions) =>
+    chart({ after: { [ms]: { actions: remind }, [2 * LATER_MS]: { actions: fee } } }).provide({
+      actions,
+    });
+  const { cluster, old, operator } = await serving(bill(500));
+  await cluster.advance(1_000);
+  const report = await operator.check({ machines: { m: bill(2 * LATER_MS + 1) } });
+  t.match(report, { broken: 2, text: /ambiguous .* its own named action/ });
+  const names = { remind: 'remind', fee: 'fee' };
+  const named = await replace(cluster, old, bill(500, names));
+  const moved = await replace(cluster, named, bill(2 * LATER_MS + 1, names));
+  await cluster.advance(2 * LATER_MS);
+  t.same(await notesOf(moved), ['remind', 'fee']);
+});
+
+const mailing = (ms: number, params: string, rest = {}) =>
+  chart({ after: { [ms]: { actions: { type: 'mail', params } } } }, rest).provide({
+    actions: { mail: note },
+  });
+
+test('an idle instance accepts a new number after an earlier edit of its timer', async (t) => {
+  const { cluster, old, operator } = await serving(mailing(500, 'first'));
+  await cluster.advance(1_000);
+  await replace(cluster, old, mailing(500, 'second'));
+  t.equal((await operator.check({ machines: { m: mailing(700, 'second') } })).broken, 0);
+});
+
+test("processes that differ in a timer's params still sweep", async (t) => {
+  const { cluster, old, operator } = await serving(IGNORES);
+  await deploy(cluster, mailing(DAY_MS, 'host 1', { version: '2' }), KEEP);
+  await replace(cluster, old, mailing(DAY_MS, 'host 2', { version: '2' }), KEEP);
+  const machines = { m: mailing(DAY_MS, '', { version: '2' }) };
+  t.equal((await operator.check({ machines, migrate: { m: fail } })).broken, 0);
+  t.same(cluster.errors, []);
 });
 
 test('a timer that a rollback has removed fires again only after a new entry', async (t) => {

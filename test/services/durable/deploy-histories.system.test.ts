@@ -22,17 +22,20 @@ const SEEDS_OF_FAULTS = {
 const FOCUSED_SEEDS: readonly (readonly [focus: Focus, seed: number, claim: string])[] = [
   ['renames', 5, 'a renamed state keeps no event that its sender ignores'],
   ['guards', 32, 'an edited handler loses no event'],
-  ['timers', 27, 'a new timer does not take the place of a removed one'],
+  ['guards', 58, 'the check predicts a message that waits in a timer'],
+  ['builds', 3, 'another build keeps no event'],
+  ['numbers', 4, 'new numbers and a new state id are accepted'],
+  ['moves', 5, 'a timer that passes another one does not take its place'],
   ['service', 64, "a rollback loses none of a service's messages"],
 ];
 
 async function check(t: Test, seed: number, focus: Focus = 'general'): Promise<void> {
   const generated = generateHistory(seed, focus);
-  const [found] = await runHistory(generated);
+  const [found] = (await runHistory(generated)).violations;
   const name = `seed ${seed} (${focus})`;
   if (found === undefined) return void t.pass(name);
   const violationOf = async (history: History) =>
-    (await runHistory(history)).find(({ kind }) => kind === found.kind);
+    (await runHistory(history)).violations.find(({ kind }) => kind === found.kind);
   const smallest = await shrink(generated, async (it) => !!(await violationOf(it)));
   const detail = `${(await violationOf(smallest))?.detail}\n${describeHistory(smallest)}`;
   t.fail(`${name} breaks guarantee ${found.guarantee}: ${found.kind}`, { detail });

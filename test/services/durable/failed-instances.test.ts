@@ -1,6 +1,16 @@
-/** The expiry of failed instances, and the events that they ignore. */
+/** The expiry and the migration of failed instances, and the events that they ignore. */
 import { test } from 'tap';
-import { deploy, errorCodes, GO, Jobs, outcomeOf, type Untyped, untyped } from './fixtures.js';
+import {
+  deploy,
+  errorCodes,
+  GO,
+  Jobs,
+  LEASE_MS,
+  outcomeOf,
+  type Untyped,
+  untyped,
+} from './fixtures.js';
+import { Operator } from './histories/operator.js';
 import { TestCluster } from './test-cluster.js';
 
 /** Creates the instances `done` and `failed`. */
@@ -73,4 +83,34 @@ test('only a plain send that a failed instance ignores is reported, and only onc
   await deploy(cluster, machineWith({ added: {} }));
   t.equal(await outcomeOf(failed.send(GO)), 'ok', 'an outdated process does not refuse the send');
   t.equal(errorCodes(cluster).filter((it) => it === 'EVENT_IGNORED').length, 2);
+});
+
+test('the state that retry() restores follows each migration', async (t) => {
+  for (const hasVersions of [true, false]) {
+    const cluster = new TestCluster();
+    cluster.sweeps = true;
+    const jobs = new Jobs();
+    const release = (number: number) => {
+      const invoke = { id: `charge ${number}`, src: 'charge' };
+      const config = { context: { number }, invoke, ...(hasVersions && { version: `${number}` }) };
+      const m = ({ value, context }: Untyped) =>
+        context.number === number - 1 ? { value, context: { number } } : undefined;
+      const machine = untyped.createMachine(config, { actors: { charge: jobs.promise } });
+      return { machines: { m: machine }, migrate: { m } };
+    };
+    let process = await deploy(cluster, release(1).machines.m);
+    await process.create('1');
+    jobs.reject(new Error('down'));
+    await cluster.advance();
+    t.equal((await new Operator(cluster).check(release(3))).broken, 1, 'it skips a migration');
+    for (const options of [release(2), release(3)]) {
+      t.equal((await new Operator(cluster).check(options)).broken, 0);
+      process.kill();
+      process = await deploy(cluster, options.machines.m, options);
+      await cluster.advance(3 * LEASE_MS);
+    }
+    t.equal(jobs.runs.length, 1, 'a migration does not run the promise');
+    t.match(await process.get('1').retry(), { status: 'active', context: { number: 3 } });
+    t.same(jobs.runs[1], jobs.runs[0], 'the promise keeps its idempotency key');
+  }
 });

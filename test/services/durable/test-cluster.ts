@@ -59,6 +59,8 @@ export class TestCluster {
   replyDelayMs = 0;
   /** Other values for the size limits that shards and batches read, by name. */
   limits: Readonly<Record<string, number>> = {};
+  /** The code of new processes, which may be that of an earlier release. */
+  code = { Host, Sweeper, DurableRef, call, settingsOf };
   readonly store: SimStore;
   readonly #hosts = new Map<string, Host>();
   readonly #timers = new Set<Timer>();
@@ -87,11 +89,12 @@ export class TestCluster {
     address = 'test',
     ports: Partial<HostPorts> = {},
   ): TestProcess {
-    const settings = settingsOf({ machines: { m: machine }, ...options });
+    const { code } = this;
+    const settings = code.settingsOf({ machines: { m: machine }, ...options });
     const incarnation = { isOver: false };
     let held: (() => void)[] | undefined;
     let heldShard: number | undefined;
-    const host: Host = new Host(
+    const host: Host = new code.Host(
       {
         loop: this.#loop(incarnation),
         address,
@@ -126,15 +129,15 @@ export class TestCluster {
     );
     this.#hosts.set(host.name, host);
     const backend = { host, timeoutMs: undefined, assertCapacity: () => {} };
-    if (this.sweeps) new Sweeper(backend, settings);
-    const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
+    if (this.sweeps) new code.Sweeper(backend, settings);
+    const get = (id: string, name = 'm') => new code.DurableRef(backend, keyOf(name, id));
     return {
       backend,
       get,
       count: (isIndexStale = false) =>
         countsOf({ backend, machine: 'm', options: {}, isIndexStale }),
       create: async (id, input, name = 'm') => {
-        await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
+        await code.call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
         return get(id, name);
       },
       disconnect: (shard) => {

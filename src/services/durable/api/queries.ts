@@ -21,9 +21,10 @@ import { lacksHandler, loadFailure } from '../instance-errors.js';
 import { compareWithLater, isOutdated } from '../link/own-deploys.js';
 import type { HostSettings, ShardReader } from '../ports.js';
 import { headerOf, indexedStateOf, isBlocked, stateOf } from '../record/header.js';
-import { outlineOf } from '../xstate/record.js';
+import { outlineOf, upgradeBeforeFailure } from '../xstate/record.js';
 import { shapeOf } from '../xstate/shape.js';
-import { type InstanceCounts, readCounts, sumCounts } from './counts.js';
+import { blockedRecipientsOf } from './blocked-recipients.js';
+import { type InstanceCounts, readCounts, readOverdue, sumCounts } from './counts.js';
 import {
   type IndexQuery,
   type ListedView,
@@ -41,7 +42,7 @@ export interface DeployReport {
   readonly total: number;
   /** The instances that the deploy would change. */
   readonly upgraded: number;
-  /** The instances that the new machines would refuse, or whose machine the deploy lacks. */
+  /** The instances that the deploy would refuse or block, or whose machine it lacks. */
   readonly broken: number;
   /** The errors of the first ten broken instances. Each has a `machine` and an `id`. */
   readonly examples: readonly ConclaveError[];
@@ -116,27 +117,47 @@ export async function dryRun(
   machines: readonly string[],
   dialect: Dialect,
 ): Promise<DeployReport> {
-  const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
   const rollbacks: string[] = [];
-  for (const machine of new Set(machines)) {
-    const definition = definitions.get(machine);
-    const later = definition ? await laterDeploysOf(reader, machine, definition, dialect) : [];
-    if (definition && isOutdated(compareWithLater(definition, later))) rollbacks.push(machine);
+  const deploys = new Map<string, Omit<BatchOptions, 'key'>>();
+  for (const [machine, definition] of definitions) {
+    if (!machines.includes(machine)) continue;
+    const later = await laterDeploysOf(reader, machine, definition, dialect);
+    if (isOutdated(compareWithLater(definition, later))) rollbacks.push(machine);
     // A definition with an earlier place takes the instances of all later deploys by a rollback.
     const ended = later.map((it) => {
       return { ...it, rolledBackMicros: Math.min(it.rolledBackMicros, Number.MAX_VALUE) };
     });
-    const standing = definition && { ...compareWithLater(definition, ended), signature: '' };
-    const deploys = { standing: () => standing, rolledBack: () => standing?.rolledBack };
-    const settings = { ...NO_HOST, ...deploys, maxRecordBytes, leaseMs, maxAttempts };
+    const standing = { ...compareWithLater(definition, ended), signature: '' };
+    const order = { standing: () => standing, rolledBack: () => standing.rolledBack };
+    deploys.set(machine, {
+      ...NO_HOST,
+      ...order,
+      definition,
+      maxRecordBytes,
+      leaseMs,
+      maxAttempts,
+    });
+  }
+  const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
+  const broken = new Set<string>();
+  const addBroken = (key: string, error: unknown): void => {
+    if (!broken.has(key) && report.broken++ < EXAMPLES_MAX)
+      report.examples.push(loadFailure(key, error));
+    broken.add(key);
+  };
+  // The instances of any machine in the store may hold messages for the checked machines.
+  const stored = dialect.listsOverdue ? (await readOverdue(reader)).keys() : [];
+  for (const machine of new Set([...machines, ...stored])) {
+    const deploy = deploys.get(machine);
     for await (const { view } of listInstances(reader, { machine, states: [] })) {
+      for await (const found of blockedRecipientsOf(reader, deploys, view)) addBroken(...found);
+      if (!machines.includes(machine)) continue;
       report.total++;
       try {
-        if (definition === undefined)
-          throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
-        if (tryUpgrade({ ...settings, key: view.key, definition }, view)) report.upgraded++;
+        if (!deploy) throw new Error(`the deploy has no machine '${machine}'; ${KEEP_NAME}`);
+        if (tryUpgrade({ ...deploy, key: view.key }, view)) report.upgraded++;
       } catch (error) {
-        if (report.broken++ < EXAMPLES_MAX) report.examples.push(loadFailure(view.key, error));
+        addBroken(view.key, error);
       }
     }
   }
@@ -149,6 +170,7 @@ function tryUpgrade(options: BatchOptions, view: View): boolean {
   const isChanged = draft.load()?.retime().isOutdated === true;
   const error = isChanged ? draft.migrate('complete') : undefined;
   if (error !== undefined) throw error;
+  if (upgradeBeforeFailure(options, view.record) !== undefined) return true;
   if (view.inbox.length === 0 && headerOf(view.record).pending.length === 0) return isChanged;
   const { lifecycle } = Batch.run(
     options,

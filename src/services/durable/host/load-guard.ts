@@ -30,7 +30,7 @@ import {
 } from '../record/header.js';
 import { Semaphore } from '../semaphore.js';
 import { migrationOf } from '../xstate/fingerprint.js';
-import { loadTree, outlineOf } from '../xstate/record.js';
+import { loadTree, outlineOf, upgradeBeforeFailure } from '../xstate/record.js';
 
 interface GuardedHost extends LinkOwner {
   call(key: string, request: Request, done: (result: Result) => void): unknown;
@@ -63,7 +63,8 @@ export class LoadGuard {
       const rolledBack = this.#host.standingOf(key)?.rolledBack;
       const options = { key, definition, post: () => {}, rolledBack: () => rolledBack };
       const tree = loadTree(options, stateOf(record), committedMicros).retime();
-      return tree.isOutdated || headerOf(record).loading ? 'outdated' : 'current';
+      const isOutdated = upgradeBeforeFailure(options, record) !== undefined || tree.isOutdated;
+      return isOutdated || headerOf(record).loading ? 'outdated' : 'current';
     } catch {
       return 'unfit';
     }

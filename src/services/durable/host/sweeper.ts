@@ -47,6 +47,11 @@ interface Deploy extends Fingerprint {
   /** The `leaseMs` of the host that stored the fingerprint, and of the host that it replaced. */
   readonly leaseMs?: number;
   readonly previousLeaseMs?: number | undefined;
+  /**
+   * The sweep only stores the new hashes of edited delays. Those hashes cover `params`, on which
+   * the processes may never agree, so nothing else waits for this sweep.
+   */
+  readonly isForDelays?: boolean;
 }
 
 type Deploys = Map<string, Deploy>;
@@ -156,6 +161,9 @@ export class Sweeper {
       !this.#differs(machine, stored) &&
       stored.sinceMicros >= Math.max(...endsMicros)
     ) {
+      if (stored.delays !== own.delays && (stored.shard === Infinity || stored.isForDelays)) {
+        return { ...stored, ...own, ...writer, shard: 0, cursor: 0, isForDelays: true };
+      }
       const isOwn = stored.shard === Infinity || (stored.id ?? id) === id;
       return isOwn ? stored : { ...stored, ...writer };
     }
@@ -202,12 +210,13 @@ export class Sweeper {
     const due = new Map<string, Deploy>();
     for (const machine of machines) {
       const deploy = this.#known.get(machine) as Deploy;
-      const isAgreed = this.#hasLasted(deploy, nowMicros);
+      const hasLasted = this.#hasLasted(deploy, nowMicros);
+      const isAgreed = hasLasted || deploy.isForDelays;
       if (isAgreed) this.#agreed.add(machine);
       else this.#agreed.delete(machine);
       if (isAgreed) this.#disputedMicros.delete(machine);
       else this.#disputed(machine, nowMicros);
-      if (isAgreed && deploy.shard < Infinity) due.set(machine, deploy);
+      if (hasLasted && deploy.shard < Infinity) due.set(machine, deploy);
     }
     if (due.size > 0) {
       void this.#start('sweep', async () => {

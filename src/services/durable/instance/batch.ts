@@ -13,7 +13,7 @@ import { failureIdOf, isBlocked, keysOnlyRecord, recordOf, withHeader } from '..
 import type { ActorTree } from '../xstate/actor-tree.js';
 import { DEFERRED } from '../xstate/deferred.js';
 import { encodeCall } from '../xstate/pending-calls.js';
-import { checkLoadable, loadTree, storedWorkOf } from '../xstate/record.js';
+import { checkLoadable, loadTree, storedWorkOf, upgradeBeforeFailure } from '../xstate/record.js';
 import { deadlineOf } from '../xstate/timers.js';
 import { BATCH_BYTES, type Request, type Result } from './calls.js';
 import { type ActionMode, Draft } from './draft.js';
@@ -193,6 +193,7 @@ export class Batch {
     if (loading) this.lifecycle.amend({ loading: undefined });
     if (isRevived) this.lifecycle.send({ type: 'retried' });
     else this.firstNewNumber = tree?.nextNumber ?? 0;
+    if (!isRevived && (tree?.isUpgraded || requests[0]?.type === 'upgrade')) this.#upgradeFailed();
     // The hosts of an older release cannot take a deferred step.
     const isOld = this.draft.mode === 'postpone';
     const completes = (purpose === 'run' || isOld) && !isBlocked(this.lifecycle.stored);
@@ -205,6 +206,16 @@ export class Batch {
     const isPassive = !tree?.isUpgraded && requests.every(({ type }) => PASSIVE.has(type));
     breakLock(this.steps, hold, isPassive ? 'onlyRead' : 'needInstance');
     return undefined;
+  }
+
+  /** A later `migrate` may accept only this version, so the state for `retry()` must keep up. */
+  #upgradeFailed(): void {
+    try {
+      const beforeFailure = upgradeBeforeFailure(this.#options, this.#view.record);
+      if (beforeFailure !== undefined) this.lifecycle.amend({ beforeFailure });
+    } catch {
+      // The instance stays readable. `retry()` and the check of a deploy report the error.
+    }
   }
 
   #findDeadlines(tree: ActorTree | undefined, settledMicros: number): void {

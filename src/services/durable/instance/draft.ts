@@ -50,6 +50,11 @@ interface DraftStart {
 }
 
 const MIGRATION = 'its migration';
+/**
+ * The handlers in a step's messages are not the user's data, so they count toward `maxRecordBytes`
+ * only beyond this size. A commit with the largest record and messages still fits into a command.
+ */
+const FREE_HANDLER_BYTES = 4 * 1024 * 1024;
 
 interface StepOptions {
   /** The output of a job, if the step applies one. */
@@ -248,16 +253,21 @@ export class Draft {
   #keep(tree: ActorTree, effects: readonly Effect[]): void {
     const events: string[] = [];
     let bytes = 0;
+    let handlerBytes = 0;
     let recipient = this.newestRecipient;
     for (const effect of effects) {
-      if (effect.type === 'message') bytes += effect.key.length + effect.body.length;
+      if (effect.type === 'message') {
+        bytes += effect.key.length + effect.body.length;
+        handlerBytes += effect.handlerBytes;
+      }
       if (effect.type !== 'event') continue;
       const encoded = tree.encodeEvent(effect);
       events.push(encoded);
       recipient = Math.max(recipient, effect.number ?? -1);
       bytes += encoded.length;
     }
-    this.#checkSize('the messages and events of one step', bytes);
+    const countedBytes = bytes - Math.min(handlerBytes, FREE_HANDLER_BYTES);
+    this.#checkSize('the messages and events of one step', countedBytes);
     if (this.#savesEachStep) this.#saved = this.#checked(tree);
     this.#outputBytes += bytes;
     this.newestRecipient = recipient;

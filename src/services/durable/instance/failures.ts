@@ -13,8 +13,8 @@ import {
   notFound,
 } from '../instance-errors.js';
 import type { ActorTree } from '../xstate/actor-tree.js';
-import { canHandle } from '../xstate/handlers.js';
 import { isRejection } from '../xstate/jobs.js';
+import { canHandle } from '../xstate/kept-events.js';
 import {
   callerOfRequest,
   decodeCall,

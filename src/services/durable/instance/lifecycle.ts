@@ -56,7 +56,9 @@ export class Lifecycle {
   }
 
   /** Changes the fields of the header that do not affect the state of the chart. */
-  amend(change: Partial<Pick<RecordHeader, 'pending' | 'loading' | 'recovery'>>): void {
+  amend(
+    change: Partial<Pick<RecordHeader, 'pending' | 'loading' | 'recovery' | 'beforeFailure'>>,
+  ): void {
     this.#header = { ...this.#header, ...change };
   }
 

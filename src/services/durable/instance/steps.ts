@@ -13,15 +13,16 @@ import {
   eventLost,
   eventSetAside,
   eventWithoutHandler,
+  type HandlerChange,
   messageDropped,
   notFound,
   unhandledFailure,
 } from '../instance-errors.js';
 import { isOutdated } from '../link/own-deploys.js';
 import { ActorTree } from '../xstate/actor-tree.js';
-import { type StoredEvent, wouldBeLost } from '../xstate/handlers.js';
 import type { StoredMessage } from '../xstate/isolated-system.js';
 import { isRejection, rejectionOf } from '../xstate/jobs.js';
+import { reasonToKeep, type StoredEvent } from '../xstate/kept-events.js';
 import {
   creationOf,
   decodeCall,
@@ -50,6 +51,11 @@ export interface BatchOptions extends DraftOptions, FailurePolicy {
   isGone?(address: string | undefined): boolean;
   /** The address of this process. */
   readonly address?: string;
+}
+
+interface KeptEvent {
+  readonly type: string;
+  readonly change: HandlerChange;
 }
 
 /** A blocked instance keeps this many events of its actors, and reports further ones as errors. */
@@ -101,14 +107,14 @@ export class Steps {
       if (failure === undefined && this.leftMessage === undefined) this.consumed++;
       return failure;
     }
-    const type = this.#keptEventOf((it) => eventOfStep(it, step));
-    if (step.type === 'call') return type === undefined ? this.#resume(step) : this.#block(type);
+    const kept = this.#keptEventOf((it) => eventOfStep(it, step));
+    if (step.type === 'call') return kept === undefined ? this.#resume(step) : this.#block(kept);
     const { timers } = draft.load() as ActorTree;
     const at = timers.findIndex(({ number }) => number === step.number);
     const timer = timers[at];
     // An earlier step may have cancelled the timer, and a deploy may have extended it.
     if (timer === undefined || deadlineOf(timer) > draft.view.nowMicros) return undefined;
-    if (type !== undefined) return this.#setAside(step.number, type);
+    if (kept !== undefined) return this.#setAside(step.number, kept);
     return draft.step(this.describe(step), (it) => it.fire(at));
   }
 
@@ -177,15 +183,15 @@ export class Steps {
     return this.draft.view.idempotencyKeys.includes(key) || this.idempotencyKeys.includes(key);
   }
 
-  /** The type of the step's event, if the machine must not ignore it; see `handlers.ts`. */
-  #keptEventOf(eventIn: (tree: ActorTree) => StoredEvent | undefined): string | undefined {
+  /** The step's event, if the machine must not ignore it; see `kept-events.ts`. */
+  #keptEventOf(eventIn: (tree: ActorTree) => StoredEvent | undefined): KeptEvent | undefined {
     const { definition, standing } = this.options;
     const tree = this.draft.load();
     if (tree === undefined || tree.isFinished) return undefined;
     try {
       const stored = eventIn(tree);
-      const isKept = stored && wouldBeLost(definition, standing?.()?.writers ?? [], stored);
-      return isKept ? stored.event.type : undefined;
+      const change = stored && reasonToKeep(definition, standing?.()?.writers ?? [], stored);
+      return change && { type: stored.event.type, change };
     } catch {
       // The step reports a message that cannot be decoded.
       return undefined;
@@ -193,14 +199,14 @@ export class Steps {
   }
 
   /** Like a full inbox, a missing handler is no fault of the instance, so no attempt is counted. */
-  #block(type: string): StepFailure {
-    const error = eventWithoutHandler(this.options.key, type);
+  #block({ type, change }: KeptEvent): StepFailure {
+    const error = eventWithoutHandler(this.options.key, type, change);
     return { error, ranActions: false, isBackpressure: true };
   }
 
-  #setAside(number: number, type: string): StepFailure | undefined {
+  #setAside(number: number, { type, change }: KeptEvent): StepFailure | undefined {
     const { draft } = this;
-    const error = eventSetAside(this.options.key, type);
+    const error = eventSetAside(this.options.key, type, change);
     const failure = draft.step(`the event '${type}'`, (it) => setAside(it.timers, number));
     if (failure !== undefined) return failure;
     this.lifecycle.errors.push(error);
@@ -234,13 +240,13 @@ export class Steps {
     if (this.draft.needsLock || this.draft.tree?.isFinished) return undefined;
     let message: StoredMessage | undefined;
     const messageIn = (tree: ActorTree): StoredMessage => (message ??= tree.decodeMessage(body));
-    const type = this.#keptEventOf((it) => it.eventOfMessage(messageIn(it), sentMicrosOf(body)));
-    if (type === undefined) {
+    const kept = this.#keptEventOf((it) => it.eventOfMessage(messageIn(it), sentMicrosOf(body)));
+    if (kept === undefined) {
       const what = message ? describeMessage(message[1].type) : this.describe(step);
       return this.draft.step(what, (it) => it.receive(messageIn(it)));
     }
-    if (!isOutdated(this.options.standing?.())) return this.#block(type);
-    this.leftMessage = type;
+    if (!isOutdated(this.options.standing?.())) return this.#block(kept);
+    this.leftMessage = kept.type;
     return undefined;
   }
 

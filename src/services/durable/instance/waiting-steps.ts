@@ -3,8 +3,8 @@ import { sentMicrosOf } from '../../../../actors/durable/messages.js';
 import type { PendingStep, RecordHeader } from '../../../../machines/durable/header.js';
 import type { Signal } from '../definition.js';
 import { type ActorTree, eventTypeOf } from '../xstate/actor-tree.js';
-import type { StoredEvent } from '../xstate/handlers.js';
 import { isRejection, JOB_UPDATE } from '../xstate/jobs.js';
+import type { StoredEvent } from '../xstate/kept-events.js';
 import { decodeCall } from '../xstate/pending-calls.js';
 import { deadlineOf, dueTimersOf, type TimerSchedule } from '../xstate/timers.js';
 

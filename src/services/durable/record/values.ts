@@ -100,6 +100,11 @@ export function displayed(value: unknown, nameOf: (address: Partial<Address>) =>
   return copier.copy(value);
 }
 
+/** The address in a flattened actor or reference. */
+export function storedAddressOf(reference: unknown): Partial<Address> | undefined {
+  return Object(reference)[MARK];
+}
+
 /** Compares two flattened values, and ignores the stack traces of their errors. */
 export function isEquivalent(a: unknown, b: unknown): boolean {
   const copier: Copier = new ReplacingCopier((it) => {

@@ -10,7 +10,6 @@ import { ADDRESS } from '../record/address.js';
 import { decode, encode, rebind } from '../record/values.js';
 import { DEFERRED, START_CHILD, startChild } from './deferred.js';
 import { retimeDelays } from './delays.js';
-import type { StoredEvent } from './handlers.js';
 import {
   type Actor,
   isRunning,
@@ -20,6 +19,7 @@ import {
 } from './internals.js';
 import { IsolatedSystem, type StoredMessage } from './isolated-system.js';
 import { attemptOf, backOff, endBackoff, JOB_UPDATE, PlaceholderJob, RETRY } from './jobs.js';
+import type { StoredEvent } from './kept-events.js';
 import { isSameState } from './snapshots.js';
 import { detachTimers, isSetAside, type Timer } from './timers.js';
 
@@ -27,6 +27,8 @@ import { detachTimers, isSetAside, type Timer } from './timers.js';
 export class ActorTree extends IsolatedSystem {
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
+  /** Whether the record describes its delays as an earlier machine had them. */
+  hasEditedDelays = false;
   /** Takes the steps that the uncommitted upgrade has deferred. Throws `INCOMPATIBLE`. */
   completeUpgrade: (() => void) | undefined;
   /** The root's state value in the record, until the next commit. */
@@ -88,6 +90,8 @@ export class ActorTree extends IsolatedSystem {
   /** Moves the deadlines of the delays whose numbers a deploy has changed; see `retimeDelays`. */
   retime(dueMicros?: number): this {
     if (retimeDelays(this, dueMicros)) this.isUpgraded = true;
+    // The sweep stores each edit, so that the next deploy is compared with this one.
+    if (dueMicros === undefined && this.hasEditedDelays) this.isUpgraded = true;
     return this;
   }
 
@@ -180,6 +184,7 @@ export class ActorTree extends IsolatedSystem {
   committed(nowMicros: number): void {
     for (const timer of this.timers) timer.startMicros ??= nowMicros;
     this.isUpgraded = false;
+    this.hasEditedDelays = false;
     this.completeUpgrade = undefined;
     this.storedValue = undefined;
   }

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Definition } from '../definition.js';
 import { declarationsOf } from './declarations.js';
+import { delaysOf } from './delays.js';
 import { catalogOf, machinesIn, nodesOf } from './internals.js';
 
 export interface Fingerprint {
@@ -9,12 +10,15 @@ export interface Fingerprint {
   readonly states: string;
   /** A change may start or stop timers and actors. */
   readonly work: string;
+  /** Covers the hashes of the delays. Releases up to 0.6.0 store none. */
+  readonly delays?: string;
 }
 
 /** It omits source code, which may differ between two builds of the same machine. */
 export function fingerprintOf({ machine, migrate, actors, machines }: Definition): Fingerprint {
   const states: unknown[] = [migrate !== undefined];
   const work: unknown[] = [];
+  const delays: number[] = [];
   // Processes may differ in their other machines without disagreeing about this one.
   const spawnable = [...actors].filter(([name]) => !machines.includes(name)).map(([, it]) => it);
   for (const it of machinesIn([machine, ...spawnable])) {
@@ -23,10 +27,11 @@ export function fingerprintOf({ machine, migrate, actors, machines }: Definition
     for (const node of nodesOf(it).values()) {
       const always = node.always?.map(({ guard, target }) => !guard && target?.map(({ id }) => id));
       states.push([node.id, node.path, node.type, always]);
+      delays.push(...delaysOf([node]).flatMap(({ digest, detail }) => [digest, detail]));
       work.push([declarationsOf([node]).delays, node.invoke.map(({ id, src }) => [id, src])]);
     }
   }
-  return { states: hashOf(states), work: hashOf(work) };
+  return { states: hashOf(states), work: hashOf(work), delays: hashOf(delays) };
 }
 
 /** Changes when a deploy edits `migrate`, or changes the machine's version. */

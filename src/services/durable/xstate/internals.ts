@@ -80,12 +80,17 @@ export interface Actor {
   /** How a restore finds logic that has no name, or why it cannot. */
   origin?: Origin | undefined;
   originProblem?: string;
-  /** See `matchDelays`. */
+  /** See `stored-delays.ts`. */
   retiredDelays?: readonly RetiredDelay[] | undefined;
 }
 
-/** A timer that has fired: the path of its state, its number or name, and its transitions' hash. */
-export type RetiredDelay = readonly [path: string, key: string, digest: number | undefined];
+/** A timer that has fired: the path of its state, and the fields of its `Delay`. */
+export type RetiredDelay = readonly [
+  path: string,
+  key: string,
+  digest: number | undefined,
+  detail?: number | undefined,
+];
 
 /** The arguments of a transition that spawned actors. A record stores them. */
 export interface Transition {

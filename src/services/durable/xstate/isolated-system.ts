@@ -16,7 +16,6 @@ import { type Definition, type Effect, jobKeyOf, type Signal } from '../definiti
 import { ADDRESS, type Address, addressOf } from '../record/address.js';
 import type { Constants } from '../record/constants.js';
 import { type Convert, encode, flattener, reviver } from '../record/values.js';
-import { forgetExited } from './delays.js';
 import { localHandlersOf, remoteHandlersOf } from './handlers.js';
 import {
   type Actor,
@@ -41,6 +40,7 @@ import { ActionRunner } from './plain-actions.js';
 import { checkXState } from './probe.js';
 import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 import type { StepRecorder } from './step-recorder.js';
+import { forgetExited } from './stored-delays.js';
 import { schedulerOf, type Timer } from './timers.js';
 
 /** A step fails after this many transitions and events, because it is probably an endless loop. */
@@ -49,6 +49,7 @@ const MICROSTEPS_MAX = 100_000;
 export interface TreeOptions {
   readonly key: string;
   readonly definition: Definition;
+  readonly maxRecordBytes?: number;
   readonly observers?: Observers;
   /** Set while an outdated host tries steps, to compare them with newer deploys. */
   readonly comparison?: StepComparison;
@@ -376,7 +377,14 @@ export class IsolatedSystem {
         : this.handlersOf(target, event.type);
       const message: StoredMessage = [actor, event, incarnation, sender, create?.input, handlers];
       const body = encode(this.flattener()(message));
-      this.#effects.push({ type: 'message', key, body, creates: create !== undefined });
+      const handlerBytes = typeof handlers === 'string' ? handlers.length : 0;
+      this.#effects.push({
+        type: 'message',
+        key,
+        body,
+        handlerBytes,
+        creates: create !== undefined,
+      });
     } else if (this.#actions.isInAction)
       this.#actions.runOutsideAction(() => this.relay(target, event));
     else if (++this.#microsteps <= MICROSTEPS_MAX) this.actors.get(address.actor)?._send(event);

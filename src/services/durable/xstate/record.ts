@@ -6,15 +6,17 @@
 
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { idOf, type View } from '../../../../actors/durable/protocol.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import type { PromiseRetry } from '../definition.js';
 import { suspended } from '../instance-errors.js';
-import { ADDRESS } from '../record/address.js';
+import { ADDRESS, type Address } from '../record/address.js';
 import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.js';
-import { decode, displayed, encode, warnOnce } from '../record/values.js';
+import { encodeSharing } from '../record/shared-strings.js';
+import { decode, displayed, storedAddressOf, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
 import { declarationsOf, sourcesOfInvoke } from './declarations.js';
-import { delayDigestsOf } from './delays.js';
+import { delaysOf } from './delays.js';
 import { migrationOf } from './fingerprint.js';
 import {
   type Actor,
@@ -84,6 +86,7 @@ type StoredMachine = readonly [
   completed: MachineState['completed'],
   delayDigests?: MachineState['delayDigests'],
   retiredDelays?: Actor['retiredDelays'],
+  delayDetails?: MachineState['delayDetails'],
 ];
 
 type StoredTimer = readonly [
@@ -97,8 +100,10 @@ type StoredTimer = readonly [
   /** Undefined if the target is the source. */
   target: unknown,
   isDetached?: boolean,
+  /** It may be decoded as a `String` object; see `encodeSharing`. */
   handlers?: string | undefined,
 ];
+const HANDLERS = 8;
 
 type Flatten = (value: unknown) => unknown;
 
@@ -117,7 +122,7 @@ export function saveTree(tree: ActorTree, deploy = shapeOf(tree.options.definiti
   for (const actor of actors.values()) if (isRunning(actor) || systemIdOf(actor)) kept.add(actor);
   for (const { source } of tree.timers) kept.add(source);
   const flatten = tree.flattener((address) => {
-    if (!tree.contains(address)) return address;
+    if (!tree.contains(address)) return withoutDefaults(address);
     const actor = actors.get(address.actor);
     if (actor !== undefined) kept.add(actor);
     return { actor: address.actor };
@@ -132,7 +137,12 @@ export function saveTree(tree: ActorTree, deploy = shapeOf(tree.options.definiti
   const { incarnation, nextNumber } = tree;
   const stamp = stampOf(deploy);
   const record: StoredRecord = [FORMAT, incarnation, nextNumber, stored, timers, origins, stamp];
-  return encode(record);
+  return encodeSharing(record, timers, HANDLERS, tree.options.maxRecordBytes);
+}
+
+/** An address without `actor` refers to the root. */
+function withoutDefaults({ actor, ...rest }: Address): Partial<Address> {
+  return actor === 0 ? rest : { ...rest, actor };
 }
 
 /** Also adds the stopped actors that only origins refer to. Their own origins are not stored. */
@@ -209,6 +219,7 @@ function saveMachine(
         };
   const { delays, invokes, completed } = declarationsOf(nodes);
   const [state, data] = [flatten(value) as MachineState['value'], flatten(context)];
+  const hashes = delays.length > 0 ? delaysOf(nodes) : undefined;
   const version = actor.machineVersion;
   return [
     state,
@@ -221,8 +232,9 @@ function saveMachine(
     delays,
     invokes,
     completed,
-    delays.length > 0 ? delayDigestsOf(nodes) : undefined,
+    hashes?.map(({ digest }) => digest),
     actor.retiredDelays,
+    hashes?.map(({ detail }) => detail),
   ];
 }
 
@@ -285,11 +297,26 @@ export function loadTree(
     const [number, from, delayMicros, startMicros = committedMicros, id, event, target] = stored;
     const source = tree.resolve({ actor: from });
     const rest = { event: event ?? { type: id }, target: target ?? source, isDetached: stored[7] };
-    return { number, source, delayMicros, startMicros, id, handlers: stored[8], ...rest } as Timer;
+    const handlers = stored[HANDLERS]?.valueOf();
+    return { number, source, delayMicros, startMicros, id, handlers, ...rest } as Timer;
   });
   if (options.comparison) for (const it of tree.actors.values()) options.comparison.loaded(it);
   upgrade.finish();
   return tree;
+}
+
+/**
+ * Upgrades the state that `retry()` restores in a failed instance, without taking a step. Returns
+ * undefined if the record has no such state, or if that state is current. Throws `INCOMPATIBLE`.
+ */
+export function upgradeBeforeFailure(
+  { observers: _, ...options }: TreeOptions,
+  record: string,
+): string | undefined {
+  const { beforeFailure } = headerOf(record);
+  if (beforeFailure === undefined) return undefined;
+  const tree = loadTree(options, beforeFailure, undefined).retime();
+  return tree.isOutdated ? saveTree(tree) : undefined;
 }
 
 /** Throws `SUSPENDED` if the creation is suspended, or if the migration would stop the process. */
@@ -330,7 +357,7 @@ export function outlineOf(record: string, committedMicros: number): Outline {
     snapshot: { value, status: result?.status ?? 'active' },
     hasJobs: actors.some((it) => isRunningJob(it, timers)),
     isRetryingPromise: retriesIn(actors).length > 0,
-    state: encode((stored as readonly unknown[]).with(4, started)),
+    state: encodeSharing((stored as readonly unknown[]).with(4, started), started, HANDLERS),
   };
 }
 
@@ -373,6 +400,30 @@ export function storedWorkOf({ record, committedMicros }: View): StoredWork {
       .filter((it) => isRunningJob(it, timers))
       .map(([number, , , , , id = '', src = '']) => ({ number, name: nameOfJob(id, src) })),
   };
+}
+
+/** A message that waits in a timer of its sender. Its `event` and `target` are still flattened. */
+export interface DelayedMessage {
+  readonly event: unknown;
+  readonly target: unknown;
+  readonly handlers: string | undefined;
+  readonly storedMicros: number;
+}
+
+/** By the key of the recipient. A failed instance sends its messages after `retry()`. */
+export function delayedMessagesOf({
+  record,
+  committedMicros,
+}: View): ReadonlyMap<string, readonly DelayedMessage[]> {
+  const state = headerOf(record).beforeFailure ?? stateOf(record);
+  const messages = new Map<string, DelayedMessage[]>();
+  for (const timer of state === '' ? [] : (decode(state) as StoredRecord)[4]) {
+    const [, , , storedMicros = committedMicros, type, event = { type }, target] = timer;
+    const key = storedAddressOf(target)?.key;
+    const message = { event, target, handlers: timer[HANDLERS]?.valueOf(), storedMicros };
+    if (key !== undefined) getOrAdd(messages, key, () => []).push(message);
+  }
+  return messages;
 }
 
 /** A job that has a timer is in backoff. */
@@ -501,7 +552,7 @@ function restoreMachine(
   upgrade: Upgrade,
 ): void {
   const [value, context, version, result, childNumbers, history, order, ...declared] = stored;
-  const [delays, invokes, completed, delayDigests, retiredDelays] = declared;
+  const [delays, invokes, completed, delayDigests, retiredDelays, delayDetails] = declared;
   if (retiredDelays) actor.retiredDelays = retiredDelays;
   const children = Object.fromEntries(
     childNumbers.map(([id, number]) => [id, tree.resolve({ actor: number })]),
@@ -515,6 +566,7 @@ function restoreMachine(
     order,
     delays,
     delayDigests,
+    delayDetails,
     invokes,
     completed,
   };

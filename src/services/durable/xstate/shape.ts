@@ -8,7 +8,7 @@ import type { AnyActorLogic, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Definition } from '../definition.js';
 import { isTransient } from './declarations.js';
-import { orderedDelaysOf, targetsOfDelay } from './delays.js';
+import { AFTER, delaysOf, shortestFirst, targetsOfDelay } from './delays.js';
 import { earlierShapeOf, hashOf, ON, type Part, sorted } from './earlier-shape.js';
 import { catalogOf, isMachine, kindOf, nodesOf } from './internals.js';
 
@@ -46,7 +46,6 @@ type EncodedShape = readonly [hasCode: boolean, logics: readonly EncodedLogic[]]
 type EncodedLogic = readonly [name: string, version: string | null, readonly EncodedState[]];
 type EncodedState = readonly [path: string, parts: readonly Part[], outline?: string];
 
-const AFTER = 'xstate.after.';
 const NUMBERED_DELAY = /^xstate\.after\.(-?\d+(e[+-]\d+)?|Infinity)\./;
 const OUTLINE_CHARS = 8;
 const STAMP_CHARS = 6;
@@ -102,7 +101,7 @@ function outlineOfState(node: AnyStateNode): string {
     const isKnownById = logic === undefined || (given !== undefined && kindOf(logic) === 'job');
     return isKnownById ? id : `${id} ${src}`;
   });
-  const delays = orderedDelaysOf(node).map((it) => targetsOfDelay(node, it));
+  const delays = shortestFirst(delaysOf([node])).map(targetsOfDelay);
   const outline = [node.type, regions, isTransient(node), invokes.sort(), delays];
   return hashOf(JSON.stringify(outline)).slice(0, OUTLINE_CHARS);
 }

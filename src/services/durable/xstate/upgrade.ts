@@ -32,7 +32,7 @@ import {
   START_CHILD,
   startChild,
 } from './deferred.js';
-import { delayDigestsOf, matchDelays } from './delays.js';
+import { delaysOf } from './delays.js';
 import {
   type Actor,
   childrenOf,
@@ -44,18 +44,21 @@ import {
 } from './internals.js';
 import { confirmOrigin } from './origins.js';
 import { type SnapshotData, snapshotOf } from './snapshots.js';
+import { adaptDelays, type StoredDelays } from './stored-delays.js';
 import { timedMigrate } from './timed-migrate.js';
 import { microsOf, type Timer } from './timers.js';
 
-export interface MachineState extends Declarations, SnapshotData {
+export interface MachineState extends Declarations, SnapshotData, StoredDelays {
   readonly version: string | undefined;
-  readonly delayDigests: readonly number[] | undefined;
 }
 
 /** This event selects no transition, but makes XState evaluate the `always` transitions. */
 const EVALUATE = { type: 'xstate.init' };
 const KEEP_ORDER =
   "keep the order of the actors; if none has moved, let 'migrate' accept the state";
+const NAME_TIMERS =
+  'first give each timer its own named action, and then make one change per deploy; ' +
+  "or change 'version' and add 'migrate', which starts that timer even if it has fired";
 
 /** The checks and changes of one load. */
 export class Upgrade {
@@ -92,7 +95,7 @@ export class Upgrade {
     const problem = moved ?? this.#problemOf(actor, snapshot, stored);
     const isOutdated = definition.migrate !== undefined && version !== machine.version;
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
-      const isChanged = needsUpdate(snapshot, stored) || !hasSameDigests(snapshot, stored);
+      const isChanged = needsUpdate(snapshot, stored) || !hasSameHashes(snapshot, stored);
       if (isRunning(actor) && isChanged) this.#changed.set(actor, stored);
       return snapshot;
     }
@@ -111,7 +114,6 @@ export class Upgrade {
       throw this.#refusal(actor, value, `migrate returned the unusable state ${state}`);
     }
     actor.machineVersion = machine.version;
-    actor.retiredDelays = undefined;
     this.#changed.set(actor, stored);
     this.#migrated.add(actor);
     for (const it of this.doubtfulSpawns) if (it._parent === actor) confirmOrigin(it);
@@ -124,7 +126,7 @@ export class Upgrade {
     const complete = (): void => tree.fireAll(({ id }) => id === DEFERRED.id);
     for (const [actor, found] of this.#changed) {
       const isMigrated = this.#migrated.has(actor);
-      const delays = isMigrated ? found.delays : this.#matchDelays(actor, found);
+      const delays = isRunning(actor) ? this.#adaptDelays(actor, found) : found.delays;
       const stored = { ...found, delays };
       if (!isMigrated && !needsUpdate(machineSnapshotOf(actor), stored)) continue;
       const hasDeferred = tree.timers.some((it) => it.source === actor && it.id === DEFERRED.id);
@@ -179,12 +181,17 @@ export class Upgrade {
   }
 
   /** Returns the stored delays under their present names. */
-  #matchDelays(actor: Actor, stored: MachineState): readonly string[] {
-    const { delays, ambiguous } = matchDelays(this.#tree, actor, stored);
-    if (ambiguous === undefined) return delays;
-    const problem = `the change is ambiguous, because the replaced timer '${ambiguous}' has fired`;
-    const advice = "change 'version' and add 'migrate' to start the new timer";
-    throw this.#refusal(actor, stored.value, problem, advice);
+  #adaptDelays(actor: Actor, stored: MachineState): readonly string[] {
+    if (!hasSameHashes(machineSnapshotOf(actor), stored)) this.#tree.hasEditedDelays = true;
+    const isMigrated = this.#migrated.has(actor);
+    const { delays, doubts } = adaptDelays(this.#tree, actor, stored, { isMigrated });
+    const [doubt] = doubts;
+    if (doubt === undefined) return delays;
+    const [delay, old] = doubt;
+    const problem =
+      `it is ambiguous whether the timer '${delay.type}' has fired, because it may or may not ` +
+      `continue the ${old.status === 'pending' ? 'pending' : 'fired'} timer '${old.type}'`;
+    throw this.#refusal(actor, stored.value, problem, NAME_TIMERS);
   }
 
   #isLost(actor: Actor | undefined): boolean {
@@ -361,10 +368,13 @@ function hasSameDelays(snapshot: AnyMachineSnapshot, stored: MachineState): bool
   return delays.length === stored.delays.length && delays.every((it) => stored.delays.includes(it));
 }
 
-/** Two delays may have exchanged their numbers. */
-function hasSameDigests({ _nodes: nodes }: AnyMachineSnapshot, stored: MachineState): boolean {
-  const { delayDigests: before } = stored;
-  return before === undefined || delayDigestsOf(nodes).every((it, at) => it === before[at]);
+/** Whether the record has each delay with its present hashes, as far as it has hashes. */
+function hasSameHashes({ _nodes: nodes }: AnyMachineSnapshot, stored: MachineState): boolean {
+  return delaysOf(nodes).every(({ type, digest, detail }) => {
+    const at = stored.delays.indexOf(type);
+    const { delayDigests: digests, delayDetails: details } = stored;
+    return at >= 0 && (digests?.[at] ?? digest) === digest && (details?.[at] ?? detail) === detail;
+  });
 }
 
 function needsUpdate(snapshot: AnyMachineSnapshot, stored: MachineState): boolean {

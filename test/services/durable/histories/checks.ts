@@ -8,7 +8,7 @@ import type { History } from './history.js';
 import {
   activeStatesOf,
   DELAYS_MS,
-  FIXED_INLINE_MS,
+  isAboutTimers,
   keyOfPart,
   type LogEntry,
   partsOf,
@@ -33,8 +33,6 @@ export interface Outcome {
   readonly steps: readonly HistoryStep[];
   /** The ids of the events in its timers and in its inbox. */
   readonly pending: readonly number[];
-  /** One upgrade has removed an inline timer and added another, which counts as a new number. */
-  readonly hasShiftedTimers: boolean;
 }
 
 /** What has happened to the events of a history. */
@@ -139,9 +137,12 @@ function mayHandle(
   { value, by }: { readonly value: StateValue; readonly by: Release },
   started: readonly Release[],
 ): boolean {
-  if (sender === by) return false;
+  const sourceOf = (it: Release): string => JSON.stringify({ ...it, isMinified: undefined });
+  if (sourceOf(sender) === sourceOf(by)) return false;
   if (handlersOf(sender, sent, value).some(({ isEmpty }) => !isEmpty)) return true;
-  if (sender.migrates === 'none' || isOlder(sender, by, started)) return false;
+  // A migration may have renamed the state of a handler whose guard has changed too.
+  const mayBeRenamed = by.migrates !== 'none' && handlersOf(by, sent, value).length > 0;
+  if (!mayBeRenamed && (sender.migrates === 'none' || isOlder(sender, by, started))) return false;
   return partsOf(sender, 'handler').some(({ name, state }) => {
     return name === sent.name && !statesOf(by).includes(state);
   });
@@ -156,7 +157,7 @@ export function* checkTimers(releases: readonly Release[], outcome: Outcome): Ge
     const enteredAt = before.findLastIndex((it) => it.type === 'entered' && isIn(it, entry));
     const since = before.slice(enteredAt + 1);
     const afterMigration = since.slice(since.findLastIndex((it) => it.type === 'migrated') + 1);
-    if (keepsName(outcome, entry) && afterMigration.some((it) => isFiringOf(it, entry))) {
+    if (afterMigration.some((it) => isFiringOf(it, entry))) {
       yield { guarantee: 2, kind: 'a timer has fired twice', detail };
     }
     const timer = timersOf(releases[entry.release] as Release).find((it) => {
@@ -172,7 +173,7 @@ export function* checkTimers(releases: readonly Release[], outcome: Outcome): Ge
 
 /** The timers of a working instance have fired, if it has been in their state for long enough. */
 export function* checkOverdue(
-  { releases, last }: History,
+  { releases, last, focus }: History,
   outcome: Outcome,
   nowMs: number,
 ): Generator<Violation> {
@@ -182,19 +183,14 @@ export function* checkOverdue(
   for (const timer of timersOf(release).filter(({ state }) => active.includes(state))) {
     const enteredAt = log.findLastIndex((it) => it.type === 'entered' && isIn(it, timer));
     if ((log[enteredAt]?.atMs ?? 0) + LONGEST_WAIT_MS > nowMs) continue;
-    if (!keepsName(outcome, timer)) continue;
-    // A timer that takes the number of another one counts as an edit of that timer.
+    // The general edits may give a timer the number of a removed one, which counts as an edit.
     const namesakes = releases.flatMap(timersOf).filter((it) => it.state === timer.state);
     const numbers = namesakes.filter((it) => it.name === timer.name).map((it) => it.ms);
-    const same = namesakes.filter((it) => numbers.includes(it.ms));
+    const same = isAboutTimers(focus) ? [timer] : namesakes.filter((it) => numbers.includes(it.ms));
     if (log.slice(enteredAt + 1).some((entry) => same.some((it) => isFiringOf(entry, it))))
       continue;
     yield { guarantee: 4, kind: 'a timer has never fired', detail: `m/${id} ${timer.name}` };
   }
-}
-
-function keepsName({ hasShiftedTimers }: Outcome, { name }: { readonly name: string }): boolean {
-  return !(hasShiftedTimers && name in FIXED_INLINE_MS);
 }
 
 function isIn(entry: LogEntry, { state }: { readonly state: string }): boolean {

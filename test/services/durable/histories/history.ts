@@ -5,6 +5,7 @@ import {
   EVENTS,
   type Focus,
   generateReleases,
+  isAboutTimers,
   keyOfPart,
   MAIN_STATES,
   pick,
@@ -35,6 +36,7 @@ type ProcessStep =
   | { readonly type: 'emit'; readonly id: string; readonly sent: SentEvent };
 
 export interface History {
+  readonly focus: Focus;
   readonly releases: readonly Release[];
   readonly steps: readonly Step[];
   /** The release that replaces all processes after the last step. */
@@ -55,15 +57,17 @@ export function generateHistory(seed: number, focus: Focus = 'general'): History
   const script = new Script(random, focus);
   let release = 0;
   script.start(release, 'worker');
-  script.work();
+  if (isAboutTimers(focus)) script.steps.push({ type: 'wait', ms: LEASE_MS });
+  else script.work();
   for (let left = 2 + random.below(4); left > 0; left--) {
     const next = Math.min(release + 1, releases.length - 1);
     const other = random.bernoulli(2, 3) && next > release ? next : random.below(releases.length);
-    const plan = pick(random, focus === 'timers' ? TIMER_PLANS : PLANS);
+    const plan = pick(random, isAboutTimers(focus) ? TIMER_PLANS : PLANS);
     script[plan](other);
     if (plan === 'rolling' || plan === 'restart') release = other;
   }
   return {
+    focus,
     releases,
     steps: script.steps,
     last: random.bernoulli(1, 2) ? release : random.below(releases.length),

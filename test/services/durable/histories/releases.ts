@@ -6,8 +6,9 @@ import type { AnyStateMachine, StateValue } from 'xstate';
 import { instanceRef, type Migrate } from '../../../../src/entry/durable.js';
 import type { Prng } from '../../../../src/runtime/random/prng.js';
 import { type Untyped, untyped } from '../fixtures.js';
+import { editTimers, firstTimers, hidesIdentity } from './timer-edits.js';
 
-const { assign, createMachine, enqueueActions, fromCallback, sendParent, sendTo } = untyped;
+const { and, assign, createMachine, enqueueActions, fromCallback, sendParent, sendTo } = untyped;
 
 /** `state` is a path. The empty path is the root, and `child` is an invoked child machine. */
 export type Part = { readonly state: string; readonly name: string } & (
@@ -17,11 +18,16 @@ export type Part = { readonly state: string; readonly name: string } & (
    * inline guard, and all others share a named guard. An empty handler has no action.
    */
   | { readonly kind: 'handler'; readonly divisor: number; readonly isEmpty: boolean }
-  /** An `inline` timer has no action name, so only its number tells it from another one. */
+  /**
+   * An `inline` timer has no action name, so only its number tells it from another one. The timers
+   * with `params` share one action.
+   */
   | {
       readonly kind: 'timer';
       readonly ms: number;
-      readonly style: 'plain' | 'leaves' | 'named' | 'inline';
+      readonly style: 'plain' | 'leaves' | 'named' | 'inline' | 'params';
+      /** The root declares this timer of `side`. No instance leaves either state. */
+      readonly isInRoot?: boolean;
     }
   | { readonly kind: 'invoke'; readonly id: string }
 );
@@ -31,6 +37,13 @@ export interface Release {
   /** The versions that its `migrate` accepts. */
   readonly migrates: 'none' | 'earlier' | 'all';
   readonly parts: readonly Part[];
+  // The remaining fields change no behavior.
+  /** The form of the named guards. By default, the divisor is in their `params`. */
+  readonly guards?: (typeof GUARD_STYLES)[number];
+  /** Its functions and classes have other names. */
+  readonly isMinified?: boolean;
+  /** The state `side` has an explicit `id`. */
+  readonly hasStateId?: boolean;
 }
 
 /** An item of `context.log`. `release` is the position of the release that has taken the step. */
@@ -57,20 +70,28 @@ const FIXED_STATES = ['', 'main', 'main.a', 'side', 'child'];
 const OPTIONAL_STATES = ['main.b', 'main.c', 'main.a.x', 'extra'];
 const FIRST_PARTS = 4;
 const INLINE_GAP_MS = 1_300;
-/** These inline timers never change their numbers. Each release with any of them has `middle`. */
-export const FIXED_INLINE_MS = { early: 1_200, middle: 4_300, late: 8_400 };
+const GUARD_STYLES = ['computed', 'instance', 'combined'] as const;
 
 /** The edits of a history, by its focus. A few edits of one kind meet more often than many. */
 const EDITS = {
   general: 'add add add remove remove delay delay version return back',
   renames: 'rename rename rename add version return',
   guards: 'guard guard guard override add return',
-  timers: 'inline inline inline inline delay return',
+  builds: 'rebuild rebuild guard guard rewrite',
+  numbers: 'renumber renumber id rebuild',
+  moves: 'move move shift shift swap restyle id',
+  timers: 'insert insert drop drop move renumber restyle hoist return version',
   service: 'handler handler handler remove rename version',
 };
 
 export type Focus = keyof typeof EDITS;
 export const FOCUSES = Object.keys(EDITS) as readonly Focus[];
+
+const TIMER_EDITS = 'insert drop move shift swap renumber restyle hoist'.split(' ');
+
+export function isAboutTimers(focus: Focus): boolean {
+  return ['numbers', 'moves', 'timers'].includes(focus);
+}
 
 export function pick<T>(random: Prng, items: readonly T[]): T {
   return items[random.below(items.length)] as T;
@@ -95,14 +116,15 @@ export function partsOf<Kind extends Part['kind']>(release: Release, kind: Kind)
 
 export function generateReleases(random: Prng, count: number, focus: Focus): readonly Release[] {
   let release = firstRelease(random, focus);
-  for (let left = FIRST_PARTS; left > 0; left--) release = withNewPart(random, release);
+  for (let left = isAboutTimers(focus) ? 0 : FIRST_PARTS; left > 0; left--)
+    release = withNewPart(random, release);
   const all = [release];
   while (all.length < count) {
     const edit = (last: Release) =>
       edited(random, pick(random, EDITS[focus].split(' ')), all, last);
-    const next = edit(all.at(-1) as Release);
-    // Two edits of inline timers in one release would only look like new numbers.
-    all.push(focus === 'timers' || random.bernoulli(1, 2) ? next : edit(next));
+    const once = edit(all.at(-1) as Release);
+    const next = random.bernoulli(1, 2) ? once : edit(once);
+    if (!isAboutTimers(focus) || !hidesIdentity([...all, next].map(timersOf))) all.push(next);
   }
   return all;
 }
@@ -111,7 +133,11 @@ export function generateReleases(random: Prng, count: number, focus: Focus): rea
 function firstRelease(random: Prng, focus: Focus): Release {
   const release = (parts: readonly Part[]): Release => ({ version: 1, migrates: 'none', parts });
   const handlersIn = (state: string) => EVENTS.map((name) => handlerOf(random, state, name));
-  if (focus === 'timers') return release([fixedInline('early'), fixedInline('middle')]);
+  if (isAboutTimers(focus)) return release(firstTimers(random));
+  if (focus === 'builds') {
+    const parts = handlersIn('main').map((it) => ({ ...it, divisor: 3 }));
+    return { ...release(parts), guards: pick(random, GUARD_STYLES) };
+  }
   if (focus === 'guards') return release(handlersIn('main'));
   if (focus !== 'renames') return release(inlineTimers(random));
   const state: Part = { kind: 'state', state: 'main.b', name: '' };
@@ -122,11 +148,13 @@ function edited(random: Prng, edit: string, all: readonly Release[], last: Relea
   if (edit === 'add') return withNewPart(random, last);
   if (edit === 'handler') return withNewPart(random, last, edit);
   if (edit === 'rename') return { ...last, parts: last.parts.map(withOtherState) };
-  if (edit === 'inline') {
-    // Successive edits remove `early`, add `late`, add `early`, and remove `late`.
-    const isPair = last.parts.filter(isInline).length === 2;
-    return withToggled(last, fixedInline(isPair ? 'early' : 'late'));
+  if (TIMER_EDITS.includes(edit)) {
+    const used = [...all, last].flatMap(timersOf);
+    return { ...last, parts: editTimers(random, edit, timersOf(last), used) };
   }
+  if (edit === 'rebuild') return { ...last, isMinified: !last.isMinified };
+  if (edit === 'rewrite') return { ...last, guards: pick(random, GUARD_STYLES) };
+  if (edit === 'id') return { ...last, hasStateId: !last.hasStateId };
   if (edit === 'guard') {
     const parts = last.parts.map((it) => {
       return it.kind === 'handler' ? { ...it, divisor: pick(random, [1, 2, 3, 5]) } : it;
@@ -167,10 +195,6 @@ function handlerOf(random: Prng, state: string, name: string) {
   return { kind: 'handler', state, name, divisor, isEmpty: false } as const;
 }
 
-function fixedInline(name: keyof typeof FIXED_INLINE_MS): Part {
-  return { kind: 'timer', state: 'side', style: 'inline', name, ms: FIXED_INLINE_MS[name] };
-}
-
 function isInline(part: Part): boolean {
   return part.kind === 'timer' && part.style === 'inline';
 }
@@ -189,7 +213,7 @@ function withOtherDelays(random: Prng, parts: readonly Part[]): readonly Part[] 
   const firstMs = pick(random, DELAYS_MS) + 400;
   const secondMs = firstMs + INLINE_GAP_MS * pick(random, [1, 10]);
   return parts.map((it) => {
-    if (it.kind !== 'timer' || it.name in FIXED_INLINE_MS) return it;
+    if (it.kind !== 'timer') return it;
     if (isInline(it)) return { ...it, ms: it.name === 'first' ? firstMs : secondMs };
     return random.bernoulli(1, 3) ? it : { ...it, ms: pick(random, DELAYS_MS) };
   });
@@ -273,10 +297,7 @@ export function machineOfRelease(build: Build): AnyStateMachine {
     states: { ...root.states, main },
     on: { ...root.on, log: { actions: append(({ entry }) => entry) }, emit: emitting(build) },
   };
-  const child = createMachine(
-    { id: 'child', ...stateConfig(build, 'child') },
-    implementationsOf(build),
-  );
+  const child = createMachine(stateConfig(build, 'child'), implementationsOf(build));
   const actors = { child, price: fromCallback(() => {}), stock: fromCallback(() => {}) };
   return createMachine(config, { ...implementationsOf(build), actors });
 }
@@ -298,10 +319,12 @@ function stateConfig(build: Build, state: string): Untyped {
   const own = <P extends Part>(parts: readonly P[]) => parts.filter((it) => it.state === state);
   const on = own(partsOf(release, 'handler')).map(({ name, divisor, isEmpty }) => {
     const actions = [logging(build, state, ({ id }) => ({ type: 'handled', state, id })), ...plain];
-    return [name, { actions: isEmpty ? [] : actions, guard: guardOf(divisor) }];
+    return [name, { actions: isEmpty ? [] : actions, guard: guardOf(release, divisor) }];
   });
-  const after = own(timersOf(release)).map(({ name, ms, style }) => {
-    const action = style === 'inline' ? firing(build, state, name) : `${state} ${name}`;
+  const timers = timersOf(release).filter((it) => (it.isInRoot ? '' : it.state) === state);
+  const after = timers.map(({ state: owner, name, ms, style }) => {
+    const named = style === 'params' ? { type: 'fire', params: { name } } : `${owner} ${name}`;
+    const action = style === 'inline' ? firing(build, owner, name) : named;
     const target = style === 'leaves' && state.startsWith('main.') ? '#m.main.a' : undefined;
     const transition = { actions: [action, ...plain], target, reenter: target !== undefined };
     return [style === 'named' ? `delay ${state.replaceAll('.', ' ')}` : ms, transition];
@@ -311,6 +334,7 @@ function stateConfig(build: Build, state: string): Untyped {
   });
   const states = children.map((it) => [it.split('.').at(-1), stateConfig(build, it)]);
   return {
+    id: state === 'child' || (state === 'side' && release.hasStateId) ? state : undefined,
     entry: logging(build, state, () => ({ type: 'entered', state })),
     on: Object.fromEntries(on),
     after: Object.fromEntries(after),
@@ -319,9 +343,16 @@ function stateConfig(build: Build, state: string): Untyped {
   };
 }
 
-function guardOf(divisor: number): unknown {
-  if (divisor === 2) return ({ event }: Untyped) => event.id % 2 === 0;
-  return divisor === 1 ? undefined : { type: 'isMultiple', params: { divisor } };
+function guardOf({ guards, isMinified }: Release, divisor: number): unknown {
+  const built = <T>(code: T): T =>
+    Object.defineProperty(code, 'name', { value: isMinified ? 'e' : 'original' });
+  if (divisor === 1) return undefined;
+  if (divisor === 2) return built(({ event }: Untyped) => event.id % 2 === 0);
+  if (guards === 'computed')
+    return { type: `isMultipleOf${divisor}`, params: built(() => ({ divisor })) };
+  const params = Object.assign(guards === 'instance' ? new (built(class {}))() : {}, { divisor });
+  const guard = { type: 'isMultiple', params };
+  return guards === 'combined' ? and([built(() => true), guard]) : guard;
 }
 
 function implementationsOf(build: Build): object {
@@ -331,7 +362,9 @@ function implementationsOf(build: Build): object {
     .filter(({ style }) => style === 'named')
     .map(({ state, ms }) => [`delay ${state.replaceAll('.', ' ')}`, ms]);
   const isMultiple = ({ event }: Untyped, { divisor }: Untyped) => event.id % divisor === 0;
-  const guards = { isMultiple };
+  const guards = { isMultiple, isMultipleOf3: isMultiple, isMultipleOf5: isMultiple };
+  const fire = enqueueActions(({ enqueue }: Untyped, { name }: Untyped) => enqueue(`side ${name}`));
+  actions.push(['fire', fire]);
   return { actions: Object.fromEntries(actions), delays: Object.fromEntries(delays), guards };
 }
 

@@ -1,10 +1,11 @@
 /** Runs a history of deploys with real hosts, sweepers and shards, and checks the guarantees. */
+import { isDeepStrictEqual } from 'node:util';
 import type { StateValue } from 'xstate';
 import { clientAddress } from '../../../../actors/client-address.js';
 import { idOf, machineOf, type View } from '../../../../actors/durable/protocol.js';
 import { readHistory } from '../../../../src/services/durable/api/stored-instances.js';
 import type { Commit } from '../../../../src/services/durable/instance/commit.js';
-import { headerOf, stateOf } from '../../../../src/services/durable/record/header.js';
+import { headerOf } from '../../../../src/services/durable/record/header.js';
 import { contentsOf } from '../../../../src/services/durable/xstate/record.js';
 import { storedView, type Untyped } from '../fixtures.js';
 import { TestCluster, type TestProcess } from '../test-cluster.js';
@@ -20,7 +21,7 @@ import {
 import { type History, INSTANCES, LEASE_MS, type Step } from './history.js';
 import { inboxOf, Operator } from './operator.js';
 import {
-  FIXED_INLINE_MS,
+  isAboutTimers,
   keyOfPart,
   type LogEntry,
   machineOfRelease,
@@ -31,6 +32,7 @@ import {
   type SentEvent,
   timersOf,
 } from './releases.js';
+import { isRenumbering } from './timer-edits.js';
 
 interface Process {
   readonly handle: TestProcess;
@@ -49,16 +51,23 @@ const PING = { type: 'ping' };
 /** The service may have been written for any release. */
 const UNKNOWN_RELEASE = -1;
 
-export async function runHistory(history: History): Promise<readonly Violation[]> {
+export interface HistoryResult {
+  readonly violations: readonly Violation[];
+  /** The errors of the instances that reject events at the end. */
+  readonly refusals: readonly string[];
+}
+
+export async function runHistory(history: History): Promise<HistoryResult> {
   const run = new HistoryRun(history);
   await run.create();
   for (const step of history.steps) await run.take(step);
   await run.finish();
-  return run.violations;
+  return run;
 }
 
 class HistoryRun {
   readonly violations: Violation[] = [];
+  readonly refusals: string[] = [];
   readonly #history: History;
   readonly #cluster = new TestCluster(SHARDS);
   readonly #operator = new Operator(this.#cluster);
@@ -68,8 +77,6 @@ class HistoryRun {
   readonly #touched = new Map(INSTANCES.map((id) => [id, new Set([0])]));
   readonly #kept = new Map<number, { value: StateValue; by: Release }>();
   readonly #notified: EventTrace['notified'][number][] = [];
-  /** See `Outcome.hasShiftedTimers`. */
-  readonly #shifted = new Set<string>();
   #service: TestProcess | undefined;
   /** By instance: its last committed state. */
   readonly #views = new Map<string, View>();
@@ -121,6 +128,7 @@ class HistoryRun {
     for (const process of this.#processes.values()) kill(process);
     await this.#cluster.advance();
     const check = await this.#operator.check(this.#optionsOf(last));
+    const checked = await Promise.all(INSTANCES.map((id) => this.#outcomeOf(id)));
     const waiting = INSTANCES.flatMap((id) => inboxOf(storedView(this.#cluster, id)));
     const worker = await this.#start(-2, last, 'worker');
     for (const id of INSTANCES) {
@@ -131,11 +139,7 @@ class HistoryRun {
     await this.#cluster.advance(12 * LEASE_MS + LONGEST_WAIT_MS);
     const outcomes = await Promise.all(INSTANCES.map((id) => this.#outcomeOf(id)));
     const stuck = await this.#checkStuck(worker);
-    const foreseeable = stuck.filter((id) => {
-      const view = storedView(this.#cluster, id);
-      return headerOf(view.record).loading || waiting.includes(inboxOf(view)[0] as number);
-    });
-    if (check.broken < foreseeable.length || check.broken > stuck.length) {
+    if (!this.#isPredicted(check.broken, stuck, { checked, waiting, outcomes })) {
       this.#fail(4, 'the check has mispredicted', `${check.text}but stuck are: ${stuck}`);
     }
     const started = [...this.#processes.values()].map((it) => releases[it.release] as Release);
@@ -148,6 +152,33 @@ class HistoryRun {
     }
   }
 
+  /** `checked` has the instances at the time of the check, and `waiting` their inboxes' events. */
+  #isPredicted(
+    broken: number,
+    stuck: readonly string[],
+    { checked, waiting, outcomes }: { checked: Outcome[]; waiting: number[]; outcomes: Outcome[] },
+  ): boolean {
+    const delayed = checked.flatMap(({ pending }) => pending);
+    // The check cannot know the state in which a delayed message will find its recipient.
+    const moved = INSTANCES.filter((_, at) => {
+      const steps = outcomes[at]?.steps.slice(checked[at]?.steps.length) ?? [];
+      return steps.some((it) => it.source !== 'migration' && !isDeepStrictEqual(it.from, it.to));
+    });
+    const foreseeable = stuck.filter((id) => {
+      const view = storedView(this.#cluster, id);
+      const [message = -1] = inboxOf(view);
+      return (
+        headerOf(view.record).loading || (moved.includes(id) ? waiting : delayed).includes(message)
+      );
+    });
+    // A sender that is stuck itself has not sent its delayed messages yet.
+    const awaiting = outcomes.flatMap(({ log, pending }) => {
+      return log.flatMap((it) => (it.type === 'sent' && pending.includes(it.id) ? it.to : []));
+    });
+    const possible = INSTANCES.filter((id) => [...stuck, ...moved, ...awaiting].includes(id));
+    return foreseeable.length <= broken && broken <= possible.length;
+  }
+
   /** Returns the ids of the instances that reject an event. */
   async #checkStuck({ handle }: Process): Promise<readonly string[]> {
     const metrics = await this.#operator.metrics();
@@ -157,8 +188,8 @@ class HistoryRun {
       const error = await this.#errorOf(handle.get(id).send(PING));
       if (error === undefined) continue;
       stuck.push(id);
-      const timers = this.#history.releases.map((it) => String(timersOf(it).map(keyOfPart)));
-      if (error.includes('timer') && new Set(timers).size === 1) {
+      this.refusals.push(error);
+      if (error.includes('timer') && changesOnlyNumbers(this.#history)) {
         this.#fail(4, 'a change of numbers was refused', error);
       }
       if (!/migrate|skip\(\)/.test(remedy)) {
@@ -180,11 +211,7 @@ class HistoryRun {
     const { value, context, timers } = contentsOf(view) as Untyped;
     const { steps } = await readHistory(this.#operator.reader, view.key);
     const pending = [...timers.map((it: Untyped) => it.event.id), ...inboxOf(view)];
-    // New numbers for timers that have all fired need no commit.
-    const last = timersOf(this.#history.releases[this.#history.last] as Release);
-    const numbers = last.filter(({ name }) => name in FIXED_INLINE_MS).map(({ ms }) => ms);
-    const hasShiftedTimers = this.#shifted.has(id) || shiftsTimers(view, numbers);
-    return { id, value, log: context.log, steps, pending, hasShiftedTimers };
+    return { id, value, log: context.log, steps, pending };
   }
 
   #optionsOf(position: number) {
@@ -256,7 +283,6 @@ class HistoryRun {
     const view = storedView(this.#cluster, id);
     const { value, context, setAside } = contentsOf(view) as Untyped;
     this.#views.set(id, view);
-    if (before && shiftsTimers(before, inlineNumbersIn(view))) this.#shifted.add(id);
     const keeping = { value, by: this.#history.releases[process.release] as Release };
     for (const event of setAside) if (!this.#kept.has(event.id)) this.#kept.set(event.id, keeping);
     const { hold } = headerOf(view.record);
@@ -295,14 +321,10 @@ class HistoryRun {
   }
 }
 
-/** Whether the numbers replace the record's fixed inline timers with as many others. */
-function shiftsTimers(stored: View, numbers: readonly number[]): boolean {
-  const before = inlineNumbersIn(stored);
-  return before.length === numbers.length && before.some((it) => !numbers.includes(it));
-}
-
-function inlineNumbersIn({ record }: View): readonly number[] {
-  return Object.values(FIXED_INLINE_MS).filter((ms) => stateOf(record).includes(`after.${ms}.`));
+function changesOnlyNumbers({ releases, focus }: History): boolean {
+  const timers = releases.map(timersOf);
+  if (isAboutTimers(focus)) return timers.every((a) => timers.every((b) => isRenumbering(a, b)));
+  return new Set(timers.map((it) => String(it.map(keyOfPart)))).size === 1;
 }
 
 function kill(process: Process): void {

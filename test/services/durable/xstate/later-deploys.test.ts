@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { isOutdated } from '../../../../src/services/durable/link/own-deploys.js';
-import { wouldBeLost } from '../../../../src/services/durable/xstate/handlers.js';
+import { reasonToKeep } from '../../../../src/services/durable/xstate/kept-events.js';
 import {
   differsFrom,
   RolledBackDeploys,
@@ -324,7 +324,7 @@ test('an event without handlers is kept if it is new, or if its deploy ran then'
   const times = [undefined, 9, 10, 19, 20];
   const keptOf = (later?: object, event: Untyped = X) =>
     times.filter((storedMicros) => {
-      return wouldBeLost(own, [laterDeploy(later)], { target, event, storedMicros });
+      return reasonToKeep(own, [laterDeploy(later)], { target, event, storedMicros });
     });
   t.strictSame(keptOf(nested({ on: { x: {} } })), [undefined, 10, 19]);
   t.strictSame(keptOf(nested({}, { on: { x: {}, y: {} } })), []);

@@ -70,6 +70,32 @@ async function upgrade(before: object, next: object, migrate?: Migrate) {
   return { cluster, ref: process.get('1'), jobs, oldKeys };
 }
 
+const MOVED_TIMERS: Case<number[]>[] = [
+  ['fired and moved', chart({ a: after(10) }), chart({ a: {} }, after(10)), []],
+  ['fired and renamed', chart({ a: after(10) }), chart({ b: after(10) }), [], to('b')],
+  [
+    'fired in the state that migrate leaves',
+    chart({ a: after(10) }),
+    chart({ a: {}, b: after(10) }, { version: '2' }),
+    [10],
+    to('b'),
+  ],
+  ['new id', chart({ a: after(10, 500) }), chart({ a: { id: 'a', ...after(10, 500) } }), [400]],
+  [
+    'new id and target',
+    chart({ a: after(500) }),
+    chart({ a: { id: 'x', after: { 500: 'a' } } }),
+    [400],
+  ],
+  [
+    'new id and version',
+    chart({ a: after(10, 500) }),
+    chart({ a: after(10, 500) }, { id: 'x', version: '2' }),
+    [400],
+    keep,
+  ],
+];
+
 test('a timer keeps its start only if it continues an earlier timer', async (t) => {
   const raised = { entry: raise(GO, { delay: 300, id: 'own' }) };
   const guarded = { after: { 600: [{ guard: () => false }, {}] } };
@@ -85,7 +111,13 @@ test('a timer keeps its start only if it continues an earlier timer', async (t) 
     ['raised event', { ...raised, ...after(500) }, raised, [200]],
     ['fired and removed', after(10, 500), after(500), [400]],
     ['fired and kept', after(10), after(10, 500), [500]],
-    ['fired in another state', chart({ a: {} }, after(10)), chart({ a: after(500) }), [500]],
+    [
+      'fired in another state',
+      chart({ a: {} }, after(10)),
+      chart({ a: { after: { 500: 'a' } } }),
+      [500],
+    ],
+    ...MOVED_TIMERS,
     ['fired and migrated', after(10), { version: '2', ...after(500) }, [500], keep],
     ['moved to the parent', chart({ a: after(500) }), chart({ a: {} }, after(500)), [400]],
     [

@@ -1,0 +1,133 @@
+/**
+ * Decides which stored timer each delay of a changed machine continues. `pairDelays` finds the most
+ * likely pairs, and `doubtsOf` finds the delays for which another pairing would disagree on whether
+ * they have fired. Only that can lose or repeat an effect, so pending timers are never in doubt.
+ */
+import type { AnyStateNode } from 'xstate';
+import { type Delay, shortestFirst } from './delays.js';
+
+export interface StoredDelay extends Pick<Delay, 'type' | 'key'> {
+  /** Undefined if no active state is known to be its state. */
+  readonly node: AnyStateNode | undefined;
+  /** Release 0.4.0 stores no `digest`, and releases up to 0.6.0 store no `detail`. */
+  readonly digest: number | undefined;
+  readonly detail: number | undefined;
+  /** A _retired_ timer has fired, and an earlier deploy has then removed it. */
+  readonly status: 'pending' | 'fired' | 'retired';
+}
+
+export type DelayPairs = ReadonlyMap<Delay, StoredDelay>;
+
+/** Applies the rules in order. Each rule sees the timers and delays that are still unpaired. */
+export function pairDelays(stored: readonly StoredDelay[], delays: readonly Delay[]): DelayPairs {
+  const pairs = new Map<Delay, StoredDelay>();
+  const unpaired = new Set(stored);
+  const pairBy = (rule: (old: StoredDelay, delay: Delay) => boolean): void => {
+    for (const delay of delays.filter((it) => !pairs.has(it))) {
+      const old = [...unpaired].find((it) => rule(it, delay));
+      if (old !== undefined && unpaired.delete(old)) pairs.set(delay, old);
+    }
+  };
+  // The timer is unchanged.
+  pairBy((old, delay) => hasSameKey(old, delay) && looksAlike(old, delay));
+  // Only its number has changed.
+  const inOrder = pairInOrder(
+    [...unpaired],
+    delays.filter((it) => !pairs.has(it)),
+  );
+  pairBy((old, delay) => inOrder.get(delay) === old);
+  // It returns with another number, and its names leave no other choice.
+  pairBy((old, delay) => old.status === 'retired' && isIdentified(old, delay, stored, delays));
+  // Only its transitions have changed.
+  pairBy((old, delay) => old.status !== 'retired' && hasSameKey(old, delay));
+  // It has fired, and has moved to another state. `upgrade.ts` moves the pending timers.
+  pairBy((old, delay) => hasFired(old) && mayHaveMoved(old, delay) && looksAlike(old, delay));
+  return pairs;
+}
+
+/** For each delay that may or may not have fired, another stored timer that it may continue. */
+export function doubtsOf(
+  stored: readonly StoredDelay[],
+  delays: readonly Delay[],
+  pairs: DelayPairs,
+): DelayPairs {
+  const paired = new Set(pairs.values());
+  const added = delays.filter((it) => !pairs.has(it));
+  const inOrder = pairInOrder(stored, delays);
+  const isRival = (old: StoredDelay, delay: Delay): boolean => {
+    const chosen = pairs.get(delay);
+    // All numbers may have shifted, so that a timer has taken the number of its neighbor.
+    if (inOrder.get(delay) === old) return true;
+    // The timer with this number may have new transitions, unless names show that both have moved.
+    if (hasSameKey(old, delay) && (old.status !== 'retired' || !(chosen || paired.has(old)))) {
+      const [successor] = [...pairs].find(([, it]) => it === old) ?? [];
+      return !(chosen && successor && (delay.hasNames || successor.hasNames));
+    }
+    if (paired.has(old)) return false;
+    // A delay that seems to be new may be the edit of a timer that seems to be removed.
+    if (chosen === undefined) {
+      const isInPlace = (old.node ?? delay.node) === delay.node || mayHaveMoved(old, delay);
+      return looksAlike(old, delay) || (old.status === 'fired' && isInPlace);
+    }
+    // The numbers may have shifted in a deploy that has also added, removed or edited a timer.
+    if (old.node !== delay.node || hasFired(old)) return false;
+    const hasNewShorter = added.some(
+      (it) => it.node === delay.node && Number(it.key) < Number(delay.key),
+    );
+    return hasNewShorter && !isIdentified(chosen, delay, stored, delays);
+  };
+  const doubts = new Map<Delay, StoredDelay>();
+  for (const delay of delays) {
+    const rival = stored.find(
+      (it) => hasFired(it) !== hasFired(pairs.get(delay)) && isRival(it, delay),
+    );
+    if (rival !== undefined) doubts.set(delay, rival);
+  }
+  return doubts;
+}
+
+export function hasFired(old: StoredDelay | undefined): boolean {
+  return old !== undefined && old.status !== 'pending';
+}
+
+export function looksAlike(old: Pick<StoredDelay, 'digest' | 'detail'>, delay: Delay): boolean {
+  return old.digest === delay.digest && (old.detail ?? delay.detail) === delay.detail;
+}
+
+/** Pairs the timers of a state that look alike from shortest to longest, if equally many. */
+function pairInOrder(stored: readonly StoredDelay[], delays: readonly Delay[]): DelayPairs {
+  const declared = stored.filter(({ status }) => status !== 'retired');
+  const pairs = new Map<Delay, StoredDelay>();
+  for (const delay of delays) {
+    const before = shortestFirst(declared.filter((old) => isTwin(old, delay)));
+    const now = shortestFirst(delays.filter((it) => before.some((old) => isTwin(old, it))));
+    const old = before[now.indexOf(delay)];
+    if (old !== undefined && before.length === now.length) pairs.set(delay, old);
+  }
+  return pairs;
+}
+
+/** Whether both have the same names, and no other timer of their state has those names. */
+function isIdentified(
+  old: StoredDelay,
+  delay: Delay,
+  stored: readonly StoredDelay[],
+  delays: readonly Delay[],
+): boolean {
+  const isOnlyTimer = stored.every((it) => isTwin(it, delay) === (it === old));
+  return delay.hasNames && isOnlyTimer && delays.every((it) => it === delay || !isTwin(old, it));
+}
+
+function isTwin(old: StoredDelay, delay: Delay): boolean {
+  return old.node === delay.node && looksAlike(old, delay);
+}
+
+function hasSameKey(old: StoredDelay, delay: Delay): boolean {
+  return old.node === delay.node && old.key === delay.key;
+}
+
+/** Whether the timer's key is now in an ancestor, a descendant or a renamed state. */
+function mayHaveMoved({ node, key }: StoredDelay, delay: Delay): boolean {
+  const path = node?.path ?? [];
+  return key === delay.key && path.every((name, at) => name === (delay.node.path[at] ?? name));
+}

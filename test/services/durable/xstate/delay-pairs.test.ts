@@ -1,0 +1,124 @@
+/** Which timers of a state are still to fire after a series of deploys, without any host. */
+import { test } from 'tap';
+import { stream } from '../../../../src/runtime/random/prng.js';
+import type { ActorTree } from '../../../../src/services/durable/xstate/actor-tree.js';
+import { fail, KEEP, type Untyped, untyped } from '../fixtures.js';
+import { generateReleases, machineOfRelease, pick, timersOf } from '../histories/releases.js';
+import { definitionOf, restored, started } from './trees.js';
+
+const TRANSITIONS: Untyped = {
+  '': { actions: () => {} },
+  '+': { actions: [() => {}, () => {}] },
+  a: { actions: 'a' },
+  b: { actions: 'b' },
+  p: { actions: { type: 'mail', params: 'p' } },
+  q: { actions: { type: 'mail', params: 'q' } },
+  x: { actions: untyped.assign({ x: 1 }) },
+  y: { actions: untyped.assign({ y: 1 }) },
+};
+
+/** Each word is a number and a key of `TRANSITIONS`. The word `migrate` raises the version. */
+function releaseOf(text: string) {
+  const after = [...text.matchAll(/(\d+)(\S?)/g)].map(([, ms, key = '']) => [ms, TRANSITIONS[key]]);
+  const config = { after: Object.fromEntries(after) };
+  return text.includes('migrate')
+    ? definitionOf({ ...config, version: '2' }, KEEP)
+    : definitionOf(config);
+}
+
+function fireUntil(tree: ActorTree, ms: number): ActorTree {
+  tree.retime().fireAll(({ delayMicros }) => delayMicros <= 1000 * ms);
+  return tree;
+}
+
+/** The timers up to 20 fire in the first release. The result lists the pending timers. */
+const CASES = {
+  '20 60 → 30 70': '70',
+  '20 60 → 60 70': 'refused',
+  '20 60 → 10 20': 'refused',
+  '20 60 → 10 20 30': 'refused',
+  '20 60 → 10+ 20+': 'refused',
+  '20 60 → 10 20 migrate': '10 20',
+  '30 60 → 60 70': '60 70',
+  '10 20 60 → 20 30 60': '60',
+  '20a 60b → 60b 70a': '60',
+  '20a 60b → 20b 60a': '20',
+  '20p 60q → 20q 60p': '20',
+  '20x 60y → 60y 70x': '60',
+  '20x 60y → 30y 70x': '30',
+  '20p → 70q': 'refused',
+  '20 60 → 20a 60b': '60',
+  '20 → 20+ 60': 'refused',
+  '20 60+ → 20+ 60': 'refused',
+  '20 60b → 20a 60': 'refused',
+  '20 60 → 60 → 20 60': '60',
+  '20 60 → 60 migrate → 20 60': '60',
+  '20 60 → 60 → 70': '70',
+  '20 60 → 60 → 30 60': 'refused',
+  '20 60 → 60 → 60 70': 'refused',
+  '20 60 → 60 → 60 70a': '60 70',
+  '20a → → 30a': '',
+  '20a → → 20b': 'refused',
+};
+
+test('a deploy is refused if the possible pairings disagree on what has fired', async (t) => {
+  for (const [history, expected] of Object.entries(CASES)) {
+    const [first = '', ...later] = history.split('→');
+    const run = (): string => {
+      let tree = fireUntil(started(releaseOf(first)), 20);
+      for (const text of later) tree = restored(tree, { definition: releaseOf(text) }).retime();
+      return tree.timers
+        .map(({ delayMicros }) => delayMicros / 1000)
+        .sort()
+        .join(' ');
+    };
+    if (expected === 'refused')
+      t.throws(run, { code: 'INCOMPATIBLE', message: /ambiguous/ }, history);
+    else t.equal(run(), expected, history);
+  }
+});
+
+test('each generated timer fires once, and new numbers are never refused', async (t) => {
+  t.setTimeout(0);
+  const count = Number(process.env['SEEDS'] ?? 60);
+  for (let seed = 0; seed < count; seed++) {
+    const random = stream(seed, 'timer edits');
+    const focus = pick(random, ['numbers', 'moves', 'timers', 'timers'] as const);
+    const releases = generateReleases(random, 4, focus);
+    let tree: ActorTree | undefined;
+    let names: string[] = [];
+    for (const [position, release] of releases.entries()) {
+      const m = machineOfRelease({ release, position, hasPlainActions: false, nowMs: () => 0 });
+      const definition = definitionOf({}, { machines: { m } });
+      try {
+        tree = fireUntil(tree ? restored(tree, { definition }) : started(definition), 1_000);
+        names = timersOf(release).map(({ name }) => name);
+      } catch (error) {
+        if (focus === 'numbers' || !/ambiguous/.test(String(error))) t.error(error, `seed ${seed}`);
+      }
+    }
+    const { log } = fireUntil(tree as ActorTree, Infinity).snapshot.context;
+    const wrong = names.filter(
+      (name) => log.filter((it: Untyped) => it.name === name).length !== 1,
+    );
+    t.same(wrong, [], `seed ${seed}`);
+  }
+});
+
+test("a timer's params may hold any object, and a client's state does not count", async (t) => {
+  class Client {
+    sent = 0;
+  }
+  const cycle: Untyped = { client: new Client() };
+  cycle.self = cycle;
+  for (const params of [
+    cycle,
+    new Set([Object.defineProperty({}, 'lazy', { get: fail, enumerable: true })]),
+  ]) {
+    const release = (ms: number) =>
+      definitionOf({ after: { [ms]: { actions: { type: 'a', params } } } });
+    const tree = restored(fireUntil(started(release(20)), 20));
+    cycle.client.sent++;
+    t.same(restored(tree, { definition: release(30) }).timers, []);
+  }
+});

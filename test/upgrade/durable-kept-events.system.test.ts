@@ -1,0 +1,92 @@
+/** Hosts of release 0.6.0 and of this release understand the handlers in each other's events. */
+import { pathToFileURL } from 'node:url';
+import { t as file, test } from 'tap';
+import { instanceRef } from '../../src/entry/durable.js';
+import {
+  deploy,
+  GO,
+  LEASE_MS,
+  note,
+  storedView,
+  type Untyped,
+  untyped,
+} from '../services/durable/fixtures.js';
+import { Operator } from '../services/durable/histories/operator.js';
+import { TestCluster } from '../services/durable/test-cluster.js';
+import { previousRelease, skip } from './previous-release.js';
+
+file.setTimeout(0);
+
+const MODULES = ['host/host', 'host/sweeper', 'host/calls', 'api/durable-ref', 'options'];
+const DELAY_MS = 4 * LEASE_MS;
+/** So many timers share their handlers in the record. */
+const EVENTS = 100;
+const centsOf = () => 100;
+const REJECTING = [{ type: 'no', params: centsOf }, untyped.and(['no']), () => false];
+
+async function releasedCode(): Promise<TestCluster['code']> {
+  const paths = MODULES.map((it) => previousRelease(`src/services/durable/${it}.js`, '0.6.0'));
+  return Object.assign(
+    {},
+    ...(await Promise.all(paths.map((it) => import(pathToFileURL(it).href)))),
+  );
+}
+
+function machineOf(guards: readonly unknown[], context: object) {
+  const actions = untyped.enqueueActions(({ enqueue }: Untyped) => {
+    for (let left = EVENTS; left > 0; left--) {
+      enqueue.raise({ type: 'remind' }, { delay: DELAY_MS });
+      enqueue.sendTo(instanceRef('m', '2'), { type: 'remind' }, { delay: DELAY_MS });
+    }
+  });
+  const on = { later: { actions }, remind: guards.map((guard) => ({ guard, actions: note })) };
+  return untyped.createMachine({ context, on }, { guards: { no: () => false } });
+}
+
+/** One release sets the timers. The other one rewrites the record, and then fires them. */
+async function handOver(from: string, guards: readonly unknown[], context: object, options = {}) {
+  const cluster = new TestCluster();
+  const codes = [cluster.code, await releasedCode()];
+  if (from === '0.6.0') codes.reverse();
+  cluster.code = codes[0] as TestCluster['code'];
+  const sender = await deploy(cluster, machineOf(REJECTING, context), options);
+  await sender.create('2');
+  await (await sender.create('1')).send({ type: 'later' });
+  sender.kill();
+  cluster.code = codes[1] as TestCluster['code'];
+  const worker = await deploy(cluster, machineOf(guards, context), options);
+  await worker.get('1').send(GO);
+  await cluster.advance(DELAY_MS + LEASE_MS);
+  const statuses = async () => (await new Operator(cluster).list()).map(({ status }) => status);
+  return { cluster, worker, statuses };
+}
+
+test('upgrade: next to 0.6.0, an event is kept only after an edit', { skip }, async (t) => {
+  for (const from of ['0.6.0', 'this release']) {
+    for (const context of [{}, { since: new Date(0) }]) {
+      t.same(
+        await (await handOver(from, REJECTING, context)).statuses(),
+        ['active', 'active'],
+        from,
+      );
+      t.same(await (await handOver(from, [], context)).statuses(), ['retrying', 'set-aside'], from);
+    }
+  }
+});
+
+test('upgrade: 0.6.0 loses no message of a record that it could not store', { skip }, async (t) => {
+  const options = { maxRecordBytes: 25_000 };
+  const { cluster, worker, statuses } = await handOver(
+    'this release',
+    [],
+    { since: new Date(0) },
+    options,
+  );
+  t.same(await statuses(), ['active', 'retrying']);
+  worker.kill();
+  cluster.code = new TestCluster().code;
+  await deploy(cluster, machineOf([], {}), options);
+  await cluster.advance(DELAY_MS);
+  t.same(await statuses(), ['retrying', 'set-aside']);
+  t.equal(storedView(cluster, '2').inbox.length, EVENTS);
+});
