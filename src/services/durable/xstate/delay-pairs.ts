@@ -58,10 +58,13 @@ export function doubtsOf(
     const chosen = pairs.get(delay);
     // All numbers may have shifted, so that a timer has taken the number of its neighbor.
     if (inOrder.get(delay) === old) return true;
-    // The timer with this number may have new transitions, unless names show that both have moved.
+    // The timer with this number may have new transitions, unless names show that it has moved.
     if (hasSameKey(old, delay) && (old.status !== 'retired' || !(chosen || paired.has(old)))) {
       const [successor] = [...pairs].find(([, it]) => it === old) ?? [];
-      return !(chosen && successor && (delay.hasNames || successor.hasNames));
+      if (successor === undefined) return true;
+      if (hasOwnName(delay, successor) && hasOwnName(successor, delay)) return false;
+      // A timer without names can only have changed places with one that has names.
+      return !chosen || [delay, successor].filter(({ names }) => names.length === 0).length !== 1;
     }
     if (paired.has(old)) return false;
     // A delay that seems to be new may be the edit of a timer that seems to be removed.
@@ -115,7 +118,12 @@ function isIdentified(
   delays: readonly Delay[],
 ): boolean {
   const isOnlyTimer = stored.every((it) => isTwin(it, delay) === (it === old));
-  return delay.hasNames && isOnlyTimer && delays.every((it) => it === delay || !isTwin(old, it));
+  const isOnlyDelay = delays.every((it) => it === delay || !isTwin(old, it));
+  return delay.names.length > 0 && isOnlyTimer && isOnlyDelay;
+}
+
+function hasOwnName({ names }: Delay, other: Delay): boolean {
+  return names.some((it) => !other.names.includes(it));
 }
 
 function isTwin(old: StoredDelay, delay: Delay): boolean {

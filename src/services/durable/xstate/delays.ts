@@ -20,8 +20,8 @@ export interface Delay {
   readonly digest: number;
   /** A hash of its guards and of the arguments of its actions. */
   readonly detail: number;
-  /** Whether it has a target or a named action. Equal hashes say little about other delays. */
-  readonly hasNames: boolean;
+  /** Its targets and named actions. Equal hashes say little about a delay that has none. */
+  readonly names: readonly string[];
 }
 
 export const AFTER = 'xstate.after.';
@@ -42,16 +42,18 @@ function delaysOfState(node: AnyStateNode): readonly Delay[] {
   return [...new Set(node.after.map(({ eventType }) => eventType))].map((type) => {
     const transitions = node.transitions.get(type) ?? [];
     const actions = transitions.flatMap((it) => it.actions);
-    const names = actions.map((it) => (typeof it === 'string' ? it : Object(it).type));
+    const types = actions.map((it) => (typeof it === 'string' ? it : Object(it).type));
     const guards = transitions.map(({ guard }) => describeGuard(node.machine, guard));
     return {
       node,
       type,
       key: type.slice(AFTER.length, -`.${node.id}`.length),
-      digest: hashOf([targetsOfDelay({ node, type }), names]),
+      digest: hashOf([targetsOfDelay({ node, type }), types]),
       detail: hashOf([guards, actions.map(describeAction)]),
-      hasNames:
-        transitions.some((it) => it.target) || actions.some((it) => typeof it !== 'function'),
+      names: [
+        ...transitions.flatMap(({ target = [] }) => target.map(({ id }) => id)),
+        ...actions.filter((it) => typeof it !== 'function').map(describeAction),
+      ],
     };
   });
 }

@@ -44,6 +44,8 @@ export function adaptDelays(
   const doubts = doubtsOf(stored, delays, pairs);
   const successors = new Map([...pairs].map(([delay, old]) => [old, delay]));
   const retired = stored.flatMap((old): RetiredDelay[] => {
+    // A migration settles the doubts, so the timers that have caused them must not cause more.
+    if ([...doubts.keys()].some((it) => looksAlike(old, it))) return [];
     const isRetired =
       hasFired(old) && !successors.has(old) && nodes.includes(old.node as AnyStateNode);
     return isRetired && old.node ? [[pathOfState(old.node), old.key, old.digest, old.detail]] : [];

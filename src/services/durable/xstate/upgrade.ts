@@ -190,7 +190,7 @@ export class Upgrade {
     const [delay, old] = doubt;
     const problem =
       `it is ambiguous whether the timer '${delay.type}' has fired, because it may or may not ` +
-      `continue the ${old.status === 'pending' ? 'pending' : 'fired'} timer '${old.type}'`;
+      `continue the ${old.status === 'pending' ? 'pending' : 'fired'} old timer '${old.type}'`;
     throw this.#refusal(actor, stored.value, problem, NAME_TIMERS);
   }
 
