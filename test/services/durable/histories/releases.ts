@@ -6,7 +6,7 @@ import type { AnyStateMachine, StateValue } from 'xstate';
 import { instanceRef, type Migrate } from '../../../../src/entry/durable.js';
 import type { Prng } from '../../../../src/runtime/random/prng.js';
 import { type Untyped, untyped } from '../fixtures.js';
-import { editTimers, firstTimers, hidesIdentity } from './timer-edits.js';
+import { editTimers, firstTimers, hidesIdentity, type TimerPart } from './timer-edits.js';
 
 const { and, assign, createMachine, enqueueActions, fromCallback, sendParent, sendTo } = untyped;
 
@@ -18,17 +18,7 @@ export type Part = { readonly state: string; readonly name: string } & (
    * inline guard, and all others share a named guard. An empty handler has no action.
    */
   | { readonly kind: 'handler'; readonly divisor: number; readonly isEmpty: boolean }
-  /**
-   * An `inline` timer has no action name, so only its number tells it from another one. The timers
-   * with `params` share one action.
-   */
-  | {
-      readonly kind: 'timer';
-      readonly ms: number;
-      readonly style: 'plain' | 'leaves' | 'named' | 'inline' | 'params';
-      /** The root declares this timer of `side`. No instance leaves either state. */
-      readonly isInRoot?: boolean;
-    }
+  | TimerPart
   | { readonly kind: 'invoke'; readonly id: string }
 );
 

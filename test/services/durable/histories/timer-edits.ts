@@ -1,8 +1,20 @@
 /** Edits of several timers in one state, which the machine's structure may not tell apart. */
 import type { Prng } from '../../../../src/runtime/random/prng.js';
-import type { Part } from './releases.js';
 
-export type TimerPart = Extract<Part, { kind: 'timer' }>;
+export interface TimerPart {
+  readonly kind: 'timer';
+  readonly state: string;
+  readonly name: string;
+  readonly ms: number;
+  /**
+   * An `inline` timer has no action name, so only its number tells it from another one. The timers
+   * with `params` share one action.
+   */
+  readonly style: 'plain' | 'leaves' | 'named' | 'inline' | 'params';
+  /** The root declares this timer of `side`. No instance leaves either state. */
+  readonly isInRoot?: boolean;
+}
+
 type Timers = readonly TimerPart[];
 
 const STYLES = ['inline', 'inline', 'inline', 'inline', 'inline', 'plain', 'params'] as const;
