@@ -20,7 +20,7 @@ export function observedHost(
     const to = stateValue(after);
     observer.record(now(), name, { type: 'transition', event: event.type, from, to });
     // A step that does not change the state keeps the same value object.
-    if (from !== to) observer.moved(name, after);
+    if (from !== to || observer.samplesEachStep(name)) observer.moved(name, after);
   };
   const record = (at: Micros, inputs: readonly Input[]): void => {
     for (const input of inputs) {

@@ -7,10 +7,10 @@
 
 import type { AnyStateMachine } from 'xstate';
 import type { Address, Micros } from '../../../actors/ports.js';
-import { chartModel } from '../chart-model/extract.js';
 import { performance } from '../support/timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
+import { isSystemActor, type Sample, withChart } from '../trace/samples.js';
 
 /** The interval between samples is at least this multiple of the last sample's duration. */
 const COST_FACTOR = 50;
@@ -21,8 +21,11 @@ const COST_FACTOR = 50;
 const PAUSE_MICROS = 250_000;
 /** The maximum number of transitions per batch that trigger an immediate sample. */
 const MOVES_MAX = 8;
-/** A sample omits its chart if it would be longer. Lines of a trace file have 65,536 characters. */
-const SAMPLE_CHARS_MAX = 64_000;
+/**
+ * A user's protocol is often a short burst of steps, which the visualizer replays with the context
+ * of each. Its actors take more samples per batch, and can save up this much of their intervals.
+ */
+const BURST = { moves: 32, micros: 1_000_000 };
 
 export interface SampledActor {
   readonly name: Address;
@@ -32,8 +35,6 @@ export interface SampledActor {
   /** The ports' summary; see `ThreadContext.onShow`. */
   readonly shown: () => unknown;
 }
-
-type Sample = Extract<TraceBody, { type: 'state' }>;
 
 interface Snapshot {
   readonly value: StateValue;
@@ -45,9 +46,11 @@ export class StateSampler {
   readonly #actor: SampledActor;
   #sampled: unknown;
   /** The earliest time for the next sample, given the cost of the last one. */
-  #readyAt: Micros = 0;
+  #readyAt: Micros = Number.NEGATIVE_INFINITY;
   #sampledAt: Micros = Number.NEGATIVE_INFINITY;
   #moves = 0;
+  /** Known after the first sample. */
+  isSystemActor = false;
   /** Whether the observer has received the actor's chart. */
   #hasSentChart = false;
 
@@ -68,13 +71,14 @@ export class StateSampler {
   forget(): void {
     this.#sampled = undefined;
     this.#hasSentChart = false;
-    this.#readyAt = 0;
+    this.#readyAt = Number.NEGATIVE_INFINITY;
     this.#sampledAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Samples after a state transition. */
   moved(state: unknown, now: Micros): TraceBody | undefined {
-    return this.#moves++ < MOVES_MAX ? this.#sample(state, now) : undefined;
+    const limit = this.isSystemActor ? BURST.moves : MOVES_MAX;
+    return this.#moves++ < limit ? this.#sample(state, now) : undefined;
   }
 
   /** Samples before a batch of events is sent. */
@@ -108,20 +112,11 @@ export class StateSampler {
       context: plainCopy(context) ?? null,
       ...(shown !== undefined && { shown }),
     };
-    this.#readyAt = now + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
+    this.isSystemActor = isSystemActor(shown);
+    const since = this.isSystemActor ? Math.max(this.#readyAt, now - BURST.micros) : now;
+    this.#readyAt = since + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
     if (this.#hasSentChart) return body;
     this.#hasSentChart = true;
     return withChart(body, machine);
-  }
-}
-
-/** Adds the machine's chart to the sample, so that the visualizer can draw any machine. */
-function withChart(sample: Sample, machine: AnyStateMachine): Sample {
-  try {
-    const charted = { ...sample, chart: JSON.stringify(chartModel(machine)) };
-    return JSON.stringify(charted).length <= SAMPLE_CHARS_MAX ? charted : sample;
-  } catch {
-    // Observing an actor must not crash it, even if its machine cannot be drawn.
-    return sample;
   }
 }

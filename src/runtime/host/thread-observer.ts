@@ -69,6 +69,11 @@ export class ThreadObserver implements Recorder {
     if (this.#samplers.size > 0) this.#arm();
   }
 
+  /** Whether steps that change only the actor's context are sampled too. */
+  samplesEachStep(actor: Address): boolean {
+    return this.#samplers.get(actor)?.isSystemActor === true;
+  }
+
   /** Samples an actor's state after a transition. */
   moved(actor: Address, state: unknown): void {
     const now = this.#options.now();

@@ -65,8 +65,9 @@ const ROW = 10;
 const SLOT_MICROS = 100_000;
 /** A slot with more than `LIGHT_LOAD_FACTOR * perSlot` events counts as heavy load. */
 const LIGHT_LOAD_FACTOR = 8;
-/** Larger payloads are not recorded. */
+/** Larger payloads are not recorded, except for the label at the start of a `custom` one. */
 const PAYLOAD_BYTES_MAX = 1_024;
+const LABEL_BYTES = 64;
 const RPCS: readonly Rpc[] = ['none', 'request', 'reply'];
 const REASONS: readonly DropReason[] = ['loss', 'cut', 'gone', 'overflow', 'stray'];
 /** The frequent event types, apart from messages. */
@@ -166,11 +167,12 @@ export class EventRing implements Recorder {
   ): void {
     if (!this.#claim(at)) return;
     const place = this.#payloadBytes;
-    const isKept =
-      payload !== undefined &&
-      sizeBytes <= PAYLOAD_BYTES_MAX &&
-      place + sizeBytes <= this.#payloads.length;
-    if (isKept) this.#payloadBytes = copyPayload(payload, this.#payloads, place);
+    const length = recordedBytes(sizeBytes);
+    const hasLabel = message.kind === 'custom' && payload instanceof Uint8Array;
+    const part =
+      length === sizeBytes ? payload : hasLabel ? payload.subarray(0, length) : undefined;
+    const isKept = part !== undefined && place + length <= this.#payloads.length;
+    if (isKept) this.#payloadBytes = copyPayload(part, this.#payloads, place);
     this.#message(SEND, at, message, sizeBytes, isKept ? place : NONE);
   }
 
@@ -279,6 +281,10 @@ export class EventRing implements Recorder {
   }
 }
 
+function recordedBytes(sizeBytes: number): number {
+  return sizeBytes <= PAYLOAD_BYTES_MAX ? sizeBytes : LABEL_BYTES;
+}
+
 /** Returns the number of events in a batch, including those that were dropped. */
 export function countEvents({ rows, others }: EventBatch): number {
   const last = others.at(-1);
@@ -367,7 +373,8 @@ function messageAt({ rows, words, payloads }: EventBatch, row: number): Unplaced
   const fields = { message: column(2), from, to, kind, rpc, correlation: column(6), sizeBytes };
   if (code === DELIVER) return { at, actor: to, type: 'deliver', ...fields };
   if (code === SEND) {
-    const payload = place === NONE ? undefined : payloads.subarray(place, place + sizeBytes);
+    const payload =
+      place === NONE ? undefined : payloads.subarray(place, place + recordedBytes(sizeBytes));
     const said = payload === undefined ? {} : { payload: btoa(String.fromCharCode(...payload)) };
     return { at, actor: from, type: 'send', ...fields, ...said };
   }

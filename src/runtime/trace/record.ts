@@ -57,7 +57,7 @@ export type TraceBody =
     }
   | { readonly type: 'pause' }
   | { readonly type: 'resume' }
-  /** `actor` is the sender. `payload` is the message's content in base64, if it was recorded. */
+  /** `actor` is the sender. `payload` is the content or its start in base64, if recorded. */
   | ({ readonly type: 'send'; readonly payload?: string } & MessageFields)
   /** `actor` is the receiver. */
   | ({ readonly type: 'deliver' } & MessageFields)

@@ -19,6 +19,7 @@ import { proof } from './commands/proof.js';
 import { recover } from './commands/recover.js';
 import { replay } from './commands/replay.js';
 import { restore } from './commands/restore.js';
+import { run } from './commands/run.js';
 import { serve } from './commands/serve.js';
 import { sim } from './commands/sim.js';
 import { viz } from './commands/viz.js';
@@ -26,6 +27,7 @@ import { viz } from './commands/viz.js';
 export const COMMANDS: readonly CommandSpec[] = [
   defineCommand({ ...demo, run: async (it) => (await import('./demo/run-demo.js')).runDemo(it) }),
   defineCommand({ ...mapreduce, run: runMapReduceMode }),
+  defineCommand({ ...run, run: async (it) => (await import('./system-run.js')).runSystem(it) }),
   defineCommand({ ...serve, run: async (it) => (await import('./serve-run.js')).runServer(it) }),
   defineCommand({ ...admin, run: async (it) => (await import('./admin-run.js')).runAdmin(it) }),
   defineCommand({ ...kv, run: async (it) => (await import('./kv-run.js')).runKv(it) }),

@@ -60,6 +60,10 @@ export class Output {
     this.#errorColours = coloursFor({ isTerminal: stderr.isTTY === true, env, isPlain });
   }
 
+  get isTerminal(): boolean {
+    return this.#streams.stdout.isTTY === true;
+  }
+
   /** The width of standard output, or 100 if it is not a terminal. */
   get columns(): number {
     return this.#streams.stdout.columns || 100;

@@ -11,6 +11,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Run and operate:': [
     'serve',
     'mapreduce',
+    'run',
     'admin',
     'kv',
     'instances',

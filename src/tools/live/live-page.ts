@@ -34,6 +34,8 @@ export interface LivePageOptions {
   readonly socket?: string | undefined;
   /** Whether browsers may inject faults and send commands. */
   readonly allowFaults?: boolean;
+  /** Observes the system even without a browser, and sends each new browser the recent past. */
+  readonly hasHistory?: boolean;
   /** Called when the thread has failed, before it is restarted. */
   readonly onFailure?: (error: Error) => void;
 }
@@ -48,6 +50,8 @@ export interface ShownSystem {
 
 export interface Shown extends ShownSystem {
   readonly title: string;
+  /** For a module of `defineSystem`, its actors in the module's order. */
+  readonly systemActors?: readonly string[];
   readonly commands?: CommandPort;
   /** Runs an admin command on a server without `commands`. */
   readonly administer?: (words: readonly string[]) => Promise<string>;
@@ -153,9 +157,9 @@ export class LivePage {
   }
 
   #start(): Promise<void> {
-    const { allowFaults = false, socket } = this.#options;
+    const { allowFaults = false, hasHistory = false, socket } = this.#options;
     const [port, token, clock] = [this.#port, this.#token, processClock.share()];
-    const workerData: LiveBoot = { port, socket, token, allowFaults, clock };
+    const workerData: LiveBoot = { port, socket, token, allowFaults, hasHistory, clock };
     let worker: Worker;
     try {
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MB_MAX };
@@ -205,13 +209,14 @@ export class LivePage {
     }, RETRY_MS).unref();
   }
 
-  #exhibit({ title, system, commands, runJob, servers }: Shown): void {
+  #exhibit({ title, system, commands, runJob, servers, systemActors }: Shown): void {
     const { epochMicros } = system;
     const hasJob = runJob !== undefined;
     const lateMicros = servers === undefined ? 0 : LATE_MICROS;
-    const header = threadsHeader(system);
+    const header = { ...threadsHeader(system), ...(systemActors && { options: { systemActors } }) };
     const exhibit = { title, header, epochMicros, lateMicros, commands, hasJob };
     this.#send({ type: 'exhibit', exhibit });
+    if (this.#options.hasHistory) this.#startObserving();
   }
 
   #receive(message: FromLive): void {
@@ -243,17 +248,21 @@ export class LivePage {
       this.#early.push(browser);
       return;
     }
-    this.#isWatched = true;
+    this.#startObserving();
     // The heartbeat takes the same path as the events, so it stops if either thread stalls.
     this.#heartbeat ??= setInterval(() => {
       this.#outbox.add(batchOf([]));
       this.#passSoon();
     }, HEARTBEAT_MS).unref();
     const systems = [...this.#systems];
-    for (const watched of systems) this.#watch(watched);
     const actors = systems.flatMap(({ lives }) => lives.nodes);
     const faults = systems.flatMap(({ system }) => faultsOf(system.network));
     this.#send({ type: 'welcome', browser, actors, faults });
+  }
+
+  #startObserving(): void {
+    this.#isWatched = true;
+    for (const watched of this.#systems) this.#watch(watched);
   }
 
   #watch(watched: Watched): void {

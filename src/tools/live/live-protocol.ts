@@ -25,6 +25,7 @@ export interface LiveBoot {
   readonly socket: string | undefined;
   readonly token: string;
   readonly allowFaults: boolean;
+  readonly hasHistory: boolean;
 }
 
 /** Describes the system being shown. */

@@ -17,6 +17,7 @@ import { OperationLog } from '../viz/live/operation-log.js';
 import { type BrowserRequest, LIVE_PATH, type ToPage } from '../viz/live/protocol.js';
 import { Browser, SOCKET_OPTIONS } from './browser.js';
 import { CommandClient } from './command-client.js';
+import { History } from './history.js';
 import type { Exhibit, FromLive, LiveBoot, ToLive } from './live-protocol.js';
 import { readServerPage } from './page-file.js';
 import { PageServer, type TakeSocket } from './page-server.js';
@@ -42,6 +43,7 @@ class LiveThread {
   readonly #owner: MessagePort;
   readonly #browsers = new Map<number, Browser>();
   readonly #roster = new Roster();
+  readonly #history: History | undefined;
   readonly #sockets = new WebSocketServer(SOCKET_OPTIONS);
   #server: PageServer | undefined;
   #exhibit: Exhibit | undefined;
@@ -62,6 +64,7 @@ class LiveThread {
   constructor(boot: LiveBoot, owner: MessagePort) {
     this.#boot = boot;
     this.#owner = owner;
+    this.#history = boot.hasHistory ? new History() : undefined;
     owner.on('message', (message: ToLive) => this.#receive(message));
   }
 
@@ -151,6 +154,7 @@ class LiveThread {
     this.#seq = events.at(-1)?.seq ?? this.#seq;
     this.#roster.update(events);
     const text = JSON.stringify({ type: 'events', now, events } satisfies ToPage);
+    this.#history?.add(events, text.length);
     const operations = this.#newOperations;
     this.#newOperations = [];
     for (const browser of this.#browsers.values()) {
@@ -173,12 +177,21 @@ class LiveThread {
     if (this.#exhibit === undefined) return;
     const { title, header, hasJob, commands } = this.#exhibit;
     const refusal = this.#boot.allowFaults ? null : NO_FAULTS;
-    const known = this.#roster.events(this.#now);
+    const { hasHistory } = this.#boot;
+    const known = this.#history?.events() ?? this.#roster.events(this.#now);
     const wrong = faults.map((body): TraceEvent => {
       return { at: this.#now, seq: this.#seq, actor: '' as Address, ...body } as TraceEvent;
     });
     browser.welcome(
-      { type: 'hello', title, header, refusal, hasJob, hasCommands: commands !== undefined },
+      {
+        type: 'hello',
+        title,
+        header,
+        refusal,
+        hasJob,
+        hasHistory,
+        hasCommands: commands !== undefined,
+      },
       { type: 'events', now: this.#now, events: [...known, ...wrong] },
       { type: 'operations', operations: this.#operations.all },
     );
@@ -186,7 +199,7 @@ class LiveThread {
 
   #left(browser: number): void {
     this.#browsers.delete(browser);
-    if (this.#browsers.size > 0) return;
+    if (this.#browsers.size > 0 || this.#boot.hasHistory) return;
     this.#roster.forget();
     this.#testClients?.stop();
     this.#testClients = undefined;

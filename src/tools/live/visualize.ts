@@ -54,14 +54,18 @@ export async function visualize(
   const { assertPortFree, LivePage } = await import('./live-page.js');
   if (port !== 0) await assertPortFree(port, 'choose another port, or 0 for a free one');
   const page = await LivePage.listen({ port, allowFaults: allowFaults === true });
-  const lives: Lives = {
+  page.show({ title: 'actor system', system, lives: livesOf(system) });
+  const close = (): Promise<void> => page.close();
+  return { address: page.address, close, [Symbol.asyncDispose]: close };
+}
+
+/** Lets the visualizer kill and restart every actor of the system. */
+export function livesOf(system: ActorSystem): Lives {
+  return {
     get nodes() {
       return system.actors;
     },
     kill: (name) => system.kill(name),
     restart: (name) => system.restart(name),
   };
-  page.show({ title: 'actor system', system, lives });
-  const close = (): Promise<void> => page.close();
-  return { address: page.address, close, [Symbol.asyncDispose]: close };
 }

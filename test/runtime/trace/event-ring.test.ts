@@ -158,3 +158,16 @@ test('event hub: events of several threads are merged in order, with late ones l
     'nothing after its end; time never goes back',
   );
 });
+
+test('event ring: a large custom payload keeps its start, which has its label', (t) => {
+  const ring = new EventRing(10, { perSlot: 10, payloadBytes: 100 });
+  const custom = { ...MESSAGE, kind: 'custom' } as const;
+  ring.sent(1, MESSAGE, 2000, Buffer.alloc(2000, 'a'));
+  ring.sent(2, custom, 2000, Buffer.alloc(2000, 'b'));
+  ring.sent(3, custom, 1, Buffer.from('c'));
+  const kept = unpackEvents(ring.take(nameOf)).map(
+    (it) => it.type === 'send' && atob(it.payload ?? ''),
+  );
+  t.same(kept, ['', 'b'.repeat(64), 'c']);
+  t.end();
+});

@@ -21,6 +21,8 @@ type Target = BundledFile['imports'][string] | { readonly missing: string } | un
 export interface BundleOptions {
   /** Prepares the bundle for `MachineWatch`. A file that cannot be bundled throws when it runs. */
   readonly hasStandIns?: boolean;
+  /** Leaves out the calls of `MachineWatch`, for a caller that needs only the exports. */
+  readonly skipsWatch?: boolean;
   /** Leaves the installed packages out, for a caller that only lists the project's files. */
   readonly skipsPackages?: boolean;
   /** Gets each file of the project before the file is read. */
@@ -48,7 +50,7 @@ class Bundler {
   }
 
   async bundle({ mayAwait }: { readonly mayAwait: boolean }): Promise<Bundle> {
-    const { hasStandIns = false, onFile, signal } = this.#options;
+    const { hasStandIns = false, skipsWatch, onFile, signal } = this.#options;
     const files: BundledFile[] = [];
     // The loop also visits the paths that `#link` appends.
     for (const [at, path] of this.#paths.entries()) {
@@ -57,7 +59,13 @@ class Bundler {
       signal?.throwIfAborted();
       const isOwn = at === 0 || !isLibrary(path);
       if (isOwn) onFile?.(path);
-      const job = { path, isOwn, hasStandIns, isEntry: at === 0, isAsync: mayAwait && isOwn };
+      const job = {
+        path,
+        isOwn,
+        hasStandIns,
+        isEntry: at === 0 && !skipsWatch,
+        isAsync: mayAwait && isOwn,
+      };
       const compiled = compileFile({ ...job, source: readFileSync(path, 'utf8') });
       if (compiled.hasTopLevelAwait && !mayAwait) return await this.bundle({ mayAwait: true });
       let { code, error } = compiled;

@@ -17,6 +17,7 @@ export interface CompileJob {
   readonly isOwn: boolean;
   /** Makes an ES module await its imports. */
   readonly isAsync: boolean;
+  /** True for the file whose machines `MachineWatch` looks for. */
   readonly isEntry: boolean;
   readonly hasStandIns: boolean;
 }

@@ -23,7 +23,7 @@ interface Watcher {
 export async function runPlayground(invocation: PlaygroundInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   const [file] = operands;
-  if (file !== undefined) return (await import('../lab/serve-raft.js')).serveRaft(file, invocation);
+  if (file !== undefined) return (await import('./serve-file.js')).serveFile(file, invocation);
   const path = hashOf({ ...values, replay: undefined });
   const watcher = await loadWatcher();
   if (watcher === undefined) output.note('Without the build tools, the page does not reload.');

@@ -31,6 +31,8 @@ export interface Hello {
   readonly hasJob: boolean;
   /** Whether the system accepts Redis commands. */
   readonly hasCommands: boolean;
+  /** True if the first events are the system's recent past, and not only its current state. */
+  readonly hasHistory?: boolean;
 }
 
 export type ToPage =

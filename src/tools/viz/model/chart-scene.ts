@@ -1,7 +1,8 @@
 /** Collects everything that the chart pane shows at one moment, apart from the drawing itself. */
 import type { Address } from '../../../../actors/ports.js';
+import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
-import { builtInChart, chartOfActor } from './chart-source.js';
+import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { copyName, type Move, type Moves } from './moves.js';
@@ -50,7 +51,10 @@ const TASK_COLOURS = { map: 1, reduce: 3 } as const;
 
 export function sceneOf(moment: Moment, subject: Subject, workerTasks: readonly string[]): Scene {
   if (subject.type === 'shard') return shardScene(moment, subject.shard);
-  if (subject.type === 'actor') return actorScene(moment, subject.actor, subject.isSelected);
+  if (subject.type === 'actor') {
+    const build = moment.recording.isUserSystem ? machineScene : actorScene;
+    return build(moment, subject.actor, subject.isSelected);
+  }
   return taskScene(moment, subject.task === undefined ? workerTasks : [subject.task]);
 }
 
@@ -79,6 +83,20 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
       : (chart?.id ?? actor);
   const changes = changesOf(recording.moves, instances, position);
   return { chart, title: isSelected ? own : all, instances, changes };
+}
+
+/** Shows one machine of a user's system. A machine without an id is named after its actors. */
+function machineScene({ recording, position }: Moment, actor: Address, isSelected: boolean): Scene {
+  const chart = recording.chartOf(actor);
+  const colour = chartColourOf(recording, actor);
+  const peers = recording.actors.filter((name) => recording.chartOf(name) === chart);
+  const instances = peers.map((name): Instance => {
+    const { value } = recording.stateOf(name, position);
+    const label = recording.nameOf(name);
+    return { name, label, value, colour, isSelected: isSelected && name === actor };
+  });
+  const title = chart === undefined || chart.id === ANONYMOUS_ID ? peers.join(', ') : chart.id;
+  return { chart, title, instances, changes: changesOf(recording.moves, instances, position) };
 }
 
 function taskScene({ recording, position }: Moment, selected: readonly string[]): Scene {

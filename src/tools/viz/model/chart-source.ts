@@ -7,7 +7,7 @@ import { chartModel } from '../../../runtime/chart-model/extract.js';
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
-import type { ChartSource } from './recording.js';
+import type { ChartSource, Recording } from './recording.js';
 import { isCoordinator, isWorker } from './tasks.js';
 
 const BUILT_IN: ReadonlyMap<string, ChartSource> = new Map(
@@ -25,7 +25,7 @@ export function chartOfActor(
   actor: Address,
 ): ChartSource | undefined {
   const recorded = recording.chartOf(actor);
-  if (recorded !== undefined) return recorded;
+  if (recorded !== undefined || recording.isUserSystem) return recorded;
   const { snapshot, remains, value } = recording.stateOf(actor, position);
   const { machine } = (snapshot ?? remains ?? {}) as { machine?: Partial<AnyStateMachine> };
   // A user's Raft may have the same id as a built-in chart.
@@ -34,6 +34,19 @@ export function chartOfActor(
   if (isRaftValue(value)) return builtInChart('raft');
   if (isWorker(actor)) return builtInChart('mr-worker');
   return isCoordinator(actor) ? builtInChart('job') : undefined;
+}
+
+/** Groups the actors of a user's system by their chart. Machine ids need not be unique. */
+export function actorsByChart(recording: Recording): Address[][] {
+  const groups = new Map<ChartSource | undefined, Address[]>();
+  for (const name of recording.actors)
+    getOrAdd(groups, recording.chartOf(name), () => []).push(name);
+  return [...groups.values()];
+}
+
+/** The actors that run the same chart have the same colour. */
+export function chartColourOf(recording: Recording, actor: Address): number {
+  return actorsByChart(recording).findIndex((names) => names.includes(actor)) + 1;
 }
 
 /** Only a simulated actor's snapshot has the whole machine. A sample has just its id. */

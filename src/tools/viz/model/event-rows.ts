@@ -15,6 +15,7 @@ import { shortName } from './groups.js';
 import { familyOf, ROUTINE, textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import type { Recording } from './recording.js';
+import { flightText, transitionText } from './system-text.js';
 import { listText } from './words.js';
 
 export interface EventRow {
@@ -77,7 +78,7 @@ function gather(
     rows.push({
       at,
       group: groupIn(recording, event),
-      actorName: shortName(event.actor),
+      actorName: recording.nameOf(event.actor),
       text: sentenceOf(recording, event, at),
       count: 1,
     });
@@ -86,7 +87,8 @@ function gather(
   return rows;
 }
 
-function groupIn({ ownSteps }: Recording, event: TraceEvent): EventGroup {
+function groupIn({ ownSteps, isUserSystem }: Recording, event: TraceEvent): EventGroup {
+  if (event.type === 'transition' && isUserSystem) return 'steps';
   const step = ownSteps.of(event);
   if (step === undefined || groupOf(event) === 'steps') return groupOf(event);
   if (step.weight > WEIGHT.routine) return 'steps';
@@ -115,6 +117,8 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   // The row of the step that handles the message covers its delivery.
   if (event.type === 'deliver' && recording.flights.find(event.message, at + 1)?.isOwn)
     return false;
+  // The row of the step already names the new state.
+  if (event.type === 'state' && recording.isUserSystem) return false;
   if (actor !== undefined && event.actor !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
@@ -135,13 +139,14 @@ function sentenceOf(recording: Recording, event: TraceEvent, at: number): string
 }
 
 function read(recording: Recording, event: TraceEvent, at: number): string {
+  if (event.type === 'transition' && recording.isUserSystem) return transitionText(event);
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
     const { text = eventText(event), from } = recording.ownSteps.of(event) ?? {};
     return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }
   const flight = recording.flights.find(event.message, at + 1);
   const words = flight === undefined ? `“${event.kind}”` : wordsOf(flight);
-  const [from, to] = [shortName(event.from), shortName(event.to)];
+  const [from, to] = [event.from, event.to].map(recording.nameOf);
   if (event.type === 'send') return `sends to ${to}: ${words}`;
   if (event.type === 'deliver') return `receives from ${from}: ${words}`;
   return `${words} from ${from} to ${to} is lost${LOST[event.reason] ?? `: ${event.reason}`}`;
@@ -149,6 +154,7 @@ function read(recording: Recording, event: TraceEvent, at: number): string {
 
 /** The title of a user's message is only its type, so the fields follow it. */
 function wordsOf(flight: Flight): string {
+  if (flight.eventType !== undefined) return flightText(flight);
   const { isOwn, payload } = flight;
   if (isOwn && payload) return messageText(decodeUserMessage(payload));
   return `“${textOf(flight).title}”`;

@@ -37,6 +37,8 @@ export interface Flight {
   isLedger?: boolean;
   /** True for a message of a user's Raft. Its payload is JSON, and has its own type. */
   isOwn?: boolean;
+  /** For an event of a user's system, the number of its type, from 1. It selects the colour. */
+  eventType?: number;
 }
 
 /** A drop or a delay that the user has applied to one message. */

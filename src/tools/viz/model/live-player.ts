@@ -5,6 +5,7 @@
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
+import { isSystemActor } from '../../../runtime/trace/samples.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
 import { HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
@@ -69,11 +70,17 @@ export class LivePlayer extends Playback {
     super();
     this.#options = options;
     this.#isFollowing = options.line !== undefined;
+    const { systemActors } = options.header.options;
+    if (Array.isArray(systemActors)) this.recording.declareSystem(systemActors.map(String));
   }
 
   /** Adds new events. `now` is the system's current time. */
   addEvents(events: readonly TraceEvent[], now: Micros): void {
     const isFirst = this.recording.length === 0;
+    // The header of `visualize` or of a trace file does not say what kind of actors will start.
+    this.recording.isUserSystem ||= events.some(
+      (it) => it.type === 'state' && isSystemActor(it.shown),
+    );
     for (const event of events) this.recording.add(event);
     this.#reportedAt = now;
     const ahead = now - this.#options.now() * 1000;
@@ -145,6 +152,10 @@ export class LivePlayer extends Playback {
     return this.#options.line === undefined ? super.isAtEnd : this.#isFollowing;
   }
 
+  override get isPaced(): boolean {
+    return super.isPaced && !(this.#isFollowing && this.line !== undefined);
+  }
+
   override refusalOf(action: ActionType): string | undefined {
     const { line } = this.#options;
     if (line === undefined) return 'This is a recorded trace, so it is read-only.';
@@ -173,6 +184,7 @@ export class LivePlayer extends Playback {
 
   /** Real messages take microseconds, so each is drawn for `SHOWN_MS` at any playback speed. */
   override flightsShown(limit: number): readonly Flight[] {
+    if (this.isPaced) return super.flightsShown(limit);
     const { recording, time, position } = this;
     if (this.#options.isMotionReduced === true) return [];
     const since = time - this.#shownMicros;
@@ -188,6 +200,7 @@ export class LivePlayer extends Playback {
   }
 
   override progressOf(flight: Flight): number {
+    if (this.isPaced) return super.progressOf(flight);
     const { sentAt, arrivesAt = sentAt } = flight;
     const takes = isLostAtOnce(flight) ? 0 : arrivesAt - sentAt;
     const way = (this.time - sentAt) / Math.max(this.#shownMicros, takes);

@@ -20,6 +20,7 @@ import type { Flight } from './flights.js';
 import { isReplicaOfStore } from './groups.js';
 import { ledgerTitle } from './ledger-text.js';
 import { ownMessageText } from './own-message.js';
+import { eventFieldsOf, eventTypeOf } from './system-text.js';
 
 /** The category of a message, which selects its shape and colour. */
 export type Family =
@@ -76,6 +77,9 @@ export function textOf(flight: Flight): MessageText {
 }
 
 function read(flight: Flight): MessageText {
+  if (flight.eventType !== undefined) {
+    return { family: 'other', title: eventTypeOf(flight), fields: eventFieldsOf(flight) };
+  }
   const { kind, from, payload } = flight;
   const plain = { family: plainFamily(flight), title: kind, fields: [] };
   if (payload === undefined) return plain;

@@ -12,6 +12,7 @@ import {
   obstaclesText,
   quorumText,
 } from './reach.js';
+import { transitionText } from './system-text.js';
 import { isCoordinator, tasksOf } from './tasks.js';
 import { brokenAt } from './violation.js';
 import { countText, listText, sentence } from './words.js';
@@ -21,6 +22,9 @@ const NAMES_MAX = 2;
 
 /** `workload` describes the activity of a healthy system, if the caller knows more about it. */
 export function nowText(moment: Moment, workload?: string): string {
+  if (moment.recording.isUserSystem) {
+    return [workload ?? lastStepText(moment) ?? [], faultsOf(moment)].flat().join('; ');
+  }
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
   if (broken?.isLimit) return 'The run has stopped at a limit of Conclave.';
@@ -42,6 +46,15 @@ export function nowText(moment: Moment, workload?: string): string {
     replicationText(moment, leaders) ??
     actorsText(moment);
   return sentence([activity, ...faultsOf(moment)].join('; '));
+}
+
+function lastStepText({ recording, position }: Moment): string | undefined {
+  for (let at = position - 1; at >= 0; at--) {
+    const event = recording.events[at];
+    if (event?.type !== 'transition') continue;
+    return `${event.actor} ${event.from === null ? '' : 'handles '}${transitionText(event)}`;
+  }
+  return undefined;
 }
 
 /** Explains why the group cannot commit. Returns undefined if it can. */
@@ -145,9 +158,10 @@ function faultsOf({ recording, position }: Moment): string[] {
     return status === 'down' && !hasCrashed ? 'absent' : status;
   };
   const faults = ['down', 'paused', 'unreachable'].flatMap((fault) => {
-    const names = actors.filter((name) => faultOf(name) === fault).map(shortName);
+    const names = actors.filter((name) => faultOf(name) === fault).map(recording.nameOf);
     if (names.length === 0) return [];
-    const subject = names.length > NAMES_MAX ? `${names.length} nodes` : listText(names);
+    const noun = recording.isUserSystem ? 'actors' : 'nodes';
+    const subject = names.length > NAMES_MAX ? `${names.length} ${noun}` : listText(names);
     return `${subject} ${names.length === 1 ? 'is' : 'are'} ${fault}`;
   });
   const hasCuts = recording.linksAt(position).some(({ isCut }) => isCut);

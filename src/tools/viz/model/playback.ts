@@ -63,6 +63,16 @@ export abstract class Playback {
     return this.#time;
   }
 
+  /** The time of the next event after the moment shown, if one is known. */
+  get nextAt(): Micros | undefined {
+    return this.recording.events[this.#position]?.at;
+  }
+
+  /** True if playback follows the run's steps instead of its clock; see `pacing.ts`. */
+  get isPaced(): boolean {
+    return this.recording.isUserSystem;
+  }
+
   get isAtEnd(): boolean {
     return this.#position === this.recording.length && this.#time >= this.endTime;
   }

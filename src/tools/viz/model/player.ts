@@ -17,7 +17,15 @@ import {
 import type { PicturedRun } from '../../sim/pictures.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';
-import { isOwnScenario, loadedRaft, scenarioOf, testOf } from './scenarios.js';
+import {
+  isOwnScenario,
+  isSystemScenario,
+  loadedRaft,
+  loadedSystem,
+  SYSTEM,
+  scenarioOf,
+  testOf,
+} from './scenarios.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -28,8 +36,9 @@ export type Setup = Pick<
 /** The run that the visualizer shows by default. */
 export const DEFAULT_SETUP: Setup = { scenario: 'raft-lab', seed: '7', nodes: 5, isCalm: true };
 
-/** Like `DEFAULT_SETUP`, but on the user's own Raft if the page has one. */
+/** Like `DEFAULT_SETUP`, but on the user's own Raft or system if the page has one. */
 export function initialSetup(): Setup {
+  if (loadedSystem()) return { scenario: SYSTEM.calm, seed: DEFAULT_SETUP.seed, isCalm: true };
   const own = loadedRaft()?.freeRun;
   return own ? { ...DEFAULT_SETUP, scenario: own.name, nodes: own.defaultNodes } : DEFAULT_SETUP;
 }
@@ -57,6 +66,7 @@ export class Player extends Playback {
     super();
     this.setup = setup;
     this.test = testOf(setup.scenario);
+    this.recording.isUserSystem = isSystemScenario(setup.scenario);
     this.#session = this.#open();
     if (driven !== undefined) this.#drive(driven);
     this.toEnd();
@@ -68,6 +78,10 @@ export class Player extends Playback {
 
   override get endTime(): Micros {
     return this.#session.now;
+  }
+
+  override get nextAt(): Micros | undefined {
+    return super.nextAt ?? (this.isOver ? undefined : this.#session.nextAt());
   }
 
   override get isOver(): boolean {
@@ -88,6 +102,7 @@ export class Player extends Playback {
   override get title(): string {
     const { scenario, seed, isCalm, bug, keep } = this.setup;
     const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
+    if (this.recording.isUserSystem) return `${loadedSystem()?.name} · seed ${seed}${faults}`;
     const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
@@ -115,7 +130,8 @@ export class Player extends Playback {
    */
   override advance(micros: Micros, isLate?: () => boolean, shouldStop?: () => boolean): void {
     const until = Math.round(this.time + micros);
-    if (until <= this.#session.now) {
+    // A paced run advances from event to event, so it also runs the events that are due now.
+    if (until < this.#session.now || (until === this.#session.now && !this.isPaced)) {
       this.seek(until);
       return;
     }
@@ -131,7 +147,9 @@ export class Player extends Playback {
 
   /** Jumps to the next mark of this kind, running the simulation further if necessary. */
   override jumpForward(kind: MarkKind): Mark | undefined {
-    const limit = this.#session.now + JUMP_MICROS;
+    // A run of the search ends after a number of steps, however long its timeouts are.
+    const limit =
+      this.setup.scenario === SYSTEM.search ? Infinity : this.#session.now + JUMP_MICROS;
     const { marks } = this.recording;
     let searched = this.position;
     while (marks.after(searched, kind) === undefined && this.#session.now < limit) {
@@ -206,6 +224,8 @@ export class Player extends Playback {
   }
 
   #step(): boolean {
+    // A step without an event would end the run, but a restart can still wake an idle system.
+    if (this.recording.isUserSystem && this.#session.nextAt() === undefined) return false;
     const goesOn = this.#session.step();
     this.#recordUntraced();
     return goesOn;

@@ -5,20 +5,25 @@
  *
  * A position is a number of events: position N is the moment just after the Nth event.
  */
+
+import type { AnyMachineSnapshot } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
-import { violationText } from './describe.js';
+import { eventText, violationText } from './describe.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
+import { faultText } from './fault-text.js';
 import { type Flight, Flights } from './flights.js';
-import { groupPrefix } from './groups.js';
+import { groupPrefix, shortName } from './groups.js';
 import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
@@ -29,11 +34,14 @@ import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
+import { StepScale } from './step-scale.js';
+import { abbreviate, eventTypeOf } from './system-text.js';
 import { ThreadShards } from './thread-shards.js';
 import { Track } from './track.js';
 
 type Transition = Extract<TraceEvent, { type: 'transition' }>;
 
+const NAME_CHARS_MAX = 13;
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 export class Recording implements Recorder {
@@ -43,6 +51,11 @@ export class Recording implements Recorder {
   readonly servers = new Servers();
   readonly moves = new Moves();
   readonly ownSteps = new OwnSteps();
+  /** True for a module of `defineSystem`, whose names and states have no built-in meaning. */
+  isUserSystem = false;
+  /** Filled only for a user's system. */
+  readonly stepScale = new StepScale();
+  readonly #eventTypes = new Map<string, number>();
   /** The charts that actors on threads have reported. */
   readonly #charts = new Map<Address, ChartSource>();
   readonly #links = new Track<readonly LinkView[]>();
@@ -68,10 +81,25 @@ export class Recording implements Recorder {
   /** Set while a fork repeats the simulation, so that events are not recorded twice. */
   isMuted = false;
 
+  /** Marks the run as a user's system, whose actors are listed in this order. */
+  declareSystem(actors: readonly Address[]): void {
+    this.isUserSystem = true;
+    for (const actor of actors) this.#tracks.set(actor, new Track());
+  }
+
   /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
     sim.kernel.narrator = this.ownSteps;
+    if (this.isUserSystem) {
+      // The search's faults and the machines' log lines have no trace events of their own.
+      const say = (actor: Address, text: string) =>
+        this.record(sim.now, actor, { type: 'mark', text });
+      sim.kernel.narrator = { say, step: () => {}, afterEvent: () => {} };
+      sim.kernel.choices.watcher = ({ actor, text: fault }) => {
+        if (fault !== '') this.record(sim.now, actor, { type: 'fault', fault });
+      };
+    }
     // Capture the payload before the send event: a message dropped at once never becomes a flight.
     sim.watchSends((envelope) => {
       if (this.isMuted) return;
@@ -101,7 +129,7 @@ export class Recording implements Recorder {
     return this.#events.at(-1)?.at ?? 0;
   }
 
-  /** The actors, in spawn order in a simulation and sorted by name otherwise. */
+  /** The actors, in spawn order in a simulation or a user's system, and otherwise by name. */
   get actors(): readonly Address[] {
     return [...this.#tracks.keys()];
   }
@@ -110,6 +138,10 @@ export class Recording implements Recorder {
   get endpoints(): readonly Address[] {
     return this.#names.filter((name) => !this.#tracks.has(name));
   }
+
+  /** Returns the display name of an actor or a client. */
+  readonly nameOf = (name: Address): string =>
+    this.isUserSystem ? abbreviate(name, NAME_CHARS_MAX) : shortName(name);
 
   record(at: Micros, actor: Address, body: TraceBody): void {
     if (this.isMuted) return;
@@ -121,6 +153,7 @@ export class Recording implements Recorder {
     this.#events.push(event);
     this.#steps.push(this.#sim?.kernel.steps ?? this.#events.length);
     const position = this.#events.length;
+    if (this.isUserSystem) this.stepScale.note(event, position);
     if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
       for (const name of [event.from, event.to]) this.#addName(name);
       const flight = this.flights.event(event, position);
@@ -248,12 +281,17 @@ export class Recording implements Recorder {
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
     const { flights, marks, moves } = this;
     const untraced = [this.#links, this.#shards, this.#data, this.#pictures];
-    return [flights, marks, moves, ...untraced, ...this.#tracks.values()];
+    return [flights, marks, moves, this.stepScale, ...untraced, ...this.#tracks.values()];
   }
 
   #sent(flight: Flight): void {
     if (this.#sim !== undefined) flight.payload = this.#leaving;
     else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
+    if (this.isUserSystem) {
+      const types = this.#eventTypes;
+      flight.eventType = getOrAdd(types, eventTypeOf(flight), () => types.size + 1);
+      return;
+    }
     const snapshotOf = (name: Address) => this.#tracks.get(name)?.last?.snapshot;
     if (isOwnSnapshot(snapshotOf(flight.from))) flight.isOwn = true;
     else if (flight.kind === 'custom') {
@@ -290,6 +328,10 @@ export class Recording implements Recorder {
         });
         break;
       case 'exit':
+        // The search's crashes have no `fault` event.
+        if (this.isUserSystem && this.#events.at(-2)?.type !== 'fault') {
+          this.#mark('fault', event, position, `${actor} ${eventText(event)}`);
+        }
         this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
         break;
@@ -314,11 +356,13 @@ export class Recording implements Recorder {
         for (const sample of this.#samples.take(event)) this.#sampled(sample, position);
         break;
       case 'violation':
+        // The simulator reports a user's exception a second time, in the words of built-in actors.
+        if (this.isUserSystem && this.marks.before(position, 'violation')) break;
         this.#mark('violation', event, position, violationText(event));
         break;
       case 'fault':
         if (this.#sim !== undefined) this.flights.noteFault(event, position);
-        this.#mark('fault', event, position, `${event.fault} ${actor}`.trim());
+        this.#mark('fault', event, position, this.#faultTitle(event));
         if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
           this.#links.set(position, this.#faultLinks.views([...this.actors, ...this.endpoints]));
         }
@@ -330,6 +374,12 @@ export class Recording implements Recorder {
         break;
       default:
     }
+  }
+
+  #faultTitle({ actor, fault, detail }: Extract<TraceEvent, { type: 'fault' }>): string {
+    return (
+      this.isUserSystem ? `${actor} ${faultText(fault, detail)}` : `${fault} ${actor}`
+    ).trim();
   }
 
   #serverChanged(event: ServerEvent, position: number): void {
@@ -360,7 +410,11 @@ export class Recording implements Recorder {
     const clock = sim.actor(actor).clock.now();
     this.ownSteps.recorded(event);
     this.moves.noteStep(actor, position, event);
-    this.moves.noteSnapshot(actor, position, snapshot);
+    this.moves.noteSnapshot(actor, position, this.isUserSystem ? { value: to } : snapshot);
+    if (this.isUserSystem && !this.#charts.has(actor)) {
+      const { machine } = snapshot as AnyMachineSnapshot;
+      this.#noteChart(actor, machine.id, JSON.stringify(chartModel(machine)));
+    }
     const previous = this.#tracks.get(actor)?.last?.snapshot;
     const own = isOwnSnapshot(previous) ? previous.ownRaft : undefined;
     if (isOwnSnapshot(snapshot))
@@ -388,7 +442,9 @@ export class Recording implements Recorder {
     // Ignore a late event from an incarnation that has already exited.
     if (state !== undefined && state.status === 'down' && from !== null) return;
     this.moves.noteStep(actor, position, event);
-    this.#set(actor, position, from === null ? { value: to, status: 'up' } : {});
+    // A built-in actor's role must agree with its context, so both change with the next sample.
+    const change = this.isUserSystem ? { value: to } : {};
+    this.#set(actor, position, from === null ? { value: to, status: 'up' } : change);
   }
 
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
@@ -401,7 +457,7 @@ export class Recording implements Recorder {
     }
     this.#addName(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
-    this.moves.noteSnapshot(actor, position, snapshot);
+    this.moves.noteSnapshot(actor, position, this.isUserSystem ? { value } : snapshot);
     const status = before.status === 'down' ? 'up' : before.status;
     const lifecycle = { status, hasStopped: false, incarnation };
     this.#set(actor, position, {
@@ -428,6 +484,7 @@ export class Recording implements Recorder {
     before: Role | undefined,
     snapshot: { readonly value: StateValue },
   ): void {
+    if (this.isUserSystem) return;
     const { actor } = event;
     const node = raftNodeOf(snapshot);
     const isLeader = (node?.role ?? roleOf(snapshot.value)) === 'leader';

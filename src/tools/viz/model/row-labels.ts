@@ -19,6 +19,7 @@ export function rowLabels(
   rows: readonly string[],
   clients: ReadonlySet<string>,
   rowPixels: number,
+  nameOf = shortName,
 ): RowLabel[] {
   const sharedText = (name: string): string | undefined => {
     if (rowPixels >= LABEL_PIXELS_MIN) return undefined;
@@ -35,7 +36,7 @@ export function rowLabels(
     const previous = labels.at(-1);
     const rowsApart = previous ? (first + last - previous.first - previous.last) / 2 : Infinity;
     if (rowsApart * rowPixels < LABEL_PIXELS_MIN) continue;
-    labels.push({ text: shared && last > first ? shared : shortName(name), first, last });
+    labels.push({ text: shared && last > first ? shared : nameOf(name), first, last });
   }
   return labels;
 }

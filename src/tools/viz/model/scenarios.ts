@@ -1,5 +1,6 @@
-/** The scenarios that the visualizer can run: the built-in ones, and those of a user's Raft. */
+/** The scenarios that the visualizer can run: the built-in ones, and those of a user's code. */
 import { ConclaveError } from '../../../runtime/support/errors.js';
+import type { SystemDefinition } from '../../../services/system/define.js';
 import {
   findLabTest,
   raftTestsOn,
@@ -12,6 +13,7 @@ import { freeRunOf } from '../../labs/own/free-run.js';
 import { OWN_RAFT } from '../../labs/own/own-bed.js';
 import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import type { Scenario } from '../../sim/index.js';
+import { calmScenario, searchScenario } from '../../system-sim/scenario.js';
 
 interface LoadedRaft {
   /** The name of the user's file. */
@@ -33,8 +35,35 @@ export function loadedRaft(): LoadedRaft | undefined {
   return loaded;
 }
 
+/** The names of the two scenarios of a user's system: without faults, and with the search's. */
+export const SYSTEM = { calm: 'system', search: 'system/search' } as const;
+
+let system: { readonly name: string; readonly definition: SystemDefinition } | undefined;
+
+/** `name` is the name of the user's file. */
+export function loadSystem(name: string, definition: SystemDefinition): void {
+  system = { name, definition };
+}
+
+export function loadedSystem(): typeof system {
+  return system;
+}
+
+export function isSystemScenario(name: string | null | undefined): boolean {
+  return name === SYSTEM.calm || name === SYSTEM.search;
+}
+
+function systemScenario(name: string): Scenario {
+  if (system === undefined) {
+    const advice = "start 'conclave playground' with its file";
+    throw new ConclaveError('INPUT', `this run needs your own system; ${advice}`);
+  }
+  return { ...(name === SYSTEM.calm ? calmScenario : searchScenario)(system.definition), name };
+}
+
+/** True for a scenario that runs a user's Raft or system. */
 export function isOwnScenario(name: string | null | undefined): boolean {
-  return name?.split('/')[0] === OWN_RAFT;
+  return name?.split('/')[0] === OWN_RAFT || isSystemScenario(name);
 }
 
 /** Returns the tests that the dialog for a new run lists. */
@@ -49,6 +78,7 @@ export function testOf(scenario: string): LabTest | undefined {
 /** Throws a `ConclaveError` for an unknown name. */
 export function scenarioOf(name: string): Scenario {
   if (!isOwnScenario(name)) return scenarioNamed(name);
+  if (isSystemScenario(name)) return systemScenario(name);
   if (loaded === undefined) {
     throw new ConclaveError(
       'INPUT',

@@ -74,7 +74,7 @@ export class Stats {
       this.sent++;
       this.sentBytes += event.sizeBytes;
       const flight = this.#recording?.flights.find(event.message, this.events);
-      const kind = flight?.isOwn ? textOf(flight).title : event.kind;
+      const kind = flight?.isOwn || flight?.eventType ? textOf(flight).title : event.kind;
       this.kinds.set(kind, (this.kinds.get(kind) ?? 0) + 1);
       this.#sendTimes.set(event.message, event.at);
       this.#slotAt(event.at).messages++;

@@ -61,7 +61,8 @@ function read(event: Violation, moment: Moment): Broken {
   const { recording, position } = moment;
   const named = namesIn(event.detail, recording.actors);
   const clash = named.map((name) => clashOf(moment, name)).find((it) => it !== undefined);
-  const known = INVARIANTS.get(invariantIdOf(event.invariant) ?? '');
+  const id = recording.isUserSystem ? undefined : invariantIdOf(event.invariant);
+  const known = INVARIANTS.get(id ?? '');
   // For a user's Raft, the banner has the same words as `conclave lab`.
   const isOwn = logAt(moment, recording.actors[0] ?? '')?.own !== undefined;
   const paper = isOwn ? paperRuleOf(event.invariant) : undefined;
@@ -73,7 +74,10 @@ function read(event: Violation, moment: Moment): Broken {
     isCodeError: event.invariant === CODE_ERROR,
     isLimit: event.invariant === TOOL_LIMIT,
     rule: paper === undefined ? (known?.says ?? '') : `${paper.says} (${paper.source})`,
-    happened: (isOwn ? undefined : clash?.text) ?? sentence(event.detail),
+    // A user's text may start with an actor's name, which must keep its case.
+    happened: recording.isUserSystem
+      ? event.detail
+      : ((isOwn ? undefined : clash?.text) ?? sentence(event.detail)),
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],
     entries,
   };

@@ -4,12 +4,14 @@ import { messageOf, refusalReason } from './ballots.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
 import type { Moment } from './reach.js';
+import { flightText } from './system-text.js';
 import { countText, sentence } from './words.js';
 
 export function whyMessage(moment: Moment, flight: Flight): string {
   const { from, to, end } = flight;
   const message = messageOf(flight);
   const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
+  if (flight.eventType !== undefined) return `${from} to ${to}: ${flightText(flight)}.${lost}`;
   if (flight.isProbe === true) return sentence(probeText(flight)) + lost;
   if (flight.isOwn) {
     const { title, fields } = textOf(flight);

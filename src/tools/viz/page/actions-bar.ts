@@ -82,7 +82,7 @@ export class ActionsBar implements View {
     this.#greyOut(app);
     this.#fit();
     if (label === null || label === undefined) return;
-    this.#element.querySelector<HTMLElement>(`[data-do="${label}"]`)?.focus();
+    this.#element.querySelector<HTMLElement>(`[data-do="${CSS.escape(label)}"]`)?.focus();
   }
 
   /**
@@ -131,6 +131,7 @@ function keyOf(app: App): string {
     recording.actors.length,
     player.refusalOf('kill'),
     hasRaftNodes(app),
+    recording.isUserSystem,
     focusedGroup(app).prefix,
     isAboutJob(app),
     isJobRunning(app),
@@ -234,7 +235,11 @@ function systemActions(app: App): (HTMLElement | string)[] {
   const canMove = isStore && shards.groups.length > 1;
   const target = isStore ? ', a shard' : app.simulated ? ', a message' : '';
   return [
-    h('span', { class: 'hint' }, `Click a node${target} or a link, or`),
+    h(
+      'span',
+      { class: 'hint' },
+      `Click ${app.player.recording.isUserSystem ? 'an actor' : 'a node'}${target} or a link, or`,
+    ),
     ...(isAboutJob(app) ? jobActions(app) : []),
     ...(canMove ? [moveButton(app)] : []),
     ...(hasRaftNodes(app) ? [killLeader(app)] : []),
@@ -246,7 +251,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
       : []),
     ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
     healButton(app),
-    ...(app.level === undefined ? [] : [nextMessageButton(app)]),
+    ...(app.level || app.simulated?.recording.isUserSystem ? [nextMessageButton(app)] : []),
   ];
 }
 
@@ -284,7 +289,7 @@ export function leaderOf({ player }: App, names = player.recording.actors): stri
 }
 
 function canAsk({ player }: App): boolean {
-  return player.refusalOf('ask') === undefined;
+  return !player.recording.isUserSystem && player.refusalOf('ask') === undefined;
 }
 
 function canPropose(app: App): boolean {
@@ -314,13 +319,16 @@ export function toggleIsolation(app: App, actor: string): void {
   actBothWays(app, { type: isIsolated(app, actor) ? 'mend' : 'cut', from: actor, to: '*' });
 }
 
-/** Restores all links, resumes paused actors, and restarts killed workers and Raft nodes. */
+/** Restores all links, resumes paused actors, and restarts the killed actors that can restart. */
 export function healAll(app: App): void {
   const { recording, position } = app.player;
   const wrong = recording.actors.flatMap((actor): SimAction[] => {
     const state = recording.stateOf(actor, position);
     if (state.status === 'paused') return [{ type: 'resume', actor }];
-    const canRestart = keptLogOf(state) !== undefined || (isWorker(actor) && isJobRunning(app));
+    const canRestart =
+      recording.isUserSystem ||
+      keptLogOf(state) !== undefined ||
+      (isWorker(actor) && isJobRunning(app));
     const isKilled = state.status === 'down' && !state.hasStopped && canRestart;
     return isKilled ? [{ type: 'restart', actor }] : [];
   });

@@ -8,6 +8,7 @@ import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { Flight } from '../model/flights.js';
 import type { MarkKind } from '../model/marks.js';
+import { Pacing, stepVisibly } from '../model/pacing.js';
 import type { Playback } from '../model/playback.js';
 import { Player, type Setup } from '../model/player.js';
 import type { Chosen } from '../model/shared-moment.js';
@@ -61,6 +62,7 @@ export class App {
   isPlaying = false;
   speed = SPEEDS.usual;
   readonly #views: View[] = [];
+  readonly #pacing = new Pacing();
   #isDirty = true;
   #isThrottledDirty = true;
   #lastFrameMs = 0;
@@ -226,7 +228,9 @@ export class App {
 
   step(direction: 1 | -1): void {
     this.isPlaying = false;
-    const hasMoved = direction > 0 ? this.player.stepForward() : this.player.stepBack();
+    const { player } = this;
+    const stepOnce = (): boolean => (direction > 0 ? player.stepForward() : player.stepBack());
+    const hasMoved = player.recording.isUserSystem ? stepVisibly(player, direction) : stepOnce();
     if (!hasMoved)
       this.notify(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
     this.changed();
@@ -315,6 +319,7 @@ export class App {
     player.speed = this.speed;
     this.attempt(() => {
       if (this.story?.isGoing === true) this.onStoryProgress(this.story.advance(micros, isLate));
+      else if (player.isPaced) this.#pacing.advance(player, passedMs * this.speed, isLate);
       else player.advance(micros, isLate);
     });
     this.#isDirty = true;

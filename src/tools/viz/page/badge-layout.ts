@@ -36,6 +36,15 @@ export function badgeAreaOf(chart: string): Size {
   return chart === 'shard' ? { width: 76, height: 16 } : { width: 112, height: 34 };
 }
 
+/** Returns a space for these labels, of at most two rows. */
+export function badgeAreaFor(labels: readonly string[]): Size {
+  const widths = labels.map(widthOf);
+  const row = widths.reduce((sum, width) => sum + width + GAP, 0);
+  const usual = badgeAreaOf('');
+  if (row <= usual.width) return { width: row, height: BADGE_HEIGHT };
+  return { ...usual, width: Math.max(usual.width, ...widths) };
+}
+
 /**
  * Places the badges in centred rows. If they do not fit, the labels are shortened to their numbers.
  * If they still do not fit, the last badge counts the rest. A selected badge is always shown.

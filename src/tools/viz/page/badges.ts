@@ -9,7 +9,10 @@ import { s } from './dom.js';
 export function placeBadges(drawing: SVGSVGElement, instances: readonly Instance[]): void {
   drawing.querySelector('.badges')?.remove();
   const layer = s('g', { class: 'badges' });
-  const paths = new Map(instances.map((it) => [it, activePaths(it.value)]));
+  // A machine without states is drawn as its root, whose path is empty.
+  const paths = new Map(
+    instances.map((it) => [it, it.value === null ? [] : ['', ...activePaths(it.value)]]),
+  );
   for (const { dataset } of drawing.querySelectorAll<SVGGElement>('g.state[data-badges]')) {
     const { state = '', badges = '' } = dataset;
     const [left = 0, top = 0, width = 0, height = 0] = badges.split(' ').map(Number);

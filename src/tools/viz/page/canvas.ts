@@ -1,8 +1,10 @@
 /** Canvas drawing primitives for the space–time diagram. */
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Rect } from '../../charts/geometry.js';
 import type { ActorState } from '../model/actor-state.js';
 import { type Role, raftNodeOf } from '../model/raft-node.js';
+import { areTouching } from './cluster-layout.js';
 
 export interface Ends {
   readonly x1: number;
@@ -54,6 +56,9 @@ export class Pen {
   readonly context: CanvasRenderingContext2D;
   readonly #palette: Map<string, string>;
 
+  /** The labels drawn so far. */
+  readonly #labels: Rect[] = [];
+
   constructor(context: CanvasRenderingContext2D) {
     const theme = `${document.documentElement.dataset['theme']} ${matchMedia(DARK).matches}`;
     this.context = context;
@@ -73,6 +78,21 @@ export class Pen {
     context.moveTo(x1, y1);
     context.lineTo(x2, y2);
     context.stroke();
+  }
+
+  /** Draws text with its left end at the point. Returns false if it would cover another label. */
+  label(text: string, colour: string, x: number, y: number): boolean {
+    const { context } = this;
+    context.font = '11px system-ui, sans-serif';
+    const box = { x, y, width: context.measureText(text).width + 4, height: 11 };
+    if (this.#labels.some((other) => areTouching(box, other))) return false;
+    this.#labels.push(box);
+    context.textAlign = 'left';
+    context.fillStyle = this.colour('--panel');
+    context.fillRect(x - 2, y - 5, box.width, box.height);
+    context.fillStyle = this.colour(colour);
+    context.fillText(text, x, y + 4);
+    return true;
   }
 
   /** Draws part of an actor's line: coloured by term, thicker for a leader, omitted if down. */

@@ -1,15 +1,16 @@
 /** Shows one statechart of a run, with a badge for each instance and the last arrow taken. */
 
+import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { OverviewArrow } from '../../charts/overview.js';
 import { activePaths } from '../../charts/taken.js';
 import { Attempts } from '../model/attempts.js';
 import { type Scene, type Subject, sceneOf } from '../model/chart-scene.js';
 import { lastTaken } from '../model/last-taken.js';
-import type { ChartSource } from '../model/recording.js';
+import type { ChartSource, Recording } from '../model/recording.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
-import { layoutOptionsOf } from './badge-layout.js';
+import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
 import { placeBadges } from './badges.js';
 import type { Chart } from './chart-drawings.js';
 import { ChartViewer } from './chart-viewer.js';
@@ -18,6 +19,9 @@ import { button, h, setText } from './dom.js';
 const NO_CHART =
   'This trace has no statechart for the actor. Record the trace again to add it. If the machine ' +
   'is too large for a trace (about 100 states), draw it with "conclave charts".';
+
+/** A user's chart with at most this many states, including its root, lists its events in them. */
+const UNFOLDED_STATES_MAX = 4;
 
 export class ChartSheet {
   readonly element: HTMLElement;
@@ -35,6 +39,7 @@ export class ChartSheet {
   #showsOwnChart = false;
   #subject: Subject | undefined;
   #chart: ChartSource | undefined;
+  #badges = 0;
   #drawn = '';
 
   /** `extra` is an additional button to show next to the caption. */
@@ -74,7 +79,10 @@ export class ChartSheet {
   draw(subject: Subject): void {
     const scene = this.#sceneOf(subject);
     const { chart, title, instances, changes } = scene;
-    if (chart !== this.#chart) this.#load(chart);
+    // The chart of a user's machine reserves space for as many badges as it has actors.
+    const badges = this.#app.player.recording.isUserSystem ? instances.length : 0;
+    if (chart !== this.#chart || badges !== this.#badges) this.#load(chart);
+    this.#badges = badges;
     const key = JSON.stringify([title, instances, changes[0]]);
     if (key === this.#drawn) return;
     this.#drawn = key;
@@ -108,7 +116,15 @@ export class ChartSheet {
     setText(this.#last, '');
     try {
       if (source === undefined) this.#viewer.showMessage('');
-      else void this.#viewer.show(chartOf(source));
+      else {
+        const chart = chartOf(source, this.#app.player.recording);
+        // The charts of a user's system share the pane's width by their sizes.
+        this.element.style.setProperty(
+          '--share',
+          String(Math.sqrt(statesOf(chart.model.root).length)),
+        );
+        void this.#viewer.show(chart);
+      }
     } catch (error) {
       this.#viewer.showMessage(`The chart cannot be drawn: ${messageOf(error)}`);
     }
@@ -139,7 +155,19 @@ export class ChartSheet {
 }
 
 /** Uses the template of a built-in chart (`build/chart-templates.mjs`). Throws for invalid JSON. */
-function chartOf({ id, text }: ChartSource): Chart {
+function chartOf({ id, text }: ChartSource, recording: Recording): Chart {
+  if (recording.isUserSystem) {
+    const names = recording.actors.filter((name) => recording.chartOf(name)?.text === text);
+    const badges = badgeAreaFor(names.map(recording.nameOf));
+    const model: ChartModel = JSON.parse(text ?? '');
+    const foldEvents = statesOf(model.root).length > UNFOLDED_STATES_MAX;
+    const layoutOptions = (isNarrow: boolean) => ({
+      ...layoutOptionsOf('', isNarrow),
+      badges,
+      foldEvents,
+    });
+    return { model, layoutOptions };
+  }
   const templates = [...document.querySelectorAll<HTMLTemplateElement>('template[data-chart]')];
   const built = templates.find(({ dataset }) => {
     return dataset['chart'] === id && (text ?? dataset['model']) === dataset['model'];

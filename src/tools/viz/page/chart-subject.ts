@@ -1,5 +1,6 @@
 /** Decides whose statechart the chart pane shows. */
 import type { Subject } from '../model/chart-scene.js';
+import { actorsByChart } from '../model/chart-source.js';
 import { isJobActor } from '../model/groups.js';
 import { copyName } from '../model/moves.js';
 import { nodeAt } from '../model/reach.js';
@@ -23,6 +24,17 @@ export function subjectOf(app: App): Subject {
     return { type: 'actor', actor: selection.actor, isSelected: true };
   if (hasShards && app.simulated !== undefined) return { type: 'shard', shard: lastMoved(app) };
   return { type: 'actor', actor: chosenActor(app), isSelected: false };
+}
+
+/** Returns at least one subject. A user's system has one for each of its machines. */
+export function subjectsOf(app: App): Subject[] {
+  const { selection, player } = app;
+  const groups = player.recording.isUserSystem ? actorsByChart(player.recording) : [];
+  if (groups.length === 0) return [subjectOf(app)];
+  return groups.map((names) => {
+    const selected = names.find((it) => selection.type === 'actor' && selection.actor === it);
+    return { type: 'actor', actor: selected ?? names[0] ?? '', isSelected: selected !== undefined };
+  });
 }
 
 /** Returns the selected actor, or else the focused group's leader, or else its first actor. */

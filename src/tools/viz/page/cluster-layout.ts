@@ -75,9 +75,9 @@ export function layoutCluster(
   actors: readonly string[],
   clients: readonly string[],
   size: Size,
+  groups = groupsOf(actors),
 ): ClusterLayout {
   const left = clients.length === 0 ? GAP : CLIENTS.width;
-  const groups = groupsOf(actors);
   const isIslands = [...groups.values()].filter((names) => names.length > 1).length > 1;
   const area = { x: left, y: 2, width: size.width - left - GAP, height: size.height - 2 };
   const islands = isIslands ? islandsIn(groups, area) : [];

@@ -7,9 +7,10 @@ import { shortName } from '../model/groups.js';
 import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
 import type { Traffic } from '../model/traffic.js';
+import { ActorCard } from './actor-card.js';
 import type { App, View } from './app.js';
 import { layoutCluster, type Place } from './cluster-layout.js';
-import { familyColour, HOLLOW, LOST_SHAPE, SHAPES } from './colours.js';
+import { familyColour, HOLLOW, LOST_SHAPE, SHAPES, termColour } from './colours.js';
 import { s, set, setText } from './dom.js';
 import { Islands } from './islands.js';
 import { NodeFigure } from './node-figure.js';
@@ -20,6 +21,10 @@ import { bandOf, inflowOf, trafficShown } from './traffic-layer.js';
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 /** Maximum number of messages drawn. More would be unreadable. */
 const MESSAGES_MAX = 250;
+/** With more events of a user's system in flight, their names would cover each other. */
+const NAMED_MAX = 24;
+/** Keeps the name of an event that was just sent clear of its sender's card. */
+const NAME_MARGIN = 36;
 /** The sideways offset that keeps the two directions of a link apart. */
 const LANE = 6;
 /** The summary of the traffic is renewed at this interval. */
@@ -39,7 +44,7 @@ export class ClusterView implements View {
   readonly #bands = new ServerBands();
   readonly #clients = new Map<string, SVGGElement>();
   #places: ReadonlyMap<string, Place> = new Map();
-  readonly #figures = new Map<string, NodeFigure>();
+  readonly #figures = new Map<string, NodeFigure | ActorCard>();
   readonly #lines = new Map<string, SVGGElement>();
   #pool: SVGGElement[] = [];
   #flights: readonly Flight[] = [];
@@ -87,7 +92,7 @@ export class ClusterView implements View {
     const { player } = app;
     const { recording, position } = player;
     const { actors, endpoints, servers } = recording;
-    const names = [actors, endpoints, servers.names].join('|');
+    const names = [actors, endpoints, servers.names, recording.isUserSystem].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
@@ -118,11 +123,13 @@ export class ClusterView implements View {
   }
 
   #arrange(app: App): void {
-    const { actors, endpoints, servers } = app.player.recording;
+    const { actors, endpoints, servers, isUserSystem } = app.player.recording;
+    const size = app.isLesson ? lessonSize(this.#size) : this.#size;
+    const groups = isUserSystem ? new Map([['', actors]]) : undefined;
     const layout =
       servers.names.length > 1
         ? layoutServers({ actors, endpoints }, servers, this.#size)
-        : layoutCluster(actors, endpoints, app.isLesson ? lessonSize(this.#size) : this.#size);
+        : layoutCluster(actors, endpoints, size, groups);
     this.#places = layout.places;
     this.#trafficKey = '';
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
@@ -132,7 +139,12 @@ export class ClusterView implements View {
     this.#figures.clear();
     this.#nodes.replaceChildren();
     for (const [at, name] of actors.entries()) {
-      const figure = new NodeFigure(app, name, at + 1, this.#place(name));
+      const figure = new (isUserSystem ? ActorCard : NodeFigure)(
+        app,
+        name,
+        at + 1,
+        this.#place(name),
+      );
       this.#figures.set(name, figure);
       this.#nodes.append(figure.element);
     }
@@ -185,7 +197,8 @@ export class ClusterView implements View {
       const there = wrong.get(pair);
       const back = wrong.get(`${b} ${a}`);
       const isSelected =
-        selection.type === 'link' && [selection.from, selection.to].sort().join(' ') === pair;
+        selection.type === 'link' &&
+        [selection.from, selection.to].every((it) => it === a || it === b);
       const cuts = [there, back].filter((it) => it?.isCut === true).length;
       const kind = cuts === 2 ? 'cut' : cuts === 1 ? 'half' : there || back ? 'poor' : 'fine';
       set(line, 'class', `link ${kind}${isSelected ? ' selected' : ''}`);
@@ -220,8 +233,12 @@ export class ClusterView implements View {
       const mood = `${isLost ? ' lost' : ''}${flight === selected ? ' selected' : ''}`;
       set(figure, 'class', `message ${HOLLOW.has(family) ? 'hollow' : ''}${mood}`);
       const shape = figure.firstElementChild as SVGPathElement;
-      set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[family]);
-      set(shape, 'style', `--c: ${isLost ? 'var(--bad)' : familyColour(family)}`);
+      const { eventType } = flight;
+      const colour = eventType ? termColour(eventType) : familyColour(family);
+      set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[eventType ? 'ack' : family]);
+      const isNamed = eventType && (this.#flights.length <= NAMED_MAX || flight === selected);
+      setText(shape.nextElementSibling as SVGElement, isNamed ? textOf(flight).title : '');
+      set(figure, 'style', `--c: ${isLost ? 'var(--bad)' : colour}`);
       const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
       set(figure, 'aria-label', words);
       setText(figure.lastElementChild as SVGElement, words);
@@ -242,6 +259,7 @@ export class ClusterView implements View {
       'g',
       { class: 'message', onclick, role: 'img' },
       s('path'),
+      s('text', { y: -9 }),
       s('circle', { r: 12, class: 'hit' }),
       s('title'),
     );
@@ -256,8 +274,9 @@ export class ClusterView implements View {
     const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
     const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
     const isLost = isLostAtOnce(flight);
-    const start = from.radius + 4;
-    const way = length - start - to.radius - 4;
+    const margin = flight.eventType ? Math.min(NAME_MARGIN, length / 8) : 4;
+    const start = from.radius + margin;
+    const way = length - start - to.radius - margin;
     const along = start + way * share * (isLost ? 0.45 : 1);
     return {
       x: from.x + dx * along - dy * LANE,
@@ -285,7 +304,7 @@ function clientFigure(name: string, { x, y, radius }: Place): SVGGElement {
 /** Returns a CSS selector that finds the same node or shard after the drawing is rebuilt. */
 function placeOf(element: Element | null): string | undefined {
   const { actor, shard, gid } = (element as SVGElement | null)?.dataset ?? {};
-  if (element?.matches('.node') === true) return `.node[data-actor="${actor}"]`;
+  if (element?.matches('.node') === true) return `.node[data-actor="${CSS.escape(actor ?? '')}"]`;
   const isShard = element?.matches('.shard') === true;
   return isShard ? `.shard[data-shard="${shard}"][data-gid="${gid}"]` : undefined;
 }

@@ -5,7 +5,11 @@ const TERM_COLOURS = 8;
 
 /** Terms cycle through a colour-blind-safe palette. */
 export function termColour(term: number): string {
-  return term === 0 ? 'var(--soft)' : `var(--term-${(term - 1) % TERM_COLOURS})`;
+  return `var(${paletteVariable(term)})`;
+}
+
+export function paletteVariable(index: number): string {
+  return index === 0 ? '--soft' : `--term-${(index - 1) % TERM_COLOURS}`;
 }
 
 export function familyColour(family: Family): string {

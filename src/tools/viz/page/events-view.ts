@@ -11,7 +11,6 @@ const DEFAULT_GROUPS: readonly EventGroup[] = ['steps', 'messages', 'faults', 'r
 export class EventsView implements View {
   readonly #search = h('input', {
     type: 'search',
-    placeholder: 'search: n3, leader, vote, lost …',
     'aria-label': 'Search the events',
   });
   readonly #groups = new Map(EVENT_GROUPS.map((it) => [it, checkbox(DEFAULT_GROUPS.includes(it))]));
@@ -34,7 +33,9 @@ export class EventsView implements View {
       ['heartbeats', this.#heartbeats],
       ['selected node only', this.#onlySelected],
     ] as const;
-    const labels = boxes.map(([text, box]) => h('label', {}, box, text));
+    const labels = boxes.map(([text, box]) => {
+      return h('label', { class: /heartbeats|every step/.test(text) && 'built-in' }, box, text);
+    });
     parent.append(h('div', { class: 'filter', oninput }, this.#search, ...labels), this.#list);
   }
 
@@ -50,6 +51,8 @@ export class EventsView implements View {
     const key = `${position} ${recording.length} ${actor}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
+    const examples = recording.isUserSystem ? 'an actor, an event' : 'n3, leader, vote';
+    this.#search.placeholder = `search: ${examples}, lost …`;
     const all = rowsAround({ recording, position }, this.#filter(actor), ROWS);
     // The current row is the last one before the position.
     const now = all.findLastIndex(({ at }) => at < position);

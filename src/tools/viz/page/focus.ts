@@ -9,9 +9,9 @@ export function focusedGroup(app: App): {
   readonly prefix: string;
   readonly names: readonly string[];
 } {
-  const { actors } = app.player.recording;
+  const { actors, isUserSystem } = app.player.recording;
   const groups = groupsOf(actors);
-  if (groups.size < 2) return { prefix: '', names: actors };
+  if (isUserSystem || groups.size < 2) return { prefix: '', names: actors };
   const chosen = chosenPrefix(app);
   const stores = [...groups.keys()].filter((prefix) => /^g\d+n$/.test(prefix));
   const prefix = groups.has(chosen) ? chosen : (stores[0] ?? '');
@@ -22,7 +22,8 @@ export function focusedGroup(app: App): {
 export function isAboutJob({ player, selection }: App): boolean {
   const { recording, position } = player;
   const coordinator = recording.actors.find(isCoordinator);
-  if (coordinator === undefined || selection.type === 'shard') return false;
+  if (coordinator === undefined || recording.isUserSystem || selection.type === 'shard')
+    return false;
   // A user's own actor may have the same name as a job's coordinator.
   if (chartOfActor(player, coordinator)?.id !== 'job') return false;
   if (selection.type === 'task') return true;

@@ -1,10 +1,13 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
+
+import { plainCopy } from '../../../runtime/trace/plain-copy.js';
 import type { OwnState } from '../../labs/own/own-state.js';
 import { brief } from '../../labs/own/plain-data.js';
 import { stateText } from '../model/describe.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
+import { statesText } from '../model/system-text.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
@@ -46,7 +49,7 @@ export class Inspector implements View {
     const facts: Fact[] = [
       ['from', flight.from],
       ['to', flight.to],
-      ['kind', flight.isOwn ? title : flight.kind],
+      ['kind', flight.isOwn || flight.eventType ? title : flight.kind],
       ['sent', timeText(flight.firstSentAt ?? flight.sentAt, 6)],
       [
         flight.end === undefined ? 'arrives' : 'ended',
@@ -75,17 +78,20 @@ export class Inspector implements View {
     const state = recording.stateOf(actor, position);
     const node = raftNodeOf(state.snapshot);
     const context = (state.snapshot as { context?: unknown } | undefined)?.context;
+    const describe = recording.isUserSystem ? statesText : stateText;
     const facts = [
       ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
-      ['state', state.value === null ? '' : stateText(state.value)],
+      ['state', state.value === null ? '' : describe(state.value)],
       ...(node === undefined ? [] : node.own ? ownFacts(node.own, context) : raftFacts(node)),
     ] as const satisfies readonly Fact[];
-    const text = context === undefined ? '' : JSON.stringify(context, replacer, 2);
+    // A user's context may have maps, big integers and cycles.
+    const shown = recording.isUserSystem && context ? plainCopy(context) : context;
+    const text = shown === undefined ? '' : JSON.stringify(shown, replacer, 2);
     const key = `actor ${actor} ${JSON.stringify(facts)} ${text.length} ${text}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
-    const isOpen = this.#element.querySelector('details')?.open === true;
+    const isOpen = this.#element.querySelector('details')?.open ?? recording.isUserSystem;
     this.#element.replaceChildren(
       h('h3', {}, actor),
       table(facts),

@@ -81,7 +81,7 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['K', 'kill or restart the selected node'],
   ['P', 'pause or resume the node'],
   ['I', 'isolate or reconnect the node'],
-  ['T', 'expire the node’s election timer'],
+  ['T', 'expire the node’s timers'],
   ['C, R', 'propose a command; read (on a shard: write; read)'],
   ['A, L', 'add or remove the node as a member; make it the leader'],
   ['X', 'cut the selected link'],
@@ -94,6 +94,11 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['Esc', 'close the menu, or clear the selection'],
   ['?', 'show this list'],
 ];
+
+/** Accepts a key, or the keys of a row of `KEY_HELP`. */
+export function isRaftKey(keys: string): boolean {
+  return /^[emcral,.]($|[, ])/i.test(keys);
+}
 
 export function listen(app: App, showHelp: () => void): void {
   document.addEventListener('keydown', (event) => {
@@ -108,7 +113,7 @@ export function listen(app: App, showHelp: () => void): void {
     else if (/^[1-9]$/.test(event.key)) chooseNode(app, Number(event.key));
     else {
       const run = KEYS[event.key] ?? KEYS[event.key.toLowerCase()];
-      if (run === undefined) return;
+      if (run === undefined || (app.player.recording.isUserSystem && isRaftKey(event.key))) return;
       run(app);
     }
     event.preventDefault();

@@ -89,12 +89,13 @@ export class LiveSource implements LiveConnection {
     }
   }
 
-  #begin({ title, header, refusal, hasJob, hasCommands }: Hello): void {
+  #begin({ title, header, refusal, hasJob, hasCommands, hasHistory }: Hello): void {
     this.refusal = refusal ?? undefined;
     this.hasJob = hasJob;
     this.hasCommands = hasCommands;
-    // After a reconnect to the same system, keep the existing recording.
-    if (this.#player?.header.seed === header.seed) {
+    // After a reconnect to the same system, keep the existing recording, unless the server
+    // sends the history again.
+    if (this.#player?.header.seed === header.seed && !hasHistory) {
       this.#app.changed();
       return;
     }

@@ -5,7 +5,7 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import { emptyPlayer } from '../model/live-player.js';
 import { initialSetup, Player } from '../model/player.js';
-import { loadedRaft } from '../model/scenarios.js';
+import { isOwnScenario } from '../model/scenarios.js';
 import { fromHash } from '../model/share.js';
 import { ActionsBar } from './actions-bar.js';
 import { Answers } from './answers.js';
@@ -22,7 +22,7 @@ import { EventsView } from './events-view.js';
 import { GanttView } from './gantt-view.js';
 import { Inspector } from './inspector.js';
 import { KeyValueView } from './key-value-view.js';
-import { KEY_HELP, listen } from './keyboard.js';
+import { isRaftKey, KEY_HELP, listen } from './keyboard.js';
 import { legendView } from './legend-view.js';
 import { LevelView } from './level-view.js';
 import { LiveSource } from './live-source.js';
@@ -30,18 +30,20 @@ import { LogsView } from './logs-view.js';
 import { installMenu } from './menu.js';
 import { showMoment } from './moment.js';
 import { nowView } from './now-view.js';
-import { chartTabView, installOwnRaft } from './own-raft-page.js';
+import { chartTabView, installOwnCode } from './own-code-page.js';
 import { enlargingView } from './panes.js';
 import { PictureView } from './picture-view.js';
 import { installPointerFocus } from './pointer-focus.js';
 import { resume, type SavedRun, savedRun, saveRunBeforeReload, wasEdited } from './resume.js';
 import { runEndView } from './run-end-view.js';
-import { SearchBar, serveSearch } from './search-bar.js';
+import { SearchBar, searchRaft, serveSearch } from './search-bar.js';
 import { loadServedTrace, SetupView, showEmbeddedTrace } from './setup-view.js';
 import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
 import { StatsView } from './stats-view.js';
 import { StoryView } from './story-view.js';
+import { installSystem, systemReport } from './system-page.js';
+import { SystemView } from './system-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
 import { TopicsView } from './topics-view.js';
@@ -71,7 +73,12 @@ function openRun(status: HTMLElement): Player {
 
 function installHelp(): () => void {
   const rows = KEY_HELP.map(([key, what]) =>
-    h('tr', {}, h('th', {}, h('kbd', {}, key)), h('td', {}, what)),
+    h(
+      'tr',
+      { class: isRaftKey(key) && 'built-in' },
+      h('th', {}, h('kbd', {}, key)),
+      h('td', {}, what),
+    ),
   );
   const dialog: HTMLDialogElement = h(
     'dialog',
@@ -100,6 +107,7 @@ function start(saved: SavedRun | undefined): App {
   const setup = new SetupView(app, byId('run'));
   const elections = new ElectionView(app);
   app.add(
+    new SystemView(app, byId('logs')),
     elections,
     stories,
     new LevelView(byId('story')),
@@ -159,11 +167,11 @@ function openAddress(app: App, stories: StoryView, saved: SavedRun | undefined):
   else if (token !== undefined) void loadServedTrace(app, token);
   else if (!stories.openNamed(app, location.hash) && !showMoment(app, location.hash.slice(1))) {
     app.play(!isMotionReduced && !location.hash.includes('run='));
-    if (location.hash === '' && loadedRaft() === undefined) stories.offerLesson(app);
+    if (location.hash === '' && !isOwnScenario(initialSetup().scenario)) stories.offerLesson(app);
   }
 }
 
-function openPage(): void {
+async function openPage(): Promise<void> {
   // A restarted server has a new token. If the user opens its URL in the same tab, only the
   // fragment changes, so the browser does not load the page again by itself.
   window.addEventListener('hashchange', (event) => {
@@ -173,15 +181,19 @@ function openPage(): void {
   });
   const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const isServer = 'server' in document.body.dataset;
-  const own = installOwnRaft();
+  let bar: SearchBar | undefined;
+  const own = installOwnCode(({ search }) => search && bar?.draw(systemReport(search)));
+  const problem = own?.system && (await installSystem(own.name, own.system));
   if (durableToken !== undefined) new DurableView(durableToken);
   else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
-  else if (own !== undefined && own.code === undefined) showPlaceholder('');
+  else if (own !== undefined && !own.code && !own.system) showPlaceholder('');
+  else if (problem !== undefined) showPlaceholder(problem);
   else {
     const isWatched = own?.version !== undefined || document.getElementById('reloader') !== null;
     const app = start(isWatched ? savedRun() : undefined);
     // The built-in Raft needs no search until the user edits it.
-    if (isWatched && (own !== undefined || wasEdited())) new SearchBar(app, own?.code);
+    if (isWatched && (own !== undefined || wasEdited())) bar = new SearchBar(app);
+    if (bar !== undefined && own?.system === undefined) searchRaft(bar, own?.code);
     // Expose the app for the browser console and for tests.
     Object.assign(window, { conclave: app });
   }
@@ -189,6 +201,6 @@ function openPage(): void {
   performance.mark('ready');
 }
 
-if (typeof document !== 'undefined') openPage();
+if (typeof document !== 'undefined') openPage().catch(reportError);
 else if (self.name === 'search') serveSearch();
 else serveElections();

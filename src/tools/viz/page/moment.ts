@@ -73,7 +73,9 @@ export function showMoment(app: App, hash: string): boolean {
   if (show === 'violation') {
     // A final check or a liveness check fails after the last event, where the link's run ends.
     app.isPlaying = false;
-    if (app.player.jumpForward('violation') === undefined) app.player.toEnd();
+    // A user's invariant fails during a step, whose other events follow the violation.
+    const mark = app.player.jumpForward('violation');
+    if (mark === undefined || app.player.recording.isUserSystem) app.player.toEnd();
     app.changed();
     return true;
   }

@@ -11,6 +11,8 @@ const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
   'not responding': 'The server is not responding. This view shows the past.',
 };
 
+const IDLE = 'No actor has anything left to do. Press Replay or step back, and inject a fault.';
+
 export function nowView(cluster: HTMLElement): View {
   const paragraph = h('p', { id: 'now' });
   cluster.querySelector('.legend')?.before(paragraph);
@@ -22,7 +24,9 @@ export function nowView(cluster: HTMLElement): View {
       const traffic = trafficShown(app);
       document.body.classList.toggle('outage', outage !== undefined);
       const settled = app.picture?.type === 'store' ? 'each shard is in one group' : undefined;
-      setText(paragraph, outage ?? nowText(player, traffic ? loadText(traffic) : settled));
+      const isIdle = app.simulated?.isPaced && !player.isOver && player.nextAt === undefined;
+      if (isIdle) setText(paragraph, IDLE);
+      else setText(paragraph, outage ?? nowText(player, traffic ? loadText(traffic) : settled));
     },
   };
 }

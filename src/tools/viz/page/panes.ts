@@ -9,16 +9,18 @@ export function enlargingView(app: App, menu: HTMLElement): View {
     for (const pane of panes) pane.classList.toggle('large', pane === chosen);
     app.changed();
   };
-  for (const pane of panes) {
+  const buttonOf = (pane: HTMLElement): HTMLElement => {
     const name = pane.getAttribute('aria-label') ?? '';
-    menu.append(
-      button(name, () => enlarge(pane), { 'aria-label': `Enlarge ${name.toLowerCase()}` }),
-    );
+    return button(name, () => enlarge(pane), { 'aria-label': `Enlarge ${name.toLowerCase()}` });
+  };
+  for (const pane of panes) {
     const title = 'Show all panes';
     pane.append(button('×', () => enlarge(), { class: 'restore', title, 'aria-label': title }));
   }
   return {
     reset(): void {
+      // The names of the panes depend on the run.
+      menu.replaceChildren(...[...panes].map(buttonOf));
       // An enlarged pane would cover the story's text.
       if (app.story !== undefined) enlarge();
     },

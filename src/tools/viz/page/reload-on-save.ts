@@ -8,6 +8,7 @@ const POLL_MS = 150;
 export function reloadOnSave(
   version: string | undefined,
   stopped: BuildStatus['error'],
+  onStatus?: (status: BuildStatus) => void,
 ): HTMLElement {
   const title = h('b');
   const text = h('pre', { tabindex: 0 });
@@ -26,6 +27,7 @@ export function reloadOnSave(
       location.reload();
       return;
     }
+    onStatus?.(status);
     const error = status.error ?? thrown;
     banner.hidden = error === undefined;
     banner.classList.toggle('pending', error?.isPending === true);

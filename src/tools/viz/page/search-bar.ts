@@ -1,15 +1,32 @@
-/** Searches the edited Raft for bugs in a web worker, and offers the shortest failure. */
+/** Shows the search for bugs in the edited code, and offers the shortest failure. */
 
 import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { type UserCode, userRaft } from '../../labs/user-raft.js';
+import type { Setup } from '../model/player.js';
 import { toHash } from '../model/share.js';
 import { sentence } from '../model/words.js';
 import type { App } from './app.js';
 import { button, byId, dialogButtons, h, set, setText } from './dom.js';
 import { showMoment } from './moment.js';
 import { startWorker } from './page-worker.js';
+
+export interface SearchReport {
+  readonly state: 'searching' | 'done' | 'stopped';
+  readonly text: string;
+  readonly failure?: OfferedFailure;
+}
+
+interface OfferedFailure {
+  readonly verdict: string;
+  readonly reason: string;
+  /** The story. */
+  readonly lines: readonly string[];
+  readonly setup: Setup;
+  /** Returns the address of a recording if the browser cannot repeat the failure. */
+  readonly recording?: () => string | undefined;
+}
 
 const REPORT_MS = 250;
 
@@ -31,9 +48,9 @@ export class SearchBar {
   readonly #found = h('span', { class: 'found', role: 'status' });
   readonly #offers: HTMLElement;
   readonly #element: HTMLElement;
-  #failure: FoundFailure | undefined;
+  #failure: OfferedFailure | undefined;
 
-  constructor(app: App, code: UserCode | undefined) {
+  constructor(app: App) {
     this.#offers = h(
       'span',
       { class: 'offers', hidden: true },
@@ -50,42 +67,47 @@ export class SearchBar {
     };
     this.#element = h('section', attributes, this.#passed, this.#found, this.#offers);
     byId('panes').before(this.#element);
-    this.#search(code);
   }
 
-  #search(code: UserCode | undefined): void {
-    const worker = startWorker('search');
-    const end = (problem?: string): void => {
-      worker.terminate();
-      if (problem === undefined) return;
-      set(this.#element, 'data-state', 'stopped');
-      setText(this.#passed, `The search has stopped: ${problem}`);
-    };
-    worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
-      this.#draw(data);
-      if (data.isDone) end();
-    };
-    worker.onerror = (event) => {
-      event.preventDefault();
-      end(event.message ?? 'the browser did not start a web worker');
-    };
-    worker.postMessage({ code });
-  }
-
-  #draw({ passed, failure, isDone }: SearchProgress): void {
-    const labs = Object.keys(passed).join(', ');
-    const runs = Object.values(passed).reduce((sum, it) => sum + it, 0);
-    const count = `no violation in ${runs.toLocaleString('en-US')} ${runs === 1 ? 'run' : 'runs'}`;
-    set(this.#element, 'data-state', isDone ? 'done' : 'searching');
-    setText(this.#passed, runs === 0 ? '' : `Lab ${labs}: ${count}${isDone ? '.' : ' so far …'}`);
-    this.#failure = failure;
-    this.#offers.hidden = failure === undefined;
+  draw({ state, text, failure }: SearchReport): void {
+    set(this.#element, 'data-state', state);
+    setText(this.#passed, text);
+    this.#failure = failure ?? this.#failure;
     if (failure === undefined) return;
-    const { invariant, detail } = failure.violation;
-    const reason = sentence(invariant === LAB_CHECK ? detail : `${failure.headline}: ${detail}`);
-    setText(this.#found, `${verdictOf(failure)} ${reason}`);
-    set(this.#found, 'title', reason);
+    this.#offers.hidden = false;
+    setText(this.#found, `${failure.verdict} ${failure.reason}`);
+    set(this.#found, 'title', failure.reason);
   }
+}
+
+/** Searches a Raft in a web worker. Without code, it searches the built-in Raft. */
+export function searchRaft(bar: SearchBar, code: UserCode | undefined): void {
+  const worker = startWorker('search');
+  worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
+    bar.draw(raftReport(data));
+    if (data.isDone) worker.terminate();
+  };
+  worker.onerror = (event) => {
+    event.preventDefault();
+    worker.terminate();
+    const problem = event.message ?? 'the browser did not start a web worker';
+    bar.draw({ state: 'stopped', text: `The search has stopped: ${problem}` });
+  };
+  worker.postMessage({ code });
+}
+
+function raftReport({ passed, failure, isDone }: SearchProgress): SearchReport {
+  const labs = Object.keys(passed).join(', ');
+  const runs = Object.values(passed).reduce((sum, it) => sum + it, 0);
+  const count = `no violation in ${runs.toLocaleString('en-US')} ${runs === 1 ? 'run' : 'runs'}`;
+  const state = isDone ? 'done' : 'searching';
+  const text = runs === 0 ? '' : `Lab ${labs}: ${count}${isDone ? '.' : ' so far …'}`;
+  if (failure === undefined) return { state, text };
+  const { invariant, detail } = failure.violation;
+  const { headline, lines, run, scenario } = failure;
+  const reason = sentence(invariant === LAB_CHECK ? detail : `${headline}: ${detail}`);
+  const setup = { ...run, scenario, isCalm: true };
+  return { state, text, failure: { verdict: verdictOf(failure), reason, lines, setup } };
 }
 
 function verdictOf({ lab, test, violation, isStricter }: FoundFailure): string {
@@ -96,8 +118,12 @@ function verdictOf({ lab, test, violation, isStricter }: FoundFailure): string {
     : `The course’s test ${lab}/${test} fails.`;
 }
 
-function openFailure(app: App, { scenario, run }: FoundFailure): void {
-  const setup = { ...run, scenario, isCalm: true };
+function openFailure(app: App, { setup, recording }: OfferedFailure): void {
+  const address = recording?.();
+  if (address !== undefined) {
+    window.open(address);
+    return;
+  }
   const hash = `${toHash({ setup, driven: undefined })}&show=violation`;
   // The address also closes the election time view. An unchanged address causes no event.
   if (location.hash !== `#${hash}`) location.hash = hash;
@@ -107,7 +133,7 @@ function openFailure(app: App, { scenario, run }: FoundFailure): void {
   }
 }
 
-function showStory(failure: FoundFailure): void {
+function showStory(failure: OfferedFailure): void {
   const dialog: HTMLDialogElement = h(
     'dialog',
     {
@@ -115,7 +141,7 @@ function showStory(failure: FoundFailure): void {
       'aria-label': 'The story of the failure',
       onclose: () => dialog.remove(),
     },
-    h('h2', {}, verdictOf(failure)),
+    h('h2', {}, failure.verdict),
     h('pre', { tabindex: 0 }, failure.lines.join('\n')),
     dialogButtons(button('Close', () => dialog.close(), { class: 'primary' })),
   );

@@ -8,7 +8,7 @@ import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
 import { readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
 import { LivePlayer } from '../model/live-player.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';
-import { isOwnScenario, scenarioOf } from '../model/scenarios.js';
+import { isOwnScenario, isSystemScenario, SYSTEM, scenarioOf } from '../model/scenarios.js';
 import type { App, View } from './app.js';
 import { button, byId, checkbox, dialogButtons, h, setText, showPlaceholder } from './dom.js';
 import { readFileText } from './file-text.js';
@@ -49,6 +49,8 @@ export class SetupView implements View {
 
   reset(app: App): void {
     setText(this.#title, app.player.title);
+    // Without the user's code, a new run could only be one of the built-in scenarios.
+    this.#title.disabled = app.player.recording.isUserSystem && app.simulated === undefined;
     // Only simulated runs can be shared as links.
     this.#share.hidden = app.simulated === undefined;
   }
@@ -89,7 +91,7 @@ export class SetupView implements View {
         { method: 'dialog', onsubmit },
         h('h2', {}, 'New run'),
         h('p', { class: 'about' }, description),
-        row('scenario', common),
+        !isSystemScenario(name) && row('scenario', common),
         ...rows,
         !isOwnScenario(name) && advanced,
         dialogButtons(
@@ -120,6 +122,14 @@ function formOf(setup: Setup): SetupForm {
   const faults = checkbox(!setup.isCalm);
   const bug = h('select', {}, choice('', 'none', false), ...known);
   const common = () => ({ seed: seed.value.trim(), ...(bug.value !== '' && { bug: bug.value }) });
+  if (isSystemScenario(name)) {
+    const scenario = () => (faults.checked ? SYSTEM.search : SYSTEM.calm);
+    return {
+      rows: [row('seed', seed), row('random faults', faults)],
+      bug,
+      read: () => ({ ...common(), scenario: scenario(), isCalm: !faults.checked }),
+    };
+  }
   const test = testSelect(name);
   if (test !== undefined) {
     return {
@@ -200,6 +210,7 @@ export function showEmbeddedTrace(app: App, text: string): void {
   player.addEvents(events, 0);
   player.toEnd();
   app.show(player);
+  if (player.recording.isUserSystem) return;
   app.setSpeed(0.01);
   byId('tab-events').click();
 }

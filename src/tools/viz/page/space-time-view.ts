@@ -12,13 +12,17 @@ import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { areAlike, distanceTo, type Ends, Pen } from './canvas.js';
+import { paletteVariable } from './colours.js';
 import { button, byId, h, setText } from './dom.js';
 import { OperationsLayer, operationText } from './operations-layer.js';
+import { drawEventType, drawStates, drawStepTimes } from './space-time-labels.js';
 import { GUTTER, lostAfter, niceStep, TimeAxis } from './time-axis.js';
 
 const AXIS = 20;
 /** Maximum number of arrows drawn. Heartbeats and acknowledgements are omitted first. */
 const ARROWS_MAX = 2500;
+/** With more arrows, the names of a user's states and events would hide them. */
+const NAMED_MAX = 150;
 const NEAR = 7;
 const CLIENTS = 'clients';
 
@@ -30,7 +34,7 @@ export class SpaceTimeView implements View {
   readonly #follow: HTMLElement;
   readonly #tip = h('div', { class: 'tip', role: 'status' });
   readonly #heartbeats: HTMLInputElement;
-  readonly #actorFilter = h('select', { 'aria-label': 'Actors to show' });
+  readonly #actorFilter = h('select', { class: 'built-in', 'aria-label': 'Actors to show' });
   readonly #axis = new TimeAxis();
   /** The cached size of the canvas. Reading it from the DOM would force a layout. */
   #size = { width: 0, height: 0 };
@@ -62,7 +66,7 @@ export class SpaceTimeView implements View {
     this.#heartbeats = h('input', { type: 'checkbox', checked: true, onchange: redraw });
     byId('menu-space-time').append(
       this.#actorFilter,
-      h('label', {}, this.#heartbeats, 'Heartbeats'),
+      h('label', { class: 'built-in' }, this.#heartbeats, 'Heartbeats'),
       button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
       button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
     );
@@ -104,8 +108,10 @@ export class SpaceTimeView implements View {
     const { recording, position, time } = app.player;
     this.#rows = this.#rowsOf(app);
     this.#follow.hidden = this.#axis.isFollowing;
-    this.#axis.set(time, this.#size.width);
-    this.#drawAxis(pen);
+    const steps = recording.isUserSystem ? recording.stepScale : undefined;
+    this.#axis.set(time, this.#size.width, steps);
+    if (steps === undefined) this.#drawAxis(pen);
+    else drawStepTimes(pen, this.#axis, app.player, this.#size.height - AXIS);
     this.#drawLabels(pen, app);
     for (const [at, name] of this.#rows.entries()) this.#drawRow(pen, app, name, at);
     const flights = recording.flights.between(this.#axis.left, this.#axis.right, position);
@@ -116,10 +122,19 @@ export class SpaceTimeView implements View {
     pen.context.clip();
     this.#drawOperations(pen, app);
     for (const arrow of this.#arrows) this.#drawArrow(pen, app, arrow);
+    if (steps !== undefined && this.#arrows.length <= NAMED_MAX) this.#drawNames(pen, app);
     pen.context.restore();
     this.#drawMarks(pen, app);
     const x = this.#axis.x(time);
     pen.line('--accent', 1.5, x, 0, x, this.#size.height);
+  }
+
+  #drawNames(pen: Pen, { player }: App): void {
+    for (const [at, name] of this.#rows.entries())
+      drawStates(pen, this.#axis, player, name, this.#y(at));
+    const rowPixels = this.#y(1) - this.#y(0);
+    for (const it of this.#arrows)
+      drawEventType(pen, it.flight, this.#ends(it, player.time), rowPixels);
   }
 
   #pen(): Pen | undefined {
@@ -164,7 +179,13 @@ export class SpaceTimeView implements View {
     const selected = selection.type === 'actor' ? this.#rows.indexOf(selection.actor) : -1;
     pen.context.textAlign = 'right';
     pen.context.font = `600 ${rowPixels >= 11 ? 12 : 10.5}px system-ui, sans-serif`;
-    for (const { text, first, last } of rowLabels(this.#rows, new Set(player.clients), rowPixels)) {
+    const labels = rowLabels(
+      this.#rows,
+      new Set(player.clients),
+      rowPixels,
+      player.recording.nameOf,
+    );
+    for (const { text, first, last } of labels) {
       const colour = selected >= first && selected <= last ? '--accent' : '--ink';
       pen.context.fillStyle = pen.colour(colour);
       pen.context.fillText(text, GUTTER - 10, this.#y((first + last) / 2) + 4, GUTTER - 14);
@@ -241,7 +262,9 @@ export class SpaceTimeView implements View {
     const isSelected = selection.type === 'message' && selection.flight === arrow.flight;
     const isOther =
       selection.type === 'actor' && ![arrow.flight.from, arrow.flight.to].includes(selection.actor);
-    const colour = ends.isLost ? '--bad' : `--msg-${arrow.family}`;
+    const { eventType } = arrow.flight;
+    const usual = eventType ? paletteVariable(eventType) : `--msg-${arrow.family}`;
+    const colour = ends.isLost ? '--bad' : usual;
     const isQuiet = ROUTINE.has(arrow.family);
     pen.context.globalAlpha = isOther ? 0.18 : isQuiet && !isSelected ? 0.55 : 1;
     pen.arrow(colour, isSelected ? 2.5 : 1.2, ends);
@@ -284,7 +307,7 @@ export class SpaceTimeView implements View {
 
   #down(event: PointerEvent): void {
     this.#canvas.setPointerCapture(event.pointerId);
-    this.#drag = { x: event.offsetX, from: this.#axis.left, hasMoved: false };
+    this.#drag = { x: event.offsetX, from: this.#axis.offset, hasMoved: false };
   }
 
   #move(app: App, event: PointerEvent): void {

@@ -9,6 +9,7 @@ const SECOND = 1_000_000;
 const NANOS = 1000;
 /** Maximum number of event markers in a plot. More would hide the curve. */
 const MARKS_MAX = 60;
+const RAFT_ONLY: readonly unknown[] = ['elections', 'commits'];
 
 export class StatsView implements View {
   #stats: Stats;
@@ -53,10 +54,12 @@ export class StatsView implements View {
       return at <= position && (kind === 'election' || kind === 'fault' || kind === 'violation');
     });
     const shown = marks.slice(-MARKS_MAX).map((mark) => ({ ...mark, at: mark.at - startTime }));
-    const series = seriesOf(this.#stats, time);
+    const applies = (name: unknown) => !recording.isUserSystem || !RAFT_ONLY.includes(name);
+    const series = seriesOf(this.#stats, time).filter(({ name }) => applies(name));
     if (histories !== undefined) series.push(latencyOf(histories, startTime, app.player.time));
     this.#plots.replaceChildren(...series.map((one) => plot(one, time, shown)));
-    this.#table.replaceChildren(...rowsOf(this.#stats, time));
+    const rows = rowsOf(this.#stats, time);
+    this.#table.replaceChildren(...rows.filter((row) => applies(row.firstChild?.textContent)));
     const kinds = [...this.#stats.kinds].sort(([, a], [, b]) => b - a);
     this.#kinds.replaceChildren(...kinds.map(([kind, count]) => factRow(kind, String(count))));
   }

@@ -1,5 +1,6 @@
 /** Maps between time and x coordinates in the visible window of the space–time diagram. */
 import type { Micros } from '../../../../actors/ports.js';
+import type { StepScale } from '../model/step-scale.js';
 
 /** The width of the name column on the left. */
 export const GUTTER = 84;
@@ -9,15 +10,22 @@ const WINDOW_MAX = 600_000_000;
 /** While following, the current time is drawn at this fraction of the width. */
 const NOW_AT = 0.82;
 
+/** On a scale of steps, a step has this width until the user zooms. */
+const STEP_PIXELS = 58;
+const WINDOW_USUAL = 900_000;
+
+/** Offsets and the window are in microseconds, unless the axis has a scale of steps. */
 export class TimeAxis {
-  #windowMicros = 900_000;
-  /** The time at the left edge, or undefined to follow the current time. */
+  #steps: StepScale | undefined;
+  #windowMicros = WINDOW_USUAL;
+  /** The offset of the left edge, or undefined to follow the current time. */
   #from: Micros | undefined;
   #time: Micros = 0;
   #width = 1;
 
   /** Sets the current time and the canvas width. Call it before drawing. */
-  set(time: Micros, width: number): void {
+  set(time: Micros, width: number, steps?: StepScale): void {
+    this.#steps = steps;
     this.#time = time;
     this.#width = Math.max(1, width - GUTTER - MARGIN);
   }
@@ -26,20 +34,34 @@ export class TimeAxis {
     return this.#windowMicros;
   }
 
+  /** The offset of the left edge. */
+  get offset(): number {
+    return this.#from ?? Math.max(0, this.#offsetOf(this.#time) - this.#windowMicros * NOW_AT);
+  }
+
   get left(): Micros {
-    return this.#from ?? Math.max(0, this.#time - this.#windowMicros * NOW_AT);
+    return this.timeAt(GUTTER);
   }
 
   get right(): Micros {
-    return this.left + this.#windowMicros;
+    return this.timeAt(GUTTER + this.#width);
   }
 
   x(at: Micros): number {
-    return GUTTER + ((at - this.left) / this.#windowMicros) * this.#width;
+    return GUTTER + ((this.#offsetOf(at) - this.offset) / this.#windowMicros) * this.#width;
   }
 
   timeAt(x: number): Micros {
-    return this.left + ((x - GUTTER) / this.#width) * this.#windowMicros;
+    const offset = this.offset + this.microsOf(x - GUTTER);
+    return this.#steps?.timeAt(offset / this.#stepLength) ?? offset;
+  }
+
+  #offsetOf(at: Micros): number {
+    return this.#steps === undefined ? at : this.#steps.columnAt(at) * this.#stepLength;
+  }
+
+  get #stepLength(): number {
+    return (WINDOW_USUAL * STEP_PIXELS) / this.#width;
   }
 
   get isFollowing(): boolean {
@@ -52,15 +74,15 @@ export class TimeAxis {
 
   /** Fixes the window in place, so that it no longer follows the current time. */
   hold(): void {
-    this.#from = this.left;
+    this.#from = this.offset;
   }
 
-  moveTo(left: Micros): void {
-    this.#from = Math.max(0, left);
+  moveTo(offset: number): void {
+    this.#from = Math.max(0, offset);
   }
 
   pan(pixels: number): void {
-    this.moveTo(this.left + this.microsOf(pixels));
+    this.moveTo(this.offset + this.microsOf(pixels));
   }
 
   microsOf(pixels: number): Micros {
@@ -69,7 +91,7 @@ export class TimeAxis {
 
   /** Scales the window. It zooms around `x` if `x` is given and the window is fixed. */
   zoom(factor: number, x?: number): void {
-    const about = x === undefined ? undefined : this.timeAt(x);
+    const about = x === undefined ? undefined : this.offset + this.microsOf(x - GUTTER);
     const before = this.#windowMicros;
     this.#windowMicros = Math.min(WINDOW_MAX, Math.max(WINDOW_MIN, before * factor));
     if (this.#from === undefined || about === undefined) return;

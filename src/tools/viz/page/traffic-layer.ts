@@ -6,7 +6,9 @@ import { s } from './dom.js';
 
 /** Returns undefined if single messages are drawn, as they always are during a pause. */
 export function trafficShown({ player, simulated, isPlaying, speed }: App): Traffic | undefined {
-  return simulated === undefined && isPlaying ? trafficAt(player, speed) : undefined;
+  return simulated === undefined && isPlaying && !player.isPaced
+    ? trafficAt(player, speed)
+    : undefined;
 }
 
 /** A band's width grows with the logarithm of its rate. */

@@ -1,6 +1,7 @@
 /** The playback controls: play, pause, step, seek, speed, and jumps to marks. */
 
 import type { MarkKind } from '../model/marks.js';
+import type { Playback } from '../model/playback.js';
 import { timeText } from '../model/words.js';
 import { type App, SPEEDS, type View } from './app.js';
 import { button, h, s, set, setText } from './dom.js';
@@ -8,7 +9,7 @@ import { installMenu } from './menu.js';
 
 const SCRUB_STEPS = 2000;
 const STRIP_WIDTH = 1000;
-const JUMPS: readonly MarkKind[] = ['election', 'commit', 'violation'];
+const JUMPS: readonly MarkKind[] = ['election', 'commit', 'fault', 'violation'];
 
 export class Transport implements View {
   readonly #play: HTMLButtonElement;
@@ -38,9 +39,10 @@ export class Transport implements View {
       class: 'scrub',
       'aria-label': 'Position in the run',
       oninput: () => {
-        const { startTime, endTime } = app.player;
+        const { startTime, endTime, recording } = app.player;
         const share = Number(this.#scrub.value) / SCRUB_STEPS;
-        app.seek(startTime + share * (endTime - startTime));
+        if (recording.isUserSystem) app.seekPosition(Math.round(share * recording.length));
+        else app.seek(startTime + share * (endTime - startTime));
       },
     });
     this.#speed = h('input', {
@@ -86,8 +88,7 @@ export class Transport implements View {
     const { player, isPlaying, speed } = app;
     setText(this.#play, isPlaying ? 'Pause' : 'Play');
     set(this.#play, 'aria-pressed', String(isPlaying));
-    const { startTime, endTime } = player;
-    const share = endTime === startTime ? 1 : (player.time - startTime) / (endTime - startTime);
+    const share = player.isAtEnd ? 1 : shareOf(player, player.position, player.time);
     this.#scrub.value = String(Math.round(share * SCRUB_STEPS));
     this.#scrub.setAttribute('aria-valuetext', timeText(player.time));
     setText(this.#now, timeText(player.time));
@@ -106,12 +107,22 @@ export class Transport implements View {
     const key = `${shown.length} ${startTime} ${length}`;
     if (key === this.#marks) return;
     this.#marks = key;
-    const lines = shown.map(({ kind, at }) => {
-      const x = ((at - startTime) / length) * STRIP_WIDTH;
+    const lines = shown.map(({ kind, position, at }) => {
+      const x = shareOf(player, position, at) * STRIP_WIDTH;
       return s('rect', { x: x - 1.2, y: 0, width: 2.4, height: 12, class: kind });
     });
     this.#strip.replaceChildren(...lines);
   }
+}
+
+/** Returns a moment's place on the scrubber, which counts events for a user's system. */
+function shareOf(
+  { recording, startTime, endTime }: Playback,
+  position: number,
+  at: number,
+): number {
+  if (recording.isUserSystem) return position / Math.max(1, recording.length);
+  return endTime === startTime ? 1 : (at - startTime) / (endTime - startTime);
 }
 
 /** The menu stays open, so that the user can jump several times. */
@@ -136,7 +147,7 @@ function jumpMenu(app: App): HTMLElement {
 function jumpButtons(app: App, kind: MarkKind): HTMLElement {
   return h(
     'span',
-    { class: `jump ${kind}` },
+    { class: `jump ${kind}${kind === 'fault' ? ' of-system' : ''}` },
     button('‹', () => app.jump(kind, -1), { 'aria-label': `To the previous ${kind}` }),
     h('span', {}, kind),
     button('›', () => app.jump(kind, 1), {

@@ -3,6 +3,12 @@ import type { Broken } from '../model/violation.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
 
+const SYSTEM_TITLES: ReadonlyMap<string, string> = new Map([
+  ['invariant', 'The invariant is violated.'],
+  ['eventually', '“eventually” does not become true.'],
+  ['exception', 'Error in the code.'],
+]);
+
 export class BrokenView implements View {
   readonly #element = h('section', {
     id: 'broken',
@@ -26,7 +32,11 @@ export class BrokenView implements View {
     if (broken === undefined) return;
     const { rule, happened } = broken;
     this.#element.replaceChildren(
-      h('b', {}, titleOf(broken)),
+      h(
+        'b',
+        {},
+        (app.player.recording.isUserSystem && SYSTEM_TITLES.get(broken.name)) || titleOf(broken),
+      ),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );

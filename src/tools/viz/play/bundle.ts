@@ -24,8 +24,8 @@ export interface BundledFile {
  */
 export const XSTATE_ID =
   /^(npm:|https:.*\/)?xstate(@\^?5[\d.]*)?(\/(actions|actors|guards|\+esm))?$/;
-/** A durable machine imports Conclave for its actors, which the player does not run. */
-export const CONCLAVE_ID = /^conclave(\/durable)?$/;
+/** A machine imports Conclave for its actors and peers. The host provides or replaces them. */
+export const CONCLAVE_ID = /^conclave(\/durable|\/system)?$/;
 
 /** The environment in which a bundle runs. */
 export interface BundleHost {

@@ -1,16 +1,16 @@
-/** Sets the visualizer up for the user's Raft that the command has embedded in it. */
+/** Sets the visualizer up for the user's Raft or system that the command has embedded in it. */
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
-import { OWN_RAFT_ID, type OwnRaftData } from '../model/build-status.js';
+import { type BuildStatus, OWN_CODE_ID, type OwnCodeData } from '../model/build-status.js';
 import { loadOwnRaft } from '../model/scenarios.js';
 import type { App, View } from './app.js';
 import { byId } from './dom.js';
 import { reloadOnSave } from './reload-on-save.js';
 
-/** Returns undefined if the page has no such Raft. */
-export function installOwnRaft(): OwnRaftData | undefined {
-  const text = document.getElementById(OWN_RAFT_ID)?.textContent;
+/** Returns undefined if the page has no such code. */
+export function installOwnCode(onStatus: (status: BuildStatus) => void): OwnCodeData | undefined {
+  const text = document.getElementById(OWN_CODE_ID)?.textContent;
   if (!text) return undefined;
-  const data: OwnRaftData = JSON.parse(text);
+  const data: OwnCodeData = JSON.parse(text);
   const { name, code, version } = data;
   document.title = `${name} · Conclave playground`;
   document.body.classList.add('own-raft');
@@ -18,7 +18,7 @@ export function installOwnRaft(): OwnRaftData | undefined {
   if (version !== undefined) {
     const title = 'The playground has stopped, so this page does not show new edits.';
     const advice = `Start it again with ${name}, and open the new URL that it prints.`;
-    byId('panes').before(reloadOnSave(version, { title, text: advice }));
+    byId('panes').before(reloadOnSave(version, { title, text: advice }, onStatus));
   }
   return data;
 }

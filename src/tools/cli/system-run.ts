@@ -1,0 +1,104 @@
+/** Runs `conclave run`: starts a user's system with the live visualizer, and prints its steps. */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { inspectModule } from '../../runtime/loader/inspect.js';
+import { hasDisplay } from '../../runtime/platform/system.js';
+import { untilAborted } from '../../runtime/support/aborted.js';
+import { usage } from '../../runtime/support/errors.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { startSystem } from '../../services/system/index.js';
+import { DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
+import { livesOf } from '../live/visualize.js';
+import type { ExitCode } from './command.js';
+import type { RunInvocation } from './commands/run.js';
+import { atFirstFree, portsFrom } from './demo/ports.js';
+import { plural } from './quantities.js';
+import { openBrowser } from './serve-page.js';
+import { SystemLog } from './system-log.js';
+
+export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
+  const { operands, values, output, signal } = invocation;
+  const [file = ''] = operands;
+  output.isJsonLines = true;
+  if (!existsSync(file)) throw usage(`there is no file '${file}'; check the path`);
+  if (values.data === '') throw usage('--data is empty; name a directory, or leave it out');
+  if (!values.http && (values.open || values.httpPort !== undefined)) {
+    throw usage('--no-http cannot be combined with --open or --http-port; remove one of them');
+  }
+  const actors = await inspectModule<string[]>(pathToFileURL(file).href, {
+    inspector: new URL('./system-module.js', import.meta.url),
+    prefix: `cannot run '${file}'`,
+    code: () => 'APP',
+    signal,
+  });
+  const dataDir = values.data ?? mkdtempSync(join(tmpdir(), 'conclave-run-'));
+  const removeData = (): void => {
+    if (values.data === undefined) rmSync(dataDir, { recursive: true, force: true });
+  };
+  // An uncaught exception ends the process without running the `finally` below.
+  process.once('exit', removeData);
+  let page: LivePage | undefined;
+  try {
+    if (values.http) page = await listen(invocation);
+    return await runActors({ file, dataDir, page, actors }, invocation);
+  } finally {
+    await page?.close();
+    process.off('exit', removeData);
+    removeData();
+  }
+}
+
+async function listen({ values, output }: RunInvocation): Promise<LivePage> {
+  const onFailure = ({ message }: Error): void =>
+    output.warn(`the visualizer restarts: ${message}`);
+  const page = await atFirstFree(portsFrom(values.httpPort, DEFAULT_HTTP_PORT), (port) => {
+    return LivePage.listen({ port, allowFaults: true, hasHistory: true, onFailure });
+  });
+  output.report({ type: 'visualizer', address: page.address });
+  output.print(`Visualizer: ${page.address}`);
+  return page;
+}
+
+interface Launch {
+  readonly file: string;
+  readonly dataDir: string;
+  readonly page: LivePage | undefined;
+  readonly actors: readonly string[];
+}
+
+async function runActors(
+  { file, dataDir, page, actors }: Launch,
+  { values, output, signal }: RunInvocation,
+): Promise<ExitCode> {
+  const isWatched = page !== undefined && (output.isTerminal || values.open === true);
+  const { keep = isWatched, open = isWatched && hasDisplay(), durationSeconds } = values;
+  const ended = new AbortController();
+  const log = new SystemLog(file, actors, output, (reason) => {
+    output.note(keep ? `${reason} Press Ctrl-C to stop.` : reason);
+    if (!keep) ended.abort();
+  });
+  output.note(`Starting ${plural(actors.length, 'actor')}. Press Ctrl-C to stop.`);
+  const running = await startSystem({
+    module: pathToFileURL(file),
+    dataDir,
+    signal,
+    onEvent: (event) => log.event(event),
+    onSnapshot: (actor, snapshot) => log.snapshot(actor, snapshot),
+    onEmit: (actor, event) => log.emitted(actor, event),
+    beforeStart: (system) =>
+      page?.show({ title: basename(file), system, lives: livesOf(system), systemActors: actors }),
+  });
+  if (open && page !== undefined) openBrowser(page.address);
+  const timer =
+    durationSeconds === undefined
+      ? undefined
+      : setTimeout(() => ended.abort(), durationSeconds * 1000);
+  await Promise.race([signal, ended.signal].map(untilAborted));
+  clearTimeout(timer);
+  await page?.close();
+  await running.close();
+  log.close();
+  return log.hasFailed ? 1 : 0;
+}

@@ -1,0 +1,59 @@
+/** Labels the space–time diagram of a user's system with its times, states and event types. */
+import type { Flight } from '../model/flights.js';
+import type { Playback } from '../model/playback.js';
+import { eventTypeOf, statusText } from '../model/system-text.js';
+import { timeText } from '../model/words.js';
+import type { Ends, Pen } from './canvas.js';
+import { paletteVariable } from './colours.js';
+import { GUTTER, type TimeAxis } from './time-axis.js';
+
+const TICK_PIXELS = 100;
+
+/** The scale is not linear, so each tick is at a step, and shows that step's time. */
+export function drawStepTimes(pen: Pen, axis: TimeAxis, player: Playback, bottom: number): void {
+  const { stepScale } = player.recording;
+  const end = Math.min(axis.right, player.time);
+  const pixels = axis.x(stepScale.timeAt(1)) - axis.x(stepScale.timeAt(0));
+  const every = Math.ceil(TICK_PIXELS / pixels) || 1;
+  const first = Math.ceil(stepScale.columnAt(axis.left) / every) * every;
+  for (let column = first; stepScale.timeAt(column) <= end; column += every) {
+    const at = stepScale.timeAt(column);
+    pen.line('--line', 1, axis.x(at), 0, axis.x(at), bottom);
+    pen.label(timeText(at, 4), '--soft', axis.x(at), bottom + 10);
+  }
+}
+
+/** Writes each state on the actor's line. If two names overlap, the later one is shown. */
+export function drawStates(
+  pen: Pen,
+  axis: TimeAxis,
+  player: Playback,
+  actor: string,
+  y: number,
+): void {
+  const { recording, position } = player;
+  const last = Math.min(position, recording.positionAt(axis.right));
+  for (const [place] of recording.moves.before(actor, last)) {
+    const state = recording.stateOf(actor, place);
+    const x = Math.max(GUTTER, axis.x(recording.timeOf(place)));
+    pen.label(statusText(state), state.status === 'down' ? '--bad' : '--ink', x + 4, y);
+    if (x === GUTTER) return;
+  }
+}
+
+/** Uses the first free place between two actors' lines, starting at the receiver. */
+export function drawEventType(
+  pen: Pen,
+  flight: Flight,
+  { x1, y1, x2, y2, isLost }: Ends,
+  rowPixels: number,
+): void {
+  const text = eventTypeOf(flight);
+  const colour = isLost ? '--bad' : paletteVariable(flight.eventType ?? 0);
+  const shift = isLost ? 8 : -pen.context.measureText(text).width / 2;
+  const rows = Math.max(1, Math.round(Math.abs(y2 - y1) / rowPixels));
+  for (let share = 1 - 0.5 / rows; share > 0; share -= 1 / rows) {
+    const x = x1 + share * (x2 - x1) + shift;
+    if (x > GUTTER && pen.label(text, colour, x, y1 + share * (y2 - y1))) return;
+  }
+}

@@ -1,0 +1,62 @@
+/** Switches the page to the layout for a user's system, and lists each actor's context. */
+import { chartColourOf } from '../model/chart-source.js';
+import { fieldsOf, statusText } from '../model/system-text.js';
+import type { App, View } from './app.js';
+import { termColour } from './colours.js';
+import { button, byId, h } from './dom.js';
+
+export class SystemView implements View {
+  readonly #rows = h('tbody');
+  #drawn = '';
+
+  constructor(app: App, pane: HTMLElement) {
+    const replay = (): void => {
+      app.seek(app.player.recording.stepScale.timeAt(0));
+      app.play(true);
+    };
+    const title = 'Play the run slowly from its first recorded step';
+    byId('run').append(button('Replay', replay, { id: 'replay', class: 'of-system', title }));
+    const region = { tabindex: 0, role: 'region', 'aria-label': 'State and context of each actor' };
+    pane.querySelector('.pane-head')?.prepend(h('h2', { class: 'of-system' }, 'Context'));
+    pane.append(h('div', { class: 'contexts of-system', ...region }, h('table', {}, this.#rows)));
+  }
+
+  reset(app: App): void {
+    if (app.player.recording.isUserSystem) app.setSpeed(1);
+    this.draw(app);
+  }
+
+  draw({ player: { recording } }: App): void {
+    const { classList } = document.body;
+    if (classList.contains('user-system') === recording.isUserSystem) return;
+    classList.toggle('user-system');
+    byId('logs').ariaLabel = recording.isUserSystem ? 'Context' : 'Logs';
+  }
+
+  drawThrottled({ player: { recording, position } }: App): void {
+    if (!recording.isUserSystem) return;
+    const rows = recording.actors.map((actor) => {
+      const state = recording.stateOf(actor, position);
+      const { context } = Object(state.snapshot ?? state.remains);
+      const style = `--c: ${termColour(chartColourOf(recording, actor))}`;
+      const fields = context === null ? [['context', 'too large to show']] : fieldsOf(context);
+      return { actor, style, status: state.status, text: statusText(state), fields };
+    });
+    const key = JSON.stringify(rows);
+    if (key === this.#drawn) return;
+    this.#drawn = key;
+    const lines = rows.map(({ actor, style, status, text, fields }) =>
+      h(
+        'tr',
+        { class: status, style },
+        h('th', { scope: 'row' }, actor),
+        h('td', {}, h('b', {}, text), ...fields.map(fieldElement)),
+      ),
+    );
+    this.#rows.replaceChildren(...lines);
+  }
+}
+
+function fieldElement([name, value = '']: readonly string[]): HTMLElement {
+  return h('span', {}, `${name} `, h('code', {}, value));
+}

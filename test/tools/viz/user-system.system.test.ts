@@ -1,0 +1,163 @@
+/** The visualizer for a user's system: in the playground, on threads, and as a recorded failure. */
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import tap, { type Test, test } from 'tap';
+import { conclave } from '../cli/child.js';
+import { projectWith } from '../cli/user-project.js';
+import { AWKWARD_SYSTEM, BROKEN_SYSTEM } from './awkward-system.js';
+import { inChromium, openBrowser, openPage } from './chromium.js';
+import { advance, click } from './controls.js';
+
+tap.setTimeout(300_000);
+
+const shows = (page: Page, selector: string, hasText: string | RegExp) =>
+  page.locator(selector, { hasText }).first().waitFor();
+
+function project(t: Test, source: string) {
+  const cwd = projectWith(t, { 'app.ts': source });
+  mkdirSync(join(cwd, 'tmp'));
+  return { cwd, env: { TMPDIR: join(cwd, 'tmp') } };
+}
+
+/** Opens the command's page once its output matches. `stop` interrupts the command. */
+async function serve(t: Test, line: string, ready: RegExp) {
+  const options = project(t, AWKWARD_SYSTEM);
+  let interrupt = (): void => {};
+  let announce = (_text: string): void => {};
+  const printed = new Promise<string>((resolve) => {
+    announce = resolve;
+  });
+  const ended = conclave(line.split(' '), {
+    ...options,
+    onStdout: (text, kill) => {
+      interrupt = () => kill('SIGINT');
+      if (ready.test(text)) announce(text);
+    },
+  });
+  t.teardown(() => interrupt());
+  const text = await Promise.race([
+    printed,
+    ended.then((it) => Promise.reject(new Error(it.stderr))),
+  ]);
+  const page = await openPage(t, await openBrowser(t), /http:\S+/.exec(text)?.[0]);
+  const stop = async (): Promise<void> => {
+    await page.close();
+    interrupt();
+    t.equal((await ended).code, 0);
+    const left = readdirSync(options.env.TMPDIR).filter((it) =>
+      /^conclave-(run|play|sim)/.test(it),
+    );
+    t.same(left, [], 'no temporary directory is left');
+  };
+  const save = (source: string): void => writeFileSync(join(options.cwd, 'app.ts'), source);
+  return { page, stop, save };
+}
+
+/** Checks the page at the end of the protocol. */
+async function checkViews(t: Test, page: Page): Promise<void> {
+  const states = { coordinator: 'served', g1n1: 'answered', 'mr-worker-1': 'answered', c1: 'over' };
+  for (const [name, state] of Object.entries(states)) {
+    await shows(page, `.badge[data-in="${state}"] text`, name);
+    await shows(page, `.node[data-actor="${name}"] .term`, state);
+  }
+  const titles = await page.locator('.chart-caption b').allTextContents();
+  t.same(titles.sort(), ['g1n1, mr-worker-1', 'raft', 'raft']);
+  await shows(page, '.contexts tr', /served.*answers 2.*<b>/);
+  await page.click('[data-actor="coordinator"]');
+  for (const [tab, text] of Object.entries({
+    state: '"answers": 2',
+    events: 'sends to mr-worker-1: ping(note "<i>")',
+    figures: 'pong',
+    chart: 'asking → served',
+  })) {
+    await page.click(`#tab-${tab}`);
+    await shows(page, `#panel-${tab}`, text);
+    await click(page, tab === 'chart' ? 'Menu' : 'Jump');
+    const builtIn =
+      /Raft|MapReduce|[Tt]ask|[Ee]lection|leader|commit|Logs|[Hh]eartbeat|custom|group/;
+    // biome-ignore lint/performance/useDomNodeTextContent: only the visible text matters
+    t.notMatch(await page.innerText('body'), builtIn, tab);
+    await page.keyboard.press('Escape');
+  }
+}
+
+async function killAndHeal(page: Page): Promise<void> {
+  await page.click('[data-actor="g1n1"]');
+  await page.click('[data-do="kill"]');
+  await shows(page, '#panel-chart .down', 'g1n1');
+  await page.keyboard.press('h');
+  await shows(page, '.badge[data-in="idle"] text', 'g1n1');
+}
+
+test(
+  'the playground runs a system, and searches it again after each save',
+  inChromium,
+  async (t) => {
+    const { page, stop, save } = await serve(
+      t,
+      'playground app.ts --port 0 --no-open',
+      /http:.*\n/,
+    );
+    await page.click('[data-do="next message"]');
+    await shows(page, '.message text', 'ping');
+    await advance(page, 1000);
+    await checkViews(t, page);
+    await page.click('#step');
+    await shows(page, '#status', 'no more events');
+    t.notOk(await page.evaluate('conclave.player.isOver'), 'a fault can wake an idle system');
+    await killAndHeal(page);
+    await shows(page, '#search', /No violation in [\d,]+ runs/);
+    t.notOk(await page.isVisible('#stand-ins'), 'only the stubbed invoke uses node:fs');
+    save(AWKWARD_SYSTEM.replace('number = 2', 'number = = 2'));
+    await shows(page, '.build-error', /previous code.*app\.ts:5/s);
+    save(AWKWARD_SYSTEM.replace('stubs:', '//'));
+    await shows(page, '.build-error', "the invoke 'read' has no stub");
+    save(AWKWARD_SYSTEM.replace('context.answers + 1', 'context.no.field'));
+    await shows(page, '#broken', /Error in the code.*coordinator.*field/);
+    save(BROKEN_SYSTEM);
+    await shows(page, '#search', 'too many answers');
+    await click(page, 'Show the failure');
+    await shows(page, '.run-title', 'shrunk');
+    await shows(page, '#broken', 'too many answers');
+    await click(page, 'Read its story');
+    await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
+    // The browser's stand-in for this import never throws, so only the search sees the failure.
+    const asserting = BROKEN_SYSTEM.replace("'too many answers'", "fail('asserted')");
+    save(`${asserting}import { fail } from 'node:assert';`);
+    await shows(page, '#search', 'asserted');
+    await shows(page, '#stand-ins', 'node:assert');
+    const [recording] = await Promise.all([
+      page.waitForEvent('popup'),
+      click(page, 'Show the failure'),
+    ]);
+    await shows(recording, '#broken', 'asserted');
+    await stop();
+  },
+);
+
+test(
+  'the live view shows a protocol that ended before the browser connected',
+  inChromium,
+  async (t) => {
+    const { page, stop } = await serve(t, 'run app.ts --keep --http-port 0', /served/);
+    await checkViews(t, page);
+    await page.reload();
+    await killAndHeal(page);
+    await click(page, 'Replay');
+    await page.evaluate(
+      'conclave.seekPosition(conclave.player.recording.flights.all[0].sentPosition)',
+    );
+    await shows(page, '.message text', 'ping');
+    await stop();
+  },
+);
+
+test('the page of a shrunk failure has the charts and the messages', inChromium, async (t) => {
+  const { stdout } = await conclave(['sim', 'app.ts', '--json'], project(t, BROKEN_SYSTEM));
+  const page = await openPage(t, await openBrowser(t), JSON.parse(stdout).shrunk.link);
+  await shows(page, '#broken', 'too many answers');
+  await checkViews(t, page);
+  await page.setViewportSize({ width: 390, height: 800 });
+  t.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
+});
