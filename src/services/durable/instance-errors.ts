@@ -147,8 +147,10 @@ export function messageWouldBlock(
   sender: string,
   type: string,
   change: HandlerChange,
+  futureState?: string,
 ): ConclaveError {
-  const problem = `${key} would be blocked by the delayed message '${type}' from ${sender}`;
+  const verdict = futureState ? `may be blocked in the state '${futureState}'` : 'would be blocked';
+  const problem = `${key} ${verdict} by the delayed message '${type}' from ${sender}`;
   const advice =
     'keep its handler, add a last transition with an action and no guard, ' +
     'or call skip() when it arrives';

@@ -121,7 +121,22 @@ test('the check predicts each blocked recipient, and the error names the cause',
   const inRoot = (more: object, a = {}) => chart(a, { on: { ...SENDS, ...more } });
   const inC = (guard: unknown) => chart({}, { initial: 'c', states: { c: on(guard) } });
   const GUARD = 'guards have changed';
+  const computed = { type: 'no', params: no };
+  const inList = (...all: unknown[]) =>
+    chart({ on: { remind: all.map((it) => on(it).on.remind) } });
+  const inLater = (guard: unknown) => {
+    const c = { initial: 'd', states: { d: on(guard) } };
+    return chart(
+      {},
+      { states: { a: { after: { [LATER_MS - 500]: 'b' } }, b: { always: 'c' }, c } },
+    );
+  };
   const edits = {
+    'computed params in another position': [inList(computed), inList('never', computed)],
+    'computed params in the parent': [inA(and([computed])), inRoot(on(and([computed])).on)],
+    'an inline operand in another position': [inList(and([no])), inList('no', and([no])), GUARD],
+    'a renamed guard in a later state': [inLater('no'), inLater('never'), GUARD],
+    'a looser guard in a later state': [inLater('no'), inLater('yes')],
     'another build': [inA({ type: 'no', params: no }), inA({ type: 'no', params: () => false })],
     'another notation': [inA('no'), inA({ type: 'no' })],
     'moved to the parent': [inA('no'), inRoot(on('no').on)],

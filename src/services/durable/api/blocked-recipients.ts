@@ -2,6 +2,7 @@
 import type { AnyEventObject } from 'xstate';
 import { machineOf, READ, shardOf, type View } from '../../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
+import { leavesOf } from '../definition.js';
 import type { DraftOptions } from '../instance/draft.js';
 import { messageWouldBlock } from '../instance-errors.js';
 import type { ShardReader } from '../ports.js';
@@ -9,6 +10,7 @@ import { ADDRESS } from '../record/address.js';
 import { headerOf, stateOf } from '../record/header.js';
 import { storedAddressOf } from '../record/values.js';
 import { ActorTree } from '../xstate/actor-tree.js';
+import { futureStatesOf } from '../xstate/future-states.js';
 import { remoteHandlersOf } from '../xstate/handlers.js';
 import type { Actor } from '../xstate/internals.js';
 import { reasonToKeep } from '../xstate/kept-events.js';
@@ -42,7 +44,7 @@ function mayHaveChanged(
   return handlers !== remoteHandlersOf(definition, to, String(Object(event).type));
 }
 
-/** Offers each message to the recipient in its present state. */
+/** Offers each message to the recipient in its present state, and in those that may follow. */
 function firstBlockerOf(
   options: DraftOptions,
   view: View,
@@ -58,8 +60,12 @@ function firstBlockerOf(
     const address = to[ADDRESS];
     if (tree.actors.size === 0 && address.create) tree.start(address.create.input);
     const stored = { ...message, event, target: tree.resolve(address) };
-    const change = reasonToKeep(definition, standing?.()?.writers ?? [], stored);
-    if (change !== undefined) return messageWouldBlock(key, sender, event.type, change);
+    const futures = stored.target ? futureStatesOf(stored.target, tree.timers) : [];
+    for (const future of [undefined, ...futures]) {
+      const change = reasonToKeep(definition, standing?.()?.writers ?? [], stored, future);
+      const where = future && leavesOf(future.value).join(', ');
+      if (change !== undefined) return messageWouldBlock(key, sender, event.type, change, where);
+    }
   }
   return undefined;
 }

@@ -17,12 +17,13 @@ export interface StoredDelay extends Pick<Delay, 'type' | 'key'> {
 }
 
 export type DelayPairs = ReadonlyMap<Delay, StoredDelay>;
+type Rule = (old: StoredDelay, delay: Delay) => boolean;
 
 /** Applies the rules in order. Each rule sees the timers and delays that are still unpaired. */
 export function pairDelays(stored: readonly StoredDelay[], delays: readonly Delay[]): DelayPairs {
   const pairs = new Map<Delay, StoredDelay>();
   const unpaired = new Set(stored);
-  const pairBy = (rule: (old: StoredDelay, delay: Delay) => boolean): void => {
+  const pairBy = (rule: Rule): void => {
     for (const delay of delays.filter((it) => !pairs.has(it))) {
       const old = [...unpaired].find((it) => rule(it, delay));
       if (old !== undefined && unpaired.delete(old)) pairs.set(delay, old);
@@ -30,14 +31,15 @@ export function pairDelays(stored: readonly StoredDelay[], delays: readonly Dela
   };
   // The timer is unchanged.
   pairBy((old, delay) => hasSameKey(old, delay) && looksAlike(old, delay));
-  // Only its number has changed.
-  const inOrder = pairInOrder(
-    [...unpaired],
-    delays.filter((it) => !pairs.has(it)),
-  );
-  pairBy((old, delay) => inOrder.get(delay) === old);
-  // It returns with another number, and its names leave no other choice.
-  pairBy((old, delay) => old.status === 'retired' && isIdentified(old, delay, stored, delays));
+  // Guards and `params` tell timers with equal names apart. After that, the names alone decide.
+  for (const matches of [isTwin, isNamesake]) {
+    // It may have a new number.
+    const open = delays.filter((it) => !pairs.has(it));
+    const inOrder = pairInOrder([...unpaired], open, matches);
+    pairBy((old, delay) => inOrder.get(delay) === old);
+    // It returns, and its names leave no other choice.
+    pairBy((old, it) => old.status === 'retired' && isIdentified(old, it, stored, delays, matches));
+  }
   // Only its transitions have changed.
   pairBy((old, delay) => old.status !== 'retired' && hasSameKey(old, delay));
   // It has fired, and has moved to another state. `upgrade.ts` moves the pending timers.
@@ -53,15 +55,28 @@ export function doubtsOf(
 ): DelayPairs {
   const paired = new Set(pairs.values());
   const added = delays.filter((it) => !pairs.has(it));
-  const inOrder = pairInOrder(stored, delays);
+  const inOrder = pairInOrder(stored, delays, isTwin);
+  const namesakes = pairInOrder(stored, delays, isNamesake);
+  const edited = stored.filter(
+    (old) => !delays.some((it) => pairs.get(it) === old && looksAlike(old, it)),
+  );
   const isRival = (old: StoredDelay, delay: Delay): boolean => {
     const chosen = pairs.get(delay);
     // All numbers may have shifted, so that a timer has taken the number of its neighbor.
     if (inOrder.get(delay) === old) return true;
+    if (chosen && hasSameKey(chosen, delay)) {
+      // Such a shift is also possible if `params` change with the numbers.
+      if (namesakes.get(delay) === old && edited.some((it) => isNamesake(it, delay))) return true;
+    }
+    // New guards or `params` may hide that the delay continues another timer with its actions.
+    if (chosen && edited.includes(chosen) && edited.includes(old) && old.digest === delay.digest) {
+      if (old.node === delay.node && chosen.digest !== delay.digest) return true;
+      if (!hasSameKey(chosen, delay) && (hasSameKey(old, delay) || !paired.has(old))) return true;
+    }
     // The timer with this number may have new transitions, unless names show that it has moved.
     if (hasSameKey(old, delay) && (old.status !== 'retired' || !(chosen || paired.has(old)))) {
       const [successor] = [...pairs].find(([, it]) => it === old) ?? [];
-      if (successor === undefined) return true;
+      if (!successor) return !chosen || !isIdentified(chosen, delay, stored, delays, isNamesake);
       if (hasOwnName(delay, successor) && hasOwnName(successor, delay)) return false;
       // A timer without names can only have changed places with one that has names.
       return !chosen || [delay, successor].filter(({ names }) => names.length === 0).length !== 1;
@@ -70,14 +85,16 @@ export function doubtsOf(
     // A delay that seems to be new may be the edit of a timer that seems to be removed.
     if (chosen === undefined) {
       const isInPlace = (old.node ?? delay.node) === delay.node || mayHaveMoved(old, delay);
-      return looksAlike(old, delay) || (old.status === 'fired' && isInPlace);
+      return (
+        looksAlike(old, delay) || hasSameNames(old, delay) || (old.status === 'fired' && isInPlace)
+      );
     }
     // The numbers may have shifted in a deploy that has also added, removed or edited a timer.
     if (old.node !== delay.node || hasFired(old)) return false;
     const hasNewShorter = added.some(
       (it) => it.node === delay.node && Number(it.key) < Number(delay.key),
     );
-    return hasNewShorter && !isIdentified(chosen, delay, stored, delays);
+    return hasNewShorter && !isIdentified(chosen, delay, stored, delays, isTwin);
   };
   const doubts = new Map<Delay, StoredDelay>();
   for (const delay of delays) {
@@ -97,28 +114,33 @@ export function looksAlike(old: Pick<StoredDelay, 'digest' | 'detail'>, delay: D
   return old.digest === delay.digest && (old.detail ?? delay.detail) === delay.detail;
 }
 
-/** Pairs the timers of a state that look alike from shortest to longest, if equally many. */
-function pairInOrder(stored: readonly StoredDelay[], delays: readonly Delay[]): DelayPairs {
+/** Pairs the timers of a state that match from shortest to longest, if equally many. */
+function pairInOrder(
+  stored: readonly StoredDelay[],
+  delays: readonly Delay[],
+  matches: Rule,
+): DelayPairs {
   const declared = stored.filter(({ status }) => status !== 'retired');
   const pairs = new Map<Delay, StoredDelay>();
   for (const delay of delays) {
-    const before = shortestFirst(declared.filter((old) => isTwin(old, delay)));
-    const now = shortestFirst(delays.filter((it) => before.some((old) => isTwin(old, it))));
+    const before = shortestFirst(declared.filter((old) => matches(old, delay)));
+    const now = shortestFirst(delays.filter((it) => before.some((old) => matches(old, it))));
     const old = before[now.indexOf(delay)];
     if (old !== undefined && before.length === now.length) pairs.set(delay, old);
   }
   return pairs;
 }
 
-/** Whether both have the same names, and no other timer of their state has those names. */
+/** Whether both have names, and match only each other. */
 function isIdentified(
   old: StoredDelay,
   delay: Delay,
   stored: readonly StoredDelay[],
   delays: readonly Delay[],
+  matches: Rule,
 ): boolean {
-  const isOnlyTimer = stored.every((it) => isTwin(it, delay) === (it === old));
-  const isOnlyDelay = delays.every((it) => it === delay || !isTwin(old, it));
+  const isOnlyTimer = stored.every((it) => matches(it, delay) === (it === old));
+  const isOnlyDelay = delays.every((it) => it === delay || !matches(old, it));
   return delay.names.length > 0 && isOnlyTimer && isOnlyDelay;
 }
 
@@ -128,6 +150,15 @@ function hasOwnName({ names }: Delay, other: Delay): boolean {
 
 function isTwin(old: StoredDelay, delay: Delay): boolean {
   return old.node === delay.node && looksAlike(old, delay);
+}
+
+function isNamesake(old: StoredDelay, delay: Delay): boolean {
+  return old.node === delay.node && hasSameNames(old, delay);
+}
+
+/** Whether both have the same targets and named actions, whatever their guards and `params`. */
+export function hasSameNames({ digest }: Pick<StoredDelay, 'digest'>, delay: Delay): boolean {
+  return digest === delay.digest && delay.names.length > 0;
 }
 
 function hasSameKey(old: StoredDelay, delay: Delay): boolean {

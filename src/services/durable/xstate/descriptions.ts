@@ -7,12 +7,13 @@ import type { AnyStateMachine } from 'xstate';
 import { replaced } from '../record/values.js';
 
 /** Stands for any function in a description. */
-export const CODE = '<function>';
+const CODE = '<function>';
 
 const COMPLETE = { depth: null, sorted: true, maxArrayLength: null, maxStringLength: null };
 
-export function describeGuard(machine: AnyStateMachine, guard: unknown): string {
-  return inspect(partsOfGuard(machine, guard, []), COMPLETE);
+/** `position` stands for each function that is not part of a named guard. */
+export function describeGuard(machine: AnyStateMachine, guard: unknown, position?: number): string {
+  return inspect(partsOfGuard(machine, guard, [], position), COMPLETE);
 }
 
 /**
@@ -29,7 +30,12 @@ export function describeAction(action: unknown): string {
 }
 
 /** `outer` has the names of the guards that contain this one, to end a cycle. */
-function partsOfGuard(machine: AnyStateMachine, guard: unknown, outer: readonly string[]): unknown {
+function partsOfGuard(
+  machine: AnyStateMachine,
+  guard: unknown,
+  outer: readonly string[],
+  position?: number,
+): unknown {
   const { type = guard, params, check, guards, stateValue } = Object(guard);
   if (typeof type === 'string') {
     const name = params === undefined ? type : { type, params: withoutCode(params) };
@@ -37,13 +43,16 @@ function partsOfGuard(machine: AnyStateMachine, guard: unknown, outer: readonly 
     const parts = partsOfGuard(machine, given, [...outer, type]);
     return parts === CODE || parts === undefined ? name : [name, parts];
   }
-  if (check === undefined) return guard && CODE;
+  if (check === undefined) return guard && (position ?? CODE);
   if (guards === undefined) return { stateValue };
   // XState does not name `and`, `or` and `not`, but their results for these operands differ.
   const operator = [true, false].map((first) => {
     return check({ machine }, {}, { guards: [() => first, () => false] });
   });
-  return { operator, operands: guards.map((it: unknown) => partsOfGuard(machine, it, outer)) };
+  return {
+    operator,
+    operands: guards.map((it: unknown) => partsOfGuard(machine, it, outer, position)),
+  };
 }
 
 /** A class instance counts as its `toJSON()`, or else as its fields. */

@@ -9,7 +9,7 @@ import { machineOf } from '../../../../actors/durable/protocol.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Definition } from '../definition.js';
 import type { Address } from '../record/address.js';
-import { CODE, describeGuard } from './descriptions.js';
+import { describeGuard } from './descriptions.js';
 import { hashOf } from './earlier-shape.js';
 import { type Actor, isMachine, nodesOf } from './internals.js';
 import { handles } from './later-deploys.js';
@@ -33,7 +33,7 @@ export interface Handler {
 }
 
 export interface OwnHandler extends Handler {
-  /** Whether its guard has a function without a name, which only its place identifies. */
+  /** Whether it has a function outside any named guard, which only its place identifies. */
   readonly isInline: boolean;
 }
 
@@ -103,15 +103,15 @@ export function kindOfHandler({ target, actions, eventType }: AnyTransitionDefin
 function handlerOf(transition: AnyTransitionDefinition, at: number): OwnHandler {
   const { source, guard } = transition;
   const hash = (text: string): string => (guard ? hashOf(text).slice(0, GUARD_CHARS) : '');
-  const description = describeGuard(source.machine, guard);
+  const description = describeGuard(source.machine, guard, at);
   return {
     path: pathOfState(source),
     kind: kindOfHandler(transition),
-    guard: hash(description.replaceAll(inspect(CODE), String(at))),
+    guard: hash(description),
     earlierGuard: hash(
       inspect(typeof guard === 'function' ? at : guard, { depth: null, sorted: true }),
     ),
-    isInline: description.includes(CODE),
+    isInline: description !== describeGuard(source.machine, guard),
   };
 }
 

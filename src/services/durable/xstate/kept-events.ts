@@ -3,7 +3,7 @@
  * handler of the sending code (`handlers.ts`) may have accepted it. Equal code keeps no event.
  * If an event carries no handlers, the host consults the shapes of the later deploys instead.
  */
-import type { AnyEventObject, AnyStateNode } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import type { Definition } from '../definition.js';
 import type { HandlerChange } from '../instance-errors.js';
 import {
@@ -31,17 +31,19 @@ export interface StoredEvent {
   readonly storedMicros?: number | undefined;
 }
 
-/** The change that would make this host lose the event, if there is one. */
+/** The change that would make this host lose the event, now or in a `future` state. */
 export function reasonToKeep(
   own: Definition,
   later: readonly LaterDeploy[],
   stored: StoredEvent,
+  future?: AnyMachineSnapshot,
 ): HandlerChange | undefined {
   const { target, event, handlers: json } = stored;
   if (target === undefined || !isMachine(target.logic) || !isRunning(target)) return undefined;
   if (json ? json === localHandlersOf(own, target, event.type) : later.length === 0)
     return undefined;
-  const { machine, _nodes: active } = machineSnapshotOf(target);
+  const snapshot = future ?? machineSnapshotOf(target);
+  const { machine, _nodes: active } = snapshot;
   const name = shapeOf(own).names.get(target.logic);
   const ours = handlersIn(machine, event.type).filter((it) =>
     active.map(pathOfState).includes(it.path),
@@ -54,7 +56,7 @@ export function reasonToKeep(
     const changed = theirs.filter((it) => it.kind !== EMPTY && !isPreserved(it, theirs, ours));
     if (json && own.migrate) changed.push(...editedInRenamedState(target, event.type, sent, ours));
     // A wildcard that logs all events does not replace a handler that names the event.
-    const lost = changed.find(({ kind }) => kind > acceptingKindOf(target, event));
+    const lost = changed.find(({ kind }) => kind > acceptingKindOf(snapshot, event));
     if (lost === undefined) continue;
     if (ours.some((it) => isSame(lost, it) && it.path === lost.path)) return 'overridden';
     return ours.some(({ kind }) => kind === lost.kind) ? 'guard' : 'removed';
@@ -166,12 +168,11 @@ function mayBeActive(
 
 /** Whether a machine takes a transition for the event now. Other logic always receives it. */
 export function canHandle(actor: Actor, event: AnyEventObject): boolean {
-  return !isMachine(actor.logic) || acceptingKindOf(actor, event) !== EMPTY;
+  return !isMachine(actor.logic) || acceptingKindOf(machineSnapshotOf(actor), event) !== EMPTY;
 }
 
 /** The highest kind among the transitions that a machine takes for the event now. */
-function acceptingKindOf(actor: Actor, event: AnyEventObject): number {
-  const snapshot = machineSnapshotOf(actor);
+function acceptingKindOf(snapshot: AnyMachineSnapshot, event: AnyEventObject): number {
   try {
     return Math.max(
       EMPTY,

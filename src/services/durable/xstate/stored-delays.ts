@@ -10,6 +10,7 @@ import {
   type DelayPairs,
   doubtsOf,
   hasFired,
+  hasSameNames,
   looksAlike,
   pairDelays,
   type StoredDelay,
@@ -134,7 +135,8 @@ function stateWithFormerId(
   return (
     nodes.findLast((it) => id.endsWith(`.${pathOfState(it)}`)) ??
     onlyWith((delay) => stored.some(({ key }) => key === delay.key)) ??
-    onlyWith((delay) => stored.some((old) => looksAlike(old, delay)))
+    onlyWith((delay) => stored.some((old) => looksAlike(old, delay))) ??
+    onlyWith((delay) => stored.some((old) => hasSameNames(old, delay)))
   );
 }
 

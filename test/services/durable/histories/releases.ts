@@ -68,19 +68,22 @@ const EDITS = {
   renames: 'rename rename rename add version return',
   guards: 'guard guard guard override add return',
   builds: 'rebuild rebuild guard guard rewrite',
-  numbers: 'renumber renumber id rebuild',
+  numbers: 'renumber renumber id rebuild condition params',
   moves: 'move move shift shift swap restyle id',
   timers: 'insert insert drop drop move renumber restyle hoist return version',
+  details: 'condition params swap swap move renumber insert drop return',
   service: 'handler handler handler remove rename version',
 };
 
 export type Focus = keyof typeof EDITS;
 export const FOCUSES = Object.keys(EDITS) as readonly Focus[];
 
-const TIMER_EDITS = 'insert drop move shift swap renumber restyle hoist'.split(' ');
+const TIMER_EDITS = 'insert drop move shift swap renumber restyle hoist condition params'.split(
+  ' ',
+);
 
 export function isAboutTimers(focus: Focus): boolean {
-  return ['numbers', 'moves', 'timers'].includes(focus);
+  return ['numbers', 'moves', 'timers', 'details'].includes(focus);
 }
 
 export function pick<T>(random: Prng, items: readonly T[]): T {
@@ -123,7 +126,8 @@ export function generateReleases(random: Prng, count: number, focus: Focus): rea
 function firstRelease(random: Prng, focus: Focus): Release {
   const release = (parts: readonly Part[]): Release => ({ version: 1, migrates: 'none', parts });
   const handlersIn = (state: string) => EVENTS.map((name) => handlerOf(random, state, name));
-  if (isAboutTimers(focus)) return release(firstTimers(random));
+  if (isAboutTimers(focus))
+    return release(firstTimers(random, focus === 'details' ? 'plain' : undefined));
   if (focus === 'builds') {
     const parts = handlersIn('main').map((it) => ({ ...it, divisor: 3 }));
     return { ...release(parts), guards: pick(random, GUARD_STYLES) };
@@ -312,11 +316,19 @@ function stateConfig(build: Build, state: string): Untyped {
     return [name, { actions: isEmpty ? [] : actions, guard: guardOf(release, divisor) }];
   });
   const timers = timersOf(release).filter((it) => (it.isInRoot ? '' : it.state) === state);
-  const after = timers.map(({ state: owner, name, ms, style }) => {
-    const named = style === 'params' ? { type: 'fire', params: { name } } : `${owner} ${name}`;
+  const after = timers.map(({ state: owner, name, ms, style, hasGuard, hasParams }) => {
+    const type = `${owner} ${name}`;
+    const unique = hasParams ? { type, params: { ms } } : type;
+    const guard = hasGuard && style === 'plain' ? () => true : undefined;
+    const named = style === 'params' ? { type: 'fire', params: { name } } : unique;
     const action = style === 'inline' ? firing(build, owner, name) : named;
     const target = style === 'leaves' && state.startsWith('main.') ? '#m.main.a' : undefined;
-    const transition = { actions: [action, ...plain], target, reenter: target !== undefined };
+    const transition = {
+      guard,
+      actions: [action, ...plain],
+      target,
+      reenter: target !== undefined,
+    };
     return [style === 'named' ? `delay ${state.replaceAll('.', ' ')}` : ms, transition];
   });
   const children = statesOf(release).filter((it) => {

@@ -13,19 +13,26 @@ export interface TimerPart {
   readonly style: 'plain' | 'leaves' | 'named' | 'inline' | 'params';
   /** The root declares this timer of `side`. No instance leaves either state. */
   readonly isInRoot?: boolean;
+  /** A `plain` timer may have a guard that always passes, and its number in its `params`. */
+  readonly hasGuard?: boolean;
+  readonly hasParams?: boolean;
 }
 
 type Timers = readonly TimerPart[];
 
 const STYLES = ['inline', 'inline', 'inline', 'inline', 'inline', 'plain', 'params'] as const;
 
-export function firstTimers(random: Prng): Timers {
+export function firstTimers(random: Prng, style?: TimerPart['style']): Timers {
   let timers: Timers = [];
   for (let left = 2 + random.below(2); left > 0; left--) {
     timers = editTimers(random, 'insert', timers, timers);
   }
   // The first deploy then finds both a fired and a pending timer.
-  return timers.map((it, at) => ({ ...it, ms: [505, 9_005][at] ?? it.ms }));
+  return timers.map((it, at) => ({
+    ...it,
+    style: style ?? it.style,
+    ms: [505, 9_005][at] ?? it.ms,
+  }));
 }
 
 /** `used` has the timers of all releases so far. */
@@ -46,6 +53,8 @@ export function editTimers(random: Prng, edit: string, given: Timers, used: Time
   if (edit === 'drop') return timers.toSpliced(at, 1);
   if (edit === 'move') return timers.with(at, { ...timer, ms });
   if (edit === 'restyle') return timers.with(at, { ...timer, style });
+  if (edit === 'condition') return timers.map((it) => ({ ...it, hasGuard: !timer.hasGuard }));
+  if (edit === 'params') return timers.map((it) => ({ ...it, hasParams: !timer.hasParams }));
   if (edit === 'hoist') return timers.with(at, { ...timer, isInRoot: !timer.isInRoot });
   const present = timers.map((it) => it.ms);
   const numbers = { shift: present.with(at, ms), swap: present }[edit] ?? others;
@@ -79,6 +88,10 @@ function looksLikeOtherEdit(a: Timers, b: Timers): boolean {
     });
   // A timer with another action and another number or state looks like a new timer.
   if (a.some(isRewritten)) return true;
+  // A new timer with the shared action looks like a removed one with other `params`.
+  const hasOwnShared = (own: Timers, other: Timers): boolean =>
+    own.some((it) => it.style === 'params' && !other.map(labelOf).includes(labelOf(it)));
+  if (hasOwnShared(a, b) && hasOwnShared(b, a)) return true;
   const hasSameTimers = String(a.map(labelOf).sort()) === String(b.map(labelOf).sort());
   // A timer that takes the number of a removed one looks like an edit of that timer.
   if (reusesNumber(a, b) && !hasSameTimers) return true;

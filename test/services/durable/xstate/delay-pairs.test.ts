@@ -2,6 +2,7 @@
 import { test } from 'tap';
 import { stream } from '../../../../src/runtime/random/prng.js';
 import type { ActorTree } from '../../../../src/services/durable/xstate/actor-tree.js';
+import { fingerprintOf } from '../../../../src/services/durable/xstate/fingerprint.js';
 import { fail, KEEP, type Untyped, untyped } from '../fixtures.js';
 import { generateReleases, machineOfRelease, pick, timersOf } from '../histories/releases.js';
 import { definitionOf, restored, started } from './trees.js';
@@ -11,6 +12,11 @@ const TRANSITIONS: Untyped = {
   '+': { actions: [() => {}, () => {}] },
   a: { actions: 'a' },
   b: { actions: 'b' },
+  A: { actions: 'a', guard: () => true },
+  B: { actions: 'b', guard: () => true },
+  P: { actions: { type: 'mail', params: 'p' }, guard: () => true },
+  Q: { actions: { type: 'mail', params: 'q' }, guard: () => true },
+  r: { actions: { type: 'mail', params: 'r' } },
   c: { actions: ['a', 'log'] },
   p: { actions: { type: 'mail', params: 'p' } },
   q: { actions: { type: 'mail', params: 'q' } },
@@ -51,7 +57,20 @@ const CASES = {
   '20a → 20c 60a': 'refused',
   '20a 60c → 20c 60a': 'refused',
   '10 20 → 70 migrate → 10': '10',
-  '20p → 70q': 'refused',
+  '20p → 70q': '',
+  '20a → 30A': '',
+  '20a → 30b': 'refused',
+  '20x → 70y': 'refused',
+  '20a → → 30A': '',
+  '20a 60b → 20B 60A': '20',
+  '20p 60b → 20B 60q': '20',
+  '20a 60b → 60A': '',
+  '20p 60q → 20P 60Q': '60',
+  '20p 60q → 30P 70Q': '70',
+  '20p 60q → 30q 70P': '30',
+  '20p 60q → 60Q 70P': 'refused',
+  '20p 60q → 60q 70r': 'refused',
+  '20p 60q → 60q → 30P 60q': 'refused',
   '20 60 → 20a 60b': '60',
   '20 → 20+ 60': 'refused',
   '20 60+ → 20+ 60': 'refused',
@@ -83,12 +102,18 @@ test('a deploy is refused if the possible pairings disagree on what has fired', 
   }
 });
 
+test("a timer's params start a sweep only if they tell it from another timer", async (t) => {
+  const hashesOf = (text: string) => fingerprintOf(releaseOf(text));
+  t.same(hashesOf('20p 60a'), hashesOf('20q 60a'));
+  t.notSame(hashesOf('20p 60q'), hashesOf('20r 60q'));
+});
+
 test('each generated timer fires once, and new numbers are never refused', async (t) => {
   t.setTimeout(0);
   const count = Number(process.env['SEEDS'] ?? 60);
   for (let seed = 0; seed < count; seed++) {
     const random = stream(seed, 'timer edits');
-    const focus = pick(random, ['numbers', 'moves', 'timers', 'timers'] as const);
+    const focus = pick(random, ['numbers', 'moves', 'timers', 'timers', 'details'] as const);
     const releases = generateReleases(random, 4, focus);
     let tree: ActorTree | undefined;
     let names: string[] = [];
