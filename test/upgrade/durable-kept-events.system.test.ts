@@ -1,4 +1,4 @@
-/** Hosts of release 0.6.0 and of this release understand the handlers in each other's events. */
+/** Hosts of release 0.6.0 and of this release understand each other's timers and events. */
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import { instanceRef } from '../../src/entry/durable.js';
@@ -60,6 +60,36 @@ async function handOver(from: string, guards: readonly unknown[], context: objec
   const statuses = async () => (await new Operator(cluster).list()).map(({ status }) => status);
   return { cluster, worker, statuses };
 }
+
+test('upgrade: one sweep stores the details of the timers of 0.6.0', { skip }, async (t) => {
+  const count = (field: string) => ({
+    actions: untyped.assign({ [field]: ({ context }: Untyped) => context[field] + 1 }),
+  });
+  const bill = (remindMs: number, feeMs: number) => {
+    const after = { [remindMs]: count('reminders'), [feeMs]: count('fees') };
+    return untyped.createMachine({ context: { reminders: 0, fees: 0 }, after });
+  };
+  const feeMs = 10 * DELAY_MS;
+  const cluster = new TestCluster();
+  cluster.sweeps = true;
+  const { code } = cluster;
+  cluster.code = await releasedCode();
+  const old = await deploy(cluster, bill(200, feeMs));
+  await old.create('1');
+  await cluster.advance(DELAY_MS);
+  const before = storedView(cluster).version;
+  cluster.code = code;
+  const unchanged = await deploy(cluster, bill(200, feeMs));
+  await cluster.advance(DELAY_MS);
+  const swept = storedView(cluster).version;
+  t.ok(swept > before);
+  await cluster.advance(4 * DELAY_MS);
+  t.equal(storedView(cluster).version, swept, 'neither release writes the record again');
+  for (const process of [old, unchanged]) process.kill();
+  const reordered = await deploy(cluster, bill(feeMs + 500, feeMs + 200));
+  await cluster.advance(feeMs);
+  t.same((await reordered.get('1').getSnapshot()).context, { reminders: 1, fees: 1 });
+});
 
 test('upgrade: next to 0.6.0, an event is kept only after an edit', { skip }, async (t) => {
   for (const from of ['0.6.0', 'this release']) {

@@ -27,7 +27,7 @@ import { detachTimers, isSetAside, type Timer } from './timers.js';
 export class ActorTree extends IsolatedSystem {
   /** Whether loading adapted the instance to a changed machine, and that is not yet committed. */
   isUpgraded = false;
-  /** Whether the record describes its delays as an earlier machine had them. */
+  /** Whether the record describes its delays as an earlier machine or release had them. */
   hasEditedDelays = false;
   /** Takes the steps that the uncommitted upgrade has deferred. Throws `INCOMPATIBLE`. */
   completeUpgrade: (() => void) | undefined;

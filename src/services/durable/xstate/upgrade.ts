@@ -57,7 +57,8 @@ const EVALUATE = { type: 'xstate.init' };
 const KEEP_ORDER =
   "keep the order of the actors; if none has moved, let 'migrate' accept the state";
 const NAME_TIMERS =
-  'first give each timer its own named action, and then make one change per deploy; ' +
+  'deploy the old numbers and give each timer its own named action, wait until ' +
+  "'instances check' upgrades no instance, and then change the numbers; " +
   "or change 'version' and add 'migrate', which starts that timer even if it has fired";
 
 /** The checks and changes of one load. */
@@ -97,6 +98,9 @@ export class Upgrade {
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
       const isChanged = needsUpdate(snapshot, stored) || !hasSameHashes(snapshot, stored);
       if (isRunning(actor) && isChanged) this.#changed.set(actor, stored);
+      // Releases up to 0.6.0 store no details. The next deploy needs them to tell timers apart.
+      const lacksDetails = stored.delays.length > 0 && stored.delayDetails === undefined;
+      if (isRunning(actor) && lacksDetails) this.#tree.hasEditedDelays = true;
       return snapshot;
     }
     const input = { id: idOf(key), path: pathOf(actor), version, value, context, problem };
