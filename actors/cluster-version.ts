@@ -5,7 +5,7 @@
  */
 
 /** The newest version that this release supports. A new store starts at this version. */
-export const CLUSTER_VERSION = 5;
+export const CLUSTER_VERSION = 6;
 
 /**
  * The version of releases 0.1.0 and 0.1.1. Every code path that exists only for a cluster at this
@@ -30,6 +30,12 @@ export const CLUSTER_VERSION_3 = 3;
  * an older one mentions this constant.
  */
 export const CLUSTER_VERSION_4 = 4;
+
+/**
+ * The version of releases 0.5.0 and 0.6.0. Every code path that exists only for a cluster at this
+ * version or an older one mentions this constant.
+ */
+export const CLUSTER_VERSION_5 = 5;
 
 /** Whether servers and groups must poll: an earlier release announces no changes or elections. */
 export function mustPoll(clusterVersion: number): boolean {

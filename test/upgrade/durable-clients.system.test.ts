@@ -1,4 +1,4 @@
-/** Workers and callers of releases 0.4.0 and 0.5.0 share a store with processes of this release. */
+/** Workers and callers of releases 0.4.0 to 0.6.0 share a store with processes of this release. */
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import * as current from '../../src/entry/durable.js';
@@ -88,9 +88,13 @@ test('upgrade: durable clients of 0.4.0 work until a deploy changes a step', {
   t.equal(await outcomeOf(caller.create('order', 'new')), 'ok');
 });
 
-for (const older of ['server', 'worker', 'caller']) {
-  test(`upgrade: a durable ${older} of 0.5.0 works with this release`, { skip }, async (t) => {
-    const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
+const OLDER = (['0.5.0', '0.6.0'] as const).flatMap((release) =>
+  ['server', 'worker', 'caller'].map((older) => ({ release, older })),
+);
+
+for (const { release, older } of OLDER) {
+  test(`upgrade: a durable ${older} of ${release} works with this one`, { skip }, async (t) => {
+    const url = pathToFileURL(previousRelease('src/entry/durable.js', release));
     const released: typeof current = await import(url.href);
     const of = (role: string) => (role === older ? released : current);
     const [peerPort = 0] = await freePorts(1);
@@ -111,21 +115,29 @@ for (const older of ['server', 'worker', 'caller']) {
   });
 }
 
-test('downgrade: 0.5.0 continues the instances that this release stored', { skip }, async (t) => {
+test('upgrade: 0.5.0 continues new instances, but refuses their directory', { skip }, async (t) => {
   const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
   const released: typeof current = await import(url.href);
   const remind = { actions: raise({ type: 'remind' }, { delay: 86_400_000 }) };
   const machines = { order: order({ remind }) };
-  const options = { dataDir: t.testdir(), machines, maxRaftState: 4096, onError: t.error };
+  const [peerPort = 0] = await freePorts(1);
+  const servers = [`127.0.0.1:${peerPort}`];
+  const local = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1 };
+  const options = { servers, machines, onError: t.error };
   const ids = Array.from({ length: 20 }, (_, at) => `${at}`);
   {
-    await using newer = await current.startDurable(options);
+    await using _server = await current.startDurable({
+      ...local,
+      machines: { other: createMachine({}) },
+    });
+    await using newer = await current.connectDurable({ ...options, worker: false });
     for (const id of ids) await (await newer.create('order', id)).send({ type: 'remind' });
+    await using older = await released.connectDurable({ ...options, worker: true });
+    for (const ref of ids.map((id) => older.get('order', id))) {
+      await ref.send(PAY);
+      await ref.result();
+      t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+    }
   }
-  await using older = await released.startDurable(options);
-  for (const ref of ids.map((id) => older.get('order', id))) {
-    await ref.send(PAY);
-    await ref.result();
-    t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
-  }
+  await t.rejects(released.startDurable({ ...local, machines }), { code: 'DATA_VERSION' });
 });

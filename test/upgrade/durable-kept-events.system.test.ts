@@ -1,6 +1,7 @@
 /** Hosts of release 0.6.0 and of this release understand each other's timers and events. */
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
+import { CLUSTER_VERSION, CLUSTER_VERSION_5 } from '../../actors/cluster-version.js';
 import { instanceRef } from '../../src/entry/durable.js';
 import {
   deploy,
@@ -119,4 +120,36 @@ test('upgrade: 0.6.0 loses no message of a record that it could not store', { sk
   await cluster.advance(DELAY_MS);
   t.same(await statuses(), ['retrying', 'set-aside']);
   t.equal(storedView(cluster, '2').inbox.length, EVENTS);
+});
+
+test('upgrade: retry() recovers a record that 0.6.0 has overfilled', { skip }, async (t) => {
+  const entry = untyped.enqueueActions(({ enqueue }: Untyped) => {
+    for (let at = 0; at < EVENTS; at++) {
+      const delay = at === 0 ? LEASE_MS : 2 * DELAY_MS;
+      enqueue.sendTo(instanceRef('recipient', '1'), { type: 'remind' }, { delay });
+    }
+  });
+  const recipient = machineOf([...REJECTING, () => true], {});
+  const m = untyped.createMachine({ entry });
+  const options = { machines: { m, recipient }, maxRecordBytes: 10_000, maxAttempts: 1 };
+  const cluster = new TestCluster();
+  const { code } = cluster;
+  cluster.clusterVersion = CLUSTER_VERSION_5;
+  const sender = await deploy(cluster, m, options);
+  await sender.create('1', undefined, 'recipient');
+  await t.rejects(sender.create('1'), { code: 'LIMIT' }, 'version 5 has no shared strings');
+  cluster.clusterVersion = CLUSTER_VERSION;
+  await sender.create('1');
+  sender.kill();
+  cluster.code = await releasedCode();
+  const old = await deploy(cluster, m, options);
+  await cluster.advance(DELAY_MS);
+  t.match(await new Operator(cluster).list(), [{ status: 'suspended', error: /maxRecordBytes/ }]);
+  old.kill();
+  cluster.code = code;
+  const worker = await deploy(cluster, m, options);
+  await worker.get('1').retry();
+  await cluster.advance(2 * DELAY_MS);
+  const { context } = await worker.get('1', 'recipient').getSnapshot();
+  t.equal(context.notes.length, EVENTS, 'each message arrives once');
 });

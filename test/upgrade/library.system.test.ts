@@ -124,13 +124,13 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await t.rejects(a.admin().finishUpgrade(['x']), { code: 'USAGE' });
   await untilDone(() => a.admin().finishUpgrade(['c']));
   await b.clerk().put('after', 'upgrade');
-  t.equal((await b.admin().status()).clusterVersion, 5, 'the other server follows');
-  t.ok(log.some((it) => /^b: the cluster version is now 5/.test(it)));
+  t.equal((await b.admin().status()).clusterVersion, 6, 'the other server follows');
+  t.ok(log.some((it) => /^b: the cluster version is now 6/.test(it)));
   await b.clerk().atomic({ puts: [{ key: tagged[1], value: 'v' }] });
   const entries = await b.clerk().getEntries(tagged);
   t.match(entries, [{ value: 'from an old client' }, { value: 'v' }]);
 
-  await refused('old', 'c', /upgraded to version 5: upgrade this server to release/);
+  await refused('old', 'c', /upgraded to version 6: upgrade this server to release/);
   c = await start('new', 'c');
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');

@@ -63,10 +63,10 @@ async function upgradeAllServers(t: Test, cluster: Cluster): Promise<void> {
   await cluster.stop('c');
   await cluster.start('new', 'c');
   for (const name of NAMES) {
-    await cluster.until(async () => (await cluster.status(name)).clusterVersion === 5);
-    t.equal(cluster.dataVersion(name), 5);
+    await cluster.until(async () => (await cluster.status(name)).clusterVersion === 6);
+    t.equal(cluster.dataVersion(name), 6);
   }
-  t.match((await cluster.run('c', STATUS)).stdout, /cluster version 5/);
+  t.match((await cluster.run('c', STATUS)).stdout, /cluster version 6/);
 }
 
 test('upgrade: servers are upgraded one at a time while clients work', { skip }, async (t) => {
@@ -82,7 +82,7 @@ test('upgrade: servers are upgraded one at a time while clients work', { skip },
   await Promise.all(NAMES.map((name) => cluster.kill(name)));
   const old = cluster.fleet.start('a', { main: previousRelease('src/cli/main.js') });
   t.not(await old.ended, 0);
-  t.match(old.stderr, /written by version [2-5].* this release has 1/);
+  t.match(old.stderr, /written by version [2-6].* this release has 1/);
   await cluster.start('new', ...NAMES);
   await cluster.load.stop();
 

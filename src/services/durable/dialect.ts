@@ -6,6 +6,7 @@ import {
   CLUSTER_VERSION_2,
   CLUSTER_VERSION_3,
   CLUSTER_VERSION_4,
+  CLUSTER_VERSION_5,
 } from '../../../actors/cluster-version.js';
 import { withEnvelope } from '../../../actors/durable/messages.js';
 import {
@@ -50,6 +51,8 @@ export interface Dialect {
   readonly hasBacklogs: boolean;
   /** Whether a commit can leave its jobs in a backlog, and a backlog can have several limits. */
   readonly queuesJobs: boolean;
+  /** Whether timers share their handlers. Release 0.6.0 copies them, and may overfill a record. */
+  readonly sharesStrings: boolean;
   /** Returns the stored form of a message from the shard `from`. */
   envelop(body: string, from: number, creates: boolean): string;
   readonly commit: Like<typeof TRACKED_COMMIT>;
@@ -70,13 +73,16 @@ const CURRENT: Dialect = {
   listsDeploys: true,
   hasBacklogs: true,
   queuesJobs: true,
+  sharesStrings: true,
   envelop: withEnvelope,
   commit: TRACKED_COMMIT,
   sync: TRACKED_SYNC,
   poll: TRACKED_POLL,
 };
 
-const RELEASE_0_4: Dialect = { ...CURRENT, listsDeploys: false, queuesJobs: false };
+const RELEASE_0_6: Dialect = { ...CURRENT, sharesStrings: false };
+
+const RELEASE_0_4: Dialect = { ...RELEASE_0_6, listsDeploys: false, queuesJobs: false };
 
 const RELEASE_0_3: Dialect = {
   ...RELEASE_0_4,
@@ -118,5 +124,6 @@ export function dialectOf(ports: { clusterVersion(): number }): Dialect {
   const version = ports.clusterVersion();
   if (version <= CLUSTER_VERSION_2) return RELEASE_0_2;
   if (version <= CLUSTER_VERSION_3) return RELEASE_0_3;
-  return version <= CLUSTER_VERSION_4 ? RELEASE_0_4 : CURRENT;
+  if (version <= CLUSTER_VERSION_4) return RELEASE_0_4;
+  return version <= CLUSTER_VERSION_5 ? RELEASE_0_6 : CURRENT;
 }

@@ -134,12 +134,12 @@ function blockerOf(
   settings: string,
 ): Blocker | undefined {
   const build = peer?.isConnected === true ? peer.build : undefined;
-  if (build !== undefined && build.clusterVersionMax >= CLUSTER_VERSION) {
-    const { stateSettings = settings } = peer ?? {};
-    if (stateSettings === settings) return undefined;
+  if (build === undefined) return { server, release: undefined, versionMax: 0 };
+  const { release, clusterVersionMax: versionMax } = build;
+  const { stateSettings = settings } = peer ?? {};
+  if (versionMax > CLUSTER_VERSION_3 && stateSettings !== settings) {
     // At the next version, the two servers would refuse each other.
-    const versionMax = CLUSTER_VERSION_3;
-    return { server, release: build.release, versionMax, settings: stateSettings };
+    return { server, release, versionMax: CLUSTER_VERSION_3, settings: stateSettings };
   }
-  return { server, release: build?.release, versionMax: build?.clusterVersionMax ?? 0 };
+  return versionMax < CLUSTER_VERSION ? { server, release, versionMax } : undefined;
 }

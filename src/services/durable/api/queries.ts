@@ -132,6 +132,7 @@ export async function dryRun(
     deploys.set(machine, {
       ...NO_HOST,
       ...order,
+      dialect: () => dialect,
       definition,
       maxRecordBytes,
       leaseMs,

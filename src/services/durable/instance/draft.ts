@@ -4,7 +4,6 @@ import type { AnyMachineSnapshot } from 'xstate';
 import type { View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
 import type { Effect, Signal } from '../definition.js';
-import type { Dialect } from '../dialect.js';
 import { about, eventIgnored, instanceError } from '../instance-errors.js';
 import { laterStampOf, type Standing } from '../link/own-deploys.js';
 import { stateOf } from '../record/header.js';
@@ -24,7 +23,6 @@ export interface DraftOptions extends TreeOptions {
   fullInboxes(hasCaller: boolean): readonly string[];
   /** Whether calls must send no message to the shard of this instance. */
   isShardFull?(key: string): boolean;
-  dialect?(): Dialect;
   standing?(): Standing | undefined;
   /** See `Host.isContested`. */
   isContested?(): boolean;

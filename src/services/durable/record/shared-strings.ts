@@ -1,6 +1,7 @@
 /**
  * Encodes a table whose rows often end with the same long string, and stores each such string once.
  * It uses the references that both encodings of `values.ts` have, so earlier releases read it.
+ * They write each copy again and may then exceed their limit, so it needs cluster version 6.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { STRUCTURED } from '../../replicated/structured-format.js';

@@ -13,7 +13,7 @@ import { suspended } from '../instance-errors.js';
 import { ADDRESS, type Address } from '../record/address.js';
 import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.js';
 import { encodeSharing } from '../record/shared-strings.js';
-import { decode, displayed, storedAddressOf, warnOnce } from '../record/values.js';
+import { decode, displayed, encode, storedAddressOf, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
 import { declarationsOf, sourcesOfInvoke } from './declarations.js';
 import { delaysOf } from './delays.js';
@@ -137,6 +137,7 @@ export function saveTree(tree: ActorTree, deploy = shapeOf(tree.options.definiti
   const { incarnation, nextNumber } = tree;
   const stamp = stampOf(deploy);
   const record: StoredRecord = [FORMAT, incarnation, nextNumber, stored, timers, origins, stamp];
+  if (tree.options.dialect?.().sharesStrings === false) return encode(record);
   return encodeSharing(record, timers, HANDLERS, tree.options.maxRecordBytes);
 }
 
