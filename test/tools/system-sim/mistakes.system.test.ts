@@ -31,9 +31,7 @@ for (const [file, mistakes] of Object.entries(MISTAKES)) {
     t.equal(await search(t, source, seedCount({ system: 40, extended: SEARCH_SEEDS })), undefined);
   });
 
-  for (const [name, { edit, step, firstSeed }] of firstOrRest(
-    Object.entries(mistakes),
-  )) {
+  for (const [name, { edit, step, firstSeed }] of firstOrRest(Object.entries(mistakes))) {
     scaledTest(`search: the story shows the faulty step if ${name}`, async (t) => {
       t.match(await search(t, source.replace(...edit), SEARCH_SEEDS, firstSeed), step);
     });
