@@ -4,7 +4,7 @@
  * they have fired. Only that can lose or repeat an effect, so pending timers are never in doubt.
  */
 import type { AnyStateNode } from 'xstate';
-import { type Delay, shortestFirst } from './delays.js';
+import { type Delay, hasSameArguments, shortestFirst } from './delays.js';
 
 export interface StoredDelay extends Pick<Delay, 'type' | 'key'> {
   /** Undefined if no active state is known to be its state. */
@@ -98,12 +98,19 @@ export function doubtsOf(
   };
   const doubts = new Map<Delay, StoredDelay>();
   for (const delay of delays) {
-    const rival = stored.find(
-      (it) => hasFired(it) !== hasFired(pairs.get(delay)) && isRival(it, delay),
-    );
+    const rival =
+      stored.find((it) => hasFired(it) !== hasFired(pairs.get(delay)) && isRival(it, delay)) ??
+      ifReplaced(delay, pairs.get(delay));
     if (rival !== undefined) doubts.set(delay, rival);
   }
   return doubts;
+}
+
+/** Returns a fired timer whose number and arguments both differ, so that the delay may be new. */
+function ifReplaced(delay: Delay, chosen: StoredDelay | undefined): StoredDelay | undefined {
+  if (chosen?.detail === undefined || chosen.key === delay.key || !hasFired(chosen))
+    return undefined;
+  return hasSameArguments({ key: chosen.key, detail: chosen.detail }, delay) ? undefined : chosen;
 }
 
 export function hasFired(old: StoredDelay | undefined): boolean {

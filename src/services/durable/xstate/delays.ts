@@ -18,8 +18,10 @@ export interface Delay {
   readonly key: string;
   /** A hash of its targets and of the names of its actions. */
   readonly digest: number;
-  /** A hash of its guards and of the arguments of its actions. */
+  /** The low 32 bits are a hash of `actions`, and the next 20 are a hash of its guards. */
   readonly detail: number;
+  /** Describes its actions with their arguments. */
+  readonly actions: string;
   /** Its targets and named actions. Equal hashes say little about a delay that has none. */
   readonly names: readonly string[];
 }
@@ -44,18 +46,28 @@ function delaysOfState(node: AnyStateNode): readonly Delay[] {
     const actions = transitions.flatMap((it) => it.actions);
     const types = actions.map((it) => (typeof it === 'string' ? it : Object(it).type));
     const guards = transitions.map(({ guard }) => describeGuard(node.machine, guard));
+    const described = actions.map(describeAction).join();
     return {
       node,
       type,
       key: type.slice(AFTER.length, -`.${node.id}`.length),
       digest: hashOf([targetsOfDelay({ node, type }), types]),
-      detail: hashOf([guards, actions.map(describeAction)]),
+      detail: (hashOf(guards) >>> 12) * 2 ** 32 + hashOf(described),
+      actions: described,
       names: [
         ...transitions.flatMap(({ target = [] }) => target.map(({ id }) => id)),
         ...actions.filter((it) => typeof it !== 'function').map(describeAction),
       ],
     };
   });
+}
+
+/** Whether a stored timer's actions had these arguments. An argument may be the timer's number. */
+export function hasSameArguments(old: Pick<Delay, 'key' | 'detail'>, delay: Delay): boolean {
+  const renumbered = delay.actions.replace(/\d+(\.\d+)?/g, (it) =>
+    it === delay.key ? old.key : it,
+  );
+  return [delay.actions, renumbered].some((it) => hashOf(it) === old.detail % 2 ** 32);
 }
 
 export function targetsOfDelay({ node, type }: Pick<Delay, 'node' | 'type'>): unknown {

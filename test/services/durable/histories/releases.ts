@@ -68,7 +68,7 @@ const EDITS = {
   renames: 'rename rename rename add version return',
   guards: 'guard guard guard override add return',
   builds: 'rebuild rebuild guard guard rewrite',
-  numbers: 'renumber renumber id rebuild condition params',
+  numbers: 'renumber renumber id rebuild condition',
   moves: 'move move shift shift swap restyle id',
   timers: 'insert insert drop drop move renumber restyle hoist return version',
   details: 'condition params swap swap move renumber insert drop return',

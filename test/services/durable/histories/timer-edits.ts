@@ -88,10 +88,6 @@ function looksLikeOtherEdit(a: Timers, b: Timers): boolean {
     });
   // A timer with another action and another number or state looks like a new timer.
   if (a.some(isRewritten)) return true;
-  // A new timer with the shared action looks like a removed one with other `params`.
-  const hasOwnShared = (own: Timers, other: Timers): boolean =>
-    own.some((it) => it.style === 'params' && !other.map(labelOf).includes(labelOf(it)));
-  if (hasOwnShared(a, b) && hasOwnShared(b, a)) return true;
   const hasSameTimers = String(a.map(labelOf).sort()) === String(b.map(labelOf).sort());
   // A timer that takes the number of a removed one looks like an edit of that timer.
   if (reusesNumber(a, b) && !hasSameTimers) return true;
