@@ -69,7 +69,7 @@ function statesOf({ value }: AnyMachineSnapshot): string {
 
 /** The active states and the context. */
 export function stateText(snapshot: AnyMachineSnapshot): string {
-  return `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || '(no state)';
+  return `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || 'active';
 }
 
 /** Says what the actor handles. `delay` is empty, or says when a late message was sent. */

@@ -23,6 +23,8 @@ const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 const MESSAGES_MAX = 250;
 /** With more events of a user's system in flight, their names would cover each other. */
 const NAMED_MAX = 24;
+/** The typical size of a message's name. Names that would be closer than this are stacked. */
+const NAME_SIZE = { width: 44, height: 12 };
 /** Keeps the name of an event that was just sent clear of its sender's card. */
 const NAME_MARGIN = 36;
 /** The sideways offset that keeps the two directions of a link apart. */
@@ -223,6 +225,7 @@ export class ClusterView implements View {
     const flights = player.flightsShown(MESSAGES_MAX);
     this.#flights = this.#traffic === undefined ? flights : flights.filter(isRare);
     const selected = app.selection.type === 'message' ? app.selection.flight : undefined;
+    const names: { readonly x: number; readonly y: number }[] = [];
     for (const [at, flight] of this.#flights.entries()) {
       const figure = this.#pool[at] ?? this.#newFigure(app, at);
       const family = familyOf(flight);
@@ -237,7 +240,16 @@ export class ClusterView implements View {
       const colour = eventType ? termColour(eventType) : familyColour(family);
       set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[eventType ? 'ack' : family]);
       const isNamed = eventType && (this.#flights.length <= NAMED_MAX || flight === selected);
-      setText(shape.nextElementSibling as SVGElement, isNamed ? textOf(flight).title : '');
+      const label = shape.nextElementSibling as SVGElement;
+      setText(label, isNamed ? textOf(flight).title : '');
+      if (isNamed) {
+        const { width, height } = NAME_SIZE;
+        const near = names.filter((it) => Math.abs(it.x - x) < width);
+        let nameY = Math.round(y);
+        while (near.some((it) => Math.abs(it.y - nameY) < height)) nameY--;
+        names.push({ x, y: nameY });
+        set(label, 'dy', String(nameY - Math.round(y)));
+      }
       set(figure, 'style', `--c: ${isLost ? 'var(--bad)' : colour}`);
       const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
       set(figure, 'aria-label', words);
