@@ -71,6 +71,7 @@ export function doubtsOf(
     // New guards or `params` may hide that the delay continues another timer with its actions.
     if (chosen && edited.includes(chosen) && edited.includes(old) && old.digest === delay.digest) {
       if (old.node === delay.node && chosen.digest !== delay.digest) return true;
+      if (hasSameArguments(old, delay) && !hasSameArguments(chosen, delay)) return true;
       if (!hasSameKey(chosen, delay) && (hasSameKey(old, delay) || !paired.has(old))) return true;
     }
     // The timer with this number may have new transitions, unless names show that it has moved.
@@ -108,9 +109,8 @@ export function doubtsOf(
 
 /** Returns a fired timer whose number and arguments both differ, so that the delay may be new. */
 function ifReplaced(delay: Delay, chosen: StoredDelay | undefined): StoredDelay | undefined {
-  if (chosen?.detail === undefined || chosen.key === delay.key || !hasFired(chosen))
-    return undefined;
-  return hasSameArguments({ key: chosen.key, detail: chosen.detail }, delay) ? undefined : chosen;
+  if (chosen === undefined || chosen.key === delay.key || !hasFired(chosen)) return undefined;
+  return hasSameArguments(chosen, delay) ? undefined : chosen;
 }
 
 export function hasFired(old: StoredDelay | undefined): boolean {

@@ -63,11 +63,16 @@ function delaysOfState(node: AnyStateNode): readonly Delay[] {
 }
 
 /** Whether a stored timer's actions had these arguments. An argument may be the timer's number. */
-export function hasSameArguments(old: Pick<Delay, 'key' | 'detail'>, delay: Delay): boolean {
+export function hasSameArguments(
+  old: { readonly key: string; readonly detail: number | undefined },
+  delay: Delay,
+): boolean {
+  // The records of earlier releases have no hash to compare.
+  const { detail = delay.detail } = old;
   const renumbered = delay.actions.replace(/\d+(\.\d+)?/g, (it) =>
     it === delay.key ? old.key : it,
   );
-  return [delay.actions, renumbered].some((it) => hashOf(it) === old.detail % 2 ** 32);
+  return [delay.actions, renumbered].some((it) => hashOf(it) === detail % 2 ** 32);
 }
 
 export function targetsOfDelay({ node, type }: Pick<Delay, 'node' | 'type'>): unknown {

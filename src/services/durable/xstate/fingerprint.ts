@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Definition } from '../definition.js';
 import { declarationsOf } from './declarations.js';
-import { type Delay, delaysOf } from './delays.js';
+import { delaysOf } from './delays.js';
 import { catalogOf, machinesIn, nodesOf } from './internals.js';
 
 export interface Fingerprint {
@@ -27,17 +27,11 @@ export function fingerprintOf({ machine, migrate, actors, machines }: Definition
     for (const node of nodesOf(it).values()) {
       const always = node.always?.map(({ guard, target }) => !guard && target?.map(({ id }) => id));
       states.push([node.id, node.path, node.type, always]);
-      delays.push(...delaysOf([node]).flatMap(identityOf));
+      delays.push(...delaysOf([node]).flatMap(({ digest, detail }) => [digest, detail]));
       work.push([declarationsOf([node]).delays, node.invoke.map(({ id, src }) => [id, src])]);
     }
   }
   return { states: hashOf(states), work: hashOf(work), delays: hashOf(delays) };
-}
-
-/** `params` may differ between processes, so they count only if names do not identify the delay. */
-function identityOf({ digest, detail, names, node }: Delay): readonly number[] {
-  const isUnique = delaysOf([node]).filter((it) => it.digest === digest).length === 1;
-  return isUnique && names.length > 0 ? [digest] : [digest, detail];
 }
 
 /** Changes when a deploy edits `migrate`, or changes the machine's version. */

@@ -60,6 +60,8 @@ const CASES = {
   '20a 60c → 20c 60a': 'refused',
   '10 20 → 70 migrate → 10': '10',
   '20p → 70q': 'refused',
+  '20p 60q → 20Q 60P': 'refused',
+  '20p 60q → 20Q 70P': 'refused',
   '20m → 70n': '',
   '20m → 70m': '',
   '20p 60q → 30Q 70P': 'refused',
@@ -107,9 +109,9 @@ test('a deploy is refused if the possible pairings disagree on what has fired', 
   }
 });
 
-test("a timer's params start a sweep only if they tell it from another timer", async (t) => {
+test("an edit of a timer's params starts a sweep, because the next deploy compares them", async (t) => {
   const hashesOf = (text: string) => fingerprintOf(releaseOf(text));
-  t.same(hashesOf('20p 60a'), hashesOf('20q 60a'));
+  t.notSame(hashesOf('20p 60a'), hashesOf('20q 60a'));
   t.notSame(hashesOf('20p 60q'), hashesOf('20r 60q'));
 });
 
