@@ -10,6 +10,7 @@ export interface ThreadInput {
   /** The URL of the user's module. */
   readonly module: string;
   readonly compiled: CompiledFiles;
+  readonly redirectsOutput: boolean;
   readonly name: string;
   /** See `StepperOptions.server`. */
   readonly server: string;

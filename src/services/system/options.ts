@@ -35,6 +35,8 @@ export interface SystemOptions
    * @internal
    */
   readonly beforeStart?: (system: ActorSystem) => unknown;
+  /** @internal The actors' threads print to standard error instead of standard output. */
+  readonly redirectsOutput?: boolean;
 }
 
 export interface CallOptions extends Abortable {

@@ -50,6 +50,7 @@ const OPTIONS: NamesOf<SystemOptions> = {
   onSnapshot: 0,
   onEmit: 0,
   beforeStart: 0,
+  redirectsOutput: 0,
   signal: 0,
 };
 
@@ -68,6 +69,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     onSnapshot,
     onEmit,
     beforeStart,
+    redirectsOutput = false,
     ...rest
   } = options;
   const url = urlOf(module);
@@ -96,7 +98,11 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     const running = runningSystem(system, readers);
     await beforeStart?.(system);
     const { signal } = options;
-    await spawnAll(system, url, readers, { supervision, limits, ...(signal && { signal }) });
+    await spawnAll(system, { module: url, redirectsOutput }, readers, {
+      supervision,
+      limits,
+      ...(signal && { signal }),
+    });
     return running;
   } catch (error) {
     await system.close();
@@ -133,12 +139,12 @@ async function load(url: string): Promise<SystemDefinition> {
 /** All names exist before the first actor boots, so that its first messages are not lost. */
 async function spawnAll(
   system: ActorSystem,
-  module: string,
+  settings: Pick<ThreadInput, 'module' | 'redirectsOutput'>,
   readers: Readers,
   options: ThreadOptions,
 ): Promise<void> {
   const shared = {
-    module,
+    ...settings,
     compiled: compiledFiles,
     server: system.addressOf(''),
     loading: sharedCounter(readers.size),

@@ -10,6 +10,7 @@ import type { ActorBinding, ThreadContext } from '../../runtime/host/binding.js'
 import { describeFailure } from '../../runtime/host/failure.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
+import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
 import { queueMicrotask, sleep } from '../../runtime/support/timers.js';
 import { catalogOf } from '../durable/xstate/internals.js';
@@ -22,6 +23,7 @@ const LOADING_POLL_MS = 2;
 
 export async function actor(input: ThreadInput): Promise<ActorBinding> {
   const { module, name, server, loading } = input;
+  if (input.redirectsOutput) redirectOutput();
   for (const [key, file] of input.compiled) compiledFiles.set(key, file);
   const { actors } = requireSystem(await loadModule(module));
   const spec = actors[name];

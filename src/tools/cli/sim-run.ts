@@ -27,6 +27,7 @@ import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
 import { printStory, replayCommand, type Spelling } from './sim-story.js';
 import {
+  caveatOf,
   NOT_DETERMINISTIC,
   printPassedSearch,
   type SystemSearch,
@@ -271,7 +272,10 @@ class SimRun {
       ratio,
       traceHash,
       counters,
-      ...(this.#search && { unreached: unreachedStates(counters) }),
+      ...(this.#search && {
+        unreached: unreachedStates(counters),
+        caveat: caveatOf(this.#search, counters),
+      }),
       ...(coverage && { coverage }),
       ...(this.retirement && { retired: this.retirement }),
     });

@@ -55,9 +55,19 @@ export function printPassedSearch(
   const print = (heading: string, items: readonly string[], none: string): void => {
     output.print(hanging(`${heading}: `, items.join(', ') || none, output.columns));
   };
-  print('Checks', checks, "only that no actor throws; add 'invariant' or 'eventually'");
+  print('Checks', checks, 'only that no actor throws');
   print('Faults', faults, 'none');
   print('States never reached', unreachedStates(counters), 'none');
-  if (counters[FALSY_PASS] === undefined) return;
-  output.note("'eventually' returned undefined, null or 0, which passes; return false to fail");
+  const caveat = caveatOf({ faults, checks }, counters);
+  if (caveat !== undefined) output.note(caveat);
+}
+
+/** Says why the checks may have passed without testing anything. */
+export function caveatOf(
+  { checks }: SystemSearch,
+  counters: Readonly<Record<string, number>>,
+): string | undefined {
+  if (checks.length === 0) return "The module has no checks; add 'invariant' or 'eventually'.";
+  if (counters[FALSY_PASS] === undefined) return undefined;
+  return "'eventually' returned undefined, null or 0, which passes; return false to fail.";
 }

@@ -80,9 +80,13 @@ async function runActors(
     if (!keep) ended.abort();
   });
   output.note(`Starting ${plural(actors.length, 'actor')}. Press Ctrl-C to stop.`);
+  // The module also loads in this thread, and its output must stay out of the JSON lines.
+  const redirectsOutput = output.settings.json;
+  if (redirectsOutput) globalThis.console = new console.Console(process.stderr);
   const running = await startSystem({
     module: pathToFileURL(file),
     dataDir,
+    redirectsOutput,
     signal,
     onEvent: (event) => log.event(event),
     onSnapshot: (actor, snapshot) => log.snapshot(actor, snapshot),

@@ -10,7 +10,7 @@ import { createMachine } from 'xstate';
 export default defineSystem({ actors: { a: { machine: createMachine(${config}) } } });`;
 
 test('run exits when all actors have finished, and --data keeps their state', async (t) => {
-  const cwd = projectWith(t, { 'app.ts': AWKWARD_SYSTEM });
+  const cwd = projectWith(t, { 'app.ts': `${AWKWARD_SYSTEM}\nconsole.log('not JSON');` });
   const words = ['run', 'app.ts', '--data', 'data', '--no-http'];
   const first = await conclave([...words, '--json'], { cwd });
   t.equal(first.code, 0, first.stderr);

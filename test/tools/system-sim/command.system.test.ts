@@ -29,7 +29,7 @@ test('sim: a passing search lists the states that it never reached', async (t) =
     export const machine = createMachine({ initial: 'a', states: { a: { always: 'b' }, b: { always: 'c' }, c: {}, d: {} } });
     export default defineSystem({ actors: { one: { machine }, two: { machine } } });`;
   const stdout = /only that no actor throws.*States never reached: d \(one, two\)\n1,000 seeds/s;
-  t.match(await sim(t, source), { code: 0, stdout });
+  t.match(await sim(t, source), { code: 0, stdout, stderr: 'has no checks' });
 });
 
 test('sim: an exception has its line, and a failure that does not replay says so', async (t) => {

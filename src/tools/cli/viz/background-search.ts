@@ -22,6 +22,7 @@ interface SimReport {
   readonly lastSeed: number;
   readonly failures?: readonly { readonly detail: string }[];
   readonly unreached?: readonly string[];
+  readonly caveat?: string;
   /** The page that `shrunk.link` names. */
   readonly recording?: Buffer;
   readonly shrunk?: {
@@ -87,7 +88,8 @@ async function runSim(file: string, signal: AbortSignal): Promise<SimReport> {
   }
 }
 
-function resultOf({ error, lastSeed, failures, unreached = [], shrunk }: SimReport): SystemSearch {
+function resultOf(report: SimReport): SystemSearch {
+  const { error, lastSeed, failures, unreached = [], caveat = '', shrunk } = report;
   if (shrunk !== undefined) {
     const { seed, keep, variant, detail, story, replay } = shrunk;
     return {
@@ -103,6 +105,6 @@ function resultOf({ error, lastSeed, failures, unreached = [], shrunk }: SimRepo
   const states = unreached.length === 0 ? '' : ` Never reached: ${unreached.join('; ')}.`;
   return {
     type: 'passed',
-    text: `No violation in ${lastSeed.toLocaleString('en-US')} runs.${states}`,
+    text: `No violation in ${lastSeed.toLocaleString('en-US')} runs.${states} ${caveat}`.trim(),
   };
 }
