@@ -1,5 +1,5 @@
 /** Runs every command of an installation, and connects to every port of its server. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
@@ -17,6 +17,8 @@ const OFFLINE = [
   'mapreduce wc words.txt --out planned --reduces 1 --on elsewhere',
   'mapreduce --task map --number 0 --out planned',
   'sim --scenario kv --seed 1 --duration 1 --trace run.jsonl --history history.jsonl',
+  'run commit.ts --duration 0 --no-http',
+  'sim commit.ts --seed 1',
   'replay run.jsonl',
   'check history.jsonl --html history.html',
   'viz --export viz.html',
@@ -32,6 +34,7 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   mkdirSync(cwd);
   writeFileSync(join(cwd, 'words.txt'), 'one two two');
   writeFileSync(join(cwd, 'raft.ts'), EXAMPLE);
+  cpSync(new URL('../../../examples/two-phase-commit.ts', import.meta.url), join(cwd, 'commit.ts'));
   const unused = new Set(COMMANDS.map(({ name }) => name));
   const command: Command = async (line) => {
     const words = line.split(' ');
