@@ -13,6 +13,7 @@ export const SCENARIO_OPTIONS = `
 /** The simulator uses smaller values instead, through a parameter or a derived `limit()`. */
 const DEFAULTS = `
   src/runtime/gateway/frames.ts UNSENT_BYTES_MAX
+  src/runtime/router/overflow.ts MAILBOX_INPUTS_MAX
   src/runtime/storage/log/log-format.ts BATCH_BYTES_MAX BODY_BYTES_MAX
   src/runtime/storage/log/segmented-log.ts firstBytes maxBytes
   src/runtime/storage/log/snapshot-files.ts BLOCK_BYTES

@@ -1,10 +1,11 @@
 /** Runs `conclave run`: starts a user's system with the live visualizer, and prints its steps. */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspectModule } from '../../runtime/loader/inspect.js';
 import { hasDisplay } from '../../runtime/platform/system.js';
+import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { untilAborted } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
@@ -35,7 +36,7 @@ export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
   });
   const dataDir = values.data ?? mkdtempSync(join(tmpdir(), 'conclave-run-'));
   const removeData = (): void => {
-    if (values.data === undefined) rmSync(dataDir, { recursive: true, force: true });
+    if (values.data === undefined) removeTree(dataDir);
   };
   // An uncaught exception ends the process without running the `finally` below.
   process.once('exit', removeData);

@@ -68,7 +68,7 @@ export class BackgroundSearch {
 }
 
 async function runSim(file: string, signal: AbortSignal): Promise<SimReport> {
-  // Otherwise each failing save would leave its failure.html behind.
+  // Otherwise each failing save would leave the page of its failure behind.
   const folder = await mkdtemp(join(tmpdir(), 'conclave-playground-'));
   try {
     signal.throwIfAborted();
