@@ -172,6 +172,7 @@ export class Client {
 
   #settle(batch: Batch, answer: BatchAnswer | undefined): void {
     const { queue, requests } = batch;
+    queue.returned(batch, answer?.status);
     if (answer?.status === 'done') {
       // A reply that has reached `REPLY_BYTES_FULL` has only the leading results.
       const omitted = requests.splice(Math.max(1, answer.results.length));

@@ -15,12 +15,12 @@ import { createStepper } from '../../machines/step.js';
 import type { Address, Micros } from '../ports.js';
 import { answerIn, type BatchAnswer, qualifiedBySender } from '../rsm/wire.js';
 import { AdaptiveTimeout } from './adaptive-timeout.js';
-import { BatchPolicy } from './batch-policy.js';
+import { BatchPolicy, type SentMessage } from './batch-policy.js';
 import type { Call, ClientHost, ClientSettings } from './host.js';
 import { encodeMessage, takeMessage } from './message.js';
 import { UNSHARDED } from './request.js';
 import type { Batch, ShardQueue } from './shard-queue.js';
-import type { WriteMessage, WriteRounds } from './write-rounds.js';
+import type { WriteRounds } from './write-rounds.js';
 
 /** The part of the client that its groups use. */
 export interface GroupOwner {
@@ -40,12 +40,10 @@ interface Lane {
   readonly kind: Call['kind'];
   readonly policy: BatchPolicy;
   readonly timeout: AdaptiveTimeout;
-  /** The timer callback that ends the policy's wait for more requests. */
-  readonly stopWaiting: () => void;
 }
 
 /** A message in flight. */
-export interface Message extends Call, WriteMessage {
+export interface Message extends Call, SentMessage {
   readonly lane: Lane;
   readonly batches: readonly Batch[];
   abandonRequest(): void;
@@ -152,8 +150,9 @@ export class Group {
   #send(lane: Lane, to: Address): void {
     const { host, rounds, settings } = this.#owner;
     const isRead = lane === this.#reads;
-    if (!isRead && rounds.isHolding) return;
-    if (!lane.policy.mayLeave(this.#queued(isRead))) return;
+    const isInRounds = !isRead && !lane.policy.isPipelining;
+    if (isInRounds && rounds.isHolding) return;
+    if (!lane.policy.mayLeave(this.#queued(isRead), to)) return;
     const now = host.now();
     const batches: Batch[] = [];
     const budgetBytes = FLUSH_BYTES() / this.queues.size;
@@ -164,8 +163,8 @@ export class Group {
     while (batches.length > 0) {
       const message = this.#createMessage(lane, to, takeMessage(batches), now);
       this.#inFlight = [...this.#inFlight, message];
-      lane.policy.sent(message.count);
-      if (!isRead) rounds.sent(message);
+      lane.policy.sent(message);
+      if (isInRounds) rounds.sent(message);
       host.send(message);
     }
   }
@@ -218,11 +217,7 @@ export class Group {
   #probe(to: Address): void {
     if (this.#probed.has(to)) return;
     this.#probed.add(to);
-    this.#owner.host.send({
-      to,
-      kind: 'rsmRead',
-      timeoutMicros: this.#owner.settings.callTimeoutMicros ?? CALL_TIMEOUT_MICROS,
-      encode: () => PROBE,
+    this.#sendEmptyRead(to, {
       answered: (_from, payload) => {
         this.#probed.delete(to);
         if (this.#silent.get(to) === 'unreachable') {
@@ -238,6 +233,12 @@ export class Group {
     });
   }
 
+  #sendEmptyRead(to: Address, handlers: Pick<Call, 'answered' | 'noReply'>): void {
+    const { host, settings } = this.#owner;
+    const timeoutMicros = settings.callTimeoutMicros ?? CALL_TIMEOUT_MICROS;
+    host.send({ to, kind: 'rsmRead', timeoutMicros, encode: () => PROBE, ...handlers });
+  }
+
   // ---- replies and failures
 
   #answered(message: Message, from: Address, payload: Uint8Array): void {
@@ -248,23 +249,22 @@ export class Group {
     else if (answer.status !== 'done' && answer.status !== 'expired') {
       const reason = answer.status === 'busy' ? 'busy' : 'refused';
       this.#failed(message, reason, qualifiedBySender(from, answer.leader));
-    } else if (this.#remove(message)) this.#executed(message, answer);
+    } else if (this.#remove(message)) this.#executed(message, answer, payload.length);
   }
 
-  #executed(message: Message, answer: BatchAnswer): void {
-    const { lane, count, sentAt, to } = message;
+  #executed(message: Message, answer: BatchAnswer, replyBytes: number): void {
+    const { lane, to } = message;
     const { host, rounds } = this.#owner;
-    const now = host.now();
     this.#hasProgress = true;
     this.dispatch({ type: 'answered', node: to });
     const queued = this.#queued(lane === this.#reads);
-    const waitMicros = lane.policy.answered(count, queued, now - sentAt);
-    if (lane === this.#writes) rounds.answered(message, now);
+    lane.policy.answered(message, replyBytes, queued);
+    rounds.answered(message, host.now());
     // A round already waits for the callers that have just been answered, and a backlog already
     // fills the next message.
     const hasBacklog = message.batches.some(({ queue }) => queue.hasBacklog);
-    if (lane === this.#writes && (rounds.isHolding || hasBacklog)) lane.policy.waited();
-    else if (waitMicros > 0) host.setTimer(waitMicros, lane.stopWaiting);
+    const isGathered = lane === this.#writes && (rounds.isHolding || hasBacklog);
+    if (!isGathered) lane.policy.waitForCallers(message, queued);
     try {
       this.#settleBatches(message, answer);
     } finally {
@@ -289,14 +289,19 @@ export class Group {
    * client whose callers all use short timeouts would keep sending to a dead replica.
    */
   #failed(message: Message, reason: 'refused' | 'busy' | 'noReply', leader: Address | null): void {
-    this.#takeBack(message);
+    // A replica that is not the leader will refuse the later messages too. New writes would
+    // overtake those messages if each came back only with its own refusal.
+    const { lane, to } = message;
+    const line = this.#inFlight.filter((it) => it.lane === lane && it.to === to);
+    const at = reason === 'refused' ? line.indexOf(message) : -1;
+    for (const failed of at < 0 ? [message] : line.slice(at)) this.#takeBack(failed);
     this.dispatch({ type: 'failed', node: message.to, reason, leader });
   }
 
   /** Stops waiting for a message and hands back its batches. It may already have been executed. */
   #takeBack(message: Message): void {
     if (!this.#remove(message)) return;
-    message.lane.policy.unanswered(message.count);
+    message.lane.policy.unanswered(message);
     this.#owner.rounds.ended(message);
     for (const batch of message.batches) this.#owner.settle(batch, undefined);
     this.scheduleQueues();
@@ -327,12 +332,19 @@ export class Group {
   }
 
   #createLane(kind: Call['kind']): Lane {
-    const policy = new BatchPolicy();
+    const { host } = this.#owner;
+    const policy = new BatchPolicy({
+      now: () => host.now(),
+      setTimer: (delayMicros, fire) => host.setTimer(delayMicros, fire),
+      onReady: () => this.scheduleQueues(),
+      sendEmptyRead: (to, done) => {
+        this.#sendEmptyRead(to, {
+          answered: (_from, payload) => done(answerIn(payload)?.status === 'done'),
+          noReply: () => done(false),
+        });
+      },
+    });
     const { callTimeoutMicros = CALL_TIMEOUT_MICROS } = this.#owner.settings;
-    const stopWaiting = (): void => {
-      policy.waited();
-      this.scheduleQueues();
-    };
-    return { kind, policy, timeout: new AdaptiveTimeout(callTimeoutMicros), stopWaiting };
+    return { kind, policy, timeout: new AdaptiveTimeout(callTimeoutMicros) };
   }
 }

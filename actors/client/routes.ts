@@ -89,7 +89,7 @@ export class Routes {
   }
 
   #backOff(queue: ShardQueue): void {
-    // All batches in flight are rejected together, so count them as one redirect.
+    // The batches that are rejected during one backoff count as one redirect.
     if (queue.isBackingOff) return;
     queue.isBackingOff = true;
     const { host, settings } = this.#owner;

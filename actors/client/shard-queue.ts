@@ -8,7 +8,7 @@ import { type GroupId, NO_GROUP, type Shard } from '../../machines/shards/config
 import type { Micros } from '../ports.js';
 import type { RequestKind } from '../rsm/requests.js';
 import { SECRET_SESSIONS } from '../rsm/sessions.js';
-import { type CommandResult, decodeSession } from '../rsm/wire.js';
+import { type BatchStatus, type CommandResult, decodeSession } from '../rsm/wire.js';
 import { Request, Session } from './request.js';
 
 /** Requests of one shard, kind and session, which the shard executes as one batch. */
@@ -25,7 +25,7 @@ export interface Batch {
 const BATCH_REQUESTS_MAX = limit('client.batchRequests', 4096, [1, 4]);
 export const BATCH_BYTES_MAX = limit('client.batchBytes', 1024 * 1024, [1, 256]);
 /** The work of a command apart from its bytes, as a size. */
-const COMMAND_COST_BYTES = 512;
+export const COMMAND_COST_BYTES = 512;
 const NO_BYTES = new Uint8Array(0);
 
 export class ShardQueue {
@@ -50,6 +50,13 @@ export class ShardQueue {
   readonly #queued: Record<RequestKind, Request[]> = { once: [], plain: [], read: [] };
   /** An upper bound on the abandoned requests that are still queued. */
   #abandonedCount = 0;
+  /** The batches of commands that are in flight, to any group. */
+  readonly #writesInFlight = new Set<Batch>();
+  /**
+   * A group has rejected a write, because the shard is moving. Until a write succeeds, writes are
+   * not pipelined, so that new ones do not overtake those whose rejection is still on its way.
+   */
+  #isMoving = false;
 
   constructor(shard: Shard) {
     this.shard = shard;
@@ -106,11 +113,18 @@ export class ShardQueue {
    * The `once` commands beyond `budgetBytes` stay queued.
    */
   takeWrites(batches: Batch[], usedSince: Micros, budgetBytes = Infinity): void {
+    if (this.#isMoving && this.#writesInFlight.size > 0) return;
     if (this.#session !== undefined && this.#session.usedAt < usedSince) this.#session = undefined;
     this.#take('plain', batches);
     this.hasBacklog = this.#take('once', batches, budgetBytes) >= budgetBytes;
     if (this.#queued.once.length === 0 || this.#session !== undefined) return;
     if (!this.#isOpeningSession) batches.push(this.#openSession());
+  }
+
+  /** Records that a batch is no longer in flight. Without a `status`, its message has failed. */
+  returned(batch: Batch, status: BatchStatus | undefined): void {
+    if (!this.#writesInFlight.delete(batch) || status === undefined) return;
+    this.#isMoving = status === 'misrouted';
   }
 
   /**
@@ -151,6 +165,7 @@ export class ShardQueue {
       if (batch === undefined || !fits(request, batch)) {
         batch = { queue: this, kind, session: request.session, requests: [], sizeBytes: 0 };
         batches.push(batch);
+        if (kind !== 'read') this.#writesInFlight.add(batch);
       }
       batch.requests.push(request);
       batch.sizeBytes += request.bytes.length;

@@ -5,12 +5,13 @@
  *
  * After a reply, the client therefore holds its writes until the other groups have replied too. It
  * waits about as long as that reply took, and never for a message that is much older, so a slow
- * or failed group does not set the pace of the others. Reads are never held.
+ * or failed group does not set the pace of the others. Reads are never held, and neither are the
+ * pipelined writes to a distant group.
  */
 
 import { limit } from '../../machines/limits.js';
 import type { Micros } from '../ports.js';
-import { WAIT_MICROS_MIN } from './batch-policy.js';
+import { type SentMessage, WAIT_MICROS_MIN } from './batch-policy.js';
 import type { ClientHost } from './host.js';
 
 /** With fewer writes in flight, few of them would share an entry. */
@@ -21,20 +22,12 @@ const FULL_BYTES = limit('client.fullMessageBytes', 32 * 1024, [32, 256]);
 /** The longest wait. It bounds the delay that the reply of a slow group can cause. */
 const WAIT_MICROS_MAX: Micros = 10_000;
 
-export interface WriteMessage {
-  readonly to: string;
-  readonly sentAt: Micros;
-  /** The number of writes in it, and their total size. */
-  readonly count: number;
-  readonly sizeBytes: number;
-}
-
 export class WriteRounds {
   readonly #host: Pick<ClientHost, 'setTimer'>;
   readonly #onRelease: () => void;
-  readonly #inFlight = new Set<WriteMessage>();
+  readonly #inFlight = new Set<SentMessage>();
   /** The messages whose replies the held writes wait for. */
-  readonly #awaited = new Set<WriteMessage>();
+  readonly #awaited = new Set<SentMessage>();
 
   constructor(host: Pick<ClientHost, 'setTimer'>, onRelease: () => void) {
     this.#host = host;
@@ -45,13 +38,13 @@ export class WriteRounds {
     return this.#awaited.size > 0;
   }
 
-  sent(message: WriteMessage): void {
+  sent(message: SentMessage): void {
     this.#inFlight.add(message);
   }
 
   /** Starts to wait for the other groups, if that is worthwhile. Call `ended` afterwards. */
-  answered(message: WriteMessage, now: Micros): void {
-    if (this.#inFlight.size < 2 || this.isHolding) return;
+  answered(message: SentMessage, now: Micros): void {
+    if (this.#inFlight.size < 2 || this.isHolding || !this.#inFlight.has(message)) return;
     if (message.count >= FULL_COUNT() || message.sizeBytes >= FULL_BYTES()) return;
     const waitMicros = Math.min(now - message.sentAt, WAIT_MICROS_MAX);
     if (waitMicros < WAIT_MICROS_MIN) return;
@@ -65,7 +58,7 @@ export class WriteRounds {
   }
 
   /** Records that a message is no longer in flight, whether or not it was answered. */
-  ended(message: WriteMessage): void {
+  ended(message: SentMessage): void {
     this.#inFlight.delete(message);
     if (this.#awaited.delete(message) && !this.isHolding) this.#onRelease();
   }

@@ -160,6 +160,8 @@ interface SortedInputs {
   readonly rest: Input[];
   readonly proposals: Proposal[];
   readonly reads: ReadWaiter[];
+  /** Reads without a query, with which clients find the leader and measure its distance. */
+  readonly probes: ReadWaiter[];
 }
 
 /** Placeholder callers for the service's own entries: time entries and leader work. */
@@ -272,7 +274,7 @@ export class Rsm implements RaftService {
     if (this.#nextSlice !== 'none' && inputs.some(isSlice)) this.#runSlice(turn.now, timers);
     const { sliceBytes, acknowledgesFirst } = this.#pace;
     this.#budgetBytes = acknowledgesFirst === true && !this.#leads ? 0 : sliceBytes;
-    const taken: SortedInputs = { rest: [], proposals: [], reads: [] };
+    const taken: SortedInputs = { rest: [], proposals: [], reads: [], probes: [] };
     const { work } = this.#host;
     for (const input of inputs) {
       if (input.type === 'timer' && input.timer === BACKUP_TIMER) continue;
@@ -298,8 +300,9 @@ export class Rsm implements RaftService {
       const machine = this.#time.canStamp ? this.replicated.machine : undefined;
       events.push(...proposeEvents(proposals, this.#time.now(), turn.now, shortage, machine));
     }
-    const waiters = taken.reads;
-    if (waiters.length > 0) events.push({ type: 'readsRequested', now: turn.now, waiters });
+    const asked = { type: 'readsRequested', now: turn.now, waiters: taken.reads } as const;
+    if (taken.reads.length > 0) events.push(asked);
+    if (taken.probes.length > 0) events.push({ ...asked, waiters: taken.probes, needsRound: true });
     return taken.rest;
   }
 
@@ -547,7 +550,8 @@ export class Rsm implements RaftService {
       } else {
         // Copy the payload, because the queries outlive the turn.
         const queries = decodeQueries(payload.slice());
-        taken.reads.push(this.#reads.add({ client: from, correlation }, queries));
+        const waiters = queries.length === 0 ? taken.probes : taken.reads;
+        waiters.push(this.#reads.add({ client: from, correlation }, queries));
       }
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;

@@ -135,7 +135,12 @@ export type RaftInternal =
       readonly waiters: readonly Waiter[];
     })
   /** The linearizable reads requested in one turn. */
-  | (LocalEvent & { readonly type: 'readsRequested'; readonly waiters: readonly Waiter[] })
+  | (LocalEvent & {
+      readonly type: 'readsRequested';
+      readonly waiters: readonly Waiter[];
+      /** The reads take a heartbeat round even under a lease, because a client times that round. */
+      readonly needsRound?: true;
+    })
   | (LocalEvent & {
       readonly type: 'transferRequested';
       readonly target: NodeId;

@@ -8,10 +8,11 @@ import { limit } from '../limits.js';
 import { quorumValue } from './configuration.js';
 import type { RaftEffect } from './effects.js';
 import type { EventOf, Micros } from './messages.js';
-import { progressOf, startRound } from './replication.js';
+import { progressOf, ROUNDS_MAX, startRound } from './replication.js';
 import {
   chain,
   configurationOf,
+  type LeaderState,
   leaderOf,
   type RaftContext,
   type Result,
@@ -25,6 +26,9 @@ const MILLION = 1_000_000;
  * `busy`.
  */
 const EARLY_READS_MAX = limit('raft.earlyReads', 65_536, [1, 4]);
+
+/** The number of rounds in flight from which further rounds are spread out. */
+const BUSY_ROUNDS = limit('raft.busyRounds', 24, [1, 2]);
 
 /**
  * Whether an entry of this term is committed. Until then, the leader's commit index may be out of
@@ -45,7 +49,7 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
     return [withLeader(context, { early: [...leader.early, ...waiters] }), []];
   }
   const index = context.commitIndex;
-  if (holdsLease(context, now)) {
+  if (event.needsRound !== true && holdsLease(context, now)) {
     return [context, [{ type: 'answerReads', index, waiters, by: 'lease' }]];
   }
   // Only a round that starts after the reads arrived can confirm them (H3).
@@ -54,15 +58,27 @@ export function askReads(context: RaftContext, event: EventOf<'readsRequested'>)
 }
 
 /**
- * Starts a heartbeat round for the waiting reads, unless a round for earlier reads is still in
- * flight. Reads that arrive in the meantime share the next round. If a round is lost, the next
- * heartbeat replaces it.
+ * Starts a heartbeat round for the reads that have none. Rounds overlap, so a read costs one round
+ * trip. Reads that cannot start a round share the one that a later read, reply or heartbeat starts.
+ * If a round is lost, any later one replaces it.
  */
 export function askNextRound(context: RaftContext, now: Micros): Result {
-  const { reads, round } = leaderOf(context);
-  const first = reads[0];
-  if (first === undefined || first.round <= round) return [context, []];
+  const { reads, round, rounds } = leaderOf(context);
+  if ((reads.at(-1)?.round ?? round) <= round) return [context, []];
+  const hasReadInFlight = reads.some((it) => it.round <= round);
+  if (hasReadInFlight && !mayOverlap(rounds, now)) return [context, []];
   return chain(startRound(context, now, 'round'), confirmRounds);
+}
+
+/**
+ * Under a high load, a read waits for a small share of the oldest round's age. A burst would
+ * otherwise use all rounds, and the reads after it would wait for a whole round trip.
+ */
+function mayOverlap(rounds: LeaderState['rounds'], now: Micros): boolean {
+  if (rounds.length >= ROUNDS_MAX()) return false;
+  if (rounds.length < BUSY_ROUNDS()) return true;
+  const ageAt = (at: number): Micros => now - (rounds.at(at)?.[1] ?? now);
+  return ageAt(-1) > ageAt(0) / BUSY_ROUNDS();
 }
 
 /** Resumes the reads that were waiting for the term's first commit. */

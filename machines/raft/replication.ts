@@ -31,7 +31,7 @@ import {
  * The maximum number of unconfirmed rounds whose send time the leader keeps. Omitting a round is
  * safe, because that can only shorten the lease.
  */
-const ROUNDS_MAX = limit('raft.rounds', 64, [1, 4]);
+export const ROUNDS_MAX = limit('raft.rounds', 64, [1, 4]);
 
 /**
  * Why the leader is sending. `entries`: send new entries, if any. `round`: send at least an empty

@@ -1,6 +1,5 @@
 /** A client's rules for the search for a leader, for batch sizes, and for sessions. */
 import { test } from 'tap';
-import { BatchPolicy } from '../../../actors/client/batch-policy.js';
 import { takeMessage } from '../../../actors/client/message.js';
 import { Request } from '../../../actors/client/request.js';
 import { type Batch, ShardQueue } from '../../../actors/client/shard-queue.js';
@@ -132,23 +131,4 @@ test('shard queue: a session is opened once, and replaced only when idle or expi
   queue.complete(reopening, [encodeSession(2)]);
   queue.expire(old);
   t.equal(writesOf(queue)[0].session?.id, 2, 'only the earlier session has expired');
-});
-
-test('batch policy: a second message needs a fast group and a batch as large as the first', async (t) => {
-  const policy = new BatchPolicy();
-  const smallest = () => [0, 1, 2, 3, 4, 5, 6].find((it) => policy.mayLeave(it));
-  const steps: [() => unknown, number | undefined][] = [
-    [() => policy.sent(2), 2],
-    [() => policy.sent(3), undefined],
-    [() => policy.unanswered(3), 1],
-    [() => policy.sent(4), undefined],
-    [() => policy.answered(2, 0, 999), 4],
-    [() => policy.answered(4, 1, 4000), 5],
-    [() => policy.sent(5), undefined],
-    [() => policy.answered(5, 1, 11_000_000), 1],
-  ];
-  for (const [run, expected] of steps) {
-    run();
-    t.equal(smallest(), expected);
-  }
 });

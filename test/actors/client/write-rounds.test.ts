@@ -11,10 +11,10 @@ const CONFIGURATION = {
   groups: NODES.map((node, at) => ({ gid: at + 1, servers: [node], weight: 1 })),
 };
 const BYTE = new Uint8Array(1);
-const LATENCY_MICROS = 2000;
+const LATENCY_MICROS = 800;
 
 /** A client that has `count` writes in flight to each of three groups. */
-function start(count: number) {
+function start(count: number, latencyMicros = LATENCY_MICROS) {
   const calls: Call[] = [];
   const timers = new Map<() => void, number>();
   let now = 0;
@@ -46,7 +46,7 @@ function start(count: number) {
   };
   for (const node of NODES) ask(node);
   answer('controller', encodeFound({ configuration: CONFIGURATION, newest: 1, complete: 1 }));
-  pass(LATENCY_MICROS);
+  pass(latencyMicros);
   return { ask, answer, take, pass, inFlight: () => calls.map(({ to }) => to).sort() };
 }
 
@@ -100,5 +100,14 @@ test('rounds: reads, a few writes and full batches do not wait', (t) => {
     ask('a', kind);
     t.same(inFlight(), NODES, `${count} ${kind}`);
   }
+  t.end();
+});
+
+test('rounds: writes to distant groups do not wait', (t) => {
+  const { ask, answer, inFlight } = start(4, 20_000);
+  answer('a');
+  ask('a');
+  ask('a');
+  t.equal(inFlight().filter((it) => it === 'a').length, 2);
   t.end();
 });

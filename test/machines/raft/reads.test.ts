@@ -52,14 +52,27 @@ test("ReadIndex: a new leader's reads wait for the first commit of its term", as
   t.equal(a.answerTo('r'), 'index 3 by round');
 });
 
-test('ReadIndex: reads that arrive during a round share the next round', async (t) => {
+test('ReadIndex: rounds overlap, and each confirms only the reads before it', async (t) => {
   const a = leader();
   const answers = () => ['one', 'two', 'three'].map((client) => a.answerTo(client));
   a.read('one');
-  t.strictSame([...a.read('two'), ...a.read('three')], []);
-  t.hasStrict(messageTo('b', a.from('b').acknowledge({ round: 2 })), { round: 3 });
+  t.hasStrict(messageTo('b', a.read('two')), { round: 3 });
+  t.hasStrict(messageTo('b', a.read('three')), { round: 4 });
+  a.from('b').acknowledge({ round: 2 });
   t.strictSame(answers(), ['index 2 by round', 'pending', 'pending']);
-  t.strictSame(a.from('b').acknowledge({ round: 3 }), []);
+  a.from('c').acknowledge({ round: 4 });
+  t.strictSame(answers(), Array(3).fill('index 2 by round'));
+});
+
+test('ReadIndex: with many rounds in flight, further reads share the next round', async (t) => {
+  const a = leader();
+  const answers = () => ['one', 'two', 'three'].map((client) => a.answerTo(client));
+  a.read('one');
+  for (let round = 3; round <= 25; round++) a.read(`other ${round}`);
+  t.strictSame([...a.read('two'), ...a.read('three')], []);
+  t.hasStrict(messageTo('b', a.from('b').acknowledge({ round: 2 })), { round: 26 });
+  t.strictSame(answers(), ['index 2 by round', 'pending', 'pending']);
+  t.strictSame(a.from('b').acknowledge({ round: 26 }), []);
   t.strictSame(answers(), Array(3).fill('index 2 by round'));
 });
 
@@ -67,8 +80,8 @@ test('ReadIndex: the next heartbeat replaces a lost round', async (t) => {
   const a = leader();
   a.read('one');
   a.read('two');
-  t.hasStrict(messageTo('b', a.advance(HEARTBEAT_MS)), { round: 3 });
-  a.from('b').acknowledge({ round: 3 });
+  t.hasStrict(messageTo('b', a.advance(HEARTBEAT_MS)), { round: 4 });
+  a.from('b').acknowledge({ round: 4 });
   t.strictSame([a.answerTo('one'), a.answerTo('two')], Array(2).fill('index 2 by round'));
 });
 

@@ -21,6 +21,7 @@ import { remoteFailover } from './remote/failover.js';
 import { remoteScenario } from './remote/remote.js';
 import { RETIRED_SCENARIOS } from './retired.js';
 import { serversScenario } from './servers.js';
+import { distantShards } from './shards/distant.js';
 import { shardsLab } from './shards/lab.js';
 import { shardsScenario } from './shards/shards.js';
 import { kvOnSlowDisks, raftOnSlowDisks } from './slow-disks.js';
@@ -54,6 +55,7 @@ export const LABS: readonly Scenario[] = [
   raftElection,
   remoteFailover,
   raftWithBadFiles,
+  distantShards,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */

@@ -25,6 +25,10 @@ export interface ClientPlan extends OperationsPlan {
   readonly thinkMicros: number;
   /** How often a slot sends a burst instead of a single operation. */
   readonly burstsPercent: number;
+  /** The most operations in a burst; default 6. */
+  readonly burstMax?: number;
+  /** The time between the operations of a burst. By default they start in one turn. */
+  readonly burstGapMicros?: number;
   /** The timeout of one network request, which is then retried. */
   readonly requestMicros: number;
   /** The timeout of an operation, including its retries. 0 means no timeout. */
@@ -172,14 +176,14 @@ export class KvSimClient {
 
   #act(slot: string): void {
     const random = this.#random;
-    const { burstsPercent, timeoutMicros } = this.#plan;
+    const { burstsPercent, burstMax = BURST_MAX, burstGapMicros, timeoutMicros } = this.#plan;
     if (random.below(100) >= burstsPercent) {
       this.#call(slot, this.#operations.randomOperation(), timeoutMicros, () =>
         this.#scheduleNext(slot, 1),
       );
       return;
     }
-    const count = random.uniform(2, BURST_MAX);
+    const count = random.uniform(2, burstMax);
     let open = count;
     const ended = (): void => {
       open--;
@@ -187,11 +191,16 @@ export class KvSimClient {
     };
     const isReading = random.below(100) < this.#plan.readsPercent;
     const hasShortTimeouts = random.bernoulli(1, 2);
-    for (let at = 1; at <= count; at++) {
+    const start = (at: number): void => {
+      if (this.#isOver) return;
       const call = isReading ? this.#operations.randomOperation() : this.#operations.randomWrite();
       const limitMicros =
         hasShortTimeouts && random.bernoulli(1, 3) ? this.#shortTimeoutMicros() : timeoutMicros;
       this.#call(`${slot}.${at}`, call, limitMicros, ended);
+    };
+    for (let at = 1; at <= count; at++) {
+      if (burstGapMicros === undefined) start(at);
+      else this.#world.sim.after(at * burstGapMicros, () => start(at));
     }
   }
 
@@ -263,7 +272,9 @@ export class KvSimClient {
         return null;
       }
     }
-    const isTrue = (outcome.error === 'closed') === this.#isClosed && outcome.error !== 'tooLarge';
+    // The workload has no large command or result.
+    const isAboutSize = outcome.error === 'tooLarge' || outcome.error === 'replyTooLarge';
+    const isTrue = (outcome.error === 'closed') === this.#isClosed && !isAboutSize;
     if (!isTrue) this.#report(`got '${outcome.error}' while ${this.#isClosed ? 'closed' : 'open'}`);
     sim.sometimes(`kv: outcome ${outcome.error}`);
     if (!outcome.isUnknown && call.value !== undefined) checker.refused(this.name, call.value);

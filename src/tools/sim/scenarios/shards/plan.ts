@@ -1,5 +1,6 @@
 /** The settings and workload of a `shards` run, chosen at random from its seed. */
 
+import type { ClientHost } from '../../../../../actors/client/host.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../../../actors/mover/mover.js';
 import type { RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { defaultPace, type Pace } from '../../../../../actors/rsm/rsm.js';
@@ -23,6 +24,8 @@ export interface ShardsPlan {
   readonly load: ClientPlan;
   readonly mover: Omit<MoverOptions, 'controllers'>;
   readonly clients: number;
+  /** Wraps the host of each client. */
+  readonly clientHost?: (host: ClientHost) => ClientHost;
   /** The controller's limits on stored and pending configurations. */
   readonly history?: Omit<ControllerOptions, 'shards'>;
   readonly pace?: Pace;

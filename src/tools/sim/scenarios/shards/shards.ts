@@ -227,8 +227,9 @@ class ShardsRun {
     const { sessionTtlMicros } = this.#plan.rsm;
     const pauses = { pauseMicrosMin: 5 * MILLI, pauseMicrosMax: CLIENT_PAUSES.pauseMicrosMax };
     const settings = { nodes: random.shuffle(this.#controllers), ...pauses, sessionTtlMicros };
+    const { clientHost = (host) => host } = this.#plan;
     const makeClient: MakeClient = (given, host) =>
-      new SimShardedClient(given, this.#parts.clientHost(host), this.#shardOf);
+      new SimShardedClient(given, clientHost(this.#parts.clientHost(host)), this.#shardOf);
     const client = new KvSimClient(
       name,
       { sim, checker: this.#checker, settings, makeClient: log?.watch(makeClient) ?? makeClient },
