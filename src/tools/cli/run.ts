@@ -6,12 +6,16 @@
 import { packageVersion } from '../../runtime/platform/package-version.js';
 import { SENDS_SIGNALS } from '../../runtime/platform/system.js';
 import { isCorruption } from '../../runtime/storage/corruption.js';
+import { sleep } from '../../runtime/support/timers.js';
 import { exitCodeOf, type Invocation } from './command.js';
 import { COMMANDS } from './commands.js';
 import { Interruption } from './interruption.js';
 import { watchShell } from './npm-shell.js';
 import { Output, type OutputSettings } from './output.js';
 import { asksForJson, parseCommandLine } from './program.js';
+
+/** A stopped server waits this long for the reader of its log, and then drops the unread lines. */
+const LOG_DRAIN_MS = 2_000;
 
 /** Runs the command line `words` (without the program name) and exits the process. */
 export async function runToExit(words: readonly string[], specs = COMMANDS): Promise<never> {
@@ -49,7 +53,8 @@ export async function runToExit(words: readonly string[], specs = COMMANDS): Pro
     if (!interruption.isHungUp) process.emit('SIGTERM', 'SIGTERM');
   });
   const exitCode = await run().catch(reportFailure);
-  await drained();
+  // A server has closed its store by now. Other commands print results, which must arrive whole.
+  await (output.isLog ? Promise.race([drained(), sleep(LOG_DRAIN_MS)]) : drained());
   return end(exitCode);
 
   async function run(): Promise<number> {
