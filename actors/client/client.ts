@@ -151,7 +151,10 @@ export class Client {
 
   /** Makes each group with pending requests probe for its leader now, ahead of its timer. */
   searchNow(): void {
-    for (const group of this.#routes.groups.values()) group.dispatch({ type: 'stalled' });
+    for (const group of this.#routes.groups.values()) {
+      group.dispatch({ type: 'rerouted' });
+      group.dispatch({ type: 'stalled' });
+    }
   }
 
   /** Ends all pending requests with `closed`, and sends nothing more. */

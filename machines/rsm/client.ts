@@ -26,6 +26,11 @@ export interface RsmClientOptions {
    * can search slowly, which leaves the CPU to the election.
    */
   readonly searchMicrosMin?: number;
+  /**
+   * While no request has failed, the interval between probes grows quickly to this value. Set it
+   * only if each election causes `rerouted`: the leader is then most likely just slow.
+   */
+  readonly slowProbeMicros?: number | undefined;
 }
 
 export interface RsmClientContext extends RsmClientOptions {
@@ -35,8 +40,10 @@ export interface RsmClientContext extends RsmClientOptions {
   readonly turn: NodeId;
   /** The number of failed attempts since the last reply. */
   readonly failures: number;
-  /** The number of rounds of probes since the last reply. */
+  /** The number of rounds of probes since the last reply or new route. */
   readonly probes: number;
+  /** With `slowProbeMicros`: the last reply came late, but from the presumed leader. */
+  readonly isLeaderSlow: boolean;
   /** A leader that has replied `busy`. Finding this leader does not end a backoff. */
   readonly overloaded: NodeId | null;
 }
@@ -57,6 +64,8 @@ export type RsmClientEvent =
   | { readonly type: 'leaderFound'; readonly node: NodeId }
   /** The group's list of replicas has changed. */
   | { readonly type: 'moved'; readonly nodes: readonly NodeId[] }
+  /** Some group has elected a leader, or the client uses another server. */
+  | { readonly type: 'rerouted' }
   | { readonly type: 'backoffTimer' }
   /** The progress timer fired, and a reply has arrived since the timer was set. */
   | { readonly type: 'progressed' }
@@ -84,6 +93,8 @@ type EventOf<T extends RsmClientEvent['type']> = Extract<RsmClientEvent, { type:
 export const STALL_MICROS = 50_000;
 /** The interval between probes grows by `searchMicrosMin` after this many rounds. */
 const PROBES_PER_STEP = limit('client.probesPerStep', 256, [4, 16]);
+/** The factor by which the interval between probes grows toward `slowProbeMicros`. */
+const SLOW_PROBE_GROWTH = 4;
 
 const on = reducerFor<RsmClientContext, RsmClientEvent, RsmClientEffect>();
 
@@ -94,8 +105,13 @@ function setTimer(context: RsmClientContext, timer: Timer, micros: number): Resu
 /** Targets the replica that replied, because it is the leader or was a moment ago. */
 function recordAnswer(context: RsmClientContext, { node }: EventOf<'answered'>): Result {
   const isSteady = node === context.target && context.failures + context.probes === 0;
-  if (isSteady && context.overloaded === null) return unchanged(context);
-  return follow({ ...context, failures: 0, probes: 0, overloaded: null }, node);
+  if (isSteady && context.overloaded === null && !context.isLeaderSlow) return unchanged(context);
+  const isLeaderSlow = mayBeSlow(context) && node === context.target && context.probes > 0;
+  return follow({ ...context, failures: 0, probes: 0, overloaded: null, isLeaderSlow }, node);
+}
+
+function mayBeSlow({ slowProbeMicros, failures }: RsmClientContext): boolean {
+  return slowProbeMicros !== undefined && failures === 0;
 }
 
 function follow(context: RsmClientContext, node: NodeId): Result {
@@ -148,12 +164,20 @@ function backOff(context: RsmClientContext): Result {
 
 function scheduleProbe(context: RsmClientContext): Result {
   const { probes, pauseMicrosMin, searchMicrosMin = pauseMicrosMin, pauseMicrosMax } = context;
+  if (mayBeSlow(context)) {
+    const { slowProbeMicros = pauseMicrosMax, isLeaderSlow } = context;
+    const growth = isLeaderSlow ? Infinity : SLOW_PROBE_GROWTH ** Math.max(0, probes - 1);
+    return setTimer(context, 'progress', Math.min(slowProbeMicros, searchMicrosMin * growth));
+  }
   const steps = 1 + Math.floor(probes / PROBES_PER_STEP());
   return setTimer(context, 'progress', Math.min(pauseMicrosMax, searchMicrosMin * steps));
 }
 
 function probe(context: RsmClientContext, except: NodeId | null): Result {
-  const nodes = context.nodes.filter((node) => node !== except && node !== context.overloaded);
+  const all = context.nodes.filter((node) => node !== except && node !== context.overloaded);
+  // The first probe stays early even for a slow leader. One follower can wake a sleeping group.
+  const onlyWakes = context.isLeaderSlow && context.probes + context.failures === 0;
+  const nodes = onlyWakes ? all.slice(0, 1) : all;
   return [{ ...context, probes: context.probes + 1 }, [{ type: 'probe', nodes }]];
 }
 
@@ -187,6 +211,10 @@ export const rsmClientMachine = setup({
     probeOthers: on('stalled', (context) => probe(context, context.target)),
     recordAnswer: on('answered', recordAnswer),
     reportUnreachable: on('*', (context) => [context, [{ type: 'unreachable' }]]),
+    restartProbes: on('rerouted', (context) => [
+      { ...context, probes: 0, isLeaderSlow: false },
+      [],
+    ]),
     resume: on('backoffTimer', (context) => [context, [{ type: 'resend', to: context.target }]]),
     scheduleProbe: on('*', scheduleProbe),
     send: on('batchReady', (context) => [context, [{ type: 'send', to: context.target }]]),
@@ -199,7 +227,13 @@ export const rsmClientMachine = setup({
   meta: { labels: 'descriptions' },
   description: 'A client that finds the leader of a group and retries until it gets a reply.',
   context: ({
-    input: { nodes, pauseMicrosMin, pauseMicrosMax, searchMicrosMin = pauseMicrosMin },
+    input: {
+      nodes,
+      pauseMicrosMin,
+      pauseMicrosMax,
+      searchMicrosMin = pauseMicrosMin,
+      slowProbeMicros,
+    },
   }) => {
     const route = { target: nodes[0] as NodeId, turn: nodes[0] as NodeId, overloaded: null };
     return {
@@ -207,9 +241,11 @@ export const rsmClientMachine = setup({
       pauseMicrosMin,
       pauseMicrosMax,
       searchMicrosMin,
+      slowProbeMicros,
       ...route,
       failures: 0,
       probes: 0,
+      isLeaderSlow: false,
     };
   },
   initial: 'idle',
@@ -218,6 +254,7 @@ export const rsmClientMachine = setup({
     failed: { actions: 'tryNext' },
     leaderFound: { actions: 'follow' },
     moved: { actions: 'updateNodes' },
+    rerouted: { actions: 'restartProbes' },
   },
   states: {
     idle: {

@@ -43,6 +43,8 @@ export interface RsmEndpointOptions {
 const BACKOFF = { pauseMicrosMin: 5_000, pauseMicrosMax: 100_000 } as const;
 /** With notices of elections, a search is needed only if a notice is lost. */
 const SLOW_SEARCH = { searchMicrosMin: 50_000 } as const;
+/** A store can have thousands of remote clients, whose probes would make a slow store slower. */
+const SLOW_PROBES = { slowProbeMicros: 1_000_000 } as const;
 
 /**
  * Sends requests to one shard.
@@ -133,7 +135,11 @@ class ThreadClientHost implements ClientHost {
     const timeout =
       requestTimeoutMs === undefined ? {} : { callTimeoutMicros: 1000 * requestTimeoutMs };
     const isNotified = endpoint.onNotice !== undefined || options.reportsElections === true;
-    const backoff = { ...BACKOFF, ...(isNotified && SLOW_SEARCH) };
+    const backoff = {
+      ...BACKOFF,
+      ...(isNotified && SLOW_SEARCH),
+      ...(options.reportsElections && SLOW_PROBES),
+    };
     this.client = new Client({ nodes, sessionTtlMicros, ...backoff, ...timeout }, this);
     this.endpoint = endpoint;
     this.now = now;
