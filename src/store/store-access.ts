@@ -34,6 +34,10 @@ export interface StoreAccess
   readonly isOnlyProcess?: () => boolean;
   /** In a client of a cluster: the cluster's id. */
   readonly cluster?: string;
+  /** In a client: keeps a spare connection while `holdsLease` returns true. */
+  addLeaseHolder?(holdsLease: () => boolean): void;
+  /** In a client: see `SpareDialler.prepare`. Returns undefined if there is no need to wait. */
+  readonly prepareSpare?: (timeoutMs: number) => Promise<void> | undefined;
   /** The store whose replicas run in this process. Throws `USAGE` if there is none. */
   local(): Store;
   /** Calls `use` once this process has replicas, and thus logs and metrics. */

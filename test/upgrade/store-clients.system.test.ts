@@ -51,6 +51,7 @@ test('upgrade: a clerk refuses the calls that a server of 0.4.0 lacks', { skip }
     () => remote.put('{k}a', 'v', { keepTtl: true }),
     () => remote.getTtl('{k}a'),
     () => remote.keepAlive('{k}a', 'v', { ifMissing: true }),
+    () => remote.keepAlive('{k}a', 'v', { restore: true }),
     () => remote.watch({ transactions: true }).next(),
   ]) {
     const refusal = { code: 'REFUSED', message: /needs release 0\.5\.0 or later on every server/ };

@@ -159,7 +159,7 @@ export class SocketTransport implements Transport {
           const admitClient = (): string | undefined => {
             const result = verifyApplication(peer, contents.authorities);
             if ('refusal' in result) return result.refusal;
-            limit.remove(tcp);
+            limit.handOver(tcp);
             this.#trust?.add(socket, contents, peer, result.issuers);
             return undefined;
           };
@@ -177,7 +177,7 @@ function acceptPlain(socket: Socket, limit: ConnectionLimit, accept: Accept): vo
     if (isTlsHandshake(bytes)) socket.write('this port does not use TLS\n');
   });
   const welcomed = (): void => limit.markAuthenticated(socket);
-  const admitClient = (): undefined => void limit.remove(socket);
+  const admitClient = (): undefined => void limit.handOver(socket);
   take(socket, { refusal: undefined, checkHost: () => undefined, welcomed, admitClient }, accept);
 }
 

@@ -4,6 +4,10 @@
  * This limit evicts an old unauthenticated connection instead.
  */
 import type { Socket } from 'node:net';
+import { lacksHandshakeDescriptors } from './descriptors.js';
+
+/** While file descriptors are short, a port is full with this many unauthenticated connections. */
+const UNAUTHENTICATED_MIN = 16;
 
 export class ConnectionLimit {
   readonly #max: number;
@@ -22,7 +26,8 @@ export class ConnectionLimit {
   add(socket: Socket): void {
     this.#unauthenticated.add(socket);
     socket.once('close', () => this.remove(socket));
-    if (this.#unauthenticated.size + this.#authenticated.size <= this.#max) return;
+    const isShort = this.#unauthenticated.size > UNAUTHENTICATED_MIN && lacksHandshakeDescriptors();
+    if (!isShort && this.#unauthenticated.size + this.#authenticated.size <= this.#max) return;
     const victim = this.#victim() ?? socket;
     this.#unauthenticated.delete(victim);
     victim.destroy();
@@ -32,6 +37,14 @@ export class ConnectionLimit {
   remove(socket: Socket): void {
     this.#unauthenticated.delete(socket);
     this.#authenticated.delete(socket);
+  }
+
+  /**
+   * Leaves a client to the limit of the thread that serves it. While file descriptors are short,
+   * the client can still be evicted, because that thread may be too busy to refuse it in time.
+   */
+  handOver(socket: Socket): void {
+    if (!lacksHandshakeDescriptors()) this.remove(socket);
   }
 
   /** Protects a connection from eviction. */

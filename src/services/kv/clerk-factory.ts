@@ -22,7 +22,16 @@ export interface StoreClerkOptions extends ClerkOptions {
 
 /** The parts of a store that its clerks use. */
 export type ClerkStore = Notifications &
-  Pick<StoreAccess, 'shards' | 'client' | 'isCluster' | 'assertCapacity' | 'lastShortage'>;
+  Pick<
+    StoreAccess,
+    | 'shards'
+    | 'client'
+    | 'isCluster'
+    | 'assertCapacity'
+    | 'lastShortage'
+    | 'addLeaseHolder'
+    | 'prepareSpare'
+  >;
 
 export class ClerkFactory {
   readonly #store: ClerkStore;
@@ -33,7 +42,8 @@ export class ClerkFactory {
 
   /** The simulator injects bugs with a subclass as `Hub`. */
   constructor(store: ClerkStore, runtime: ClerkRuntime, Hub = WatchHub) {
-    const locks = new LockHub(runtime, store);
+    const locks = new LockHub(runtime, store, store.prepareSpare);
+    store.addLeaseHolder?.(() => locks.hasLiveClaim);
     this.#store = store;
     const { assertCapacity, lastShortage } = store;
     const clusterVersion = () => store.clusterVersion();

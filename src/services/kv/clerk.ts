@@ -394,7 +394,8 @@ export class Clerk {
 
   /**
    * Puts a key with a TTL, and renews it until the result, the clerk or the store is closed. With
-   * `ifMissing`, it resolves with undefined and writes nothing if the key exists.
+   * `ifMissing`, it resolves with undefined and writes nothing if the key exists. With `restore`,
+   * it puts the key again after an outage.
    *
    * @example
    * const me = await clerk.keepAlive('services/web/1', '10.0.0.1:80', { ttlMs: 5000 });
@@ -412,6 +413,7 @@ export class Clerk {
       this.#assertUpgraded('keepAlive');
       refuseConditions('keepAlive', options, { except: 'ifMissing' });
       if (options?.ifMissing) this.#assertUpgraded('ifMissing', '0.5.0');
+      if (options?.restore) this.#assertUpgraded('restore', '0.5.0');
       const context = this.#lockContext(this.#writable(key));
       const accepted = (result: Uint8Array) => this.#accepted(result);
       return runAsync(this.#Promise, keepKey({ key, value, options }, context, accepted));

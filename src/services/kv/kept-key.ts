@@ -5,11 +5,12 @@ import {
   encodeOperation,
 } from '../../../actors/kv/entry-commands.js';
 import { abortable, signalOf } from '../../runtime/support/aborted.js';
-import { ConclaveError } from '../../runtime/support/errors.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type AsyncBody, awaited } from '../../runtime/support/promises.js';
 import type { RequestOptions } from '../../store/clients/base-client.js';
 import { bytesOf, checkedKey, checkOptions, ttlMicrosOf, type Value } from './arguments.js';
 import { KeyLease } from './entries/key-lease.js';
+import { KeyRestorer } from './entries/key-restorer.js';
 import { msToRenewal, Renewer } from './entries/renewer.js';
 import { leaseSignal } from './lease-signal.js';
 import type { LockContext } from './lock.js';
@@ -19,6 +20,12 @@ import { RELEASE_MS_MAX } from './lock-session.js';
 export interface KeepAliveOptions extends RequestOptions {
   /** The key is deleted this many milliseconds after its last renewal; default 5,000. */
   readonly ttlMs?: number | undefined;
+  /**
+   * After an outage, puts the key again if it is missing, and resumes the renewals; default false.
+   * The result then has a new `signal` and the current `revision`. A deletion during the outage
+   * looks like an expiry, so it is undone too.
+   */
+  readonly restore?: boolean | undefined;
 }
 
 /** The options of a `Clerk.keepAlive` that must not replace the key of another owner. */
@@ -34,7 +41,8 @@ export interface KeptKey {
   readonly revision: number;
   /**
    * Aborted before the key can expire, when a renewal finds it overwritten or deleted, and on
-   * close. The renewals then end. The signal checks the clock whenever its state is read.
+   * close. The renewals then end, unless `restore` resumes them with a new signal. The signal
+   * checks the clock whenever its state is read.
    */
   readonly signal: AbortSignal;
   /**
@@ -47,6 +55,8 @@ export interface KeptKey {
 }
 
 const TTL_MS = 5_000;
+/** The longest wait for a spare connection. Only hundreds of clients in one thread need seconds. */
+const SPARE_WAIT_MS = 15_000;
 
 /** `accepted` throws if a result says that the write was refused. */
 export function* keepKey(
@@ -54,9 +64,16 @@ export function* keepKey(
   context: LockContext,
   accepted: (result: Uint8Array) => Uint8Array,
 ): AsyncBody<KeptKey | undefined> {
-  checkOptions('keepAlive', options, { ttlMs: 0, ifMissing: 0, timeoutMs: 0, signal: 0 });
+  checkOptions('keepAlive', options, {
+    ttlMs: 0,
+    ifMissing: 0,
+    restore: 0,
+    timeoutMs: 0,
+    signal: 0,
+  });
   const { runtime, client } = context;
-  const { ttlMs = TTL_MS, ifMissing, timeoutMs = context.timeoutMs } = options;
+  const { ttlMs = TTL_MS, ifMissing, restore = false } = options;
+  if (typeof restore !== 'boolean') throw usage(`restore must be a boolean, not ${typeof restore}`);
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
   const put = { ...write, value: bytesOf(value), keepsTtl: false };
@@ -64,6 +81,10 @@ export function* keepKey(
   const command = encodeOperation(
     ifMissing ? { type: 'transaction', ...claim } : { type: 'put', ...put },
   );
+  // The caller may reuse the value's buffer, and an encoded command shares a short-lived one.
+  const reclaim = restore && new Uint8Array(encodeOperation({ type: 'transaction', ...claim }));
+  const { timeoutMs: wholeMs = context.timeoutMs } = options;
+  const timeoutMs = yield* awaitSpare(context, wholeMs, signal);
   const askedMs = runtime.elapsedMs();
   const result = yield* awaited(client.result('once', command, accepted, timeoutMs, signal));
   const revision = ifMissing ? decodeCommit(result)?.revision : decodePutRevision(result);
@@ -77,7 +98,24 @@ export function* keepKey(
     const message = `'${key}' was put, but not renewed in time: retry, or raise ttlMs or timeoutMs`;
     throw new ConclaveError('TIMEOUT', message);
   }
+  if (reclaim) return startRestoring(key, new KeyRestorer(lease, reclaim, context), context);
   return { key, revision, ...startRenewing(key, lease, context) };
+}
+
+/**
+ * Lets a remote client open its spare connection first, to protect the key from its start.
+ * The wait takes at most a quarter of the timeout. Returns the rest of the timeout.
+ */
+function* awaitSpare(
+  { session, runtime }: LockContext,
+  timeoutMs: number | undefined,
+  signal: AbortSignal | undefined,
+): AsyncBody<number | undefined> {
+  const startMs = runtime.elapsedMs();
+  const ready = session.hub.prepareSpare?.(Math.min(SPARE_WAIT_MS, (timeoutMs ?? Infinity) / 4));
+  if (ready === undefined) return timeoutMs;
+  yield* awaited(abortable('keepAlive', signal, () => ready, runtime.Promise));
+  return timeoutMs && timeoutMs - (runtime.elapsedMs() - startMs);
 }
 
 function startRenewing(
@@ -98,4 +136,47 @@ function startRenewing(
   const claim = { untilMs: Number.POSITIVE_INFINITY, abandon: close };
   session.add(claim);
   return { signal, close, [Symbol.asyncDispose]: close };
+}
+
+/** Like `startRenewing`, but the end of one lease starts the attempt to get the next. */
+function startRestoring(key: string, restorer: KeyRestorer, context: LockContext): KeptKey {
+  const { client, session, runtime } = context;
+  let released: Promise<void> | undefined;
+  const hold = (): { renewer: Renewer; signal: AbortSignal; revision: number } => {
+    const renewer = new Renewer(restorer.lease, runtime.loop);
+    const signal = leaseSignal(renewer, `'${key}' is no longer kept alive`, runtime, client);
+    signal.addEventListener('abort', () => {
+      restorer.restore((isHeld) => {
+        if (isHeld) current = hold();
+        else void release();
+      });
+    });
+    return { renewer, signal, revision: restorer.lease.grant.revision };
+  };
+  const release = (): Promise<void> => {
+    unsubscribe();
+    released ??= new runtime.Promise<void>((resolve) => {
+      restorer.release(RELEASE_MS_MAX, resolve);
+    }).then(() => session.delete(claim));
+    return released;
+  };
+  const close = (): Promise<void> => {
+    current.renewer.end('it was closed');
+    return release();
+  };
+  const claim = { untilMs: Number.POSITIVE_INFINITY, abandon: close };
+  let current = hold();
+  const unsubscribe = client.onClose(release);
+  session.add(claim);
+  return {
+    key,
+    get revision() {
+      return current.revision;
+    },
+    get signal() {
+      return current.signal;
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  };
 }

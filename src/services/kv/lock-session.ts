@@ -5,7 +5,7 @@
 import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { type AsyncBody, awaited, runAsync } from '../../runtime/support/promises.js';
-import type { Notifications } from '../../store/store-access.js';
+import type { Notifications, StoreAccess } from '../../store/store-access.js';
 import type { ClerkRuntime } from './clerk-runtime.js';
 
 /** `close()` waits this long for the store to confirm. After that, locks expire by their TTL. */
@@ -29,6 +29,7 @@ export interface LockClaim {
  */
 export class LockHub {
   readonly runtime: ClerkRuntime;
+  readonly prepareSpare: StoreAccess['prepareSpare'];
   /** The sessions that have claims. */
   readonly sessions = new Set<LockSession>();
   readonly #waiters = new Map<string, () => void>();
@@ -38,13 +39,24 @@ export class LockHub {
   #isClosed = false;
 
   /** Without notifications, waiters rely on their heartbeats. */
-  constructor(runtime: ClerkRuntime, notifications?: Notifications) {
+  constructor(
+    runtime: ClerkRuntime,
+    notifications?: Notifications,
+    prepareSpare?: StoreAccess['prepareSpare'],
+  ) {
+    this.prepareSpare = prepareSpare;
     this.runtime = runtime;
     this.#notifications = notifications;
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** Whether any clerk keeps a key alive, or holds or awaits a lock. */
+  get hasLiveClaim(): boolean {
+    for (const session of this.sessions) if (session.hasLiveClaim) return true;
+    return false;
   }
 
   /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.1 do not. */
@@ -106,6 +118,12 @@ export class LockSession {
 
   get isClosed(): boolean {
     return this.#isClosed || this.hub.isClosed;
+  }
+
+  get hasLiveClaim(): boolean {
+    const nowMs = this.hub.runtime.loop.elapsedMs();
+    for (const claim of this.#claims) if (claim.untilMs >= nowMs) return true;
+    return false;
   }
 
   add(claim: LockClaim): void {

@@ -209,11 +209,12 @@ export class Lock {
         return held.untilMs;
       },
       abandon: () => {
+        if (!releaseOnClose) return runtime.Promise.resolve();
         endMs = Math.min(endMs, runtime.elapsedMs());
         return storeClient.ask('once', release);
       },
     };
-    if (releaseOnClose) session.add(claim);
+    session.add(claim);
     return held;
   }
 }

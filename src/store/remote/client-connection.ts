@@ -35,6 +35,8 @@ export interface ConnectionOwner extends Pick<RemotePorts, 'hashSecret'> {
   greet(address: Address, hello: Extract<ToServer, { type: 'hello' }>): ToClient;
   /** Calls `done` once, or throws `MalformedMessage`. */
   relay(call: RelayedCall, address: Address, done: (reply?: Uint8Array) => void): void;
+  /** The client has begun to use its spare connection. */
+  activated(address: Address): void;
   /** `departed` is the client's address if the client, and not this server, has closed. */
   closed(departed: Address | undefined): void;
 }
@@ -44,6 +46,8 @@ export class ClientConnection implements ConnectionHandler {
   address: Address | undefined;
   /** Whether the client itself uses another server for the groups that this one cannot serve. */
   routesByGroup = false;
+  /** Whether the client keeps this connection only for a failure of its own server. */
+  isSpare = false;
   readonly #connection: Connection;
   readonly #owner: ConnectionOwner;
   readonly #reader = new FrameReader<Uint8Array>((body) =>
@@ -78,7 +82,7 @@ export class ClientConnection implements ConnectionHandler {
   closed(): void {
     const { address } = this;
     this.address = undefined;
-    this.#owner.closed(address);
+    this.#owner.closed(this.isSpare ? undefined : address);
   }
 
   /** Encodes the message once, and sends it to each of the clients that is accepted. */
@@ -125,6 +129,10 @@ export class ClientConnection implements ConnectionHandler {
     if (this.#hasEnded) return;
     if (this.address === undefined) this.#handshake(message);
     else if (message.type === 'call') this.#call(message, this.address);
+    else if (message.type === 'ping') {
+      if (this.isSpare && !message.isSpare) this.#owner.activated(this.address);
+      this.isSpare = message.isSpare;
+    }
   }
 
   #handshake(hello: ToServer): void {
@@ -135,6 +143,7 @@ export class ClientConnection implements ConnectionHandler {
     if (greeting.type === 'welcome') {
       this.address = address;
       this.routesByGroup = hello.routesByGroup;
+      this.isSpare = hello.isSpare;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
       this.#send({ ...greeting, status: welcomeStatus(greeting.status) });
     } else this.#end(greeting);

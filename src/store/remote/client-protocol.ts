@@ -52,11 +52,16 @@ const HELLO = struct({
   token: text,
   /** Whether the client reads `unservedNodes`. A client of release 0.3.0 does not. */
   routesByGroup: appended(flag, false),
+  /**
+   * Whether the client uses another server, and needs no notifications here. Each ping updates it.
+   * A server of release 0.6.0 ignores it.
+   */
+  isSpare: appended(flag, false),
 });
 
 export const TO_SERVER = union('a client message', {
   hello: [0, HELLO],
-  ping: [1, struct({})],
+  ping: [1, struct({ isSpare: appended(flag, false) })],
   call: [
     2,
     struct({

@@ -29,7 +29,7 @@ import type { RemotePorts } from './remote-ports.js';
 import { type CallTarget, checkedPayload, type OperationCheck } from './request-check.js';
 
 /** A server with this many clients refuses the next one, which then tries another server. */
-const CLIENTS_MAX = limit('remote.clients', 10_000, [3, 5]);
+export const CLIENTS_MAX = limit('remote.clients', 10_000, [3, 5]);
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /**
@@ -46,7 +46,7 @@ type UrgentStatus = Pick<
   'shortages' | 'elections' | 'unservedNodes' | 'mayPeerServeMore'
 >;
 
-type ClientAbilities = Pick<ClientConnection, 'routesByGroup'>;
+type ClientAbilities = Pick<ClientConnection, 'routesByGroup' | 'isSpare'>;
 
 export class ClientRelay {
   /** Receives the notifications for `ALL_WORKERS`, in a process that is a worker itself. */
@@ -110,6 +110,7 @@ export class ClientRelay {
       hashSecret,
       greet: (address, hello) => this.#greet(address, authenticate(hello.token), hello),
       relay: (call, address, done) => this.#relay(call, address, done),
+      activated: (address) => this.#announce(address),
       closed: (departed) => {
         this.#clients.delete(client);
         if (this.#clients.size === 0) loop.cancel(this.#heartbeat);
@@ -124,23 +125,37 @@ export class ClientRelay {
   }
 
   #greet(address: Address, proof: string | undefined, client: ClientAbilities): ToClient {
-    const reason = this.#whyUnavailable() ?? this.#whyCutOff(client);
     if (proof === undefined) return { type: 'refused', reason: 'wrong token', isFinal: false };
+    const reason = this.#whyUnavailable() ?? this.#whyCutOff(client) ?? this.#findSlot(client);
     if (reason !== undefined) return { type: 'refused', reason, isFinal: false };
     const { cluster = '', ...description } = this.#store.topology.description;
     const { sessionTtlMicros } = this.#store.replicas.rsm;
     const welcome = { ...description, cluster, address, proof, sessionTtlMicros };
-    // The client's old server may never see its connection close, and must forward notifications.
-    if (cluster !== '') this.#sendToPeers('lockWake', `${ACCEPTED} ${address}`);
+    if (!client.isSpare) this.#announce(address);
     return { type: 'welcome', welcome, status: this.#status() };
+  }
+
+  /** The client's old server may never see its connection close, and must forward notifications. */
+  #announce(address: Address): void {
+    const { cluster = '' } = this.#store.topology.description;
+    if (cluster !== '') this.#sendToPeers('lockWake', `${ACCEPTED} ${address}`);
+  }
+
+  /** Returns a reason if the server is full. A client without a server displaces a spare. */
+  #findSlot({ isSpare }: ClientAbilities): string | undefined {
+    const reason =
+      this.#clients.size > CLIENTS_MAX()
+        ? `it already has ${CLIENTS_MAX()} clients: close some, or add a server`
+        : this.#ports.descriptorShortage?.(this.#clients.size - 1);
+    if (reason === undefined || isSpare) return reason;
+    const spare = [...this.#clients].find((it) => it.isSpare && it.address !== undefined);
+    spare?.destroy();
+    return spare === undefined ? reason : undefined;
   }
 
   #whyUnavailable(): string | undefined {
     const { system, lifecycle } = this.#store.replicas;
     if (lifecycle.isStopping) return 'it is stopping';
-    if (this.#clients.size > CLIENTS_MAX()) {
-      return `it already has ${CLIENTS_MAX()} clients: close some, or add a server`;
-    }
     if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict;
     return 'its cluster has not finished upgrading: upgrade every server first';
   }
@@ -281,7 +296,8 @@ export class ClientRelay {
     const isForAll = to === ALL_WORKERS;
     if (isForAll) this.onWork(ticket);
     const addresses = new Set(to.split(','));
-    const receivers = [...this.#clients].filter(({ address = '' }) => {
+    const receivers = [...this.#clients].filter(({ address = '', isSpare }) => {
+      if (isSpare) return false;
       return isForAll ? !isCaller(address) : addresses.has(address);
     });
     ClientConnection.broadcast(receivers, { type: 'notification', ticket });

@@ -50,7 +50,8 @@ export async function connectToServers(
   );
   const isAllowed = ({ host }: Place): boolean => certs !== undefined || isLoopback(host);
   const candidates = clusterCandidates(places, NODE_PORTS.loop, isAllowed);
-  const store = new RemoteStore({ content, role, transport, candidates }, NODE_PORTS);
+  const usesTls = certs !== undefined;
+  const store = new RemoteStore({ content, role, transport, candidates, usesTls }, NODE_PORTS);
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(), Math.min(connectTimeoutMs, TIMEOUT_MS_MAX));
   const unsubscribe = onAbort(signalOf(options), () => over.abort());

@@ -1,6 +1,7 @@
 /** The ports of remote clients and relays in a real process. */
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { elapsedMs } from '../../runtime/host/clock.js';
+import { descriptorShortage } from '../../runtime/platform/descriptors.js';
 import { THREAD_LOOP } from '../../runtime/support/event-loop.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { RemotePorts } from './remote-ports.js';
@@ -12,6 +13,7 @@ export const NODE_PORTS: RemotePorts = {
   newSecret: () => randomUUID(),
   hashSecret: (secret) => createHash('sha256').update(secret).digest('base64url').slice(0, 22),
   randomSessionId: () => Number(randomBytes(8).readBigUInt64LE() >> 12n),
+  descriptorShortage,
   warn: (code, message) => {
     process.emitWarning(message, { type: 'ConclaveWarning', code: `CONCLAVE_${code}` });
   },

@@ -9,5 +9,7 @@ export interface RemotePorts {
   hashSecret(secret: string): string;
   /** Returns 52 random bits that no client can guess. */
   randomSessionId(): number;
+  /** Returns a reason if a server with this many clients lacks the file descriptors for another. */
+  descriptorShortage?(clientCount: number): string | undefined;
   warn(code: string, message: string): void;
 }

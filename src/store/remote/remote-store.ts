@@ -19,6 +19,8 @@ export const CONNECT_TIMEOUT_MS = 10_000;
 const NO_REPLY = new ConclaveError('TIMEOUT', 'the replica did not reply');
 
 export interface RemoteOptions extends ConnectorOptions {
+  /** Without TLS, a handshake is quick enough that a new lease need not wait for a spare. */
+  readonly usesTls?: boolean;
   /** Called when the connection is lost. Resolves with a store if this process has started one. */
   takeOver?(signal: AbortSignal): Promise<Store | undefined>;
 }
@@ -29,6 +31,7 @@ export class RemoteStore implements StoreAccess {
   readonly #connector: ServerConnector;
   readonly #clients = new Set<RsmEndpoint>();
   readonly #listeners: { notified(ticket: string): void; rerouted(): void }[] = [];
+  readonly #leaseHolders: (() => boolean)[] = [];
   readonly #healthUsers: ((health: ReplicaHealth) => void)[] = [];
   readonly #shutdownSteps: ShutdownSteps[] = [];
   #isDisconnected = false;
@@ -54,6 +57,7 @@ export class RemoteStore implements StoreAccess {
         for (const listener of this.#listeners) listener.rerouted();
       },
       expectsNotifications: () => this.#listeners.length > 0,
+      holdsLease: () => this.#leaseHolders.some((holdsLease) => holdsLease()),
       takeOver: (done) => this.#tryTakeover(done),
       failed: (error) => this.#fail(error),
     });
@@ -118,6 +122,16 @@ export class RemoteStore implements StoreAccess {
     this.#listeners.push({ notified, rerouted });
     return this.#connector.welcome.address;
   }
+
+  addLeaseHolder(holdsLease: () => boolean): void {
+    this.#leaseHolders.push(holdsLease);
+  }
+
+  readonly prepareSpare = (timeoutMs: number): Promise<void> | undefined => {
+    const { pool, spares } = this.#connector;
+    if (!this.#options.usesTls || pool.spare !== undefined) return undefined;
+    return new Promise((resolve) => spares.prepare(timeoutMs, resolve));
+  };
 
   client(): StoreClient {
     const { isSharded, sessionTtlMicros } = this.#connector.welcome;

@@ -65,6 +65,7 @@ export interface Handshake {
 
 interface PendingCall {
   readonly call: RelayedCall;
+  readonly startedMs: number;
   done(reply?: Uint8Array): void;
 }
 
@@ -88,6 +89,7 @@ export class ServerConnection {
   readonly #heartbeat: Timer;
   readonly #detector: SilenceDetector;
   #helloMs: number;
+  #isSpare: boolean;
   #hasEnded = false;
   #hasStalled = false;
   #lastId = 0;
@@ -104,6 +106,7 @@ export class ServerConnection {
     this.place = placeText(place);
     this.#loop = loop;
     this.#handshake = handshake;
+    this.#isSpare = handshake.hello.isSpare;
     this.#helloMs = loop.elapsedMs();
     this.#detector = new SilenceDetector(loop, {
       hasCalls: () => this.#inFlight.size > 0,
@@ -142,12 +145,20 @@ export class ServerConnection {
     return this.#detector.isSilent;
   }
 
+  /** Tells the server whether the client uses this connection, if that has changed. */
+  setSpare({ isSpare }: { readonly isSpare: boolean }): void {
+    if (isSpare === this.#isSpare) return;
+    this.#isSpare = isSpare;
+    this.#send({ type: 'ping', isSpare });
+  }
+
   /** Calls `done` once. The server enforces the call's timeout. */
   call(call: Omit<RelayedCall, 'type' | 'id'>, done: (reply?: Uint8Array) => void): void {
     // Spreading `call` took 8% of a busy client's time.
     const { to, kind, timeoutMs, payload } = call;
     const id = ++this.#lastId;
-    this.#queued.add({ call: { type: 'call', id, to, kind, timeoutMs, payload }, done });
+    const startedMs = this.#loop.elapsedMs();
+    this.#queued.add({ call: { type: 'call', id, to, kind, timeoutMs, payload }, startedMs, done });
     this.#detector.start();
     this.#fillWindow();
   }
@@ -176,7 +187,7 @@ export class ServerConnection {
     const taken = all.filter(({ call, done }) => done !== MOVED && isSelected(call.to));
     for (const pending of taken) {
       const { call } = pending;
-      if (!this.#queued.delete(pending)) this.#inFlight.set(call.id, { call, done: MOVED });
+      if (!this.#queued.delete(pending)) this.#inFlight.set(call.id, { ...pending, done: MOVED });
     }
     return taken;
   }
@@ -225,6 +236,8 @@ export class ServerConnection {
     if (pending === undefined) return;
     this.#inFlight.delete(id);
     this.#inFlightBytes -= pending.call.payload.length;
+    // A probe for the leader is empty, and is answered quickly even by a slow store.
+    if (reply && pending.call.payload.length > 0) this.#detector.callAnswered(pending.startedMs);
     // The queued calls to a silent replica would block the window for one timeout after another.
     const failed = reply ? [] : [...this.#queued].filter(({ call }) => call.to === pending.call.to);
     for (const it of failed) this.#queued.delete(it);
@@ -240,7 +253,7 @@ export class ServerConnection {
       this.#handshake.stalled();
     } else if (this.#loop.elapsedMs() >= this.#nextPingMs) {
       this.#nextPingMs = this.#loop.elapsedMs() + PING_INTERVAL_MS;
-      this.#send({ type: 'ping' });
+      this.#send({ type: 'ping', isSpare: this.#isSpare });
     }
   }
 

@@ -6,9 +6,8 @@
  * address lead to the same IP address and port, the client closes the later connection before its
  * TLS handshake.
  *
- * A client that finds no leader probes the replicas every 50 ms, and at once when it has a new
- * connection or the status reports an election. Faster probes would take CPU from the handshakes. A
- * watcher subscribes again after a move, and when the status reports an election.
+ * After a move, and when the status reports an election, a waiting client probes the replicas at
+ * once, and a watcher subscribes again.
  */
 import type { ClientRole } from '../../../actors/client-address.js';
 import { parsePlace, placeText } from '../../runtime/gateway/place.js';
@@ -19,8 +18,9 @@ import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 import { CLIENT_PROTOCOL, type Welcome } from './client-protocol.js';
 import type { RemotePorts } from './remote-ports.js';
 import { type ForeignServer, whyReplaced } from './replaced-cluster.js';
-import { ServerConnection, type ServerListener } from './server-connection.js';
+import { type Handshake, ServerConnection, type ServerListener } from './server-connection.js';
 import { mayBeBalancer, type PooledServer, ServerPool } from './server-pool.js';
+import { SpareDialler } from './spare-dialler.js';
 
 const BACKOFF_MS = { min: 20, max: 500 };
 /** The longest backoff of a client that has a connection, and looks for a better one. */
@@ -54,6 +54,8 @@ export interface ConnectorOptions {
 interface ConnectorOwner extends Omit<ServerListener, 'ended' | 'silenceChanged'> {
   /** The client has a new connection, or a group has a new leader. */
   rerouted(): void;
+  /** Whether the client needs a spare connection. */
+  holdsLease(): boolean;
   /** No server is reachable. The owner may start one in this process, and must then call `done`. */
   takeOver(done: (hasStarted: boolean) => void): void;
   /** The client can never use the store again. */
@@ -78,6 +80,7 @@ interface DialRound {
 
 export class ServerConnector {
   readonly pool = new ServerPool();
+  readonly spares: SpareDialler;
   /** Set by the first connection, before the store is used. */
   welcome!: Welcome;
   readonly #options: ConnectorOptions;
@@ -106,6 +109,12 @@ export class ServerConnector {
     this.#ports = ports;
     this.#owner = owner;
     this.#secret = ports.newSecret();
+    this.spares = new SpareDialler(this.pool, ports.loop, {
+      // An attached process can reach only the owner of its directory.
+      holdsLease: () => this.welcome.proof === '' && owner.holdsLease(),
+      candidates: () => this.#failedLast(options.candidates(this.#members)),
+      dial: (place, done) => this.#dialSpare(place, done),
+    });
   }
 
   /** Starts a round; see `RemoteStore.connect`. */
@@ -115,10 +124,7 @@ export class ServerConnector {
     const candidates = this.#options.candidates(this.#members);
     const places = candidates.map(placeText);
     this.#failedPlaces = this.#failedPlaces.filter((it) => places.includes(it));
-    const rank = (it: Candidate): number => this.#failedPlaces.indexOf(placeText(it));
-    const untried = candidates
-      .filter((it) => !this.pool.has(placeText(it)))
-      .sort((a, b) => rank(a) - rank(b));
+    const untried = this.#failedLast(candidates).filter((it) => !this.pool.has(placeText(it)));
     const round: DialRound = {
       places,
       untried,
@@ -133,6 +139,11 @@ export class ServerConnector {
       this.#timer = this.#ports.loop.after(HIDDEN_MEMBER_MS, () => this.#dialBalancer(round));
     }
     this.#dialNext(round);
+  }
+
+  #failedLast(candidates: readonly Candidate[]): readonly Candidate[] {
+    const rank = (it: Candidate): number => this.#failedPlaces.indexOf(placeText(it));
+    return candidates.toSorted((a, b) => rank(a) - rank(b));
   }
 
   #mayBeBalancer(candidate: Candidate | undefined): boolean {
@@ -204,6 +215,7 @@ export class ServerConnector {
     this.#stage = 'closed';
     this.#ports.loop.cancel(this.#timer);
     this.abortRound();
+    this.spares.close();
     this.pool.close();
   }
 
@@ -214,10 +226,9 @@ export class ServerConnector {
   }
 
   #dial(round: DialRound, candidate: Candidate): void {
-    const { transport, role } = this.#options;
+    const { transport } = this.#options;
     const { token = '', proof = '' } = candidate;
     const place = placeText(candidate);
-    const secret = this.#secret;
     const tryNext = (): void => {
       if (round !== this.#round) return;
       // The client itself ends the attempts that it no longer needs.
@@ -231,7 +242,7 @@ export class ServerConnector {
     const { loop } = this.#ports;
     try {
       const connection: ServerConnection = new ServerConnection(transport, candidate, loop, {
-        hello: { protocol: CLIENT_PROTOCOL, role, secret, token, routesByGroup: true },
+        hello: this.#hello({ token, isSpare: false }),
         reached: (): void => {
           if (this.#isDuplicate(round, connection)) connection.close(DUPLICATE);
         },
@@ -258,6 +269,37 @@ export class ServerConnector {
     } catch (error) {
       failed(error);
     }
+  }
+
+  #dialSpare(candidate: Place, done: () => void): ServerConnection {
+    const { transport } = this.#options;
+    const { loop } = this.#ports;
+    const connection: ServerConnection = new ServerConnection(transport, candidate, loop, {
+      hello: this.#hello({ token: '', isSpare: true }),
+      reached: () => {},
+      welcomed: ({ cluster }, status): void => {
+        const isUseful = cluster === this.welcome.cluster && !this.pool.hasAnswering(status.member);
+        if (isUseful && status.member !== '') {
+          this.#use({ place: connection.place, connection, status });
+          this.#forgetFailure(connection.place);
+          // The client's server may have failed during this handshake.
+          if (this.pool.isSufficient) this.abortRound();
+          done();
+        } else connection.close();
+      },
+      // A load balancer may hide this member. A server that has accepted TCP may only be busy.
+      stalled: () => {
+        if (connection.endpoint === '' && this.pool.isSufficient) connection.close();
+      },
+      failed: done,
+    });
+    return connection;
+  }
+
+  #hello(fields: Pick<Handshake['hello'], 'token' | 'isSpare'>): Handshake['hello'] {
+    const { role } = this.#options;
+    const secret = this.#secret;
+    return { protocol: CLIENT_PROTOCOL, role, secret, routesByGroup: true, ...fields };
   }
 
   #recordFailure(place: string): void {
@@ -312,6 +354,7 @@ export class ServerConnector {
         const before = server.status;
         server.status = status;
         this.#serverChanged(server);
+        if (server === this.pool.spare) return;
         if (status.elections !== before.elections) this.#owner.rerouted();
         const hasLostGroup = status.unservedNodes.length > before.unservedNodes.length;
         if (!hasLostGroup && (before.mayPeerServeMore || !status.mayPeerServeMore)) return;
@@ -325,25 +368,34 @@ export class ServerConnector {
           this.#degraded();
         } else this.#forgetFailure(place);
       },
+      // A server of release 0.6.0 may send a notification only through the spare.
       notified: (ticket) => this.#owner.notified(ticket),
-      expectsNotifications: () => this.#owner.expectsNotifications(),
+      expectsNotifications: () => server !== this.pool.spare && this.#owner.expectsNotifications(),
       ended: (cause) => {
         const { member, members } = server.status;
         this.#recordFailure(member);
         // A load balancer that has closed a connection may be the client's only way to a server.
         if (connection.isSilent || members.includes(place)) this.#recordFailure(place);
-        this.pool.remove(server);
+        this.#changePool(() => this.pool.remove(server));
         // The client would send the refused request again, to every server.
         if (cause.code === 'REFUSED') this.#fail(cause);
         else this.#degraded();
       },
     };
     this.#updatePool(server);
-    this.#owner.rerouted();
+    if (server !== this.pool.spare) this.#owner.rerouted();
+  }
+
+  /** Reports a move to the spare like a new connection. */
+  #changePool(change: () => void): void {
+    const { spare } = this.pool;
+    change();
+    this.spares.check();
+    if (spare && this.pool.connections.includes(spare.connection)) this.#owner.rerouted();
   }
 
   #updatePool(server: PooledServer): void {
-    this.pool.update(server);
+    this.#changePool(() => this.pool.update(server));
     if (server !== this.pool.primary) return;
     this.#members = server.status.members;
     this.#owner.status(server.status);

@@ -5,6 +5,9 @@
  *
  * A silent server keeps its calls until another server answers. The pool then moves the calls,
  * which keep their sessions, and closes the silent connection.
+ *
+ * A client with a lease keeps one connection that it does not need as a _spare_, and uses it when
+ * its server fails. A silent server can become the spare, so a false alarm costs no handshake.
  */
 import type { ServerStatus } from './client-protocol.js';
 import type { ServerConnection } from './server-connection.js';
@@ -17,8 +20,11 @@ export interface PooledServer {
 }
 
 export class ServerPool {
-  /** Sorted by `unservedCount`, and then by age. */
+  /** Set by `SpareDialler`. It takes effect at the next update. */
+  keepsSpare = false;
+  /** The servers in use, sorted by `unservedCount`, and then by age. */
   #servers: readonly PooledServer[] = [];
+  #spare: PooledServer | undefined;
 
   /** The server that serves the most. Undefined while the client is disconnected. */
   get primary(): PooledServer | undefined {
@@ -28,6 +34,20 @@ export class ServerPool {
   /** Whether one server serves every group, so that the client needs no further connection. */
   get isSufficient(): boolean {
     return this.primary !== undefined && unservedCount(this.primary) === 0;
+  }
+
+  get spare(): PooledServer | undefined {
+    return this.#spare;
+  }
+
+  /** A server of release 0.4.0 does not name itself, so a spare could lead to the same server. */
+  get lacksSpare(): boolean {
+    if (!this.keepsSpare || this.#spare !== undefined || !this.isSufficient) return false;
+    return this.#servers.some(({ status }) => status.member !== '' && status.members.length > 1);
+  }
+
+  get #all(): readonly PooledServer[] {
+    return this.#spare === undefined ? this.#servers : [...this.#servers, this.#spare];
   }
 
   /** Whether no server of the pool serves some group, and another server may. */
@@ -58,7 +78,7 @@ export class ServerPool {
   /** Whether dialling this address could only reach a server that the pool already has. */
   has(address: string): boolean {
     return this.#servers.some(({ place, connection, status: { member, members } }) => {
-      const needsAnother = connection.isSilent || this.needsRoute;
+      const needsAnother = connection.isSilent || this.needsRoute || this.lacksSpare;
       const mayRedial = needsAnother && mayBeBalancer(members, place, connection.endpoint);
       return address === member || (address === place && !mayRedial);
     });
@@ -75,10 +95,15 @@ export class ServerPool {
 
   /** Adds a server, or takes its new status or its silence into account. */
   update(server: PooledServer): void {
-    const all = this.#servers.includes(server) ? this.#servers : [...this.#servers, server];
+    this.#arrange(this.#all.includes(server) ? this.#all : [...this.#all, server]);
+  }
+
+  #arrange(all: readonly PooledServer[]): void {
     this.#servers = all.toSorted((a, b) => unservedCount(a) - unservedCount(b));
     const answering = this.#servers.filter(({ connection }) => !connection.isSilent);
-    if (answering.length > 0) this.#closeFrom(this.isSufficient ? 1 : answering.length);
+    const isOther = ({ status }: PooledServer) => status.member !== this.primary?.status.member;
+    this.#spare = this.keepsSpare && this.isSufficient ? this.#servers.find(isOther) : undefined;
+    this.#useFirst(this.isSufficient ? 1 : answering.length || all.length);
     if (this.#servers.length === 1) return;
     // These calls would otherwise wait for their timeout, which is too late for a lease.
     for (const { connection, status } of this.#servers) {
@@ -89,19 +114,23 @@ export class ServerPool {
   }
 
   remove(server: PooledServer): void {
-    this.#servers = this.#servers.filter((it) => it !== server);
+    if (this.#all.includes(server)) this.#arrange(this.#all.filter((it) => it !== server));
   }
 
   close(): void {
-    this.#closeFrom(0);
+    this.#servers = this.#all;
+    this.#spare = undefined;
+    this.#useFirst(0);
   }
 
-  #closeFrom(index: number): void {
-    const surplus = this.#servers.slice(index);
-    this.#servers = this.#servers.slice(0, index);
-    for (const { connection } of surplus) {
-      this.#moveCalls(connection);
-      connection.close();
+  /** Moves the calls of the other servers, and closes their connections, except for the spare. */
+  #useFirst(count: number): void {
+    const surplus = this.#servers.slice(count);
+    this.#servers = this.#servers.slice(0, count);
+    for (const it of this.#all) it.connection.setSpare({ isSpare: it === this.#spare });
+    for (const server of surplus) {
+      this.#moveCalls(server.connection);
+      if (server !== this.#spare) server.connection.close();
     }
   }
 

@@ -11,6 +11,11 @@ import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 const TICK_MS = 50;
 /** The client probes when calls wait and nothing has arrived for this long, plus one round trip. */
 const PROBE_AFTER_MS = 100;
+/**
+ * The latency of a slow store replaces that round trip, up to this time. The server's heartbeats
+ * then arrive before a probe is due.
+ */
+const LATENCY_MS_MAX = 500;
 /** `min` applies on a fast, idle link. `max` leaves time to renew a lease with the default TTL. */
 const PROBE_TIMEOUT_MS = { min: 150, max: 1_200 };
 /** A probe or its answer may be queued behind other bytes. The client allows for 1 Mbit/s. */
@@ -46,6 +51,8 @@ export class SilenceDetector {
   /** The probe that has not been answered yet. */
   #probe: Probe | undefined;
   #roundTrip = { ms: 0, measuredMs: 0 };
+  /** `usual` is the shorter latency of the last two calls, so one slow call changes nothing. */
+  readonly #latencyMs = { last: 0, usual: 0 };
 
   constructor(loop: EventLoop, connection: ProbedConnection) {
     this.#loop = loop;
@@ -72,6 +79,12 @@ export class SilenceDetector {
     });
   }
 
+  callAnswered(startedMs: number): void {
+    const sampleMs = Math.min(this.#loop.elapsedMs() - startedMs, LATENCY_MS_MAX);
+    this.#latencyMs.usual = Math.min(sampleMs, this.#latencyMs.last);
+    this.#latencyMs.last = sampleMs;
+  }
+
   probeAnswered(): void {
     if (this.#probe !== undefined) this.recordRoundTrip(this.#probe.sentMs);
     this.#probe = undefined;
@@ -95,6 +108,10 @@ export class SilenceDetector {
     return Math.floor(ms / 2 ** halvings);
   }
 
+  get #probeAfterMs(): number {
+    return PROBE_AFTER_MS + Math.max(this.#roundTripMs, this.#latencyMs.usual);
+  }
+
   #tick(): void {
     this.#waitedMs += TICK_MS;
     if (this.#probe !== undefined) {
@@ -103,7 +120,7 @@ export class SilenceDetector {
       this.#loop.cancel(this.#ticker);
       this.#ticker = undefined;
       this.#waitedMs = 0;
-    } else if (this.#waitedMs > PROBE_AFTER_MS + this.#roundTripMs) this.#sendProbe();
+    } else if (this.#waitedMs > this.#probeAfterMs) this.#sendProbe();
   }
 
   #sendProbe(): void {

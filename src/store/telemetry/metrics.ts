@@ -37,7 +37,7 @@ export const METRICS = {
   peer_round_trip_seconds: ['gauge', 'peer', 'The round-trip time to the other server.'],
   peer_clock_offset_seconds: ['gauge', 'peer', "How far the other server's clock is ahead."],
   certificate_expiry_timestamp_seconds: ['gauge', 'port kind file serial', 'Unix time.'],
-  remote_clients: ['gauge', '', 'Connected or attached processes without replicas.'],
+  remote_clients: ['gauge', '', 'Connected or attached clients, including spare connections.'],
   durable_instances: ['gauge', 'machine', 'Stored instances, in the whole cluster.'],
   durable_failed_instances: ['gauge', 'machine', 'Failed instances, in the whole cluster.'],
   durable_retrying_instances: [

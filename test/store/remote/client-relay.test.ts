@@ -29,6 +29,7 @@ import { RemoteStore } from '../../../src/store/remote/remote-store.js';
 import { checkedPayload, ensure } from '../../../src/store/remote/request-check.js';
 import type { Candidate } from '../../../src/store/remote/server-connector.js';
 import type { Store } from '../../../src/store/store.js';
+import { withLimitValues } from '../../limit-values.js';
 import { ManualLoop } from '../clients/manual-loop.js';
 
 const HELLO = {
@@ -38,6 +39,7 @@ const HELLO = {
   secret: 's',
   token: '',
   routesByGroup: true,
+  isSpare: false,
 } as const;
 const VALID = encodeQueries([Uint8Array.of(1)]).slice();
 const INVALID = encodeQueries([Uint8Array.of(1), Uint8Array.of(2)]).slice();
@@ -346,4 +348,24 @@ test('attach port: it needs the token, and the next owner learns of its clients'
     later.stop();
     t.equal(later.isShared(), isShared, content);
   }
+});
+
+test('relay: a spare connection gets notifications only once its client uses it', async (t) => {
+  for (const isSpare of [true, false]) {
+    const { send, endpoint, forwarded } = startRelay(CLUSTER);
+    const received = send({ ...HELLO, isSpare: true }, { type: 'ping', isSpare });
+    t.equal(forwarded.splice(0).length, isSpare ? 0 : 1, 'the peers learn of a move');
+    const [greeting] = received.splice(0);
+    const payload = bytesOf(`${greeting?.type === 'welcome' && greeting.welcome.address} ticket`);
+    endpoint.onMessage({ from: 'n1', kind: 'lockWake', payload });
+    t.same([received.length, forwarded.length], isSpare ? [0, 1] : [1, 0]);
+  }
+});
+
+test('relay: a full server closes a spare connection for a client without a server', async (t) => {
+  const { send } = startRelay(CLUSTER);
+  const answers = withLimitValues({ 'remote.clients': 2 }, () =>
+    [false, true, true, false, false].map((isSpare) => send({ ...HELLO, isSpare })[0]?.type),
+  );
+  t.same(answers, ['welcome', 'welcome', 'refused', 'welcome', 'refused']);
 });

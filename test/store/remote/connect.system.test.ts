@@ -60,6 +60,7 @@ test('connectStore: a server limits its clients, and forgets them when they go',
     secret: '',
     token: '',
     routesByGroup: true,
+    isSpare: false,
   } as const;
   for (const bytes of [
     [1, 0, 0, 1],

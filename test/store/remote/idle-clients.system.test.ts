@@ -7,7 +7,7 @@ import { ownStore } from '../../../src/store/remote/shared-store.js';
 import { until } from '../../until.js';
 import { freePorts } from '../bootstrap/fleet.js';
 
-const PING = Buffer.from(clientFrame(TO_SERVER, { type: 'ping' }));
+const PING = Buffer.from(clientFrame(TO_SERVER, { type: 'ping', isSpare: false }));
 
 async function startServer(t: Test) {
   const [peerPort = 0] = await freePorts(1);

@@ -127,6 +127,13 @@ export class ScriptedServers {
     return [...this.#latest].flatMap(([host, it]) => (this.connections.has(it) ? [host] : []));
   }
 
+  /** Closes the latest connection to one host, which then refuses new ones. */
+  stop(host: string): void {
+    this.greetings = { ...this.greetings, [host]: 'connection refused' };
+    this.#latest.get(host)?.closed(undefined);
+    this.loop.advance();
+  }
+
   /** Closes the connections. The client then finds these servers. */
   restart(greetings: Record<string, Greeting>, reason?: string): void {
     this.greetings = greetings;

@@ -11,6 +11,7 @@ test('server pool: each call uses a server that serves its group', (t) => {
   const serverAt = (place: string, status: ServerStatus): PooledServer => {
     const connection = {
       close: () => closed.push(place),
+      setSpare: () => {},
       takeCalls: () => [],
     } as unknown as ServerConnection;
     return { place, connection, status };

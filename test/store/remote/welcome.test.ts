@@ -26,6 +26,7 @@ function welcomeFrom(status: ServerStatus): Promise<ServerStatus> {
       pipeTo(() => client),
       {
         greet: (address) => ({ type: 'welcome', welcome: { ...WELCOME, address }, status }),
+        activated: () => {},
         hashSecret: NODE_PORTS.hashSecret,
         relay: () => {},
         closed: () => {},
@@ -34,7 +35,13 @@ function welcomeFrom(status: ServerStatus): Promise<ServerStatus> {
     queueMicrotask(client.opened);
     return pipeTo(() => server);
   };
-  const hello = { protocol: CLIENT_PROTOCOL, secret: 'secret', token: '', routesByGroup: true };
+  const hello = {
+    protocol: CLIENT_PROTOCOL,
+    secret: 'secret',
+    token: '',
+    routesByGroup: true,
+    isSpare: false,
+  };
   const place = { host: '127.0.0.1', port: 1 };
   return new Promise((resolve, failed) => {
     const connection = new ServerConnection({ dial }, place, NODE_PORTS.loop, {

@@ -248,6 +248,7 @@ export class Durable<M extends Machines = Machines> {
       if (ticket.startsWith(DEPARTED)) host.departures.add(ticket.slice(DEPARTED.length));
       else host.notified(Number.parseInt(ticket, 10));
     });
+    store.addLeaseHolder?.(() => !isCaller(address));
     const id = attach ? directoryIdOf(dataDir) : store.cluster;
     const deploys = attach ? deployIdsOf(settings) : undefined;
     const start =

@@ -21,7 +21,12 @@ export interface KeyGrant {
 export class KeyLease implements Lease {
   readonly subject = 'the key';
   readonly ttlMs: number;
-  readonly #grant: KeyGrant;
+  readonly grant: KeyGrant;
+  /**
+   * Set when a renewal finds that the key no longer has this revision. If the answer arrives within
+   * the TTL, the key cannot have expired, so another client has `changed` it.
+   */
+  loss: 'changed' | 'mayHaveExpired' | undefined;
   readonly #client: BaseClient;
   readonly #clock: Pick<EventLoop, 'elapsedMs'>;
   /** When the last confirmed put or renewal was requested. */
@@ -30,7 +35,7 @@ export class KeyLease implements Lease {
 
   constructor(grant: KeyGrant, client: BaseClient, clock: Pick<EventLoop, 'elapsedMs'>) {
     this.ttlMs = grant.ttlMicros / 1000;
-    this.#grant = grant;
+    this.grant = grant;
     this.#client = client;
     this.#clock = clock;
     this.#askedMs = grant.askedMs;
@@ -42,11 +47,12 @@ export class KeyLease implements Lease {
 
   renew(done: (isHeld: boolean) => void, timeoutMs = this.ttlMs): void {
     const askedMs = this.#clock.elapsedMs();
-    const command = encodeOperation({ type: 'renew', ...this.#grant });
+    const command = encodeOperation({ type: 'renew', ...this.grant });
     // A duplicate only extends the key's life, and a `plain` command overtakes queued writes.
     this.#renewal = this.#client.requestWithin('plain', command, timeoutMs, (outcome) => {
       const isHeld = outcome.ok && outcome.result[0] === OK;
-      if (isHeld) this.#askedMs = askedMs;
+      if (isHeld) this.#askedMs = Math.max(this.#askedMs, askedMs);
+      else if (outcome.ok) this.loss ??= this.remainingMs() > 0 ? 'changed' : 'mayHaveExpired';
       done(isHeld);
     });
   }
@@ -54,7 +60,7 @@ export class KeyLease implements Lease {
   /** Deletes the key, unless it has a later owner. A duplicate fails the check. */
   release(timeoutMs: number, done: Done): void {
     if (this.#renewal?.isOver === false) this.#client.giveUp(this.#renewal);
-    const transaction = { checks: [this.#grant], puts: [], deletes: [this.#grant.key] };
+    const transaction = { checks: [this.grant], puts: [], deletes: [this.grant.key] };
     const command = encodeOperation({ type: 'atomic', ...transaction });
     this.#client.requestWithin('plain', command, timeoutMs, done);
   }

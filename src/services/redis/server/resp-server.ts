@@ -4,6 +4,7 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
+import { descriptorShortage } from '../../../runtime/platform/descriptors.js';
 import { hostAndPort } from '../../../runtime/support/addresses.js';
 import { listenAt, portOf } from '../../../runtime/support/listening.js';
 import { periodically } from '../../../runtime/support/periodic.js';
@@ -20,7 +21,7 @@ const SWEEP_MS_MAX = 1_000;
 const DRAIN_MS_MAX = 3_000;
 const DRAIN_AGAIN_MS = 5;
 
-const TOO_MANY = '-ERR max number of clients reached\r\n';
+const TOO_MANY = '-ERR max number of clients reached';
 const NO_TLS = '-ERR this port does not use TLS: connect with redis://\r\n';
 
 export class RespServer {
@@ -85,14 +86,21 @@ export class RespServer {
   #accept(socket: Socket): void {
     const { counters, input, tls } = this.#services;
     counters.connections++;
-    const isFull = this.#clients.size + (tls?.pendingCount ?? 0) >= input.clientsMax;
+    const count = this.#clients.size + (tls?.pendingCount ?? 0);
+    const shortage = descriptorShortage(count);
+    const isFull = count >= input.clientsMax || shortage !== undefined;
+    const clientCount = this.#clients.size;
     if (isFull && this.#evictUnauthenticated()) counters.cutConnections++;
+    // The new client gets the file descriptor of an evicted one. That does not hold for the only
+    // handshake of a full server, which was already beyond the limit.
+    const hasFreedSlot = this.#clients.size < clientCount || (tls?.pendingCount ?? 0) > 0;
+    const refusal = hasFreedSlot ? undefined : shortage;
     // A full server still runs one handshake at a time, so that the client can read the refusal.
     if (tls !== undefined) {
-      tls.accept(socket, (secure) => this.#admit(secure));
+      tls.accept(socket, (secure) => this.#admit(secure, refusal));
       return;
     }
-    const connection = this.#admit(socket);
+    const connection = this.#admit(socket, refusal);
     // Any reply that is not TLS makes the client's handshake fail immediately.
     socket.prependOnceListener('data', (bytes: Buffer) => {
       if (connection === undefined || bytes.length < 3 || !isTlsHandshake(bytes)) return;
@@ -102,12 +110,13 @@ export class RespServer {
   }
 
   /** Adds a client, or refuses it and returns undefined if the server is full. */
-  #admit(socket: Socket): Connection | undefined {
+  #admit(socket: Socket, shortage: string | undefined): Connection | undefined {
     const { counters, input } = this.#services;
-    if (this.#clients.size >= input.clientsMax) {
+    if (this.#clients.size >= input.clientsMax || shortage !== undefined) {
       counters.refusedConnections++;
       socket.on('error', () => socket.destroy());
-      socket.end(TOO_MANY, () => socket.destroy());
+      const reply = shortage === undefined ? TOO_MANY : `${TOO_MANY}; ${shortage}`;
+      socket.end(`${reply}\r\n`, () => socket.destroy());
       return undefined;
     }
     const state = new ClientState({

@@ -43,6 +43,7 @@ export class Application {
     this.#checker = checker;
     this.#random = cluster.sim.stream(`application.${name}`);
     this.machine = cluster.addClient(name, () => this.#start());
+    this.machine.holdsLease = cluster.sim.stream(`lease.${name}`).bernoulli(1, 3);
   }
 
   /** Appends to every key, or reads every key, without a timeout. */

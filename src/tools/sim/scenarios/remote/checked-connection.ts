@@ -48,6 +48,9 @@ export class CheckedConnection {
   /** Whether the client's latest status, or any status so far, had no unserved groups. */
   servesAll = false;
   hasServedAll = false;
+  /** Whether the client has last declared this connection a spare, and whether it ever has. */
+  isSpare = false;
+  #wasSpare = false;
   /** Whether any status so far had an unserved group. */
   #hasLackedGroup = false;
   readonly #sim: Simulation;
@@ -76,7 +79,15 @@ export class CheckedConnection {
         this.#receivedAt.client = sim.now;
         handler.opened();
       },
-      writing: () => options.beforeWrite(this.client),
+      writing: (frame) => {
+        const message = messageIn(TO_SERVER, frame.subarray(LENGTH_BYTES));
+        if (message.type !== 'call') this.isSpare = message.isSpare;
+        else if (this.isSpare && message.id !== PROBE.id) {
+          this.#fail('S110', 'client', 'sent a call on its spare connection to');
+        }
+        this.#wasSpare ||= this.isSpare;
+        options.beforeWrite(this.client);
+      },
       receiving: (bytes, deliver) => {
         this.#receivedAt.client = sim.now;
         this.#provenAliveAt.client = sim.now;
@@ -143,6 +154,7 @@ export class CheckedConnection {
     if (process.mayDisconnect || this.handshake === 'refused') return;
     // A cut-off relay keeps only the clients that it has accepted, because those route by group.
     if (side === 'server' && !this.#isAccepted && this.#options.relay.isCutOff) return;
+    if (side === 'server' && this.#wasSpare && this.#options.relay.isOverfull) return;
     if (hasFault && silentMicros >= TIMEOUT_MICROS[side]) {
       sim.sometimes(`remote: a ${side} ended a silent ${this.stage}`);
     } else if (side === 'client' && this.#isSurplus) {
@@ -156,6 +168,10 @@ export class CheckedConnection {
   get #isSurplus(): boolean {
     const others = this.#options.others();
     if (this.handshake === 'pending') return others.length > 0;
+    // A client needs only one spare, and one connection to each relay.
+    if (others.some(({ isSpare }) => isSpare)) return true;
+    if (others.some((it) => it.relay === this.relay && (this.#wasSpare || it.#wasSpare)))
+      return true;
     return this.#hasLackedGroup && others.some(({ hasServedAll }) => hasServedAll);
   }
 

@@ -27,6 +27,8 @@ export class ClientMachine {
   readonly process: RemoteProcess;
   readonly store: RemoteStore;
   dialCount = 0;
+  /** Once this is set, the client may keep a spare connection. */
+  holdsLease = false;
   readonly #world: MachineWorld;
   #connections: readonly CheckedConnection[] = [];
   /** When the client last had a connection, or an attempt at one. */
@@ -45,6 +47,7 @@ export class ClientMachine {
     const transport = { dial: parts.dial(this.#dial, process) };
     const options = { content: 'kv', role: 'caller', transport, candidates } as const;
     this.store = new RemoteStore(options, process.ports);
+    this.store.addLeaseHolder(() => this.holdsLease);
     const connect = (round: number): void => {
       if (round === 1) given.splice(0, 1, ...relays.map((it) => parsePlace(it.name)));
       this.store.tryServers((failure) => {
@@ -55,9 +58,13 @@ export class ClientMachine {
     process.later(0, () => connect(0));
   }
 
-  /** The oldest open connection. */
+  /** The oldest open connection that is in use. */
   get connection(): CheckedConnection | undefined {
-    return this.#welcomed.find(({ client }) => !client.isClosed);
+    return this.#welcomed.find(({ client, isSpare }) => !client.isClosed && !isSpare);
+  }
+
+  get spareCount(): number {
+    return this.#welcomed.filter(({ client, isSpare }) => !client.isClosed && isSpare).length;
   }
 
   get #welcomed(): readonly CheckedConnection[] {
@@ -94,9 +101,17 @@ export class ClientMachine {
     if (!mayDisconnect && idleMicros > REDIAL_MICROS) {
       sim.violate('remote.L20', `${name} has dialled no relay for ${millis(idleMicros)}`);
     }
-    const welcomed = own.filter(({ handshake }) => handshake === 'welcome');
+    if (this.spareCount > (this.holdsLease ? 1 : 0)) {
+      sim.violate('remote.L12', `${name} keeps a spare connection that it does not need`);
+    }
+    const welcomed = own.filter(({ handshake, isSpare }) => handshake === 'welcome' && !isSpare);
     if (welcomed.length < 2) return;
     sim.sometimes('remote: a client used several relays at once');
+    // If its server and its spare are both silent, a client waits for either.
+    const haveStalled = welcomed.every(
+      ({ client, server }) => client.hasStalled || server.hasStalled,
+    );
+    if (this.holdsLease && haveStalled) return;
     if (welcomed.some(({ servesAll }) => servesAll)) {
       sim.violate('remote.L12', `${name} keeps ${welcomed.length} connections, but needs only one`);
     }

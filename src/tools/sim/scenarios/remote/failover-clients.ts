@@ -1,10 +1,11 @@
 /** The clients of `remote-failover`. One writes and keeps a key alive, and one only watches. */
 import { bytesOf } from '../../../../../actors/codec/byte-strings.js';
-import { encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
+import { decodeGot, encodeAppend, encodeGet } from '../../../../../actors/kv/commands.js';
 import { decodePutRevision, encodeOperation } from '../../../../../actors/kv/entry-commands.js';
 import type { Micros } from '../../../../../actors/ports.js';
 import type { RequestKind } from '../../../../../actors/rsm/requests.js';
 import { KeyLease } from '../../../../services/kv/entries/key-lease.js';
+import { KeyRestorer } from '../../../../services/kv/entries/key-restorer.js';
 import { Renewer } from '../../../../services/kv/entries/renewer.js';
 import { WatchHub } from '../../../../services/kv/entries/watch-hub.js';
 import { Watcher } from '../../../../services/kv/entries/watcher.js';
@@ -13,12 +14,14 @@ import type { BaseClient } from '../../../../store/clients/base-client.js';
 import { type Coroutine, runCoroutine, waitFor } from '../coroutine.js';
 import type { ClientMachine } from './client-machine.js';
 import type { RemoteCluster } from './cluster.js';
-import { SECOND } from './plan.js';
+import { MILLI, SECOND } from './plan.js';
 
 const WATCHED_KEY = 'log';
 const WRITE_INTERVAL_MS = 40;
 /** The default of `keepAlive` and of elections. */
 const TTL_MICROS = 5 * SECOND;
+/** Most faults end the lease of this key. */
+const RESTORED = { key: 'restored', ttlMicros: 600 * MILLI };
 
 export class WritingClient {
   readonly machine: ClientMachine;
@@ -35,6 +38,7 @@ export class WritingClient {
     this.machine = cluster.addClient('writer', ({ store }) => {
       this.#client = store.client().shard(0);
       runCoroutine(this.#keepAlive());
+      runCoroutine(this.#keepRestoring());
       runCoroutine(this.#appendForever());
     });
   }
@@ -45,14 +49,38 @@ export class WritingClient {
     yield* this.#request('read', encodeGet(key));
   }
 
+  *checkRestoredKey(): Coroutine {
+    if (decodeGot(yield* this.#request('read', encodeGet(RESTORED.key)))) return;
+    this.#cluster.sim.violate('remote.L30', 'writer has not restored its key');
+  }
+
   *#keepAlive(): Coroutine {
+    const lease = yield* this.#put({ key: 'lease', ttlMicros: TTL_MICROS });
+    const renewer = new Renewer(lease, this.machine.process);
+    renewer.onEnd = (why) => this.#cluster.sim.violate('remote.L30', why);
+  }
+
+  *#keepRestoring(): Coroutine {
     const { process } = this.machine;
-    const write = { key: 'lease', ttlMicros: TTL_MICROS };
+    const checks = [{ key: RESTORED.key, revision: 0 }];
+    const puts = [{ ...RESTORED, value: bytesOf(''), keepsTtl: false }];
+    const claim = encodeOperation({ type: 'transaction', checks, locks: [], puts, deletes: [] });
+    const runtime = { loop: process, elapsedMs: () => process.elapsedMs() };
+    const context = { storeClient: this.#client, runtime };
+    const restorer = new KeyRestorer(yield* this.#put(RESTORED), claim, context);
+    do {
+      yield (resume) => {
+        new Renewer(restorer.lease, process).onEnd = () => resume();
+      };
+    } while (yield* waitFor<boolean>((resume) => restorer.restore(resume)));
+  }
+
+  *#put(write: { key: string; ttlMicros: number }): Coroutine<KeyLease> {
+    const { process } = this.machine;
     const askedMs = process.elapsedMs();
     const put = encodeOperation({ type: 'put', ...write, value: bytesOf('') });
     const revision = decodePutRevision(yield* this.#request('once', put));
-    const lease = new KeyLease({ ...write, revision, askedMs }, this.#client, process);
-    new Renewer(lease, process).onEnd = (why) => this.#cluster.sim.violate('remote.L30', why);
+    return new KeyLease({ ...write, revision, askedMs }, this.#client, process);
   }
 
   *#appendForever(): Coroutine {

@@ -8,7 +8,8 @@
  *    have no effect (S15).
  * 2. A call or a link is slow, or a client pauses. The clients must keep their connections, and
  *    send no call twice (S110).
- * 3. Some time later, a server fails again. The clients must be as quick as in the first step.
+ * 3. Some time later, the writer must have replaced its spare connection, and restored a key whose
+ *    TTL was too short for the faults. A server fails again, and the clients must be as quick.
  */
 import { stringOf } from '../../../../../actors/codec/byte-strings.js';
 import type { Micros } from '../../../../../actors/ports.js';
@@ -67,6 +68,8 @@ class ClientFailoverRun {
     this.#servers = new FailoverServers(world, bug);
     const { cluster } = this.#servers;
     this.#writer = new WritingClient(cluster);
+    // A client must also fail over in time before it has a spare connection.
+    this.#writer.machine.holdsLease = world.sim.stream('spare').bernoulli(1, 2);
     this.#clients = [this.#writer, new WatchingClient(cluster, this.#writer)];
     runCoroutine(this.#script());
   }
@@ -86,9 +89,13 @@ class ClientFailoverRun {
     yield* sleep(sim, 3 * SECOND);
     for (const fault of random.shuffle(faults)) yield* this.#failServer(fault);
     for (const delay of random.shuffle([this.#slowCall, this.#slowLink, this.#pauseClients])) {
-      const before = this.#clients.map(({ machine }) => machine.connection);
+      // On a slow link, a server may swap roles with the spare. Both connections must stay open.
+      const clients = this.#clients.filter(({ machine }) => {
+        return delay !== this.#slowLink || !machine.holdsLease;
+      });
+      const before = clients.map(({ machine }) => machine.connection);
       yield* delay.call(this);
-      if (this.#clients.some(({ machine }, at) => machine.connection !== before[at])) {
+      if (clients.some(({ machine }, at) => machine.connection !== before[at])) {
         sim.violate('remote.S110', 'a client left a server that was running');
       }
     }
@@ -96,6 +103,11 @@ class ClientFailoverRun {
     yield* sleep(sim, FORGET_MICROS);
     this.#writer.isAppending = true;
     yield* sleep(sim, SECOND);
+    const { holdsLease, spareCount } = this.#writer.machine;
+    if (nodes >= 3 && holdsLease && spareCount === 0) {
+      sim.violate('remote.L30', 'writer has not replaced its spare connection');
+    }
+    yield* this.#writer.checkRestoredKey();
     if (nodes >= 3) yield* this.#failServer('freezes');
     this.#isDone = true;
   }
@@ -112,14 +124,18 @@ class ClientFailoverRun {
       fault === 'loses its link to the leader' ? followers : [...used, leader],
     );
     const others = this.#clients.filter(({ machine }) => machine.connection?.relay !== relay);
-    const dialCounts = (): string => others.map(({ machine }) => machine.dialCount).join();
-    const before = dialCounts();
+    // A client with a lease may dial to replace its spare, but must keep its server.
+    const routes = (): string =>
+      others
+        .map(({ machine: it }) => (it.holdsLease ? it.connection?.relay.name : it.dialCount))
+        .join();
+    const before = routes();
     servers.fail(relay, fault, FAULT_MICROS);
     for (; sim.now < failedAt + FAULT_MICROS; yield* sleep(sim, POLL_MICROS)) {
       this.#checkGap(fault, failedAt);
     }
     yield* sleep(sim, random.uniform(SECOND, 2 * SECOND));
-    if (dialCounts() === before) return;
+    if (routes() === before) return;
     sim.violate('remote.S110', `a client of another server dialled after ${relay.name} ${fault}`);
   }
 
@@ -165,7 +181,7 @@ class ClientFailoverRun {
     yield* sleep(sim, SECOND);
   }
 
-  /** A client that was paused itself has no reason to dial. */
+  /** A client that was paused itself has no reason to dial, except for a spare connection. */
   *#pauseClients(): Coroutine {
     const { sim, random } = this.#world;
     for (const { machine } of this.#clients) {
@@ -173,7 +189,7 @@ class ClientFailoverRun {
       const micros = random.uniform(200 * MILLI, SECOND);
       process.freeze(micros);
       yield* sleep(sim, micros + SECOND);
-      if (machine.dialCount === dialCount) continue;
+      if (machine.dialCount === dialCount || machine.holdsLease) continue;
       sim.violate('remote.S110', `${process.name} blamed its server for its own pause`);
     }
   }

@@ -10,7 +10,7 @@ import { RequestNumbers } from '../../../../runtime/router/request-numbers.js';
 import { ConclaveError } from '../../../../runtime/support/errors.js';
 import { checkKvOperation } from '../../../../services/kv/operation-check.js';
 import { RsmEndpoint } from '../../../../store/clients/rsm-endpoint.js';
-import { ClientRelay } from '../../../../store/remote/client-relay.js';
+import { CLIENTS_MAX, ClientRelay } from '../../../../store/remote/client-relay.js';
 import type { RelayEndpoint, RelayStore } from '../../../../store/remote/relay-store.js';
 import { ConfigurationCache } from '../../../../store/topology/configuration-cache.js';
 import type { Simulation } from '../../simulation.js';
@@ -78,6 +78,10 @@ export class RelayHost {
 
   get isCutOff(): boolean {
     return this.#peers().availability.whyCutOff !== undefined;
+  }
+
+  get isOverfull(): boolean {
+    return this.#running.sockets.filter(({ isHeld }) => isHeld).length > CLIENTS_MAX();
   }
 
   get isServing(): boolean {
