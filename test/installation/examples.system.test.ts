@@ -60,7 +60,9 @@ charges: [{"order":"42","cents":1999}]
   );
 });
 
-test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
+// Each example installs the package. These two start in the same way as the one above.
+if (HAS_REPEATS) {
+scaledTest('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
   const output = await example('leader-election');
   const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
   const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
@@ -68,7 +70,7 @@ test('leader-election elects another process, with a higher token', { timeout: 0
   t.ok(Number(secondToken) > Number(firstToken));
 });
 
-test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+scaledTest('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
   const output = await example('service-discovery');
   t.same(output.match(/\w+ from web-\d/g), [
     'Hello from web-1',
@@ -79,6 +81,7 @@ test('service-discovery follows a change and a crash', { timeout: 0 }, async (t)
   ]);
   t.match(output, / pass 3\b/, 'its own tests pass');
 });
+}
 
 test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
   const summary = `GET /orders/:id requests=5 median=3ms max=11ms

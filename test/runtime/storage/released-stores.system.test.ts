@@ -1,7 +1,7 @@
 /** The data of every release since 0.1.1 opens. Half is in snapshots, half in log tails. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { backlogOf, LIST_DEPLOYS, READ_WAITING } from '../../../actors/durable/protocol.js';
@@ -17,6 +17,7 @@ import { askAllShards, shardReaderOf } from '../../../src/services/durable/api/s
 import { startServer } from '../../../src/services/redis/index.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
 import { pathsBelow } from '../../paths-below.js';
+import { isSelected, scaledTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
@@ -39,6 +40,9 @@ file.setTimeout(0);
 const root = file.testdir();
 const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
 for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
+/** The system suite opens the first two releases and the last, and the extended suite the rest. */
+const SAMPLE = [...RELEASES.slice(0, 2), ...RELEASES.slice(-1)];
+const selected = (releases: readonly string[]) => releases.filter((it) => isSelected(it, SAMPLE));
 const clusterVersionOf = (release: string): number =>
   Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));
 
@@ -79,8 +83,8 @@ for (const [name, storedVersion] of [
   });
 }
 
-for (const release of RECORDED) {
-  test(`${release}: a sharded server opens, and so does its backup`, async (t) => {
+for (const release of selected(RECORDED)) {
+  scaledTest(`${release}: a sharded server opens, and so does its backup`, async (t) => {
     const pathOf = (name: string): string => join(root, release, name);
     await restore({ from: pathOf('serve-sharded.backup'), dataDir: pathOf('serve-restored') });
     for (const name of ['serve-sharded', 'serve-restored']) {
@@ -112,8 +116,8 @@ test('0.1.1: a cluster of three servers opens, and its topology can change', asy
   await checkRedisData(t, servers[2]?.port ?? 0);
 });
 
-for (const release of RELEASES) {
-  test(`${release}: the stores and the state machine of a program open`, async (t) => {
+for (const release of selected(RELEASES)) {
+  scaledTest(`${release}: the stores and the state machine of a program open`, async (t) => {
     for (const name of ['store-data', 'shard-data']) {
       const store = await startStore({ dataDir: join(root, release, name) });
       const clerk = store.clerk();
@@ -135,8 +139,8 @@ for (const release of RELEASES) {
   });
 }
 
-for (const release of ['0.2.0', ...RECORDED]) {
-  test(`${release}: durable statecharts continue, also from their backup`, async (t) => {
+for (const release of selected(['0.2.0', ...RECORDED])) {
+  scaledTest(`${release}: durable statecharts continue, also from their backup`, async (t) => {
     const pathOf = (name: string): string => join(root, release, name);
     await restore({ from: pathOf('durable.backup'), dataDir: pathOf('restored') });
     for (const name of ['durable-data', 'restored']) {
@@ -160,10 +164,10 @@ for (const release of ['0.2.0', ...RECORDED]) {
   });
 }
 
-for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 4)) {
+for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 4)) {
   const pathOf = (name: string): string => join(root, release, name);
 
-  test(`${release}: entries open with their revisions and TTLs, also from a backup`, async (t) => {
+  scaledTest(`${release}: entries open with their revisions and TTLs, also from a backup`, async (t) => {
     const recorded: Entry[] = JSON.parse(readFileSync(pathOf('entries.json'), 'utf8'));
     const pairOf = ({ key, value }: Entry) => [key, value];
     const kept = recorded.filter(({ key }) => !key.endsWith('expired'));
@@ -185,7 +189,7 @@ for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 4)) {
     }
   });
 
-  test(`${release}: a retry keeps its idempotency key and its count of attempts`, async (t) => {
+  scaledTest(`${release}: a retry keeps its idempotency key and its count of attempts`, async (t) => {
     const keys: string[] = [];
     const charge = fromPromise<string>(async ({ self }) => {
       keys.push(idempotencyKeyOf(self));
@@ -250,10 +254,10 @@ async function checkWaitingWork(t: Test, servers: string[]): Promise<void> {
   }
 }
 
-for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 5)) {
+for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 5)) {
   const pathOf = (name: string): string => join(root, release, name);
 
-  test(`${release}: backlogs, rollbacks and retries continue, also from a backup`, async (t) => {
+  scaledTest(`${release}: backlogs, rollbacks and retries continue, also from a backup`, async (t) => {
     await restore({ from: pathOf('shared.backup'), dataDir: pathOf('shared-restored') });
     for (const name of ['shared-data', 'shared-restored']) {
       const [peerPort = 0] = await freePorts(1);
@@ -275,7 +279,7 @@ for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 5)) {
     }
   });
 
-  test(`${release}: a cursor resumes with every value and the ends of transactions`, async (t) => {
+  scaledTest(`${release}: a cursor resumes with every value and the ends of transactions`, async (t) => {
     await using store = await startStore({ dataDir: pathOf('changes-data') });
     const clerk = store.clerk();
     const cursor = readFileSync(pathOf('changes-cursor'), 'utf8');
@@ -299,7 +303,7 @@ for (const release of RECORDED.filter((it) => clusterVersionOf(it) >= 5)) {
 }
 
 // A rebuild from the other replicas would hide a misread log id or checksum from the tests above.
-test('no recorded replica was rebuilt as corrupt', async (t) => {
+scaledTest('no recorded replica was rebuilt as corrupt', async (t) => {
   t.same(
     pathsBelow(root).filter((path) => path.includes('.corrupt')),
     [],
