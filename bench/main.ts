@@ -2,9 +2,11 @@
  * The entry point of `conclave bench`: selects benchmarks, runs them and writes the report. The
  * command line parses the options and loads this module on demand.
  */
+
 import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ConclaveError, messageOf, usage } from '../src/runtime/support/errors.js';
+import { isNear } from '../src/runtime/support/misspelt.js';
 import { hanging } from '../src/tools/cli/hanging.js';
 import type { ProgressStep } from '../src/tools/cli/progress.js';
 import { electionViewLink } from '../src/tools/live/page-file.js';
@@ -176,7 +178,9 @@ function choose(names: readonly string[], all: readonly Benchmark[]): readonly B
   const known = all.map(({ name }) => name);
   for (const name of names) {
     if (known.includes(name)) continue;
-    throw usage(`there is no benchmark '${name}'; there are: ${known.join(', ')}`);
+    const meant = known.find((it) => isNear(name, it) || name === `${it}s`);
+    const advice = meant ? `did you mean '${meant}'?` : `there are: ${known.join(', ')}`;
+    throw usage(`there is no benchmark '${name}'; ${advice}`);
   }
   return names.length === 0 ? all : all.filter(({ name }) => names.includes(name));
 }

@@ -11,7 +11,7 @@ import type { CommandSpec } from './command.js';
 import { hanging } from './hanging.js';
 import { longFlag } from './options.js';
 import type { OutputSettings } from './output.js';
-import { COMMAND_GROUPS, mainUses } from './overview.js';
+import { COMMAND_GROUPS, mainUses, SHARED_OPTIONS } from './overview.js';
 
 /** A parsed command line. */
 export type Request =
@@ -34,13 +34,6 @@ export interface ProgramOptions {
   /** Width of the help, in columns. */
   readonly columns: number;
 }
-
-const SHARED_OPTIONS = [
-  ['--json', 'print only one JSON document on standard output (default: off)'],
-  ['--quiet', 'print only results and errors (default: off)'],
-  ['--verbose', 'log more, and show stack traces for errors (default: off)'],
-  ['--no-color', 'disable colours, like NO_COLOR (default: colours on a terminal)'],
-] as const;
 
 const NOTE_COLUMNS = 80;
 
@@ -195,7 +188,7 @@ function usageErrorOf(
   spec: CommandSpec | undefined,
 ): ConclaveError {
   const [first = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
-  const [, guesses = relatedFlags(first, spec)] =
+  const [, guesses = relatedFlags(first, spec) ?? abbreviatedCommand(first, specs)] =
     /\(Did you mean (?:one of )?(.*)\?\)/.exec(rest.join(' ')) ?? [];
   const wrong = error.code === 'commander.help' ? 'no command was given' : first;
   const parts = [wrong.replace(/\. Expected (\d+) arguments? but got (\d+)\.?$/, ' ($2, not $1)')];
@@ -219,4 +212,10 @@ function relatedFlags(message: string, spec: CommandSpec | undefined): string | 
   const flags = Object.values(spec?.options ?? {}).flatMap((it) => it.flags.map(longFlag));
   const related = flags.filter((flag) => `-${unknown}-`.includes(`-${flag.slice(2)}-`));
   return related.length === 0 ? undefined : related.join(', ');
+}
+
+/** Returns the command whose name abbreviates an unknown one, such as `bench` for `benchmark`. */
+function abbreviatedCommand(message: string, specs: readonly CommandSpec[]): string | undefined {
+  const [, unknown = ''] = /^unknown command '([^']+)/.exec(message) ?? [];
+  return specs.find(({ name }) => unknown.replace(/^vis/, 'viz').startsWith(name))?.name;
 }
