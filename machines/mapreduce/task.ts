@@ -465,7 +465,7 @@ export const taskMachine = setup({
         ],
         attemptRevoked: [
           {
-            description: 'worker dies',
+            description: 'worker dies or gives up',
             guard: 'endsLastAttempt',
             target: 'idle',
             actions: 'revoke',

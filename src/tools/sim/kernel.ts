@@ -86,7 +86,17 @@ export interface Narrator {
   step(actor: Address, observation: Observation): void;
   /** `from` draws an arrow from that sender. */
   say(actor: Address, text: string, from?: Address): void;
+  /** Reports a change of a shard's state in a group. One step of a replica can make several. */
+  shardMoved?(move: ShardMove): void;
   afterEvent(): void;
+}
+
+/** @internal */
+export interface ShardMove {
+  readonly gid: number;
+  readonly shard: number;
+  readonly event: string;
+  readonly to: string;
 }
 
 /** @internal */

@@ -34,6 +34,7 @@ export interface TaskPicture {
 }
 
 export interface AttemptPicture {
+  readonly id: string;
   readonly worker: string;
   /** The coordinator's view. It uses the output of an attempt that has `won`, and no other. */
   readonly status: 'live' | 'won' | 'lost';

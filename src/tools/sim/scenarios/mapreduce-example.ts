@@ -22,6 +22,13 @@ export class ExampleJob {
   readonly #files: SimFiles;
   readonly #expected: readonly KeyValues[];
   readonly #started: StartedAttempt[] = [];
+  /**
+   * A restarted coordinator uses the same attempt ids again. `#assigned` has the attempts of the
+   * current coordinator, and `#writers` the attempt that wrote the files of each id.
+   */
+  readonly #assigned = new Map<string, StartedAttempt>();
+  readonly #writers = new Map<string, StartedAttempt>();
+  #context: JobContext | undefined;
 
   constructor(job: SimJob, files: SimFiles) {
     this.#job = job;
@@ -32,7 +39,11 @@ export class ExampleJob {
   /** Wraps a worker's port, to record the attempts that the worker starts. */
   watch(worker: string, port: TasksPort): TasksPort {
     const start = (attempt: TaskAttempt): void => {
-      this.#started.push({ worker, attempt, received: [], missing: [] });
+      const { id, task } = attempt;
+      const started = { worker, attempt, received: [], missing: [] };
+      const live = this.#context?.[`${task.kind}s`][task.index]?.context.live;
+      if (live?.some((it) => it.id === id && it.worker === worker)) this.#assigned.set(id, started);
+      this.#started.push(started);
       port.start(attempt);
     };
     return { ...port, start };
@@ -49,11 +60,24 @@ export class ExampleJob {
     }
   }
 
-  /** Call after each step. A reduce reads its input files only at its end. */
-  noteInputs(): undefined {
+  /** Call after each step of the coordinator. */
+  noteJob(context: JobContext): void {
+    if (context.tally.attempts === 0) this.#assigned.clear();
+    this.#context = context;
+  }
+
+  /**
+   * Call after each step. `unreported` has the worker of each attempt that has just written its
+   * files. A reduce reads its input files only at its end.
+   */
+  noteFiles(unreported: ReadonlyMap<string, string>): undefined {
+    for (const [id, worker] of unreported) {
+      const writer = this.#started.findLast((it) => it.attempt.id === id && it.worker === worker);
+      if (writer !== undefined) this.#writers.set(id, writer);
+    }
     for (const started of this.#started) {
       const { attempt } = started;
-      if (!('inputs' in attempt) || this.#outputOf(attempt).length > 0) continue;
+      if (!('inputs' in attempt) || this.#outputOf(started).length > 0) continue;
       const unreadable = attempt.inputs.filter(({ file }) => this.#files.read(file) === undefined);
       started.missing = unreadable.map(({ map }) => map);
       started.received = attempt.inputs.flatMap(({ file }) =>
@@ -62,7 +86,8 @@ export class ExampleJob {
     }
   }
 
-  pictureOf(job: JobContext | undefined): JobPicture {
+  get picture(): JobPicture {
+    const job = this.#context;
     const maps = job?.maps.map((task) => this.#taskOf(task)) ?? [];
     const reduces = job?.reduces.map((task) => this.#taskOf(task)) ?? [];
     return { type: 'job', maps, reduces, expected: this.#expected };
@@ -79,10 +104,11 @@ export class ExampleJob {
     const started = this.#attemptsOf(kind, index);
     const attempts = started.map((one): AttemptPicture => {
       const { id } = one.attempt;
-      const files = this.#outputOf(one.attempt);
+      const files = this.#outputOf(one);
+      if (this.#assigned.get(id) !== one) return { id, worker: one.worker, status: 'lost', files };
       const isLive = live.some((it) => it.id === id);
       const status = id === winner?.id ? 'won' : isLive ? 'live' : 'lost';
-      return { worker: one.worker, status, files };
+      return { id, worker: one.worker, status, files };
     });
     const sentence = kind === 'map' ? (this.#job.inputs[index] ?? '').trim() : '';
     const current = attempts.findLastIndex(({ status }) => status !== 'lost');
@@ -90,7 +116,9 @@ export class ExampleJob {
     return { name: `${kind} ${index}`, value, sentence, received, missing, attempts };
   }
 
-  #outputOf({ id, job }: TaskAttempt): readonly KeyValues[] {
+  #outputOf(started: StartedAttempt): readonly KeyValues[] {
+    const { id, job } = started.attempt;
+    if (this.#writers.get(id) !== started) return [];
     return this.#files.ofAttempt(job.directory, id).map(pairsOf);
   }
 }

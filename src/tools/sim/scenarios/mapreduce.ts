@@ -188,6 +188,8 @@ class MapReduceRun {
     } else {
       const checker = new CoordinatorChecker(sim, this.#tasks.written);
       const observe = (observation: Observation): void => {
+        if (observation.before === undefined) this.#startOver();
+        this.#example?.noteJob((observation.after as JobSnapshot).context);
         checker.observe(observation);
         this.#checkStep(observation.before, observation.after);
       };
@@ -228,14 +230,22 @@ class MapReduceRun {
     };
   }
 
+  /** The coordinator stores nothing, so it begins the job again if the user restarts it. */
+  #startOver(): void {
+    // The client stops polling when a job ends.
+    if (this.#status?.report) this.#world.sim.after(POLL_MICROS, () => this.#poll());
+    this.#status = undefined;
+    this.#last = undefined;
+  }
+
   /** Returns the hooks through which the visualizer reads the job's data. */
   #shown(): Partial<PicturedRun> {
     const words = new JobWords(this.#job, this.#files);
     const example = this.#example;
     if (example === undefined) return { data: () => words.rowsOf(this.#last?.context) };
-    this.#world.sim.invariant('mapreduce.inputs', () => example.noteInputs());
+    this.#world.sim.invariant('mapreduce.inputs', () => example.noteFiles(this.#tasks.unreported));
     return {
-      picture: () => example.pictureOf(this.#last?.context),
+      picture: () => example.picture,
       ask: (request) => example.ask(request),
     };
   }

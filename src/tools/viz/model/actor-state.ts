@@ -29,3 +29,8 @@ export const NOT_STARTED: ActorState = {
   remains: undefined,
   clockAheadMicros: 0,
 };
+
+/** False for an actor that is down because it has finished, or has not started yet. */
+export function hasCrashed(state: ActorState): boolean {
+  return state.status === 'down' && !state.hasStopped && state !== NOT_STARTED;
+}

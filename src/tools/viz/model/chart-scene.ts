@@ -1,14 +1,16 @@
 /** Collects everything that the chart pane shows at one moment, apart from the drawing itself. */
+
 import type { Address } from '../../../../actors/ports.js';
 import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
-import { copyName, type Move, type Moves } from './moves.js';
+import { copyName } from './moves.js';
 import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import type { Moment } from './reach.js';
-import type { ChartSource } from './recording.js';
+import type { ChartSource, Recording } from './recording.js';
+import type { Move } from './step-moves.js';
 import { isCoordinator, shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
@@ -42,6 +44,8 @@ export interface Scene {
 export interface Change extends Move {
   readonly label: string;
   readonly position: number;
+  /** The simulator step that made the change. Undefined for a sample. */
+  readonly step: number | undefined;
 }
 
 /** The number of changes per instance that are searched for one that the drawing shows. */
@@ -81,7 +85,7 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
     : chart?.id === 'raft'
       ? 'Raft roles'
       : (chart?.id ?? actor);
-  const changes = changesOf(recording.moves, instances, position);
+  const changes = changesOf(recording, instances, position);
   return { chart, title: isSelected ? own : all, instances, changes };
 }
 
@@ -96,7 +100,7 @@ function machineScene({ recording, position }: Moment, actor: Address, isSelecte
     return { name, label, value, colour, isSelected: isSelected && name === actor };
   });
   const title = chart === undefined || chart.id === ANONYMOUS_ID ? peers.join(', ') : chart.id;
-  return { chart, title, instances, changes: changesOf(recording.moves, instances, position) };
+  return { chart, title, instances, changes: changesOf(recording, instances, position) };
 }
 
 function taskScene({ recording, position }: Moment, selected: readonly string[]): Scene {
@@ -107,7 +111,7 @@ function taskScene({ recording, position }: Moment, selected: readonly string[])
   });
   const own = instances.find(({ isSelected }) => isSelected);
   const title = own === undefined ? 'Map and reduce tasks' : `${own.name}: ${own.value}`;
-  const changes = changesOf(recording.moves, instances, position);
+  const changes = changesOf(recording, instances, position);
   return { chart: builtInChart('task'), title, instances, changes };
 }
 
@@ -119,7 +123,7 @@ function shardScene({ recording, position }: Moment, shard: number): Scene {
     const value = holders.find((it) => it.gid === gid)?.value ?? 'absent';
     return { name: copyName(shard, gid), label: `g${gid}`, value, colour: gid, isSelected: false };
   });
-  const changes = changesOf(recording.moves, instances, position);
+  const changes = changesOf(recording, instances, position);
   return {
     chart: builtInChart('shard'),
     title: `Shard ${shard} in each group`,
@@ -128,14 +132,19 @@ function shardScene({ recording, position }: Moment, shard: number): Scene {
   };
 }
 
-function changesOf(moves: Moves, instances: readonly Instance[], position: number): Change[] {
+function changesOf(
+  recording: Recording,
+  instances: readonly Instance[],
+  position: number,
+): Change[] {
   const selected = instances.filter(({ isSelected }) => isSelected);
   const changes: Change[] = [];
   for (const { name, label } of selected.length > 0 ? selected : instances) {
     let left = CHANGES_MAX;
-    for (const [at, move] of moves.before(name, position)) {
+    for (const [at, move] of recording.moves.before(name, position)) {
       if (move.from === null || move.to === null || left-- === 0) break;
-      changes.push({ ...move, label, position: at });
+      const step = recording.isSimulated ? recording.stepOf(at) : undefined;
+      changes.push({ ...move, label, position: at, step });
     }
   }
   return changes.sort((a, b) => b.position - a.position);

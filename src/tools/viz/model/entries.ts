@@ -17,9 +17,15 @@ import { commandText, entryText } from './message-text.js';
 const TEXTS_MAX = 100_000;
 
 export class Entries {
-  readonly #texts = new Map<string, string>();
+  readonly #texts = new Map<string, { readonly text: string; readonly position: number }>();
+  readonly #position: () => number;
   /** For each node, the proposals that it has received but not yet handled. */
   readonly #proposals = new Map<Address, string[]>();
+
+  /** `position` returns the current length of the recording. */
+  constructor(position: () => number) {
+    this.#position = position;
+  }
 
   /** Records the entries in an AppendEntries message. */
   learn(
@@ -33,7 +39,7 @@ export class Entries {
     const terms = runs.flatMap(([term, count]) => new Array<number>(count).fill(term));
     forEachPacked(message.entries, (entry, offset) => {
       const key = keyOf(from, prevIndex + 1 + offset, terms[offset] ?? 0);
-      this.#texts.set(key, entryText(entry, from, detail));
+      this.#set(key, entryText(entry, from, detail));
     });
     for (const key of this.#texts.keys()) {
       if (this.#texts.size <= TEXTS_MAX) break;
@@ -53,10 +59,10 @@ export class Entries {
   /** Assigns the pending proposals to the entries `from + 1 … to`, which the node just appended. */
   taken(node: Address, from: number, to: number, term: number): void {
     const proposals = this.#proposals.get(node) ?? [];
-    this.#proposals.delete(node);
+    this.forgetProposals(node);
     if (proposals.length !== to - from) return;
     for (const [at, text] of proposals.entries()) {
-      this.#texts.set(keyOf(node, from + 1 + at, term), text);
+      this.#set(keyOf(node, from + 1 + at, term), text);
     }
   }
 
@@ -65,7 +71,7 @@ export class Entries {
     for (let index = lastIndexOf(log); index > log.snapshotIndex; index--) {
       const entry = entryAt(log, index);
       if (entry === undefined || (before && entry === entryAt(before, index))) break;
-      this.#texts.set(keyOf(node, index, entry.term), brief(entry.command ?? 'no-op'));
+      this.#set(keyOf(node, index, entry.term), brief(entry.command ?? 'no-op'));
     }
   }
 
@@ -74,7 +80,21 @@ export class Entries {
    * and term identify an entry (Raft §5.3, Log Matching).
    */
   textOf(node: Address, index: number, term: number): string {
-    return this.#texts.get(keyOf(node, index, term)) ?? '';
+    return this.#texts.get(keyOf(node, index, term))?.text ?? '';
+  }
+
+  forgetProposals(node: Address): void {
+    this.#proposals.delete(node);
+  }
+
+  /** Discards the later texts, because a new branch can reuse an index and a term. */
+  truncate(length: number): void {
+    for (const [key, { position }] of this.#texts) if (position > length) this.#texts.delete(key);
+    this.#proposals.clear();
+  }
+
+  #set(key: string, text: string): void {
+    this.#texts.set(key, { text, position: this.#texts.get(key)?.position ?? this.#position() });
   }
 }
 

@@ -1,4 +1,5 @@
-/** Finds the arrows of an overview that the latest visible state change took. */
+/** Finds the arrows of an overview that the latest step with a visible transition took. */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Overview } from '../../charts/overview.js';
 import { activePaths, arrowsTaken } from '../../charts/taken.js';
 import type { Change } from './chart-scene.js';
@@ -14,18 +15,40 @@ export interface LastTaken {
 /** `changes` are ordered newest first. A change inside a collapsed state has no arrow. */
 export function lastTaken(overview: Overview, changes: readonly Change[]): LastTaken {
   const keyOf = (path: string) => overview.states.find((it) => it.path === path)?.key ?? path;
-  for (const change of changes) {
-    const { from, to, event, label } = change;
-    const exact = event === undefined ? [] : arrowsTaken(overview, { from, to, event });
-    const candidates = exact.length > 0 ? [] : arrowsInto(overview, change);
-    const arrows = exact.length > 0 ? exact.map(({ arrow }) => arrow) : candidates.slice(0, 1);
-    const [first, last] = [arrows[0], arrows.at(-1)];
-    if (first === undefined || last === undefined) continue;
-    const reason = candidates.length === 1 ? last.phrase : exact.at(-1)?.transition.phrase;
-    const states = `${label}: ${keyOf(first.from)} → ${keyOf(last.to)}`;
-    return { arrows, text: reason === undefined ? states : `${states} (${reason})` };
+  const newest = changes.find((it) => hopsOf(overview, it).length > 0);
+  const together = changes.filter(
+    (it) => it === newest || (it.step !== undefined && it.step === newest?.step),
+  );
+  const paths = new Map<string, Hop[]>();
+  for (const change of together.reverse()) {
+    for (const hop of hopsOf(overview, change)) getOrAdd(paths, change.label, () => []).push(hop);
   }
-  return { arrows: [], text: '' };
+  const texts = [...paths].map(([label, hops]) => {
+    const states = hops.map(({ arrow }, at) => {
+      // The arrows of parallel regions do not form one path.
+      const start = `${at === 0 ? '' : ', '}${keyOf(arrow.from)}`;
+      return `${hops[at - 1]?.arrow.to === arrow.from ? '' : start} → ${keyOf(arrow.to)}`;
+    });
+    const reasons = hops.flatMap(({ reason }) => reason || []).join(', then ');
+    return `${label}: ${states.join('')}${reasons && ` (${reasons})`}`;
+  });
+  return { arrows: [...paths.values()].flat().map(({ arrow }) => arrow), text: texts.join('; ') };
+}
+
+interface Hop {
+  readonly arrow: Arrows[number];
+  /** Undefined if several arrows could explain the change. */
+  readonly reason: string | undefined;
+}
+
+function hopsOf(overview: Overview, change: Change): Hop[] {
+  const { event, reason } = change;
+  const exact = event === undefined ? [] : arrowsTaken(overview, { ...change, event });
+  if (exact.length > 0) {
+    return exact.map(({ arrow, transition }) => ({ arrow, reason: reason ?? transition.phrase }));
+  }
+  const [arrow, other] = arrowsInto(overview, change);
+  return arrow === undefined ? [] : [{ arrow, reason: other ? undefined : arrow.phrase }];
 }
 
 /**

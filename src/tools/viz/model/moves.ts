@@ -7,18 +7,10 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import type { ShardMove } from '../../sim/kernel.js';
+import type { Move } from './step-moves.js';
 import { isCoordinator, type Task, tasksOf } from './tasks.js';
 import { Track } from './track.js';
-
-/** A change of the active states. */
-export interface Move {
-  /** Null if the instance has just started. */
-  readonly from: StateValue | null;
-  /** Null if the instance has ended. */
-  readonly to: StateValue | null;
-  /** The event that caused the change, if it is known. */
-  readonly event: string | undefined;
-}
 
 export class Moves {
   readonly #tracks = new Map<string, Track<Move>>();
@@ -26,10 +18,11 @@ export class Moves {
   readonly #jobEvents = new Set<string>();
   #tasks: readonly Task[] = [];
 
-  /** Records a transition of an actor's machine. */
-  noteStep(actor: Address, position: number, { from, to, event }: Move): void {
-    if (isCoordinator(actor) && event !== undefined) this.#jobEvents.add(event);
-    if (!isSameValue(from, to)) this.#trackOf(actor).set(position, { from, to, event });
+  /** Records a transition of an actor or a task. */
+  noteStep(name: string, position: number, move: Move): void {
+    const { from, to, event, isReentered } = move;
+    if (isCoordinator(name) && event !== undefined) this.#jobEvents.add(event);
+    if (isReentered || !isSameValue(from, to)) this.#trackOf(name).append(position, move);
   }
 
   /** Records an actor's snapshot. On threads, the steps that led to it may have been dropped. */
@@ -50,7 +43,14 @@ export class Moves {
     if (isCoordinator(actor)) for (const { name } of this.#tasks) this.#note(name, position, null);
   }
 
-  noteShards(position: number, { shards, groups }: ShardsOverview): void {
+  /** `steps` are the transitions that led to this placement. Only a simulation reports them. */
+  noteShards(
+    position: number,
+    { shards, groups }: ShardsOverview,
+    steps: readonly ShardMove[],
+  ): void {
+    for (const { shard, gid, to, event } of steps)
+      this.#note(copyName(shard, gid), position, to, event);
     for (const { shard, holders } of shards) {
       for (const { gid } of groups) {
         const { value = 'absent', context } = holders.find((it) => it.gid === gid) ?? {};
@@ -79,7 +79,7 @@ export class Moves {
   #note(name: string, position: number, to: StateValue | null, event?: string): void {
     const track = this.#trackOf(name);
     const from = track.last?.to ?? null;
-    if (!isSameValue(from, to)) track.set(position, { from, to, event });
+    if (!isSameValue(from, to)) track.append(position, { from, to, event });
   }
 
   #trackOf(name: string): Track<Move> {
@@ -97,8 +97,8 @@ function isSameValue(a: StateValue | null, b: StateValue | null): boolean {
 }
 
 /**
- * The trace has the coordinator's events but not those of its tasks. Several events lead to `idle`,
- * so this function derives the task's event from the coordinator's.
+ * Threads report the coordinator's events but not those of its tasks. Several events lead to
+ * `idle`, so this function derives the task's event from the coordinator's.
  */
 function taskEventOf(
   { name, value }: Task,

@@ -1,36 +1,46 @@
 /** Says in one sentence what is happening at a moment of a run. A problem takes precedence. */
+
 import type { Address } from '../../../../actors/ports.js';
+import { NO_GROUP } from '../../../../machines/shards/configuration.js';
+import { hasCrashed } from './actor-state.js';
 import { groupsOf, groupTitle, shortName } from './groups.js';
 import { addedBy, totalOf } from './ledger-text.js';
 import { type RaftNode, showsLog } from './raft-node.js';
 import {
+  canCommit,
   countVoters,
   latestLeader,
   logAt,
   type Moment,
   nodeAt,
-  obstaclesText,
   quorumText,
 } from './reach.js';
 import { transitionText } from './system-text.js';
-import { isCoordinator, tasksOf } from './tasks.js';
+import { isCoordinator, outcomeOf, tasksOf } from './tasks.js';
 import { brokenAt } from './violation.js';
 import { countText, listText, sentence } from './words.js';
 
 /** More actors than this are counted instead of named. */
 const NAMES_MAX = 2;
 
-/** `workload` describes the activity of a healthy system, if the caller knows more about it. */
-export function nowText(moment: Moment, workload?: string): string {
+/**
+ * `workload` describes the activity of a healthy system, if the caller knows more about it. The
+ * sentence is only about `actors`.
+ */
+export function nowText(
+  moment: Moment,
+  workload?: string,
+  actors = moment.recording.actors,
+): string {
   if (moment.recording.isUserSystem) {
-    return [workload ?? lastStepText(moment) ?? [], faultsOf(moment)].flat().join('; ');
+    return [workload ?? lastStepText(moment) ?? [], faultsOf(moment, actors)].flat().join('; ');
   }
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
   if (broken?.isLimit) return 'The run has stopped at a limit of Conclave.';
   if (broken?.isCodeError) return 'The run has stopped at an error in the code.';
   if (broken !== undefined) return `An invariant is violated: ${broken.name}.`;
-  const groups = [...groupsOf(moment.recording.actors)].filter(([, names]) => {
+  const groups = [...groupsOf(actors)].filter(([, names]) => {
     return names.some((name) => logAt(moment, name) !== undefined && !hasStopped(moment, name));
   });
   for (const [prefix, names] of groups) {
@@ -40,12 +50,12 @@ export function nowText(moment: Moment, workload?: string): string {
   }
   const leaders = groups.flatMap(([, names]) => latestLeader(moment, names) ?? []);
   const activity =
-    migrationText(moment) ??
-    jobText(moment) ??
+    (groups.length > 1 ? migrationText(moment) : undefined) ??
+    jobText(moment, actors) ??
     workload ??
     replicationText(moment, leaders) ??
     actorsText(moment);
-  return sentence([activity, ...faultsOf(moment)].join('; '));
+  return sentence([activity, ...faultsOf(moment, actors)].join('; '));
 }
 
 function lastStepText({ recording, position }: Moment): string | undefined {
@@ -59,6 +69,7 @@ function lastStepText({ recording, position }: Moment): string | undefined {
 
 /** Explains why the group cannot commit. Returns undefined if it can. */
 function problemOf(moment: Moment, names: readonly Address[]): string | undefined {
+  if (canCommit(moment, names)) return undefined;
   const { recording, position } = moment;
   const isUp = (name: Address) => recording.stateOf(name, position).status === 'up';
   // A server that the library started does not report its replicas.
@@ -66,14 +77,6 @@ function problemOf(moment: Moment, names: readonly Address[]): string | undefine
   const nodes = names.filter(isUp).flatMap((name) => nodeAt(moment, name) ?? []);
   const [newest] = nodes.sort((a, b) => b.term - a.term || b.votes.length - a.votes.length);
   const leader = latestLeader(moment, names.filter(isUp));
-  if (leader !== undefined) {
-    const { context, configuration, term } = leader;
-    const canFollow = (name: Address) =>
-      obstaclesText(moment, context.id, [name]) === '' && (nodeAt(moment, name)?.term ?? 0) <= term;
-    if (countVoters(configuration, (it) => isUnseen(it) || canFollow(it)).isEnough)
-      return undefined;
-  }
-  if (newest?.leaderId && isUnseen(newest.leaderId)) return undefined;
   const configuration = (leader ?? newest)?.configuration;
   if (configuration?.voters.length === 0) return 'the nodes wait to be added to the group';
   if (!configuration || !countVoters(configuration, (it) => isUnseen(it) || isUp(it)).isEnough) {
@@ -98,18 +101,26 @@ function campaignText({ context, role, term, votes, configuration, own }: RaftNo
 }
 
 function migrationText({ recording, position }: Moment): string | undefined {
-  const moves = (recording.shardsAt(position)?.shards ?? []).flatMap(({ shard, holders }) => {
-    const to = holders.find(({ value }) => ['pulling', 'installing', 'claiming'].includes(value));
-    return to === undefined ? [] : [`shard ${shard} is moving to group ${to.gid}`];
-  });
+  const moves = (recording.shardsAt(position)?.shards ?? []).flatMap(
+    ({ shard, owner, holders }) => {
+      const to = holders.find(({ value }) => ['pulling', 'installing', 'claiming'].includes(value));
+      const from = holders.find(({ value }) => value === 'offered' || value === 'frozen');
+      const isAtOwner = holders.some(({ gid, value }) => gid === owner && value === 'serving');
+      // The controller, the old owner and the new owner each learn of a move at a different time.
+      const gid = from?.context.peer ?? to?.gid ?? (isAtOwner ? NO_GROUP : owner);
+      return gid === NO_GROUP ? [] : [`shard ${shard} is moving to group ${gid}`];
+    },
+  );
   return moves.length > 1 ? `${moves.length} shards are moving between groups` : moves[0];
 }
 
-function jobText({ recording, position }: Moment): string | undefined {
-  const state = recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
-  const tasks = tasksOf(state.snapshot);
-  if (state.status === 'down' || tasks.length === 0) return undefined;
-  const ended = (state.snapshot as { context?: { ended?: string | null } }).context?.ended;
+function jobText({ recording, position }: Moment, actors: readonly Address[]): string | undefined {
+  const state = recording.stateOf(actors.find(isCoordinator) ?? '', position);
+  const tasks = tasksOf(state.snapshot ?? state.remains);
+  if (tasks.length === 0) return undefined;
+  if (hasCrashed(state)) return 'the coordinator stores nothing, so a restart begins the job again';
+  if (state.snapshot === undefined) return 'the job starts';
+  const ended = outcomeOf(state.snapshot);
   if (ended) return `the job ${ended === 'cancelled' ? 'was' : 'has'} ${ended}`;
   for (const kind of ['map', 'reduce']) {
     const all = tasks.filter(({ name }) => name.startsWith(kind));
@@ -149,13 +160,12 @@ function actorsText({ recording, position }: Moment): string {
   return `${countText(running, 'actor is', 'actors are')} running`;
 }
 
-function faultsOf({ recording, position }: Moment): string[] {
-  const { actors, servers } = recording;
+function faultsOf({ recording, position }: Moment, actors: readonly Address[]): string[] {
+  const { servers } = recording;
   const faultOf = (name: Address): string => {
     if (servers.isUnreachable(servers.serverOf(name), position)) return 'unreachable';
-    const { status, hasStopped, remains } = recording.stateOf(name, position);
-    const hasCrashed = !hasStopped && remains !== undefined;
-    return status === 'down' && !hasCrashed ? 'absent' : status;
+    const state = recording.stateOf(name, position);
+    return state.status === 'down' && !hasCrashed(state) ? 'absent' : state.status;
   };
   const faults = ['down', 'paused', 'unreachable'].flatMap((fault) => {
     const names = actors.filter((name) => faultOf(name) === fault).map(recording.nameOf);

@@ -4,15 +4,14 @@ import type { Address } from '../../../../actors/ports.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
 import { OWN_DESCRIBER } from '../../labs/own/own-story.js';
-import type { Narrator } from '../../sim/kernel.js';
 import type { Description } from '../../sim/story/diagram.js';
 
-export class OwnSteps implements Narrator {
+export class OwnSteps {
   readonly #descriptions = new WeakMap<TraceEvent, Description>();
   /** The simulator reports a step just before it records the step's transition. */
   #latest: Description | undefined;
 
-  step(_actor: Address, step: Observation): void {
+  step(step: Observation): void {
     if (!isOwnSnapshot(step.after)) return;
     // The output of a step has rows of its own.
     const effects = step.effects.filter(({ type }) => type !== 'log');
@@ -28,8 +27,4 @@ export class OwnSteps implements Narrator {
   of(event: TraceEvent): Description | undefined {
     return this.#descriptions.get(event);
   }
-
-  say(): void {}
-
-  afterEvent(): void {}
 }

@@ -141,7 +141,7 @@ export class Player extends Playback {
   }
 
   override stepForward(): boolean {
-    while (this.position >= this.recording.length) if (this.isOver || !this.#step()) break;
+    while (this.position >= this.recording.length) if (!this.extend()) break;
     return super.stepForward();
   }
 
@@ -154,7 +154,7 @@ export class Player extends Playback {
     let searched = this.position;
     while (marks.after(searched, kind) === undefined && this.#session.now < limit) {
       searched = this.recording.length;
-      if (this.isOver || !this.#step()) break;
+      if (!this.extend()) break;
     }
     return super.jumpForward(kind);
   }
@@ -191,6 +191,11 @@ export class Player extends Playback {
     if (time > this.#session.now) this.#session.goTo(this.#session.steps, time);
     this.#recordUntraced();
     this.toEnd();
+  }
+
+  /** Runs the simulation a little further, for a step or a jump. Returns false if it cannot. */
+  protected extend(): boolean {
+    return !this.isOver && this.#step();
   }
 
   #open(): SimulationSession {

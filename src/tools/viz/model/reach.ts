@@ -5,7 +5,7 @@
 import type { Address } from '../../../../actors/ports.js';
 import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
-import { groupPrefix } from './groups.js';
+import { groupPrefix, isJobActor } from './groups.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { listText, sentence } from './words.js';
@@ -38,6 +38,30 @@ export function latestLeader(
 ): RaftNode | undefined {
   const nodes = names.flatMap((name) => nodeAt(moment, name) ?? []);
   return nodes.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
+}
+
+/** True if the group has a running leader that a majority can follow. */
+export function canCommit(moment: Moment, names: readonly Address[]): boolean {
+  const { recording, position } = moment;
+  const running = names.filter((name) => recording.stateOf(name, position).status === 'up');
+  // A server that the library started does not report its replicas.
+  const isUnseen = (name: Address) => !names.includes(name);
+  return running.some((name) => {
+    const node = nodeAt(moment, name);
+    if (node?.role !== 'leader') return node?.leaderId != null && isUnseen(node.leaderId);
+    const canFollow = (it: Address) =>
+      obstaclesText(moment, name, [it]) === '' && (nodeAt(moment, it)?.term ?? 0) <= node.term;
+    return isQuorum(node.configuration, (it) => isUnseen(it) || canFollow(it));
+  });
+}
+
+/** True if the actor can send to no other actor. A live job has a network of its own. */
+export function isIsolated({ recording, position }: Moment, actor: Address): boolean {
+  const cuts = recording.linksAt(position).filter(({ isCut, from }) => isCut && from === actor);
+  const others = recording.actors.filter((it) => {
+    return it !== actor && (recording.isUserSystem || isJobActor(it) === isJobActor(actor));
+  });
+  return cuts.length > 0 && others.every((other) => cuts.some(({ to }) => to === other));
 }
 
 /**

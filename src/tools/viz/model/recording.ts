@@ -7,6 +7,7 @@
  */
 
 import type { AnyMachineSnapshot } from 'xstate';
+import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { MessageKind } from '../../../../actors/message-kinds.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
@@ -15,6 +16,7 @@ import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
+import type { ShardMove } from '../../sim/kernel.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
@@ -34,8 +36,10 @@ import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
+import { actorMoves, taskMoves } from './step-moves.js';
 import { StepScale } from './step-scale.js';
 import { abbreviate, eventTypeOf } from './system-text.js';
+import { isCoordinator, isWorker } from './tasks.js';
 import { ThreadShards } from './thread-shards.js';
 import { Track } from './track.js';
 
@@ -47,7 +51,7 @@ const byName = new Intl.Collator('en', { numeric: true }).compare;
 export class Recording implements Recorder {
   readonly flights = new Flights();
   readonly marks = new Marks();
-  readonly entries = new Entries();
+  readonly entries = new Entries(() => this.length);
   readonly servers = new Servers();
   readonly moves = new Moves();
   readonly ownSteps = new OwnSteps();
@@ -73,6 +77,10 @@ export class Recording implements Recorder {
   #sim: Simulation | undefined;
   /** The payload of the message that the simulator is about to send. */
   #leaving: Uint8Array | undefined;
+  /** The step whose transition the simulator is about to record. */
+  #step: Observation | undefined;
+  /** The transitions of shards since the placement was last recorded. */
+  readonly #shardMoves: ShardMove[] = [];
   readonly #faultLinks = new FaultLinks();
   readonly #threadShards = new ThreadShards();
   readonly #samples = new SampleOrder();
@@ -90,12 +98,21 @@ export class Recording implements Recorder {
   /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
-    sim.kernel.narrator = this.ownSteps;
+    // In a user's system, the search's faults and the log lines have no trace events of their own.
+    sim.kernel.narrator = {
+      say: (actor, text) => {
+        if (this.isUserSystem) this.record(sim.now, actor, { type: 'mark', text });
+      },
+      step: (_, step) => {
+        this.#step = step;
+        this.ownSteps.step(step);
+      },
+      shardMoved: (move) => {
+        if (!this.isMuted && this.#shards.last !== undefined) this.#shardMoves.push(move);
+      },
+      afterEvent: () => {},
+    };
     if (this.isUserSystem) {
-      // The search's faults and the machines' log lines have no trace events of their own.
-      const say = (actor: Address, text: string) =>
-        this.record(sim.now, actor, { type: 'mark', text });
-      sim.kernel.narrator = { say, step: () => {}, afterEvent: () => {} };
       sim.kernel.choices.watcher = ({ actor, text: fault }) => {
         if (fault !== '') this.record(sim.now, actor, { type: 'fault', fault });
       };
@@ -118,6 +135,11 @@ export class Recording implements Recorder {
 
   get events(): readonly TraceEvent[] {
     return this.#events;
+  }
+
+  /** False for threads and for trace files, whose states are samples. */
+  get isSimulated(): boolean {
+    return this.#sim !== undefined;
   }
 
   get length(): number {
@@ -269,6 +291,7 @@ export class Recording implements Recorder {
     this.#events = this.#events.slice(0, length);
     this.#steps = this.#steps.slice(0, length);
     for (const history of this.#histories) history.truncate(length);
+    this.entries.truncate(length);
     this.#linkChanges = -1;
     this.#committed.clear();
     for (const actor of this.actors) {
@@ -402,6 +425,13 @@ export class Recording implements Recorder {
     const snapshot = last?.shown?.type === 'job' ? last : undefined;
     const remains = last ?? before?.remains;
     this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
+    this.entries.forgetProposals(actor);
+    if (this.isSimulated || this.isUserSystem || !isCoordinator(actor)) return;
+    // A killed worker ends with its job. The next job has a new worker of the same name.
+    for (const worker of this.actors.filter(isWorker)) {
+      if (this.stateOf(worker, position).status === 'down')
+        this.#set(worker, position, { hasStopped: true });
+    }
   }
 
   #stepped(sim: Simulation, event: Transition, position: number): void {
@@ -409,7 +439,11 @@ export class Recording implements Recorder {
     const snapshot = sim.state(actor) as { readonly value: StateValue };
     const clock = sim.actor(actor).clock.now();
     this.ownSteps.recorded(event);
-    this.moves.noteStep(actor, position, event);
+    const step = this.#step as Observation;
+    for (const move of actorMoves(event, step)) this.moves.noteStep(actor, position, move);
+    if (isCoordinator(actor) && !this.isUserSystem) {
+      for (const [task, move] of taskMoves(step)) this.moves.noteStep(task, position, move);
+    }
     this.moves.noteSnapshot(actor, position, this.isUserSystem ? { value: to } : snapshot);
     if (this.isUserSystem && !this.#charts.has(actor)) {
       const { machine } = snapshot as AnyMachineSnapshot;
@@ -530,7 +564,7 @@ export class Recording implements Recorder {
 
   #setShards(position: number, overview: ShardsOverview): void {
     this.#shards.set(position, overview);
-    this.moves.noteShards(position, overview);
+    this.moves.noteShards(position, overview, this.#shardMoves.splice(0));
   }
 }
 

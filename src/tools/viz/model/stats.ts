@@ -40,6 +40,8 @@ export class Stats {
   readonly startAt: Micros;
   readonly #sendTimes = new Map<number, Micros>();
   #marksCounted = 0;
+  /** The last event counted. An action in the past removes it from the recording. */
+  #last: TraceEvent | undefined;
 
   constructor(recording: Recording, startAt: Micros = 0) {
     this.#recording = recording;
@@ -58,10 +60,13 @@ export class Stats {
 
   /** Counts up to the position. Returns a new object if the counting has to start over. */
   at(recording: Recording, position: number, startAt: Micros = 0): Stats {
-    if (recording !== this.#recording || startAt !== this.startAt || position < this.events) {
+    const isSameRun =
+      recording === this.#recording && recording.events[this.events - 1] === this.#last;
+    if (!isSameRun || startAt !== this.startAt || position < this.events) {
       return new Stats(recording, startAt).at(recording, position, startAt);
     }
     while (this.events < position) this.#countEvent(recording.events[this.events++] as TraceEvent);
+    this.#last = recording.events[position - 1];
     const { all } = recording.marks;
     while ((all[this.#marksCounted]?.position ?? Infinity) <= position) {
       this.#countMark(all[this.#marksCounted++] as Mark);

@@ -35,6 +35,11 @@ export function tasksOf(snapshot: unknown): readonly Task[] {
   });
 }
 
+/** Returns `succeeded`, `failed` or `cancelled` for a job that has ended. */
+export function outcomeOf(snapshot: unknown): string | undefined {
+  return (snapshot as { value?: { ended?: string } } | undefined)?.value?.ended;
+}
+
 /** Abbreviates `map 3` to `m3`. */
 export function shortTaskName(task: string): string {
   return task.replace(/^(\w)\w* /, '$1');

@@ -16,6 +16,11 @@ export class Track<T> {
       this.#values[this.#values.length - 1] = value;
       return;
     }
+    this.append(position, value);
+  }
+
+  /** Like `set`, but keeps earlier values of the same position in the history. */
+  append(position: number, value: T): void {
     this.#positions.push(position);
     this.#values.push(value);
   }

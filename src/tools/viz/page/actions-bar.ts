@@ -1,14 +1,12 @@
 /** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
-import type { SimAction } from '../../sim/index.js';
 import { VISITOR } from '../../sim/scenarios/shards/manual-client.js';
 import type { ActorState } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
+import { healingActions } from '../model/healing.js';
 import { LivePlayer } from '../model/live-player.js';
-import { keptLogOf } from '../model/raft-node.js';
-import { configurationAround, latestLeader, nodeAt } from '../model/reach.js';
+import { configurationAround, isIsolated, latestLeader, nodeAt } from '../model/reach.js';
 import { isOwnScenario } from '../model/scenarios.js';
-import { isWorker } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { button, h, set } from './dom.js';
@@ -76,13 +74,16 @@ export class ActionsBar implements View {
   }
 
   #rebuild(app: App): void {
-    const focused = document.activeElement?.closest('.actions') === this.#element;
-    const label = focused ? document.activeElement?.getAttribute('data-do') : null;
+    const controls = () => [...this.#element.querySelectorAll<HTMLElement>('[data-do]')];
+    const focused = document.activeElement as HTMLElement;
+    const place = controls().indexOf(focused);
     this.#element.replaceChildren(...contentOf(app));
     this.#greyOut(app);
     this.#fit();
-    if (label === null || label === undefined) return;
-    this.#element.querySelector<HTMLElement>(`[data-do="${CSS.escape(label)}"]`)?.focus();
+    if (place < 0) return;
+    // An action can replace its own button, as "kill" does with "restart".
+    const same = controls().find(({ dataset }) => dataset['do'] === focused.dataset['do']);
+    (same ?? controls()[place] ?? controls().at(-1))?.focus();
   }
 
   /**
@@ -210,7 +211,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
     h('b', { class: 'subject' }, actor),
     action(status === 'down' ? 'restart' : 'kill', 'K', toggleKilled),
     action(status === 'paused' ? 'resume' : 'pause', 'P', togglePause),
-    action(isIsolated(app, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
+    action(isIsolated(app.player, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
     action('time out', 'T', timeOut),
     ...(hasRequests ? [action('propose', 'C', propose)] : []),
     ...(canPropose(app) && !isOwnScenario(app.simulated?.setup.scenario)
@@ -300,13 +301,6 @@ function statusOf({ player }: App, actor: string): ActorState['status'] {
   return player.recording.stateOf(actor, player.position).status;
 }
 
-export function isIsolated({ player }: App, actor: string): boolean {
-  const cuts = player.recording.linksAt(player.position).filter(({ isCut }) => isCut);
-  return player.recording.actors.every((other) => {
-    return other === actor || cuts.some(({ from, to }) => from === actor && to === other);
-  });
-}
-
 export function toggleKilled(app: App, actor: string): void {
   app.act({ type: statusOf(app, actor) === 'down' ? 'restart' : 'kill', actor });
 }
@@ -316,24 +310,11 @@ export function togglePause(app: App, actor: string): void {
 }
 
 export function toggleIsolation(app: App, actor: string): void {
-  actBothWays(app, { type: isIsolated(app, actor) ? 'mend' : 'cut', from: actor, to: '*' });
+  actBothWays(app, { type: isIsolated(app.player, actor) ? 'mend' : 'cut', from: actor, to: '*' });
 }
 
-/** Restores all links, resumes paused actors, and restarts the killed actors that can restart. */
 export function healAll(app: App): void {
-  const { recording, position } = app.player;
-  const wrong = recording.actors.flatMap((actor): SimAction[] => {
-    const state = recording.stateOf(actor, position);
-    if (state.status === 'paused') return [{ type: 'resume', actor }];
-    const canRestart =
-      recording.isUserSystem ||
-      keptLogOf(state) !== undefined ||
-      (isWorker(actor) && isJobRunning(app));
-    const isKilled = state.status === 'down' && !state.hasStopped && canRestart;
-    return isKilled ? [{ type: 'restart', actor }] : [];
-  });
-  app.act({ type: 'heal' });
-  for (const action of wrong) app.act(action);
+  for (const action of healingActions(app.player)) app.act(action);
 }
 
 /**

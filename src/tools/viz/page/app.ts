@@ -165,6 +165,10 @@ export class App {
   }
 
   play(isPlaying: boolean): void {
+    const { story } = this;
+    const part = story?.at;
+    if (isPlaying) this.attempt(() => story?.play());
+    if (story !== undefined && story.at !== part) this.setSpeed(story.speed);
     this.isPlaying = isPlaying;
     this.#lastFrameMs = 0;
     this.changed();
@@ -205,6 +209,7 @@ export class App {
       if (simulated?.isAtEnd === false) {
         const { setup, session, position, time } = simulated;
         this.#before = { setup, driven: session.driven, position, time };
+        this.verdict = undefined;
         const offer = button('Undo', () => this.undo(), { key: 'U' });
         this.notify('The run branches from here.', { offer });
       }
@@ -231,8 +236,10 @@ export class App {
     const { player } = this;
     const stepOnce = (): boolean => (direction > 0 ? player.stepForward() : player.stepBack());
     const hasMoved = player.recording.isUserSystem ? stepVisibly(player, direction) : stepOnce();
-    if (!hasMoved)
-      this.notify(direction > 0 ? 'There are no more events.' : 'This is the start of the run.');
+    const end = this.story?.isScripted
+      ? 'This part ends here. Press Next.'
+      : 'There are no more events.';
+    if (!hasMoved) this.notify(direction > 0 ? end : 'This is the start of the run.');
     this.changed();
   }
 
@@ -241,7 +248,8 @@ export class App {
     const { player } = this;
     const mark = direction > 0 ? player.jumpForward(kind) : player.jumpBack(kind);
     const isOpen = direction > 0 && this.simulated !== undefined && !player.isOver;
-    const where = direction < 0 ? 'before' : isOpen ? 'in the next two minutes' : 'ahead';
+    const ahead = this.story?.isScripted ? 'in the rest of this part' : 'in the next two minutes';
+    const where = direction < 0 ? 'before' : isOpen ? ahead : 'ahead';
     this.notify(mark?.text ?? `There is no ${kind} ${where}.`);
     this.changed();
   }
@@ -318,7 +326,7 @@ export class App {
     const micros = Math.max(1, passedMs * 1000 * this.speed);
     player.speed = this.speed;
     this.attempt(() => {
-      if (this.story?.isGoing === true) this.onStoryProgress(this.story.advance(micros, isLate));
+      if (this.story?.isScripted) this.onStoryProgress(this.story.advance(micros, isLate));
       else if (player.isPaced) this.#pacing.advance(player, passedMs * this.speed, isLate);
       else player.advance(micros, isLate);
     });

@@ -141,6 +141,7 @@ export class ChartSheet {
         const { arrows, text } = lastTaken(overview, changes);
         taken = arrows;
         setText(this.#last, text);
+        this.#last.title = text;
       },
       isTaken: ({ arrows }) => arrows.some((it) => taken.includes(it)),
     });

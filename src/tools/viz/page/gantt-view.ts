@@ -4,7 +4,7 @@ import type { Micros } from '../../../../actors/ports.js';
 import { escapeXml } from '../../charts/xml.js';
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
-import { isCoordinator, isWorker, shortTaskName } from '../model/tasks.js';
+import { isCoordinator, isWorker, shortTaskName, type Task, tasksOf } from '../model/tasks.js';
 import { countText, durationText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { h, s, set } from './dom.js';
@@ -44,10 +44,10 @@ export class GanttView implements View {
 
   drawThrottled(app: App): void {
     const { recording, position, time } = app.player;
-    const coordinator = recording.actors.find(isCoordinator);
+    const coordinator = recording.actors.find(isCoordinator) ?? '';
     // The Gantt chart shares its pane with the logs. It is shown while the job is running or
     // selected.
-    const isJob = coordinator !== undefined && isAboutJob(app);
+    const isJob = isAboutJob(app);
     this.#box.hidden = !isJob;
     this.#pane.classList.toggle('tasks', isJob);
     if (!isJob) return;
@@ -66,12 +66,12 @@ export class GanttView implements View {
       ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale, selected)),
     ];
     const text = parts.join('');
-    if (text === this.#drawn) return;
-    this.#drawn = text;
+    const words = summary(attempts, tasksOf(recording.stateOf(coordinator, position).snapshot));
+    if (text + words === this.#drawn) return;
+    this.#drawn = text + words;
     this.#drawing.innerHTML = text;
     set(this.#drawing, 'width', width);
     set(this.#drawing, 'height', workers.length * ROW + AXIS);
-    const words = summary(attempts);
     set(this.#drawing, 'aria-label', `Attempts by worker: ${words}`);
     this.#summary.textContent = words;
   }
@@ -127,9 +127,12 @@ function bar(
   );
 }
 
-function summary(attempts: readonly Attempt[]): string {
+function summary(attempts: readonly Attempt[], tasks: readonly Task[]): string {
   const won = attempts.filter(({ end }) => end === 'won');
-  const count = (kind: string) => won.filter((it) => it.kind === kind).length;
+  // A task that has lost its output is not done, although one of its attempts has won.
+  const undone = tasks.filter(({ value }) => value !== 'done').map(({ name }) => name);
+  const done = [...new Set(won.map(({ task }) => task))].filter((it) => !undone.includes(it));
+  const count = (kind: string) => done.filter((it) => it.startsWith(kind)).length;
   const backups = attempts.filter(({ isBackup }) => isBackup);
   const lost = attempts.filter(({ end }) => end === 'lost').length;
   const times = won

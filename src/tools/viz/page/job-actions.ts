@@ -1,9 +1,11 @@
 /** Toolbar actions for a MapReduce job: kill or stall a worker that is running a task. */
+
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
-import { isCoordinator, isWorker } from '../model/tasks.js';
+import { isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App } from './app.js';
+import { h } from './dom.js';
 
 export function jobActions(app: App): HTMLElement[] {
   const { simulated } = app;
@@ -16,8 +18,9 @@ export function jobActions(app: App): HTMLElement[] {
         : []),
     ];
   }
-  // A level has its own button for starting over.
-  if (simulated === undefined || app.level !== undefined) return [];
+  if (simulated === undefined) return [];
+  if (app.level !== undefined)
+    return [h('span', {}, 'The job is not running. Press “Start over”.')];
   const again = (): void => {
     app.open(simulated.setup);
     app.play(true);
@@ -31,8 +34,7 @@ export function isJobRunning({ player: { recording, position } }: App): boolean 
     recording.actors.find(isCoordinator) ?? '',
     position,
   );
-  const ended = (snapshot as { context?: { ended?: unknown } } | undefined)?.context?.ended;
-  return status !== 'down' && (ended ?? null) === null;
+  return status !== 'down' && outcomeOf(snapshot) === undefined;
 }
 
 /** Deletes the files of the selected map task, or else those of the first one that is done. */

@@ -1,10 +1,12 @@
 /** The example job as in Figure 1 of the MapReduce paper, from the input down to the output. */
+
 import type { AttemptPicture, JobPicture, KeyValues, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
+import { attemptText, coordinatorText, faultOf, workerText } from '../model/picture-text.js';
 import { isCoordinator, isWorker } from '../model/tasks.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
-import { faultOf, selects } from './picture-parts.js';
+import { selects } from './picture-parts.js';
 
 /** The names of a map's files, by the reduce that reads them. */
 const FILE_NAMES = 'AB';
@@ -12,17 +14,12 @@ const FILE_NAMES = 'AB';
 const isDone = ({ value }: TaskPicture): boolean => value === 'done';
 
 export function jobPicture(app: App, { maps, reduces, expected }: JobPicture): HTMLElement {
-  const tasks = [...maps, ...reduces];
-  const workers = app.player.recording.actors.filter(isWorker);
+  const attempts = [...maps, ...reduces].flatMap((task) => task.attempts);
+  const assigned = attempts.filter(({ status }) => status === 'live').map(({ worker }) => worker);
   return h(
     'div',
     { class: 'job' },
-    coordinatorPart(app, maps, reduces),
-    ...stage(
-      'maps',
-      'workers',
-      workers.map((name) => workerPart(app, name, tasks)),
-    ),
+    ...actorParts(app, assigned),
     ...stage('inputs', 'input files', maps.map(inputPart)),
     ...stage(
       'maps',
@@ -48,43 +45,50 @@ export function jobPicture(app: App, { maps, reduces, expected }: JobPicture): H
 }
 
 /** A lesson hides a stage until it introduces `concept`. */
-function stage(concept: string, label: string, parts: readonly HTMLElement[]): HTMLElement[] {
+export function stage(
+  concept: string,
+  label: string,
+  parts: readonly HTMLElement[],
+): HTMLElement[] {
   return [
     h('h3', { class: `of-${concept}` }, label),
     h('div', { class: `stage of-${concept}`, role: 'group', 'aria-label': label }, ...parts),
   ];
 }
 
-/** The coordinator has an arrow to each worker that it believes to be running a task. */
-function coordinatorPart(app: App, maps: readonly TaskPicture[], reduces: readonly TaskPicture[]) {
+/** The coordinator has an arrow to each worker that it has `assigned` a task. */
+export function actorParts(app: App, assigned: readonly string[]): HTMLElement[] {
+  const workers = app.player.recording.actors.filter(isWorker).map((it) => workerPart(app, it));
+  return [coordinatorPart(app, assigned), ...stage('maps', 'workers', workers)];
+}
+
+function coordinatorPart(app: App, assigned: readonly string[]): HTMLElement {
   const actor = app.player.recording.actors.find(isCoordinator) ?? '';
-  const fault = faultOf(app, actor);
-  const [phase, tasks] = maps.every(isDone) ? ['reduces', reduces] : ['maps', maps];
-  const progress = `${tasks.filter(isDone).length} of ${tasks.length} ${phase} done`;
-  const live = [...maps, ...reduces].flatMap(({ attempts }) => {
-    return attempts.filter(({ status }) => status === 'live').map(({ worker }) => worker);
-  });
-  const links = { 'data-id': actor, 'data-to': live.join(), 'data-arrow': 'move' };
+  const fault = faultOf(app.player, actor);
+  const links = {
+    'data-id': actor,
+    'data-to': fault !== 'crashed' && assigned.join(),
+    'data-arrow': 'move',
+  };
   const choice = selects(app, { type: 'actor', actor });
   return h(
     'button',
     { class: `worker coordinator of-maps ${fault ? 'faulty' : ''}`, ...links, ...choice },
     h('b', {}, 'coordinator'),
-    ` ${fault ?? progress}`,
+    ` ${coordinatorText(app.player, actor)}`,
   );
 }
 
-function workerPart(app: App, actor: string, tasks: readonly TaskPicture[]): HTMLElement {
-  const fault = faultOf(app, actor);
-  const task = tasks.find(({ attempts }) => {
-    return attempts.some(({ worker, status }) => worker === actor && status === 'live');
-  });
+function workerPart(app: App, actor: string): HTMLElement {
+  const { player } = app;
+  const { value } = player.recording.stateOf(actor, player.position);
+  const isFaulty = faultOf(player, actor) !== undefined || value === 'orphaned';
   const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
   return h(
     'button',
-    { class: `worker ${fault ? 'faulty' : task ? 'busy' : ''}`, ...attributes },
+    { class: `worker ${isFaulty ? 'faulty' : value === 'running' ? 'busy' : ''}`, ...attributes },
     h('b', {}, shortName(actor)),
-    ` ${fault ?? (task ? `runs ${task.name}` : 'waits')}`,
+    ` ${workerText(player, actor)}`,
   );
 }
 
@@ -105,10 +109,10 @@ function taskPart(app: App, task: TaskPicture, ...content: readonly HTMLElement[
   );
 }
 
-function attemptPart(app: App, { worker, status }: AttemptPicture): HTMLElement {
-  const fault = status === 'live' ? faultOf(app, worker) : undefined;
-  const word = fault ?? { live: 'working', won: '✓', lost: 'lost' }[status];
-  return h('span', { class: `attempt ${fault ? 'lost' : status}` }, `${shortName(worker)} ${word}`);
+function attemptPart({ player }: App, attempt: AttemptPicture): HTMLElement {
+  const word = attemptText(player, attempt);
+  const look = ['working', 'reports', '✓'].includes(word) ? attempt.status : 'lost';
+  return h('span', { class: `attempt ${look}` }, `${shortName(attempt.worker)} ${word}`);
 }
 
 /** Shows the files of each attempt that has written any. */
@@ -160,7 +164,7 @@ function reducePart(app: App, task: TaskPicture, at: number, maps: readonly Task
 }
 
 function outputPart({ name, attempts }: TaskPicture, at: number, expected: readonly KeyValues[]) {
-  const written = attempts.filter(({ files }) => files.length > 0);
+  const written = attempts.filter(({ status, files }) => status !== 'lost' && files.length > 0);
   const [pairs] = (written.find(({ status }) => status === 'won') ?? written.at(-1))?.files ?? [];
   const right = new Map(expected[at]);
   const totals = (pairs ?? []).map(([word, count]) => {

@@ -17,6 +17,7 @@ import { actBothWays } from './link-actions.js';
 import { delayMessage, dropMessage, selectNextMessage } from './message-actions.js';
 import { share } from './moment.js';
 import { readShard } from './shard-actions.js';
+import type { StoryView } from './story-view.js';
 
 type Key = (app: App) => void;
 
@@ -70,7 +71,7 @@ const KEYS: Readonly<Record<string, Key>> = {
 /** The rows of the help dialog: each key and what it does. */
 export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['Space', 'play or pause'],
-  ['← →', 'step one event back or forward'],
+  ['← →', 'step one event back or forward; in a lesson, one part'],
   ['Home, End', 'go to the start or the end of the run'],
   ['[ ]', 'halve or double the speed'],
   ['E, Shift+E', 'go to the next or previous election'],
@@ -100,7 +101,7 @@ export function isRaftKey(keys: string): boolean {
   return /^[emcral,.]($|[, ])/i.test(keys);
 }
 
-export function listen(app: App, showHelp: () => void): void {
+export function listen(app: App, stories: StoryView, showHelp: () => void): void {
   document.addEventListener('keydown', (event) => {
     const target = event.target as HTMLElement;
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(target, event.key)) return;
@@ -110,6 +111,8 @@ export function listen(app: App, showHelp: () => void): void {
     // Space activates a focused button. Clicked buttons lose the focus (see pointer-focus.ts).
     if (event.key === ' ' && target.closest('button, a, summary') !== null) return;
     if (event.key === '?') showHelp();
+    else if (app.isLesson && event.key === 'ArrowLeft') stories.turn(app, -1);
+    else if (app.isLesson && event.key === 'ArrowRight') stories.turn(app, 1);
     else if (/^[1-9]$/.test(event.key)) chooseNode(app, Number(event.key));
     else {
       const run = KEYS[event.key] ?? KEYS[event.key.toLowerCase()];

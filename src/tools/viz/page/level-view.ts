@@ -14,7 +14,7 @@ const GOALS: Readonly<Record<Course, string>> = {
   MapReduce: 'This job has one bug. Cause a fault that makes its totals wrong.',
   sharding: 'This store has one bug. Write and move shards until a cart is wrong.',
 };
-const WHILE_PAUSED = 'You can also act while the run is paused.';
+const WHILE_PAUSED = 'Press Play when you are ready. You can also act while the run is paused.';
 const OTHER_CAUSE =
   'Your actions violate an invariant even without this level’s bug. If you have edited the code, ' +
   'undo the edit.';
@@ -28,7 +28,6 @@ export function openLevel(app: App, level: Level): void {
     history.replaceState(null, '', `#${levelHash(level)}`);
     // On a phone, the user has scrolled past the hint to reach the toolbar.
     scrollTo(0, 0);
-    autoplay(app);
   });
 }
 
@@ -39,14 +38,10 @@ export function openLinkedLevel(app: App, hash: string): boolean {
     const player = levelFromHash(hash);
     if (player === undefined) return;
     app.show(player);
-    if (!showMoment(app, hash)) autoplay(app);
+    showMoment(app, hash);
     isOpen = true;
   });
   return isOpen;
-}
-
-function autoplay(app: App): void {
-  app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
 }
 
 function closeLevel(app: App): void {

@@ -139,7 +139,7 @@ function start(saved: SavedRun | undefined): App {
   );
   installMenu(byId('menu-button'), byId('menu'));
   installPointerFocus();
-  listen(app, showHelp);
+  listen(app, stories, showHelp);
   window.addEventListener('hashchange', () => {
     app.attempt(() => {
       if (stories.openNamed(app, location.hash)) return;

@@ -1,6 +1,6 @@
 /** Draws one node of the cluster: its role, term, log summary and election timer. */
 
-import type { ActorState } from '../model/actor-state.js';
+import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
 import { shortName } from '../model/groups.js';
 import { ledgerLabel } from '../model/ledger-text.js';
@@ -94,7 +94,7 @@ export class NodeFigure {
     const roleText = this.#roleText(player, state, node, role);
     if (app.isLesson) this.#labelForLesson(app, node, roleText);
     else this.#label(node, roleText, inflow);
-    const isLost = state.status === 'down' && !state.hasStopped;
+    const isLost = hasCrashed(state);
     const fault = state.status === 'paused' ? '❚❚' : isLost ? '✕' : '';
     setText(this.#badge, isAsleep ? 'zZ' : fault);
     const now = player.time + state.clockAheadMicros;
@@ -128,7 +128,8 @@ export class NodeFigure {
   }
 
   #roleText(moment: Moment, state: ActorState, node?: RaftNode, role?: Role): string {
-    if (state.status === 'down') return state.hasStopped ? 'stopped' : 'down';
+    if (hasCrashed(state)) return 'down';
+    if (state.status === 'down') return state.hasStopped ? 'stopped' : 'not started';
     if (role === undefined) {
       // The actor's last state, such as `running`, would contradict the pause.
       if (state.status === 'paused') return isWorker(this.#actor) ? 'stalled' : 'paused';

@@ -84,7 +84,7 @@ export class SearchBar {
 export function searchRaft(bar: SearchBar, code: UserCode | undefined): void {
   const worker = startWorker('search');
   worker.onmessage = ({ data }: MessageEvent<SearchProgress>) => {
-    bar.draw(raftReport(data));
+    bar.draw(raftReport(data, code));
     if (data.isDone) worker.terminate();
   };
   worker.onerror = (event) => {
@@ -96,7 +96,10 @@ export function searchRaft(bar: SearchBar, code: UserCode | undefined): void {
   worker.postMessage({ code });
 }
 
-function raftReport({ passed, failure, isDone }: SearchProgress): SearchReport {
+function raftReport(
+  { passed, failure, isDone }: SearchProgress,
+  code: UserCode | undefined,
+): SearchReport {
   const labs = Object.keys(passed).join(', ');
   const runs = Object.values(passed).reduce((sum, it) => sum + it, 0);
   const count = `no violation in ${runs.toLocaleString('en-US')} ${runs === 1 ? 'run' : 'runs'}`;
@@ -105,7 +108,9 @@ function raftReport({ passed, failure, isDone }: SearchProgress): SearchReport {
   if (failure === undefined) return { state, text };
   const { invariant, detail } = failure.violation;
   const { headline, lines, run, scenario } = failure;
-  const reason = sentence(invariant === LAB_CHECK ? detail : `${headline}: ${detail}`);
+  const full = invariant === LAB_CHECK ? detail : `${headline}: ${detail}`;
+  // The detail names the servers of the search's run, which the built-in Raft's picture lacks.
+  const reason = sentence(`in that run: ${code === undefined ? headline : full}`);
   const setup = { ...run, scenario, isCalm: true };
   return { state, text, failure: { verdict: verdictOf(failure), reason, lines, setup } };
 }

@@ -15,7 +15,7 @@ const WORDS: Readonly<Record<ShardValue, string>> = {
   serving: 'serving',
   offered: 'serving, handing over',
   frozen: 'frozen',
-  deleting: 'deleting',
+  deleting: 'data deleted',
 };
 
 export class ShardsView implements View {

@@ -1,16 +1,23 @@
 /** The example store: the client, the controller, and a column of shards for each group. */
-import type { ShardOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
+
+import type {
+  GroupOverview,
+  ShardOverview,
+  ShardsOverview,
+} from '../../../../machines/shards/overview.js';
 import type { ShardValue } from '../../../../machines/shards/shard.js';
 import type { Hop, StorePicture } from '../../sim/pictures.js';
-import { nodeAt } from '../model/reach.js';
+import { shortName } from '../model/groups.js';
+import { faultOf, membershipText, troubleText } from '../model/picture-text.js';
+import { canCommit, nodeAt } from '../model/reach.js';
 import { leaderOf } from './actions-bar.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
-import { faultOf, selects } from './picture-parts.js';
+import { selects } from './picture-parts.js';
 import { shardsOf } from './shard-actions.js';
 
 /** Plain words for the states, which a lesson uses until it shows the chart. */
-const MEANINGS: Readonly<Record<ShardValue, string>> = {
+export const MEANINGS: Readonly<Record<ShardValue, string>> = {
   absent: '',
   pulling: 'copying',
   installing: 'copying',
@@ -18,7 +25,7 @@ const MEANINGS: Readonly<Record<ShardValue, string>> = {
   serving: 'serving',
   offered: 'serving',
   frozen: 'frozen',
-  deleting: 'deleted',
+  deleting: 'data deleted',
 };
 
 const OUTCOMES: Readonly<Record<Hop['outcome'], string>> = {
@@ -35,14 +42,10 @@ const ITEMS_MAX = 4;
 export function storePicture(app: App, picture: StorePicture): HTMLElement {
   const overview = shardsOf(app);
   if (overview === undefined) return h('div');
-  const groups = overview.groups.map(({ gid, servers, isMember }) =>
-    h(
-      'div',
-      { class: `group ${isMember ? '' : 'outside'}`, 'data-id': `group ${gid}` },
-      groupHead(app, `group ${gid}`, servers, isMember ? '' : 'not joined'),
-      ...overview.shards.map((shard) => shardPart(app, picture, shard, gid)),
-    ),
-  );
+  const groups = overview.groups.map((group) => {
+    const copies = overview.shards.map((shard) => shardPart(app, picture, shard, group.gid));
+    return groupPart(app, overview, group, copies);
+  });
   return h(
     'div',
     { class: 'sharded', style: `--shards: ${overview.shards.length}` },
@@ -57,8 +60,24 @@ export function storePicture(app: App, picture: StorePicture): HTMLElement {
   );
 }
 
+export function groupPart(
+  app: App,
+  overview: ShardsOverview,
+  group: GroupOverview,
+  content: readonly HTMLElement[],
+): HTMLElement {
+  const { gid, servers, isMember } = group;
+  const look = `${isMember ? '' : 'outside'} ${canCommit(app.player, servers) ? '' : 'halted'}`;
+  return h(
+    'div',
+    { class: `group ${look}`, 'data-id': `group ${gid}` },
+    groupHead(app, `group ${gid}`, servers, membershipText(overview, group)),
+    ...content,
+  );
+}
+
 /** Explains the colours of the shards. */
-function shardKey(): HTMLElement {
+export function shardKey(): HTMLElement {
   const item = (value: ShardValue, concept: string, text: string) =>
     h('span', { class: `of-${concept}` }, h('i', { class: `copy ${value}` }), text);
   return h(
@@ -116,19 +135,31 @@ function controllerPart(app: App, { newest, groups, shards }: ShardsOverview): H
   );
 }
 
-/** A click on the title selects the group's leader. A selected group shows its replicas. */
-function groupHead(app: App, title: string, servers: readonly string[], note: string): HTMLElement {
+/** A click on the title selects the leader. A selected or a live group shows its replicas. */
+export function groupHead(
+  app: App,
+  title: string,
+  servers: readonly string[],
+  note: string,
+): HTMLElement {
   const { selection, player } = app;
   const leader = leaderOf(app, servers);
-  const faults = servers.filter((name) => faultOf(app, name) !== undefined).length;
-  const trouble = leader === undefined ? 'no leader' : faults > 0 && `${faults} down`;
-  const isOpen = selection.type === 'actor' && servers.includes(selection.actor);
+  const trouble = troubleText(player, servers);
+  const isOpen =
+    app.simulated === undefined ||
+    (selection.type === 'actor' && servers.includes(selection.actor));
   const choice = selects(app, { type: 'actor', actor: leader ?? servers[0] ?? '' });
   const replicas = (isOpen ? servers : []).map((actor) => {
-    const fault = faultOf(app, actor);
+    const fault = faultOf(player, actor);
     const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
-    const role = h('small', {}, fault ?? nodeAt(player, actor)?.role);
-    return h('button', { class: `worker ${fault ? 'faulty' : ''}`, ...attributes }, actor, role);
+    const role = fault ?? nodeAt(player, actor)?.role;
+    const look = fault ? 'faulty' : role === 'leader' ? 'busy' : '';
+    return h(
+      'button',
+      { class: `worker ${look}`, title: actor, ...attributes },
+      shortName(actor),
+      h('small', {}, role),
+    );
   });
   return h(
     'div',
@@ -173,7 +204,8 @@ function shardPart(
     'data-to': (value === 'offered' || value === 'frozen') && `shard ${shard} in ${context.peer}`,
     'data-arrow': 'move flowing',
   };
-  const state = app.story?.hides('chart') ? MEANINGS[value] : value;
+  // A copy stays in the state `deleting` long after its data is gone.
+  const state = app.story?.hides('chart') || value === 'deleting' ? MEANINGS[value] : value;
   return h(
     'button',
     { class: `copy ${value}`, ...links, ...selects(app, { type: 'shard', shard }) },

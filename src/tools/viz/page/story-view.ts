@@ -12,7 +12,6 @@ import { openLevel, openLinkedLevel } from './level-view.js';
 import { showMoment } from './moment.js';
 import { remember, remembered } from './preferences.js';
 
-const DEFAULT_SPEED = 0.1;
 const VISITED = 'conclave-visited';
 const DIVERGED = 'Your actions or edits changed the run, so it no longer matches the story.';
 
@@ -145,9 +144,10 @@ export class StoryView implements View {
     const before = this.#pane.querySelector('.beats');
     const wasAt = before?.scrollTop ?? 0;
     const focused = this.#takesFocus || document.activeElement?.closest('.story') === this.#pane;
+    const wasOnBack = document.activeElement?.id === 'story-back' && run.at > 0;
     this.#takesFocus = false;
     this.#pane.replaceChildren(...this.#content(app, run, claims));
-    if (focused) this.#pane.querySelector<HTMLElement>('.primary')?.focus();
+    if (focused) byId(wasOnBack ? 'story-back' : 'story-next').focus();
     const parts = this.#pane.querySelector('.beats') as HTMLElement;
     if (isNew) this.#reveal();
     else parts.scrollTop = wasAt;
@@ -179,7 +179,7 @@ export class StoryView implements View {
       app.open(run.story.setup);
     };
     const place = `${story.source} · part ${run.at + 1} of ${story.parts.length}`;
-    const back = button('Back', () => this.#back(app), { disabled: run.at <= 0 });
+    const back = button('Back', () => this.#back(app), { id: 'story-back', disabled: run.at <= 0 });
     return [
       h(
         'div',
@@ -188,7 +188,7 @@ export class StoryView implements View {
         button('×', close, { class: 'close', 'aria-label': 'Close the story' }),
       ),
       h('p', { class: 'source' }, place, hasMorePanes(app) && morePanesButton(app)),
-      h('ol', { class: 'beats', 'aria-live': 'polite' }, ...parts),
+      h('ol', { class: 'beats', tabindex: 0, 'aria-live': 'polite' }, ...parts),
       ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
       h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
     ];
@@ -212,12 +212,22 @@ export class StoryView implements View {
     ];
   }
 
+  /** Does the same as the Back button, or as the Next or Skip button. */
+  turn(app: App, direction: 1 | -1): void {
+    const { story: run } = app;
+    if (run === undefined) return;
+    if (direction < 0) {
+      if (run.at > 0) this.#back(app);
+    } else if (run.isGoing) this.#skip(app);
+    else if (run.hasNext && !run.hasDiverged) this.#next(app);
+  }
+
   #next(app: App): void {
     const { story: run } = app;
     if (run === undefined) return;
     app.attempt(() => {
       run.next();
-      app.setSpeed(run.part?.speed ?? run.story.speed ?? DEFAULT_SPEED);
+      app.setSpeed(run.speed);
       if (this.#isMotionReduced) this.#skip(app);
       else app.play(run.isGoing);
     });

@@ -14,7 +14,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
     startMicros: 0,
     hint: 'A map that is done has left its files for the reduces. What if they do not last?',
     steps: [
-      'Wait until a map task is done.',
+      'Play until a map task is done.',
       'Press “delete map output”.',
       'Let the job run to its end.',
     ],
@@ -38,7 +38,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       'Most crashes are harmless. A worker first writes its files, and then reports them. What ' +
       'is the worst moment for it to die?',
     steps: [
-      'Pause the run when the files of a map are marked “not reported”.',
+      'Play, and pause when the files of a map are marked “not reported”.',
       'Click that map task, and press “kill a worker”.',
       'Let the job run to its end.',
     ],
@@ -87,7 +87,7 @@ export const EXAMPLE_LEVELS: readonly Level[] = [
       'Can you make the retry reach another group?',
     steps: [
       'Click shard 0, press “drop replies”, and then “write”.',
-      'When the item is in the cart, press “move to group 2”.',
+      'Play until the item is in the cart, and press “move to group 2”.',
       'When the shard has moved, press “heal all”.',
     ],
     answer: {

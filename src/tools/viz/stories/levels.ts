@@ -58,7 +58,7 @@ export const LEVELS: readonly [Level, ...Level[]] = [
       'The button “propose” writes, and a node’s “time out” starts an election.',
     steps: [
       'Kill n3.',
-      'Click n1, press “propose”, and wait until n2 has the entry.',
+      'Click n1, press “propose”, and play until n2 has the entry.',
       'Kill n1.',
       'Restart n3, and press “time out”.',
     ],
@@ -83,7 +83,7 @@ export const LEVELS: readonly [Level, ...Level[]] = [
     steps: [
       'Press “split in two”.',
       'Click n1, and press “propose”.',
-      'Wait until a new leader has committed entry 2.',
+      'Play until a new leader has committed entry 2.',
       'Press “reconnect” for n1.',
     ],
     answer: {

@@ -106,8 +106,8 @@ export const mapReduceLesson: Story = {
     },
     {
       say:
-        'The coordinator loses contact with w3. It cannot tell a dead worker from a slow one, so ' +
-        'it gives map 2 to w2: the task runs twice. That is safe even if w3 is alive, because ' +
+        'The coordinator is notified of the crash, and gives map 2 to w2. It would also replace ' +
+        'a worker that is only slow, after a timeout. Running a task twice is safe, because ' +
         'each attempt writes its own files, and only one attempt counts.',
       until: [attempt(W2, 'live', 'map 2'), attempt(W1, 'won', 'map 0')],
       claims: [attempt(W3, 'lost', 'map 2'), attempt(W2, 'live', 'map 2')],
@@ -212,7 +212,7 @@ export const twoAttempts: Story = {
     },
     {
       say:
-        'The coordinator cannot tell a stalled worker from a dead one. When map 0 is overdue, it ' +
+        'w1 has not crashed, so the coordinator gets no notice. When map 0 is overdue, it ' +
         'starts a backup attempt on w3. w3 writes the same pairs to files of its own.',
       speed: 2,
       until: [copies('map 0', 2, 'the output of map 0 exists twice')],

@@ -82,8 +82,8 @@ export const shardingLesson: Story = {
     {
       say:
         'Suppose that group 1 is too busy. Configuration 2 gives shard 0 to group 2, which ' +
-        'starts to copy the carts. A real shard is large and takes long to copy, so group 1 ' +
-        'keeps serving it in the meantime.',
+        'starts to copy the carts. MIT’s lab would stop serving the shard first. But a real ' +
+        'shard takes long to copy, so here group 1 keeps serving it in the meantime.',
       introduces: 'moves',
       speed: 0.2,
       act: [...SLOW_COPY, MOVE],
@@ -123,7 +123,7 @@ export const shardingLesson: Story = {
       say:
         'This statechart shows the stages of a move. To see them, group 2 (g2) gives shard 0 ' +
         'back. It goes from “serving” to “offered”, where it serves while g1 copies. In ' +
-        '“frozen” it refuses requests, and in “deleting” it drops its data.',
+        '“frozen” it refuses requests, and in “deleting” its data is gone.',
       introduces: 'chart',
       act: [HEAL, asks('move', { shards: [0], gid: 1 })],
       until: [inGroup(0, 2, 'frozen')],

@@ -1,10 +1,13 @@
 /**
  * Plays a story part by part. Going forward runs the simulation. Going back moves to an earlier
- * position in the recording.
+ * position in the recording. Until the story ends or the user injects a fault, only the story's
+ * script runs the simulation, so no playback control can change the run.
  */
+
 import type { Micros } from '../../../../actors/ports.js';
+import type { TraceEvent } from '../../../runtime/trace/record.js';
 import type { SimAction } from '../../sim/index.js';
-import { Player } from '../model/player.js';
+import { Player, type Setup } from '../model/player.js';
 import type { Claim } from './claims.js';
 import {
   type Concept,
@@ -15,6 +18,8 @@ import {
   type StoryPart,
 } from './story.js';
 
+const DEFAULT_SPEED = 0.1;
+
 export type Going = 'going' | 'there' | 'lost';
 
 /** The positions at which a finished part began and ended, and its end time. */
@@ -22,6 +27,28 @@ interface PlayedPart {
   readonly since: number;
   readonly end: number;
   readonly time: Micros;
+  /** The part's last event. An action in the past removes it from the recording. */
+  readonly last: TraceEvent | undefined;
+}
+
+/** A player whose steps and jumps follow the script, and stop at the end of the current part. */
+class ScriptedPlayer extends Player {
+  readonly #run: StoryRun;
+
+  constructor(setup: Setup, run: StoryRun) {
+    super(setup);
+    this.#run = run;
+  }
+
+  protected override extend(): boolean {
+    if (!this.#run.isScripted) return super.extend();
+    if (!this.#run.isGoing) return false;
+    const { position, time } = this;
+    this.toEnd();
+    this.#run.advance(Math.max(1, (this.nextAt ?? this.time + STEP_MICROS_MAX) - this.time));
+    this.seekMoment(position, time);
+    return true;
+  }
 }
 
 export class StoryRun {
@@ -41,7 +68,7 @@ export class StoryRun {
 
   constructor(story: Story) {
     this.story = story;
-    this.player = new Player(story.setup);
+    this.player = new ScriptedPlayer(story.setup, this);
     if (story.startMicros !== undefined) this.player.advance(story.startMicros);
   }
 
@@ -54,13 +81,23 @@ export class StoryRun {
     return this.story.parts[this.#at];
   }
 
+  /** The playback speed of the current part. */
+  get speed(): number {
+    return this.part?.speed ?? this.story.speed ?? DEFAULT_SPEED;
+  }
+
   get isGoing(): boolean {
     return this.#step !== undefined;
   }
 
   /** True if the current part ended with a false claim, because the user has changed the run. */
   get hasDiverged(): boolean {
-    return this.#at >= 0 && !this.isGoing && this.#played[this.#at] === undefined;
+    return this.#at >= 0 && !this.isGoing && this.#finished === undefined;
+  }
+
+  /** True if playback must go through `advance`, because the script has more to do. */
+  get isScripted(): boolean {
+    return this.isGoing || (this.hasNext && this.isUnmodified && !this.hasDiverged);
   }
 
   get hasNext(): boolean {
@@ -89,7 +126,7 @@ export class StoryRun {
 
   /** Returns the claims of the current part, and whether each holds. */
   claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
-    const played = this.#played[this.#at];
+    const played = this.#finished;
     return claimsOf(this.part).map((claim) => ({
       text: claim.text,
       // The claims of a finished part stay true while the user looks at an earlier moment.
@@ -101,7 +138,7 @@ export class StoryRun {
   next(): void {
     if (this.isGoing || !this.hasNext) return;
     this.#at++;
-    const played = this.#played[this.#at];
+    const played = this.#finished;
     if (played !== undefined) {
       this.#show(played);
       return;
@@ -112,12 +149,21 @@ export class StoryRun {
     this.#begin(0);
   }
 
+  /** Call when playback starts. At the end of a part, it continues with the next part. */
+  play(): void {
+    const { position, time } = this.player;
+    while (this.isScripted && !this.isGoing && time >= (this.#finished?.time ?? 0)) {
+      this.next();
+      if (!this.isGoing) this.player.seekMoment(position, time);
+    }
+  }
+
   /** Seeks to the end of the previous part. The run itself is unchanged. */
   back(): void {
     if (this.isGoing) this.skip();
     if (this.#at < 0) return;
     this.#at--;
-    const played = this.#played[this.#at];
+    const played = this.#finished;
     if (played === undefined) this.player.seekPosition(0);
     else this.#show(played);
   }
@@ -126,6 +172,14 @@ export class StoryRun {
   advance(micros: Micros, isLate?: () => boolean): Going {
     const { player } = this;
     const until = player.time + micros;
+    // After a rewind, replay the recording. The script must check and act only at its end.
+    const finished = this.#finished;
+    if (until < (finished?.time ?? player.endTime)) {
+      player.seek(until);
+      return 'going';
+    }
+    if (finished === undefined) player.toEnd();
+    else this.#show(finished);
     while (this.isGoing) {
       if (this.#endsAt === undefined) {
         player.advance(Math.max(0, until - player.time), isLate, () => this.#isStepConditionMet());
@@ -149,6 +203,13 @@ export class StoryRun {
     let going: Going = 'going';
     while (going === 'going') going = this.advance(1_000_000);
     return going;
+  }
+
+  /** The current part, if it has been played to its end in this branch of the run. */
+  get #finished(): PlayedPart | undefined {
+    const played = this.#played[this.#at];
+    if (played === undefined) return undefined;
+    return played.last === this.player.recording.events[played.end - 1] ? played : undefined;
   }
 
   get #steps(): readonly Step[] {
@@ -179,7 +240,8 @@ export class StoryRun {
     this.#step = undefined;
     const isTrue = claimsOf(this.part).every((claim) => this.#holds(claim));
     if (!isOver || !isTrue) return 'lost';
-    this.#played[this.#at] = { since: this.#since, end: player.position, time: player.time };
+    const { position: end, time, recording } = player;
+    this.#played[this.#at] = { since: this.#since, end, time, last: recording.events[end - 1] };
     return 'there';
   }
 

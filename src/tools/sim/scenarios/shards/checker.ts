@@ -162,6 +162,12 @@ export class ShardsChecker extends StoreChecker {
     }
     if (before?.value === state.value) return;
     this.#follower?.moved(at.gid, shard);
+    this.#sim.kernel.narrator?.shardMoved?.({
+      gid: at.gid,
+      shard,
+      event: event.type,
+      to: state.value,
+    });
     this.#sim.narrate(at.name, `marks shard ${shard} as ${state.value} in group ${at.gid}`);
     this.#sim.sometimes(`shards: ${state.value}`);
     const of = { shard, number: state.context.number };

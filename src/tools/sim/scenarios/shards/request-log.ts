@@ -18,6 +18,8 @@ interface LoggedRequest {
 export class RequestLog {
   #latest: LoggedRequest | undefined;
   #client: Client | undefined;
+  /** The client's queue for the shard of the latest request. */
+  #queue: Batch['queue'] | undefined;
 
   get latest(): RequestPicture | undefined {
     return this.#latest && { ...this.#latest };
@@ -27,6 +29,8 @@ export class RequestLog {
   get learnedOwner(): number | undefined {
     const { shard = 0, hops = [] } = this.#latest ?? {};
     const gid = hops.findLast((it) => it.gid !== NO_GROUP && it.outcome === 'served')?.gid;
+    // A newer configuration replaces the owner that the client has learned.
+    if (gid !== this.#queue?.gid) return undefined;
     return gid === this.#client?.configuration?.owners[shard] ? undefined : gid;
   }
 
@@ -61,12 +65,15 @@ export class RequestLog {
     );
     if (batch === undefined) return {};
     const gid = batch.queue.shard === UNSHARDED ? NO_GROUP : batch.queue.gid;
+    if (gid !== NO_GROUP) this.#queue = batch.queue;
     noteSent(request, gid);
     const end = (handle: () => void): void => {
       const wasWaiting = request.result === undefined;
       handle();
       if (!wasWaiting) return;
       const hop = { gid, outcome: outcomeOf(batch, gid) };
+      // The batch may have had only earlier requests for the same shard.
+      if (gid !== NO_GROUP && hop.outcome === 'served' && request.result === undefined) return;
       request.hops = request.hops.map((it) => (it.gid === gid ? hop : it));
     };
     return {
