@@ -74,6 +74,7 @@ test('the edit violates election safety, and undo restores the run', options, as
   await reloadWith(edited);
   await shown('#broken', 'election safety');
   await shown('#search', 'Violation of Election Safety');
+  t.notMatch(await page.textContent('#search'), /\bs\d/, 'it names no node of another run');
   await page.locator('.arrow.taken[data-to="role.leader"] .label').click();
   t.same(await page.locator('.chart-details code').allTextContents(), ['always']);
   await page.locator('.source-link').click();

@@ -142,6 +142,6 @@ screenshot('servers', async (t) => {
   await page.locator('.badge[data-in="role.follower"]').nth(1).waitFor();
   await b.end('SIGKILL');
   await page.locator('.server.away[data-server="b"]').waitFor();
-  await page.locator('.node.leader:not([data-actor$="@b"])').nth(1).waitFor();
+  await page.locator('.node.leader:not([data-actor$="@b"])').waitFor();
   return page;
 });

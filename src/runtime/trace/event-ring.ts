@@ -65,6 +65,11 @@ const ROW = 10;
 const SLOT_MICROS = 100_000;
 /** A slot with more than `LIGHT_LOAD_FACTOR * perSlot` events counts as heavy load. */
 const LIGHT_LOAD_FACTOR = 8;
+/**
+ * When a slot is full, this many changes of state are still kept, and the next slot keeps fewer
+ * events instead. An election under load therefore has its exact time.
+ */
+const BORROWED_MOVES = 6;
 /** Larger payloads are not recorded, except for the label at the start of a `custom` one. */
 const PAYLOAD_BYTES_MAX = 1_024;
 const LABEL_BYTES = 64;
@@ -131,7 +136,9 @@ export class EventRing implements Recorder {
   }
 
   record(at: Micros, actor: Address, body: TraceBody): void {
-    if (!this.#claim(at, !FREQUENT.has(body.type))) return;
+    // A step that does not change the state keeps the same value object.
+    const isMove = body.type === 'transition' && body.from !== body.to;
+    if (!this.#claim(at, isMove ? 'move' : FREQUENT.has(body.type) ? 'frequent' : 'rare')) return;
     switch (body.type) {
       case 'transition': {
         const from = body.from === null ? NONE : this.#word(body.from);
@@ -262,18 +269,20 @@ export class EventRing implements Recorder {
   }
 
   /** Returns true if the event can be stored. Otherwise counts it as dropped. */
-  #claim(at: Micros, isRare = false): boolean {
+  #claim(at: Micros, kind: 'frequent' | 'move' | 'rare' = 'frequent'): boolean {
     this.#lastAt = at;
     const slot = Math.floor(at / SLOT_MICROS);
     if (slot !== this.#slot) {
       const isFlooded = slot === this.#slot + 1 && this.#seen > LIGHT_LOAD_FACTOR * this.#perSlot;
-      this.#left = isFlooded ? this.#perSlot : LIGHT_LOAD_FACTOR * this.#perSlot;
+      const allowance = isFlooded ? this.#perSlot : LIGHT_LOAD_FACTOR * this.#perSlot;
+      this.#left = allowance + Math.min(0, this.#left);
       this.#slot = slot;
       this.#seen = 0;
     }
     this.#seen++;
-    if (this.#count < this.#capacity && (isRare || this.#left > 0)) {
-      if (!isRare) this.#left--;
+    const isAllowed = kind === 'rare' || this.#left > (kind === 'move' ? -BORROWED_MOVES : 0);
+    if (this.#count < this.#capacity && isAllowed) {
+      if (kind !== 'rare') this.#left--;
       return true;
     }
     this.#lostCount++;

@@ -161,6 +161,7 @@ test('command line: a bad value names the option and what it accepts', (t) => {
 });
 
 test('command line: an unknown name is reported with a suggestion', (t) => {
+  t.match(refusalOf('weighbridges'), /did you mean 'weigh'\?/);
   t.match(refusalOf('wiegh apple'), /unknown command 'wiegh'; did you mean 'weigh'\?/);
   t.match(refusalOf('zzz --help'), /unknown command 'zzz'; the commands are weigh/);
   t.match(refusalOf('help zzz'), /unknown command 'zzz'/);

@@ -13,11 +13,12 @@ test('entry: help and version go to standard output and exit 0', async (t) => {
 });
 
 test('entry: wrong usage exits 2, says what to write, and shows no stack', async (t) => {
-  const [text, json, verbose, started] = await Promise.all([
+  const [text, json, verbose, started, demo] = await Promise.all([
     conclave(['nope', '--help']),
     conclave(['nope', '--json']),
     conclave(['nope', '--verbose']),
     conclave(['nope'], { entry: START }),
+    conclave(['--port', '7000'], { entry: START }),
   ]);
   t.match(text, { code: 2, stdout: '', stderr: /^error: unknown command 'nope'; / });
   t.notMatch(text.stderr, /\n +at /);
@@ -25,6 +26,7 @@ test('entry: wrong usage exits 2, says what to write, and shows no stack', async
   t.match(json, { code: 2, stderr: /^error: unknown command 'nope'/ });
   t.match(JSON.parse(json.stdout), { error: { code: 'USAGE', message: /unknown command 'nope'/ } });
   t.same(started, text, 'npm start takes any command');
+  t.match(demo.stderr, /--http-port need --keep/, 'the value of an option is not a command');
 });
 
 test('entry: a pipe that closes early is not an error', async (t) => {
@@ -35,7 +37,7 @@ test('bench: lists the benchmarks, and rejects unknown names before measuring', 
   const [list, json, name, option, value] = await Promise.all([
     conclave(['bench', '--list']),
     conclave(['bench', '--list', '--json']),
-    conclave(['bench', 'nope']),
+    conclave(['bench', 'elections']),
     conclave(['bench', 'step', '--option', 'nope=1']),
     conclave(['bench', 'reads', '--option', 'clients=7000']),
   ]);
@@ -44,7 +46,7 @@ test('bench: lists the benchmarks, and rejects unknown names before measuring', 
   t.match(name, {
     code: 2,
     stdout: '',
-    stderr: /^error: there is no benchmark 'nope'; there are: /,
+    stderr: /^error: there is no benchmark 'elections'; did you mean 'election'/,
   });
   t.match(option, { code: 2, stdout: '', stderr: /^error: there is no option 'nope' here/ });
   t.match(value, {

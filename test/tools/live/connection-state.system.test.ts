@@ -24,6 +24,8 @@ test(
     await page.evaluate(`location.hash = '${address.hash}'`);
     await shows('#now', /idle and asleep/);
     await page.locator('.node.asleep').first().waitFor();
+    await shows('.run .host', /real threads/);
+    t.equal(await page.locator('.node:not([data-actor^="g1"])').count(), 0, 'it shows one group');
     server.child.kill('SIGSTOP');
     await shows('.run-title', /^not responding · port/);
     const stoppedAt = await page.evaluate('conclave.player.endTime');

@@ -69,8 +69,9 @@ test('live page: see a leader, kill it, see the next one', inChromium, async (t)
 
 test('live page: groups join and leave, shards move, members change', inChromium, async (t) => {
   const { server, page } = await watched(t, '--groups', '1', '--shards', '4');
-  const chipsOf = (gid: number) => page.locator(`.shard.serving[data-gid="${gid}"]`);
+  const chipsOf = (gid: number) => page.locator(`[data-id="group ${gid}"] .copy.serving`);
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  await press('Shard migration');
   await chipsOf(1).nth(3).waitFor();
   await press('group 2 joins');
   await page.locator('#status', { hasText: 'CONCLAVE.ADMIN join 2: OK' }).waitFor(TOLD);
@@ -87,6 +88,8 @@ test('live page: groups join and leave, shards move, members change', inChromium
   await press('group 1 leaves');
   await chipsOf(2).nth(3).waitFor();
 
+  await press('Raft roles');
+  await press('group 2');
   const follower = page.locator('.node.follower[data-actor^="g2"]').first();
   const name = (await follower.getAttribute('data-actor')) ?? '';
   await follower.click();

@@ -74,8 +74,10 @@ for (const kind of ['--store', '--durable']) {
     t.teardown(() => server.end('SIGKILL'));
     await server.ready();
     const page = await openPage(t, await openBrowser(t), /http=(\S+)/.exec(server.stdout)?.[1]);
+    await page.getByRole('button', { name: 'Shard migration' }).click();
     await page.getByRole('button', { name: 'group 2 joins' }).click();
     await page.getByRole('button', { name: 'group 2 leaves' }).waitFor();
+    await page.getByRole('button', { name: 'Raft roles' }).click();
     await page.locator('.node.leader[data-actor^="g1"]').click();
     await page.keyboard.press('k');
     await page.locator('.node.down[data-actor^="g1"]').waitFor();

@@ -67,6 +67,8 @@ async function checkLessonPart(t: Test, page: Page, at: number): Promise<void> {
 test('the first screen has at most 30 controls around its statechart', inChromium, async (t) => {
   const page = await open(t);
   await page.getByText('New to Raft?').waitFor();
+  await page.keyboard.press('Tab');
+  t.equal(await page.textContent(':focus'), 'Take the first lesson');
   await advance(page, 1000);
   await page.locator('.log-cells .entry').first().waitFor();
   // The states and arrows in the drawing are buttons too, so that the keyboard can inspect them.
@@ -89,7 +91,8 @@ test('the key/value tab puts and gets, and marks an outdated copy', inChromium, 
   };
   await click(page, 'Key/value');
   await page.locator('.node.follower').first().click();
-  await click(page, 'isolate');
+  await page.press('[data-do="isolate"]', 'Enter');
+  await page.locator('[data-do="reconnect"]:focus').waitFor();
   await page.getByLabel('value', { exact: true }).fill('<b>red');
   await request('put', 'put color=<b>red: done');
   await request('get', 'get color: "<b>red"');
@@ -118,9 +121,11 @@ test('a first visit offers the first story, which leads to the next', inChromium
 
 scaledTest('the last story leads to the levels, and clicks solve each', inChromium, async (t) => {
   const page = await open(t, `#story=${storiesOf('Raft').at(-1)?.id}&part=99`);
+  await page.emulateMedia({ reducedMotion: 'no-preference' });
   await click(page, 'Find the bug');
   for (const { id, title, setup, answer } of firstOrAll(LEVELS)) {
     await page.locator('.story h2', { hasText: title }).waitFor();
+    t.notOk(await page.evaluate('conclave.isPlaying'), `${id} waits for its reader`);
     const text = (await page.locator('header, main').allTextContents()).join();
     t.notOk(text.includes(`${setup.bug}`) || text.includes(answer.wrong), `${id} hides its bug`);
     for (const step of CLICKS[id]?.split(', ') ?? []) await perform(page, step);

@@ -1,4 +1,9 @@
 import { test } from 'tap';
+import { failoverOf } from '../../../src/tools/viz/model/failover.js';
+import { operationRate } from '../../../src/tools/viz/model/throughput.js';
+import { Recording } from '../../../src/tools/viz/model/recording.js';
+import { workerText } from '../../../src/tools/viz/model/picture-text.js';
+import { EventRing, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
 import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
 import type { TraceBody, TraceHeader } from '../../../src/runtime/trace/record.js';
 import { OperationLog } from '../../../src/tools/viz/live/operation-log.js';
@@ -130,4 +135,45 @@ test('live player: under load, the rates come from the logs and not from sampled
   sampleAfterSecond();
   t.same(trafficAt(player, 1), { commits: 40, links: [{ from: 'n1', to: 'n2', entries: 40 }] });
   t.equal(trafficAt(player, 0.01), undefined, 'slow motion shows single messages');
+});
+
+const SAMPLE = { type: 'state', incarnation: 1, context: null } as const;
+const KILLED = { type: 'exit', incarnation: 1, reason: 'killed' } as const;
+
+/** A sample of a replica that has executed this many operations since it started. */
+function replica(role: string, operations = 0): TraceBody {
+  const shown = { type: 'group', gid: 1, configuration: 1, shards: [{ shard: 0, operations }] };
+  return { ...SAMPLE, machine: 'raft', value: { role }, shown };
+}
+
+test('live player: a killed worker stays down in its job, but not in the next one', async (t) => {
+  const recording = new Recording();
+  const running = { ...SAMPLE, machine: 'mr-worker', value: 'running' };
+  for (const body of [running, KILLED, running]) recording.record(0, 'mr-worker-1', body);
+  recording.record(1, 'mr-coordinator', { ...KILLED, reason: 'stopped' });
+  recording.record(2, 'mr-worker-1', running);
+  const texts = [3, 5].map((position) => workerText({ recording, position }, 'mr-worker-1'));
+  t.same(texts, ['crashed', 'runs a task']);
+});
+
+test('live player: a failover under load has its exact time, and does not distort the rate', async (t) => {
+  const ring = new EventRing(1_000, { perSlot: 8, payloadBytes: 0 });
+  const from = { role: 'candidate' };
+  ring.record(0, 'g1n1', replica('leader', 100));
+  ring.record(500_000, 'g1n1', replica('leader', 600));
+  ring.record(500_000, 'g1n1', KILLED);
+  for (let count = 0; count < 500; count++) {
+    ring.record(510_000, 'g1n2', { type: 'transition', event: 'propose', from, to: from });
+  }
+  ring.record(542_000, 'g1n2', { type: 'transition', event: 'voteResult', from, to: { role: 'leader' } });
+  ring.record(800_000, 'g1n2', replica('leader', 90_000));
+  ring.record(1_300_000, 'g1n2', replica('leader', 90_500));
+  const recording = new Recording();
+  for (const event of unpackEvents(ring.take(() => undefined))) recording.add({ ...event, seq: 0 });
+  const now = { recording, position: recording.length, time: 1_300_000 };
+  t.ok(recording.length < 100, 'most steps are dropped');
+  t.equal(failoverOf(now, recording.actors)?.text, 'g1n2 was elected 42 ms after g1n1 went down');
+  t.equal(failoverOf({ recording, position: 3 }, recording.actors), undefined);
+  t.equal(operationRate(now, recording.actors), 1_000);
+  t.equal(operationRate({ ...now, time: 9_000_000 }, recording.actors), 0);
 });

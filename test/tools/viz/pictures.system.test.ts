@@ -77,6 +77,7 @@ test('a write to a moving shard is served, waits, and is redirected', inChromium
   await page.click('[data-id="shard 0 in 2"]');
   await click(page, 'move to group 1');
   await advanceUntil(page, 'shard 0 in group 1', 'serving');
+  await shows(page, 'shard 0 in 2', 'data deleted');
   await page.locator('.arrows .request').waitFor({ state: 'detached' });
   await page.click('.run-title');
   await page.getByText('example data').waitFor();
@@ -97,13 +98,17 @@ for (const [tab, added] of Object.entries(LESSONS)) {
     await page.click('h1');
     await click(page, 'Lesson');
     for (const [at, selector] of added.entries()) {
-      if (at > 0) await page.click('#story-next');
+      if (at > 0) await page.keyboard.press('ArrowRight');
       await page.getByText(`part ${at + 1} of ${added.length}`).waitFor();
       if (selector !== '') await page.locator(`${selector}:visible`).first().waitFor();
       const later = [...added.slice(at + 1).filter(Boolean), '.actions', '#logs'];
       t.same(await page.locator(later.map((it) => `${it}:visible`).join()).allTextContents(), []);
       t.ok((await page.evaluate<number>(FONT_PIXELS)) >= 10, `part ${at + 1} is readable`);
     }
+    await page.keyboard.press('ArrowLeft');
+    await page.getByText(`part ${added.length - 1} of`).waitFor();
+    await page.click('#play');
+    await page.getByText(`part ${added.length} of`).waitFor();
   });
 }
 

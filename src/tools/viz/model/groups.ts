@@ -32,6 +32,12 @@ export function groupTitle(prefix: string): string {
   return TITLES[prefix] ?? prefix.replace(/\W+$/, '');
 }
 
+/** Shortens a server's name to the end of a host's first label, or of an IP address. */
+export function serverLabel(server: string): string {
+  const label = server.replace(/^([a-z][^.]*)\..*/i, '$1');
+  return label.length > 11 ? `…${label.slice(-10)}` : label;
+}
+
 const SHORT: readonly (readonly [RegExp, string])[] = [
   // Remove the server suffix from replica names, which are unique without it. The names of Redis
   // servers keep the suffix.

@@ -35,6 +35,7 @@ export function nowText(
   if (moment.recording.isUserSystem) {
     return [workload ?? lastStepText(moment) ?? [], faultsOf(moment, actors)].flat().join('; ');
   }
+  if (actors.length === 0) return '';
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
   if (broken?.isLimit) return 'The run has stopped at a limit of Conclave.';
@@ -54,7 +55,7 @@ export function nowText(
     jobText(moment, actors) ??
     workload ??
     replicationText(moment, leaders) ??
-    actorsText(moment);
+    actorsText(moment, actors);
   return sentence([activity, ...faultsOf(moment, actors)].join('; '));
 }
 
@@ -149,8 +150,8 @@ function replicationText({ recording }: Moment, leaders: readonly RaftNode[]): s
 }
 
 /** Describes a system without Raft. */
-function actorsText({ recording, position }: Moment): string {
-  const states = recording.actors.map((name) => recording.stateOf(name, position));
+function actorsText({ recording, position }: Moment, actors: readonly Address[]): string {
+  const states = actors.map((name) => recording.stateOf(name, position));
   const total = states.map(({ snapshot }) => totalOf(snapshot)).find((it) => it !== undefined);
   if (total !== undefined) {
     const added = states.reduce((sum, it) => sum + (addedBy(it.snapshot ?? it.remains) ?? 0), 0);

@@ -41,9 +41,9 @@ export function workerText(moment: Moment, worker: Address): string {
   if (value === 'orphaned') return 'gave up';
   if (value === 'dismissed' || hasStopped) return 'exited';
   if (value !== 'running') return 'waits';
-  // A sample omits a large context.
+  // On threads, a worker can finish many tasks between two samples.
   const task = workerAt(moment, worker)?.assignment?.task;
-  return task === undefined ? 'runs a task' : `runs ${task.kind} ${task.index}`;
+  return task && moment.recording.isSimulated ? `runs ${task.kind} ${task.index}` : 'runs a task';
 }
 
 /** An attempt stays `live` until the coordinator learns that it has ended. */

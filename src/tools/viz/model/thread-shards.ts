@@ -1,9 +1,11 @@
 /** Reconstructs the shard placement of a store on threads from its replicas' `state` events. */
+
 import type { Address } from '../../../../actors/ports.js';
 import type { ShownController } from '../../../../actors/shards/controller-machine.js';
 import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+import { operationsSince } from './throughput.js';
 
 type Shown = ShownController | ShownGroup;
 
@@ -11,6 +13,10 @@ export class ThreadShards {
   #controller: ShownController | undefined;
   readonly #groups = new Map<GroupId, ShownGroup>();
   readonly #servers = new Map<GroupId, readonly Address[]>();
+  /** The latest sample of each replica. */
+  readonly #samples = new Map<Address, ShownGroup>();
+  /** The operations on each shard, under all of its leaders. */
+  readonly #operations: number[] = [];
 
   /** Applies a sample and returns the new overview, if any. A leader's sample takes precedence. */
   note(actor: Address, value: unknown, isLeader: boolean): ShardsOverview | undefined {
@@ -33,9 +39,15 @@ export class ThreadShards {
   #updateGroup(actor: Address, shown: ShownGroup, isLeader: boolean): boolean {
     const { gid, configuration } = shown;
     const known = this.#groups.get(gid);
-    if (known !== undefined && !isLeader && known.configuration >= configuration) return false;
+    const before = this.#samples.get(actor)?.shards;
+    this.#samples.set(actor, shown);
+    // A leader that is cut off, or has just restarted, can be behind the other replicas.
+    const newest = known?.configuration ?? -1;
+    if (configuration < newest || (configuration === newest && !isLeader)) return false;
+    for (const it of shown.shards) {
+      this.#operations[it.shard] = (this.#operations[it.shard] ?? 0) + operationsSince(before, it);
+    }
     this.#groups.set(gid, shown);
-    if (!this.#servers.has(gid)) this.#servers.set(gid, [actor]);
     return true;
   }
 
@@ -48,7 +60,9 @@ export class ThreadShards {
       complete,
       groups: groups.map(({ gid, configuration }) => ({
         gid,
-        servers: this.#servers.get(gid) ?? [],
+        servers:
+          this.#servers.get(gid) ??
+          [...this.#samples].flatMap(([name, it]) => (it.gid === gid ? name : [])),
         isMember: newest.groups.some((it) => it.gid === gid),
         configuration,
       })),
@@ -60,7 +74,7 @@ export class ThreadShards {
           shard,
           owner,
           holders: found.map(({ gid, value, context }) => ({ gid, value, context })),
-          writes: found.reduce((sum, it) => sum + it.operations, 0),
+          writes: this.#operations[shard] ?? 0,
         };
       }),
     };

@@ -18,7 +18,7 @@ export interface LinkTraffic {
 
 export interface Traffic {
   readonly links: readonly LinkTraffic[];
-  /** The entries committed per second, in all groups. */
+  /** The entries committed per second, in the groups of the given actors. */
   readonly commits: number;
 }
 
@@ -31,6 +31,7 @@ const BUSY = { messages: 40, unreported: 300 } as const;
 export function trafficAt(
   now: Moment & { readonly time: Micros },
   speed: number,
+  actors = now.recording.actors,
 ): Traffic | undefined {
   const { recording, position, time } = now;
   const since = time - WINDOW_MICROS;
@@ -51,7 +52,7 @@ export function trafficAt(
   const add = (link: LinkTraffic) => links.set([link.from, link.to].sort().join(' '), link);
   for (const { from, to } of flights.filter((it) => !isLost(it))) add({ from, to, entries: 0 });
   let commits = 0;
-  for (const name of recording.actors) {
+  for (const name of actors) {
     const [old, node] = [before, now].map((moment) => sampleAt(moment, name));
     if (old === undefined || node === undefined) continue;
     // The two samples are rarely exactly a second apart. An idle node's sample can be much older.
@@ -80,7 +81,6 @@ export function rateText(perSecond: number): string {
   return Number(perSecond.toPrecision(2)).toLocaleString('en-US');
 }
 
-export function loadText({ commits }: Traffic): string {
-  const load = commits === 0 ? 'is busy' : `commits ${rateText(commits)} entries/s`;
-  return `the system ${load} (bands show the traffic)`;
+export function loadText({ commits }: Traffic): string | undefined {
+  return commits === 0 ? undefined : `the replicas commit ${rateText(commits)} log entries/s`;
 }

@@ -10,7 +10,7 @@ import { isOwnScenario } from '../model/scenarios.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { button, h, set } from './dom.js';
-import { focusedGroup, isAboutJob, isKeyValueLab } from './focus.js';
+import { focusedGroup, isAboutJob, isKeyValueLab, liveTabOf } from './focus.js';
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
@@ -135,6 +135,7 @@ function keyOf(app: App): string {
     recording.isUserSystem,
     focusedGroup(app).prefix,
     isAboutJob(app),
+    liveTabOf(app),
     isJobRunning(app),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
   ].join();
@@ -150,15 +151,18 @@ function contentOf(app: App): (HTMLElement | string)[] {
   }
   if (selection.type === 'link') return linkActions(app, selection);
   if (selection.type === 'message' && app.simulated) return messageActions(app, selection.flight);
-  return app.picture === undefined ? systemActions(app) : exampleActions(app);
+  if (liveTabOf(app) === 'store' || liveTabOf(app) === 'job') return pictureActions(app);
+  return app.picture === undefined ? systemActions(app) : pictureActions(app);
 }
 
 /** A picture has no links and no messages, so its toolbar has no actions for them. */
-function exampleActions(app: App): HTMLElement[] {
+function pictureActions(app: App): HTMLElement[] {
   const shards = shardsOf(app);
-  if (shards === undefined) return [...jobActions(app), healButton(app)];
+  if (shards === undefined || isAboutJob(app))
+    return [...jobActions(app), ...runJobButton(app), healButton(app)];
   const hint = h('span', { class: 'hint' }, 'Click a shard or a group, or');
-  return [hint, moveButton(app), ...groupActions(app, shards), ...storeFaults(app)];
+  const changes = canAsk(app) ? [moveButton(app), ...groupActions(app, shards)] : [];
+  return [hint, ...changes, ...storeFaults(app)];
 }
 
 /** Creates the buttons that disturb a move: one for the leader of each group that takes part. */
@@ -230,9 +234,8 @@ function actorActions(app: App, actor: string): HTMLElement[] {
 
 function systemActions(app: App): (HTMLElement | string)[] {
   const shards = shardsOf(app);
-  // The toolbar has no space for the buttons of both a running job and the store.
-  const isJob = isAboutJob(app) && isJobRunning(app);
-  const isStore = shards !== undefined && canAsk(app) && !isJob;
+  // On threads, the store's buttons are in its own tab.
+  const isStore = shards !== undefined && canAsk(app) && liveTabOf(app) === undefined;
   const canMove = isStore && shards.groups.length > 1;
   const target = isStore ? ', a shard' : app.simulated ? ', a message' : '';
   return [
@@ -250,21 +253,22 @@ function systemActions(app: App): (HTMLElement | string)[] {
     ...(canPropose(app) && !isKeyValueLab(app)
       ? [actionButton('propose', 'C', () => propose(app))]
       : []),
-    ...(canRunJob(app) ? [actionButton('run a MapReduce job', undefined, () => runJob(app))] : []),
+    ...runJobButton(app),
     healButton(app),
     ...(app.level || app.simulated?.recording.isUserSystem ? [nextMessageButton(app)] : []),
   ];
 }
 
-function canRunJob({ player }: App): boolean {
-  return player instanceof LivePlayer && player.line?.hasJob === true;
-}
-
-function runJob(app: App): void {
-  // Select the coordinator, so that the attempts stay visible after the job ends.
-  app.select({ type: 'actor', actor: 'mr-coordinator' });
-  app.notify('Starting a job. Its workers run on new threads.');
-  app.act({ type: 'ask', request: { type: 'job' } });
+/** Only the demo can start a job, and its jobs share their actors' names. */
+function runJobButton(app: App): HTMLElement[] {
+  if (!(app.player instanceof LivePlayer) || !app.player.line?.hasJob || isJobRunning(app))
+    return [];
+  const run = (): void => {
+    app.showLive('job');
+    app.notify('Starting a job. Its workers run on new threads.');
+    app.act({ type: 'ask', request: { type: 'job' } });
+  };
+  return [actionButton('run a MapReduce job', undefined, run)];
 }
 
 /** Creates the button that kills the leader of the group whose logs are shown. */
@@ -276,7 +280,9 @@ function killLeader(app: App): HTMLElement {
     if (leader !== undefined) app.act({ type: 'kill', actor: leader });
   };
   const label = `${KILL_LEADER}${whose}`;
-  return prefix === '' ? mainButton(label, kill) : actionButton(label, undefined, kill);
+  return prefix === '' || app.simulated === undefined
+    ? mainButton(label, kill)
+    : actionButton(label, undefined, kill);
 }
 
 function hasRaftNodes({ player }: App): boolean {

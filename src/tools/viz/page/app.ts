@@ -7,6 +7,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { Flight } from '../model/flights.js';
+import { groupPrefix, isJobActor } from '../model/groups.js';
 import type { MarkKind } from '../model/marks.js';
 import { Pacing, stepVisibly } from '../model/pacing.js';
 import type { Playback } from '../model/playback.js';
@@ -21,6 +22,11 @@ import { button, byId } from './dom.js';
 export type Selection =
   | Exclude<Chosen, { type: 'message' }>
   | { readonly type: 'message'; readonly flight: Flight };
+
+/** On threads, each tab shows one subject: a Raft group, the job, or the groups and their shards. */
+export type LiveTab = 'raft' | 'job' | 'store';
+
+const FIRST_CHOICE = { tab: 'raft', group: '' } as const;
 
 export interface View {
   /** Called in every frame in which something has changed. */
@@ -57,6 +63,8 @@ export class App {
   /** The open story, if any. Its player is `player`. */
   story: StoryRun | undefined;
   selection: Selection = { type: 'none' };
+  /** On threads, the tab and the Raft group that the user chose last. They outlast a selection. */
+  liveChoice: { readonly tab: LiveTab; readonly group: string } = FIRST_CHOICE;
   /** The result of the linearizability check, once the user has requested one. */
   verdict: Verdict | undefined;
   isPlaying = false;
@@ -132,6 +140,7 @@ export class App {
     this.story = story;
     this.#before = undefined;
     this.selection = { type: 'none' };
+    this.liveChoice = FIRST_CHOICE;
     this.verdict = undefined;
     this.isPlaying = false;
     for (const view of this.#views) view.reset?.(this);
@@ -161,7 +170,17 @@ export class App {
 
   select(selection: Selection): void {
     this.selection = selection;
+    if (selection.type === 'shard') this.liveChoice = { ...this.liveChoice, tab: 'store' };
+    if (selection.type === 'actor' && !isJobActor(selection.actor)) {
+      const tab = this.liveChoice.tab === 'store' ? 'store' : 'raft';
+      this.liveChoice = { tab, group: groupPrefix(selection.actor) };
+    }
     this.changed();
+  }
+
+  showLive(tab: LiveTab, group = this.liveChoice.group): void {
+    this.liveChoice = { tab, group };
+    this.select({ type: 'none' });
   }
 
   play(isPlaying: boolean): void {

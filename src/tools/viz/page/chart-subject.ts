@@ -5,7 +5,7 @@ import { isJobActor } from '../model/groups.js';
 import { copyName } from '../model/moves.js';
 import { nodeAt } from '../model/reach.js';
 import type { App } from './app.js';
-import { focusedGroup, isAboutJob } from './focus.js';
+import { focusedGroup, isAboutJob, liveTabOf } from './focus.js';
 
 /**
  * Returns the subject for the selection. Without a selection, a MapReduce job shows its tasks, a
@@ -22,7 +22,8 @@ export function subjectOf(app: App): Subject {
   }
   if (selection.type === 'actor')
     return { type: 'actor', actor: selection.actor, isSelected: true };
-  if (hasShards && app.simulated !== undefined) return { type: 'shard', shard: lastMoved(app) };
+  if (hasShards && (app.simulated !== undefined || liveTabOf(app) === 'store'))
+    return { type: 'shard', shard: lastMoved(app) };
   return { type: 'actor', actor: chosenActor(app), isSelected: false };
 }
 
@@ -53,7 +54,9 @@ function lastMoved({ player: { recording, position } }: App): number {
     for (const { gid } of groups) {
       for (const [at, { to }] of recording.moves.before(copyName(shard, gid), position)) {
         if (at <= latest.position) break;
-        if (to === 'offered') latest = { shard, position: at };
+        // A live store's samples can skip any state of a move.
+        if (to === 'offered' || (!recording.isSimulated && to !== 'serving' && to !== 'absent'))
+          latest = { shard, position: at };
       }
     }
   }

@@ -25,18 +25,12 @@ export interface ClusterLayout extends Size {
   readonly places: ReadonlyMap<string, Place>;
   /** Empty if all nodes form a single ring. */
   readonly islands: readonly Island[];
-  /** One horizontal band per server, in a multi-server cluster. */
-  readonly bands?: readonly Band[];
 }
 
-export interface Band extends Rect {
-  readonly server: string;
-}
-
-export type Style = Pick<Place, 'radius' | 'lines'>;
+type Style = Pick<Place, 'radius' | 'lines'>;
 
 /** Node styles from largest to smallest. The layout uses the first that fits without overlap. */
-export const STYLES: readonly Style[] = [
+const STYLES: readonly Style[] = [
   { radius: 35, lines: 2 },
   { radius: 30, lines: 2 },
   { radius: 25, lines: 2 },
@@ -59,9 +53,11 @@ const LABEL = {
   1: { width: 84, height: 17 },
   2: { width: 104, height: 32 },
 } as const;
-export const GAP = 8;
+const GAP = 8;
 export const ISLAND = { widthMax: 400, heightMax: 250, head: 22, foot: 33 } as const;
-const CLIENTS = { width: 74, radius: 14, spacingMin: 18 } as const;
+const CLIENTS = { width: 74, radius: 14, spacingMin: 30 } as const;
+
+const LIVE_CLIENTS: Place = { x: 62, y: 28, radius: 22, lines: 2 };
 
 /** Returns the bounding box of a node and its label. */
 export function boxOf({ x, y, radius, lines }: Place): Rect {
@@ -99,6 +95,18 @@ export function layoutCluster(
   return { width: size.width, height: size.height, places, islands };
 }
 
+/** Lays out one group on threads. Its clients are one box in the corner that the ring leaves free. */
+export function layoutLiveGroup(
+  actors: readonly string[],
+  clients: string,
+  size: Size,
+): ClusterLayout {
+  // Only a triangle leaves enough of the corner free.
+  const beside = actors.length === 3 ? [] : [clients];
+  const layout = layoutCluster(actors, beside, size, new Map([['', actors]]));
+  return { ...layout, places: new Map(layout.places).set(clients, LIVE_CLIENTS) };
+}
+
 /** A node style together with an arrangement (ring or row). */
 interface Look {
   readonly style: Style;
@@ -123,7 +131,7 @@ function rankIn(groups: readonly (readonly string[])[], area: Rect): number {
   return found < 0 ? LOOKS.length : found;
 }
 
-export function areFree(places: readonly Place[], area: Rect): boolean {
+function areFree(places: readonly Place[], area: Rect): boolean {
   const boxes = places.map(boxOf);
   return boxes.every((box, at) => {
     return isWithin(box, area) && !boxes.slice(at + 1).some((other) => areTouching(box, other));
@@ -151,7 +159,7 @@ function ringIn(area: Rect, count: number, style: Style): readonly Place[] {
   }));
 }
 
-export function rowIn(area: Rect, count: number, style: Style): readonly Place[] {
+function rowIn(area: Rect, count: number, style: Style): readonly Place[] {
   const box = boxOf({ x: 0, y: 0, ...style });
   const step = area.width / count;
   const y = area.y - box.y + Math.max(0, area.height - box.height) / 2;

@@ -6,17 +6,19 @@ import { isLostAtOnce, isRare } from '../model/flights.js';
 import { shortName } from '../model/groups.js';
 import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
+import { operationRate } from '../model/throughput.js';
 import type { Traffic } from '../model/traffic.js';
+import { leaderOf } from './actions-bar.js';
 import { ActorCard } from './actor-card.js';
 import type { App, View } from './app.js';
-import { layoutCluster, type Place } from './cluster-layout.js';
+import { layoutCluster, layoutLiveGroup, type Place } from './cluster-layout.js';
 import { familyColour, HOLLOW, LOST_SHAPE, SHAPES, termColour } from './colours.js';
 import { s, set, setText } from './dom.js';
+import { ALL_CLIENTS, actorsShown, liveTabOf } from './focus.js';
 import { Islands } from './islands.js';
 import { NodeFigure } from './node-figure.js';
-import { ServerBands } from './server-bands.js';
-import { layoutServers } from './server-layout.js';
-import { bandOf, inflowOf, trafficShown } from './traffic-layer.js';
+import { pictureTypeOf } from './picture-view.js';
+import { bandOf, inflowOf, loadLabel, trafficShown } from './traffic-layer.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 /** Maximum number of messages drawn. More would be unreadable. */
@@ -43,8 +45,8 @@ export class ClusterView implements View {
   /** Set while the system is too busy to draw each message. */
   #traffic: Traffic | undefined;
   readonly #islands = new Islands();
-  readonly #bands = new ServerBands();
-  readonly #clients = new Map<string, SVGGElement>();
+  /** The rate in the box of a live group's clients. */
+  readonly #load = s('text', { y: 13 });
   #places: ReadonlyMap<string, Place> = new Map();
   readonly #figures = new Map<string, NodeFigure | ActorCard>();
   readonly #lines = new Map<string, SVGGElement>();
@@ -65,7 +67,6 @@ export class ClusterView implements View {
         onclick: () => app.select({ type: 'none' }),
       },
       this.#islands.element,
-      this.#bands.element,
       this.#links,
       this.#trafficLayer,
       // Messages go below the nodes, so that labels stay readable.
@@ -90,22 +91,21 @@ export class ClusterView implements View {
   }
 
   draw(app: App): void {
-    if (app.picture !== undefined) return;
+    if (pictureTypeOf(app) !== undefined) return;
     const { player } = app;
     const { recording, position } = player;
-    const { actors, endpoints, servers } = recording;
-    const names = [actors, endpoints, servers.names, recording.isUserSystem].join('|');
+    const names = [
+      actorsShown(app),
+      recording.endpoints,
+      recording.isUserSystem,
+      liveTabOf(app),
+    ].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
     if (isNew) this.#arrange(app);
     const links = recording.linksAt(position);
     this.#islands.draw(app);
-    this.#bands.draw(app);
-    for (const [name, figure] of this.#clients) {
-      const isAway = servers.isUnreachable(servers.serverOf(name), position);
-      set(figure, 'display', isAway ? 'none' : 'inline');
-    }
     this.#drawLinks(app, links);
     this.#drawTraffic(app);
     for (const [actor, figure] of this.#figures)
@@ -120,23 +120,33 @@ export class ClusterView implements View {
     if (key === this.#trafficKey) return;
     this.#trafficKey = key;
     this.#traffic = trafficShown(app);
-    const links = this.#traffic?.links ?? [];
+    let links = this.#traffic?.links ?? [];
+    if (this.#places.has(ALL_CLIENTS)) {
+      const rate = operationRate(app.player, actorsShown(app));
+      const to = leaderOf(app, actorsShown(app));
+      setText(this.#load, loadLabel(rate));
+      // The sampled messages would make the other bands flicker.
+      links = links.filter(({ entries }) => entries > 0);
+      if (rate > 0 && to !== undefined) links = [...links, { from: ALL_CLIENTS, to, entries: 0 }];
+    }
     this.#trafficLayer.replaceChildren(...links.flatMap((link) => bandOf(link, this.#places)));
   }
 
   #arrange(app: App): void {
-    const { actors, endpoints, servers, isUserSystem } = app.player.recording;
+    const { endpoints, isUserSystem } = app.player.recording;
+    const actors = actorsShown(app);
+    const isLive = liveTabOf(app) !== undefined;
     const size = app.isLesson ? lessonSize(this.#size) : this.#size;
     const groups = isUserSystem ? new Map([['', actors]]) : undefined;
-    const layout =
-      servers.names.length > 1
-        ? layoutServers({ actors, endpoints }, servers, this.#size)
-        : layoutCluster(actors, endpoints, size, groups);
-    this.#places = layout.places;
+    const layout = isLive
+      ? layoutLiveGroup(actors, ALL_CLIENTS, size)
+      : layoutCluster(actors, endpoints, size, groups);
+    const places = new Map(layout.places);
+    for (const name of isLive ? endpoints : []) places.set(name, places.get(ALL_CLIENTS) as Place);
+    this.#places = places;
     this.#trafficKey = '';
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
     this.#islands.arrange(layout);
-    this.#bands.arrange(layout);
     this.#root.classList.toggle('one-group', layout.islands.length === 0);
     this.#figures.clear();
     this.#nodes.replaceChildren();
@@ -150,16 +160,15 @@ export class ClusterView implements View {
       this.#figures.set(name, figure);
       this.#nodes.append(figure.element);
     }
-    this.#clients.clear();
-    for (const name of endpoints) {
+    if (isLive) this.#nodes.append(loadFigure(this.#place(ALL_CLIENTS), this.#load));
+    for (const name of isLive ? [] : endpoints) {
       const place = this.#place(name);
       const here = endpoints.filter(
         (it) => this.#place(it).x === place.x && this.#place(it).y === place.y,
       );
       const label = here.length > 1 ? `${here.length} clients` : name;
-      if (name === here[0]) this.#clients.set(name, clientFigure(label, place));
+      if (name === here[0]) this.#nodes.append(clientFigure(label, place));
     }
-    this.#nodes.append(...this.#clients.values());
     const islandOf = (name: string) =>
       layout.islands.findIndex(({ names }) => names.includes(name));
     this.#arrangeLinks(app, actors, islandOf);
@@ -222,7 +231,9 @@ export class ClusterView implements View {
 
   #drawMessages(app: App): void {
     const { player } = app;
-    const flights = player.flightsShown(MESSAGES_MAX);
+    const flights = player
+      .flightsShown(MESSAGES_MAX)
+      .filter(({ from, to }) => this.#places.has(from) && this.#places.has(to));
     this.#flights = this.#traffic === undefined ? flights : flights.filter(isRare);
     const selected = app.selection.type === 'message' ? app.selection.flight : undefined;
     const names: { readonly x: number; readonly y: number }[] = [];
@@ -310,6 +321,16 @@ function clientFigure(name: string, { x, y, radius }: Place): SVGGElement {
     { class: 'client', transform: `translate(${x} ${y})` },
     s('rect', { x: -half, y: -radius, width: 2 * half, height: 2 * radius, rx: 6 }),
     s('text', { y: 4, 'text-anchor': 'middle' }, words),
+  );
+}
+
+function loadFigure({ x, y, radius }: Place, load: SVGElement): SVGGElement {
+  return s(
+    'g',
+    { class: 'client all', transform: `translate(${x} ${y})` },
+    s('rect', { x: -50, y: -radius, width: 100, height: 2 * radius, rx: 10 }),
+    s('text', { y: -4, class: 'name' }, 'clients'),
+    load,
   );
 }
 

@@ -1,8 +1,40 @@
-/** Chooses the group for views that show only one: the group of the current selection. */
+/** Chooses the part of the system that the views show: a tab's subject, or the selected group. */
 import { chartOfActor } from '../model/chart-source.js';
 import { groupPrefix, groupsOf, isJobActor, isReplicaOfStore } from '../model/groups.js';
+import { LivePlayer } from '../model/live-player.js';
 import { isCoordinator } from '../model/tasks.js';
-import type { App } from './app.js';
+import type { App, LiveTab } from './app.js';
+
+/** The name under which all the clients of a system on threads are drawn. No actor can have it. */
+export const ALL_CLIENTS = 'all clients';
+
+/** Returns the tabs of a system on threads. A simulation or a user's own actors have none. */
+export function liveTabsOf({ player }: App): LiveTab[] {
+  const { recording } = player;
+  if (!(player instanceof LivePlayer) || player.header.host === 'sim' || recording.isUserSystem)
+    return [];
+  const end = { recording, position: recording.length };
+  const runs = (id: string) => recording.actors.some((it) => chartOfActor(end, it)?.id === id);
+  const tabs: LiveTab[] = [];
+  if (recording.actors.some(isReplicaOfStore) || runs('raft')) tabs.push('raft');
+  if (player.line?.hasJob || runs('job')) tabs.push('job');
+  if (recording.shardsAt(end.position) !== undefined) tabs.push('store');
+  return tabs;
+}
+
+export function liveTabOf(app: App): LiveTab | undefined {
+  const tabs = liveTabsOf(app);
+  return tabs.find((it) => it === app.liveChoice.tab) ?? tabs[0];
+}
+
+/** Returns the actors of the open live tab, or else all actors. */
+export function actorsShown(app: App): readonly string[] {
+  const { actors } = app.player.recording;
+  const tab = liveTabOf(app);
+  if (tab === undefined) return actors;
+  if (tab === 'raft') return focusedGroup(app).names;
+  return actors.filter(tab === 'job' ? isJobActor : isReplicaOfStore);
+}
 
 /** Returns the group's prefix and names. With a single group, returns all actors. */
 export function focusedGroup(app: App): {
@@ -12,14 +44,18 @@ export function focusedGroup(app: App): {
   const { actors, isUserSystem } = app.player.recording;
   const groups = groupsOf(actors);
   if (isUserSystem || groups.size < 2) return { prefix: '', names: actors };
-  const chosen = chosenPrefix(app);
+  const isRemembered = liveTabOf(app) !== undefined && app.selection.type !== 'shard';
+  const chosen = isRemembered ? app.liveChoice.group : chosenPrefix(app);
   const stores = [...groups.keys()].filter((prefix) => /^g\d+n$/.test(prefix));
   const prefix = groups.has(chosen) ? chosen : (stores[0] ?? '');
   return { prefix, names: groups.get(prefix) ?? actors };
 }
 
-/** True if a part of a MapReduce job is selected, or a job runs and no replica is selected. */
-export function isAboutJob({ player, selection }: App): boolean {
+/** True in the job's tab, if a part of a job is selected, or if a job runs and no replica is. */
+export function isAboutJob(app: App): boolean {
+  const tab = liveTabOf(app);
+  if (tab !== undefined) return tab === 'job';
+  const { player, selection } = app;
   const { recording, position } = player;
   const coordinator = recording.actors.find(isCoordinator);
   if (coordinator === undefined || recording.isUserSystem || selection.type === 'shard')

@@ -55,7 +55,8 @@ export class GanttView implements View {
     const workers = recording.actors.filter(isWorker);
     const selected = app.selection.type === 'task' ? app.selection.task : '';
     const width = Math.max(300, this.#box.clientWidth - 16);
-    const span = spanOf(attempts, time);
+    const { snapshot, sampledAt = time } = recording.stateOf(coordinator, position);
+    const span = spanOf(attempts, sampledAt);
     const scale = (width - NAMES - MARGIN) / Math.max(1, span.to - span.from);
     const parts = [
       ...axis(span, scale, workers.length * ROW),
@@ -66,7 +67,7 @@ export class GanttView implements View {
       ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale, selected)),
     ];
     const text = parts.join('');
-    const words = summary(attempts, tasksOf(recording.stateOf(coordinator, position).snapshot));
+    const words = summary(attempts, tasksOf(snapshot));
     if (text + words === this.#drawn) return;
     this.#drawn = text + words;
     this.#drawing.innerHTML = text;

@@ -58,6 +58,13 @@ function deleteOutput(app: App): void {
 function interrupt(app: App, type: 'kill' | 'pause'): void {
   const { player, selection } = app;
   const { recording, position } = player;
+  if (!recording.isSimulated) {
+    // The sampled attempts are outdated by the time that the action arrives.
+    const actor = recording.actors.find((it) => isWorker(it) && recording.stateOf(it, position).status === 'up');
+    if (actor === undefined) app.notify('No worker is running. Press "heal all" to bring workers back.');
+    else app.act({ type, actor });
+    return;
+  }
   const coordinator = recording.actors.find(isCoordinator) ?? '';
   const running = new Attempts().at(recording, coordinator, position).filter(({ end, worker }) => {
     return end === null && isWorker(worker) && recording.stateOf(worker, position).status === 'up';

@@ -13,6 +13,7 @@ import {
   togglePause,
 } from './actions-bar.js';
 import type { App } from './app.js';
+import { actorsShown } from './focus.js';
 import { actBothWays } from './link-actions.js';
 import { delayMessage, dropMessage, selectNextMessage } from './message-actions.js';
 import { share } from './moment.js';
@@ -124,7 +125,7 @@ export function listen(app: App, stories: StoryView, showHelp: () => void): void
 }
 
 function chooseNode(app: App, digit: number): void {
-  const actor = app.player.recording.actors[digit - 1];
+  const actor = actorsShown(app)[digit - 1];
   if (actor !== undefined) app.select({ type: 'actor', actor });
 }
 

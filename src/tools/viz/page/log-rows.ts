@@ -39,6 +39,8 @@ export interface Grid {
   /** `from … to` is the range of visible log indexes. */
   readonly from: number;
   readonly to: number;
+  /** The number of entries before the left edge of the drawing. */
+  readonly skipped: number;
 }
 
 export function sizesFor(
@@ -53,10 +55,11 @@ export function sizesFor(
   return { cell, row };
 }
 
-export function headOf({ from, to, cell }: Grid): SvgPart[] {
+export function headOf(grid: Grid): SvgPart[] {
+  const { from, to, cell } = grid;
   const parts: SvgPart[] = [];
   for (let index = from; index <= to; index++) {
-    const at = x(index, cell) + cell / 2;
+    const at = x(index, grid) + cell / 2;
     const text = `<text class="index" x="${at}" y="14">${index}</text>`;
     parts.push({ layer: GROUND as number, key: `${index}`, text });
   }
@@ -72,19 +75,19 @@ export interface Shown {
 
 export function partsOf(shown: Shown, row: LogRow, at: number, grid: Grid): SvgPart[] {
   const { actor, node, isDown } = row;
-  const { cell, from, to } = grid;
+  const { from, to } = grid;
   const y = HEAD + at * grid.row;
   const parts: SvgPart[] = [];
   const add = (layer: number | undefined, what: string, text: string) =>
     parts.push({ layer: layer as number, key: `${actor} ${what}`, text });
-  add(GROUND, 'base', `<path class="base" d="M0 ${y + grid.row / 2}H${x(to + 2, cell)}"/>`);
+  add(GROUND, 'base', `<path class="base" d="M0 ${y + grid.row / 2}H${x(to + 2, grid)}"/>`);
   if (node === undefined) return parts;
   if (node.snapshotIndex > 0 && node.firstIndex > from) {
     add(ENTRIES, 'snapshot', snapshotPart(row, y, grid));
   }
   // A log that ends left of the visible entries would look empty.
   if (from > 1 && node.lastIndex > 0 && node.lastIndex <= from) {
-    const place = `x="${x(from + 2, cell)}" y="${y + grid.row / 2 + 4}"`;
+    const place = `x="${x(from + 2, grid)}" y="${y + grid.row / 2 + 4}"`;
     const words = escapeXml(`← ends at entry ${node.lastIndex}`);
     add(SIGNS, 'behind', `<text class="behind" ${place}>${words}</text>`);
   }
@@ -97,26 +100,27 @@ export function partsOf(shown: Shown, row: LogRow, at: number, grid: Grid): SvgP
   // The commit and match markers show volatile state, which a crash loses.
   if (isDown) return parts;
   if (node.commitIndex >= from - 1) {
-    const line = `M${x(node.commitIndex + 1, cell)} ${y + 1}v${grid.row - 2}`;
+    const line = `M${x(node.commitIndex + 1, grid)} ${y + 1}v${grid.row - 2}`;
     add(SIGNS, 'commit', `<path class="commit" d="${line}"/>`);
   }
   const match = shown.leader?.progress.find(([name]) => name === actor)?.[1].matchIndex ?? 0;
   if (match >= from) {
-    const right = x(match + 1, cell) - 9;
+    const right = x(match + 1, grid) - 9;
     add(SIGNS, 'match', `<path class="match" d="M${right} ${y + grid.row - 9}l-4 6h8z"/>`);
   }
   return parts;
 }
 
-function snapshotPart({ node, isDown }: LogRow, y: number, { cell, row, from }: Grid): string {
+function snapshotPart({ node, isDown }: LogRow, y: number, grid: Grid): string {
+  const { row, from } = grid;
   const { firstIndex, snapshotIndex, snapshotTerm } = node as RaftNode;
-  const width = x(firstIndex, cell) - x(from, cell) - 4;
+  const width = x(firstIndex, grid) - x(from, grid) - 4;
   const all = [`snapshot to ${snapshotIndex} · term ${snapshotTerm}`, `to ${snapshotIndex}`];
   const words = all.find((text) => text.length * 6 + 16 < width) ?? '';
   return (
-    `<g class="snapshot${isDown ? ' dead' : ''}"><rect x="${x(from, cell) + 2}" y="${y + 3}" ` +
+    `<g class="snapshot${isDown ? ' dead' : ''}"><rect x="${x(from, grid) + 2}" y="${y + 3}" ` +
     `width="${width}" height="${row - 6}" rx="5"/>` +
-    `<text x="${x(firstIndex, cell) - 10}" y="${y + row / 2 + 4}">` +
+    `<text x="${x(firstIndex, grid) - 10}" y="${y + row / 2 + 4}">` +
     `${escapeXml(words)}</text></g>`
   );
 }
@@ -126,8 +130,9 @@ function entryPart(
   { actor, node, isDown }: LogRow,
   { index, term }: { index: number; term: number },
   y: number,
-  { cell, row }: Grid,
+  grid: Grid,
 ): string {
+  const { cell, row } = grid;
   const { commitIndex, durableIndex } = node as RaftNode;
   const text = recording.entries.textOf(actor, index, term);
   const isBroken = broken?.entries.some((it) => it.actor === actor && it.index === index);
@@ -140,7 +145,7 @@ function entryPart(
     chosen?.actor === actor && chosen.index === index && 'chosen',
   ].filter((kind) => kind !== false);
   const title = escapeXml(`index ${index}, term ${term}${text === '' ? '' : `: ${text}`}`);
-  const middle = x(index, cell) + cell / 2;
+  const middle = x(index, grid) + cell / 2;
   // In a trace file, the term can be any JSON value.
   const number = escapeXml(String(term));
   const isHigh = row >= TWO_LINES;
@@ -155,11 +160,11 @@ function entryPart(
   return (
     `<g class="${kinds.join(' ')}" style="--c: ${termColour(term)}" ` +
     `data-actor="${escapeXml(actor)}" data-index="${index}"><title>${title}</title>` +
-    `<rect x="${x(index, cell) + 2}" y="${y + 3}" width="${cell - 4}" ` +
+    `<rect x="${x(index, grid) + 2}" y="${y + 3}" width="${cell - 4}" ` +
     `height="${row - 6}" rx="5"/>${words}</g>`
   );
 }
 
-function x(index: number, cell: number): number {
-  return (index - 1) * cell + 4;
+function x(index: number, { cell, skipped }: Grid): number {
+  return (index - skipped - 1) * cell + 4;
 }

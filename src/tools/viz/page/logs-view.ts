@@ -11,6 +11,8 @@ import { focusedGroup } from './focus.js';
 import { HEAD, headOf, LAYERS, type LogRow, partsOf, sizesFor } from './log-rows.js';
 import { SvgParts } from './svg-parts.js';
 
+/** Browsers limit an element's width, so a long log is cut to between one and two such blocks. */
+const BLOCK_ENTRIES = 50_000;
 const NO_LOGS = 'No actor in this scenario has a Raft log.';
 const NO_VIEW = 'Give your Raft a view() method to see its logs here.';
 const IN_GO = 'The log of a Raft in Go is not visible. Select a message to see its entries.';
@@ -93,7 +95,8 @@ export class LogsView implements View {
     const isStore = recording.dataAt(position) !== undefined;
     this.#sizes = sizesFor(this.#size, { rows: rows.length, entries: end, isStore });
     const { cell, row } = this.#sizes;
-    const width = (end + 1) * cell + 8;
+    const skipped = Math.max(0, Math.floor(end / BLOCK_ENTRIES) - 1) * BLOCK_ENTRIES;
+    const width = (end - skipped + 1) * cell + 8;
     const height = HEAD + rows.length * row;
     set(this.#space, 'style', `width:${width}px;height:${height}px`);
     if (this.#follows) {
@@ -104,22 +107,22 @@ export class LogsView implements View {
     }
     set(this.#drawing, 'width', width);
     set(this.#drawing, 'height', height);
-    this.#draw(app, rows, end);
+    this.#draw(app, rows, skipped, end);
   }
 
-  #draw(app: App, rows: readonly LogRow[], end: number): void {
+  #draw(app: App, rows: readonly LogRow[], skipped: number, end: number): void {
     const { scrollLeft, clientWidth } = this.#scroller;
     const { selection, player } = app;
     const { recording } = player;
     const { cell } = this.#sizes;
-    const from = Math.max(1, Math.floor(scrollLeft / cell));
-    const to = Math.min(end, Math.ceil((scrollLeft + clientWidth) / cell));
+    const from = skipped + Math.max(1, Math.floor(scrollLeft / cell));
+    const to = Math.min(end, skipped + Math.ceil((scrollLeft + clientWidth) / cell));
     const chosen = selection.type === 'actor' ? selection : undefined;
     const names = rows.map(({ actor }) => actor);
     const own = rows.find(({ actor, isDown }) => actor === chosen?.actor && !isDown)?.node;
     const leader = own?.role === 'leader' ? own : latestLeader(player, names);
     const shown = { recording, leader, chosen, broken: app.broken };
-    const grid = { ...this.#sizes, from, to };
+    const grid = { ...this.#sizes, from, to, skipped };
     // Update only the parts that changed. Redrawing a whole log would take a full frame.
     this.#parts.draw([
       ...headOf(grid),

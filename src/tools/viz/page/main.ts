@@ -2,6 +2,7 @@
  * The visualizer's entry point: opens the run in the URL and sets up views and shortcuts. The web
  * workers run this script too, so no module may use the DOM as it loads.
  */
+
 import { messageOf } from '../../../runtime/support/errors.js';
 import { emptyPlayer } from '../model/live-player.js';
 import { initialSetup, Player } from '../model/player.js';
@@ -25,6 +26,7 @@ import { KeyValueView } from './key-value-view.js';
 import { isRaftKey, KEY_HELP, listen } from './keyboard.js';
 import { legendView } from './legend-view.js';
 import { LevelView } from './level-view.js';
+import { LiveBar } from './live-bar.js';
 import { LiveSource } from './live-source.js';
 import { LogsView } from './logs-view.js';
 import { installMenu } from './menu.js';
@@ -114,6 +116,7 @@ function start(saved: SavedRun | undefined): App {
     new TopicsView(app, byId('topics'), () => stories.offerLesson(app)),
     setup,
     new PictureView(app, byId('cluster')),
+    new LiveBar(byId('cluster')),
     new ClusterView(app, byId('cluster')),
     legendView(byId('cluster')),
     whyView(byId('cluster'), byId('logs')),

@@ -2,7 +2,7 @@
 
 import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { stateText } from '../model/describe.js';
-import { shortName } from '../model/groups.js';
+import { serverLabel, shortName } from '../model/groups.js';
 import { ledgerLabel } from '../model/ledger-text.js';
 import {
   isRaftValue,
@@ -93,23 +93,26 @@ export class NodeFigure {
     set(this.element, 'style', `--c: ${termColour(node?.term ?? 0)}`);
     const roleText = this.#roleText(player, state, node, role);
     if (app.isLesson) this.#labelForLesson(app, node, roleText);
-    else this.#label(node, roleText, inflow);
+    else this.#label(node, roleText, inflow, player.recording.servers.serverOf(this.#actor));
     const isLost = hasCrashed(state);
     const fault = state.status === 'paused' ? '❚❚' : isLost ? '✕' : '';
     setText(this.#badge, isAsleep ? 'zZ' : fault);
     const now = player.time + state.clockAheadMicros;
-    const isRunning = node !== undefined && state.status === 'up';
+    // Under load, the timer is reset many times between two samples.
+    const isRunning = node !== undefined && state.status === 'up' && inflow === undefined;
     set(this.#arc, 'd', isRunning ? countdown(node, now, this.#place.radius + GAP.arc) : '');
   }
 
-  #label(node: RaftNode | undefined, role: string, inflow: string | undefined): void {
+  #label(
+    node: RaftNode | undefined,
+    role: string,
+    inflow: string | undefined,
+    server: string | undefined,
+  ): void {
     const { radius, lines } = this.#place;
     const term = node === undefined ? '' : `term ${node.term}`;
-    const log =
-      node === undefined || !showsLog(node)
-        ? ''
-        : `${node.commitIndex} of ${node.lastIndex} committed`;
-    setText(this.#role, role);
+    const log = node === undefined || !showsLog(node) ? '' : commitText(node);
+    setText(this.#role, server === undefined ? role : `${role} on ${serverLabel(server)}`);
     setText(this.#term, term);
     setText(this.#log, inflow ?? (lines < 2 ? shortLog(node, role, radius >= TERM_RADIUS) : log));
     set(this.element, 'aria-label', `${this.#actor}: ${role}, ${term} ${log}`);
@@ -133,7 +136,7 @@ export class NodeFigure {
     if (role === undefined) {
       // The actor's last state, such as `running`, would contradict the pause.
       if (state.status === 'paused') return isWorker(this.#actor) ? 'stalled' : 'paused';
-      return ledgerLabel(state.snapshot) ?? stateText(state.value ?? '').slice(0, 26);
+      return ledgerLabel(state.snapshot) ?? stateText(state.value ?? 'starting').slice(0, 26);
     }
     const paused = state.status === 'paused' ? 'paused ' : '';
     const name = role === 'preCandidate' ? 'pre-vote' : role;
@@ -154,6 +157,11 @@ export class NodeFigure {
 function nameOn(actor: string, radius: number): string {
   const name = shortName(actor);
   return radius < NAME_RADIUS ? name.replace(/^g\d+(?=n)/, '') : name;
+}
+
+/** Two long numbers would be wider than the label. */
+function commitText({ commitIndex, lastIndex }: RaftNode): string {
+  return `${lastIndex < 1000 ? `${commitIndex} of ${lastIndex}` : commitIndex.toLocaleString('en-US')} committed`;
 }
 
 /** Returns the one-line label of a small node. */

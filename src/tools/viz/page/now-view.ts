@@ -1,9 +1,11 @@
 /** Shows the sentence below the cluster that says what is happening, or that a server is gone. */
+
 import { type ConnectionState, LivePlayer } from '../model/live-player.js';
 import { nowText } from '../model/now-text.js';
 import { loadText } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { h, setText } from './dom.js';
+import { actorsShown, liveTabOf } from './focus.js';
 import { trafficShown } from './traffic-layer.js';
 
 const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
@@ -23,10 +25,11 @@ export function nowView(cluster: HTMLElement): View {
       const outage = line && OUTAGES[line.state];
       const traffic = trafficShown(app);
       document.body.classList.toggle('outage', outage !== undefined);
-      const settled = app.picture?.type === 'store' ? 'each shard is in one group' : undefined;
+      const isStore = app.picture?.type === 'store' || liveTabOf(app) === 'store';
+      const workload = isStore ? 'no shard is moving' : traffic && loadText(traffic);
       const isIdle = app.simulated?.isPaced && !player.isOver && player.nextAt === undefined;
       if (isIdle) setText(paragraph, IDLE);
-      else setText(paragraph, outage ?? nowText(player, traffic ? loadText(traffic) : settled));
+      else setText(paragraph, outage ?? nowText(player, workload, actorsShown(app)));
     },
   };
 }

@@ -1,11 +1,14 @@
 /**
- * Draws the example job or the example store instead of the nodes. The picture is HTML, and its
+ * Draws a MapReduce job or a sharded store instead of the nodes. The picture is HTML, and its
  * parts name each other in attributes: `data-id` names a part, `data-to` draws arrows to the
  * parts in a comma-separated list, and a new part with `data-from` flies in from there.
  */
+
 import type { App, View } from './app.js';
 import { h, s } from './dom.js';
+import { liveTabOf } from './focus.js';
 import { jobPicture } from './job-picture.js';
+import { liveJobPicture, liveStorePicture } from './live-pictures.js';
 import { storePicture } from './store-picture.js';
 
 /** All sizes in the picture follow its font size, which is the largest at which it fits. */
@@ -19,6 +22,8 @@ export class PictureView implements View {
   readonly #element: HTMLElement;
   readonly #isMotionReduced = matchMedia('(prefers-reduced-motion: reduce)').matches;
   #drawn = '';
+  /** A redraw while the pointer is down would replace the button and lose the click. */
+  #isPressed = false;
   #fontPixels = FONT_PIXELS.max;
 
   constructor(app: App, cluster: HTMLElement) {
@@ -28,6 +33,12 @@ export class PictureView implements View {
     };
     this.#element = h('div', { class: 'picture', onclick }, this.#arrows, this.#board);
     cluster.prepend(this.#element);
+    for (const type of ['pointerdown', 'pointerup', 'pointercancel', 'contextmenu']) {
+      document.addEventListener(type, ({ target }) => {
+        this.#isPressed = type === 'pointerdown' && this.#board.contains(target as Node);
+        app.changed();
+      });
+    }
     this.#board.addEventListener('scroll', () => this.#layOut());
     new ResizeObserver(() => {
       this.#fontPixels = FONT_PIXELS.max;
@@ -36,25 +47,27 @@ export class PictureView implements View {
   }
 
   reset(app: App): void {
-    const type = app.picture?.type;
+    const type = pictureTypeOf(app);
     if (type === undefined) delete document.body.dataset['picture'];
     else document.body.dataset['picture'] = type;
     this.#drawn = '';
     this.#fontPixels = FONT_PIXELS.max;
     this.#board.replaceChildren();
+    this.#arrows.replaceChildren();
   }
 
   drawThrottled(app: App): void {
-    const { picture } = app;
-    if (picture === undefined) return;
+    const type = pictureTypeOf(app);
+    if (type !== document.body.dataset['picture']) this.reset(app);
+    if (type === undefined || this.#isPressed) return;
     this.#element.classList.toggle('playing', app.isPlaying);
-    const next = picture.type === 'job' ? jobPicture(app, picture) : storePicture(app, picture);
+    const next = pictureOf(app);
     if (next.outerHTML === this.#drawn) return;
     this.#drawn = next.outerHTML;
     const known = new Set(this.#partsWith('id').map(({ dataset }) => dataset['id']));
     const focused = this.#board.querySelector<HTMLElement>(':focus')?.dataset['id'];
     this.#board.replaceChildren(next);
-    this.#partNamed(focused)?.focus();
+    this.#partNamed(focused)?.focus({ preventScroll: true });
     this.#layOut();
     if (this.#isMotionReduced || !app.isPlaying) return;
     for (const part of this.#partsWith('from')) if (!known.has(part.dataset['id'])) this.#fly(part);
@@ -103,6 +116,19 @@ export class PictureView implements View {
   #partNamed(id: string | undefined): HTMLElement | undefined {
     return this.#partsWith('id').find(({ dataset }) => dataset['id'] === id);
   }
+}
+
+/** Undefined if the cluster pane shows nodes and messages instead of a picture. */
+export function pictureTypeOf(app: App): 'job' | 'store' | undefined {
+  const type = app.picture?.type ?? liveTabOf(app);
+  return type === 'raft' ? undefined : type;
+}
+
+function pictureOf(app: App): HTMLElement {
+  const { picture } = app;
+  if (picture === undefined)
+    return liveTabOf(app) === 'job' ? liveJobPicture(app) : liveStorePicture(app);
+  return picture.type === 'job' ? jobPicture(app, picture) : storePicture(app, picture);
 }
 
 /** The arrow points down if the target is below, and otherwise sideways. */

@@ -38,7 +38,7 @@ export class SetupView implements View {
       },
     });
     this.#title.addEventListener('click', () => this.open(app));
-    parent.append(this.#title, file);
+    parent.append(h('span', { class: 'host' }), this.#title, file);
     byId('menu-run').append(
       this.#share,
       button('Save trace', () => saveTrace(app), { title: 'Same format as conclave sim --trace' }),
@@ -49,6 +49,12 @@ export class SetupView implements View {
 
   reset(app: App): void {
     setText(this.#title, app.player.title);
+    // A narrow window has this label next to the clock instead of in the header.
+    for (const label of document.querySelectorAll('.host')) {
+      const isReal = app.player.header.host !== 'sim';
+      setText(label, isReal ? 'real threads' : 'simulation');
+      label.classList.toggle('real', isReal);
+    }
     // Without the user's code, a new run could only be one of the built-in scenarios.
     this.#title.disabled = app.player.recording.isUserSystem && app.simulated === undefined;
     // Only simulated runs can be shared as links.

@@ -89,7 +89,17 @@ function contentOf(
     h(
       'table',
       {},
-      h('thead', {}, h('tr', {}, h('td'), ...heads, h('th', { scope: 'col' }, 'writes/s'))),
+      h(
+        'thead',
+        {},
+        h(
+          'tr',
+          {},
+          h('td'),
+          ...heads,
+          h('th', { scope: 'col' }, app.simulated ? 'writes/s' : 'ops/s'),
+        ),
+      ),
       h('tbody', {}, ...rows),
     ),
   ];

@@ -1,7 +1,10 @@
-/** Labels the space–time diagram of a user's system with its times, states and event types. */
+/** Labels the space–time diagram with a user's times, states and events, or with a group's load. */
+
 import type { Flight } from '../model/flights.js';
 import type { Playback } from '../model/playback.js';
 import { eventTypeOf, statusText } from '../model/system-text.js';
+import type { LoadInterval } from '../model/throughput.js';
+import { rateText } from '../model/traffic.js';
 import { timeText } from '../model/words.js';
 import type { Ends, Pen } from './canvas.js';
 import { paletteVariable } from './colours.js';
@@ -56,4 +59,27 @@ export function drawEventType(
     const x = x1 + share * (x2 - x1) + shift;
     if (x > GUTTER && pen.label(text, colour, x, y1 + share * (y2 - y1))) return;
   }
+}
+
+/** Draws the operations per second as an area that fills the row at its peak. */
+export function drawLoad(
+  pen: Pen,
+  axis: TimeAxis,
+  load: readonly LoadInterval[],
+  row: { readonly y: number; readonly height: number },
+): void {
+  const { context } = pen;
+  const rateOf = ({ from, to, count }: LoadInterval) => (count * 1_000_000) / (to - from);
+  const peak = Math.max(0, ...load.map(rateOf));
+  if (peak === 0) return;
+  context.beginPath();
+  for (const it of load) {
+    const height = (0.9 * row.height * rateOf(it)) / peak;
+    context.rect(axis.x(it.from), row.y + row.height / 2, axis.x(it.to) - axis.x(it.from), -height);
+  }
+  context.fillStyle = pen.colour('--msg-client');
+  context.globalAlpha = 0.35;
+  context.fill();
+  context.globalAlpha = 1;
+  pen.label(`peak ${rateText(peak)} ops/s`, '--msg-client', GUTTER + 4, row.y - row.height / 2);
 }

@@ -2,20 +2,23 @@
  * The space–time (Lamport) diagram. Actors are horizontal lines, messages are arrows, and time runs
  * to the right. The wheel zooms around the pointer, dragging pans, and a click seeks.
  */
+
 import type { Micros } from '../../../../actors/ports.js';
 import type { ActorState } from '../model/actor-state.js';
-import { type Flight, isLost } from '../model/flights.js';
+import { type Flight, isLost, isRare } from '../model/flights.js';
 import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
 import { familyOf, ROUTINE } from '../model/message-text.js';
 import { rowLabels } from '../model/row-labels.js';
+import { loadSince } from '../model/throughput.js';
 import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { areAlike, distanceTo, type Ends, Pen } from './canvas.js';
 import { paletteVariable } from './colours.js';
 import { button, byId, h, setText } from './dom.js';
+import { ALL_CLIENTS, actorsShown, liveTabOf } from './focus.js';
 import { OperationsLayer, operationText } from './operations-layer.js';
-import { drawEventType, drawStates, drawStepTimes } from './space-time-labels.js';
+import { drawEventType, drawLoad, drawStates, drawStepTimes } from './space-time-labels.js';
 import { GUTTER, lostAfter, niceStep, TimeAxis } from './time-axis.js';
 
 const AXIS = 20;
@@ -23,6 +26,8 @@ const AXIS = 20;
 const ARROWS_MAX = 2500;
 /** With more arrows, the names of a user's states and events would hide them. */
 const NAMED_MAX = 150;
+/** With more messages in the window, a live group shows only its elections and its load. */
+const LIVE_ARROWS_MAX = 40;
 const NEAR = 7;
 const CLIENTS = 'clients';
 
@@ -33,6 +38,7 @@ export class SpaceTimeView implements View {
   readonly #canvas: HTMLCanvasElement;
   readonly #follow: HTMLElement;
   readonly #tip = h('div', { class: 'tip', role: 'status' });
+  readonly #omitted = h('span', { hidden: true }, 'zoom in for single messages');
   readonly #heartbeats: HTMLInputElement;
   readonly #actorFilter = h('select', { class: 'built-in', 'aria-label': 'Actors to show' });
   readonly #axis = new TimeAxis();
@@ -70,7 +76,7 @@ export class SpaceTimeView implements View {
       button('−', () => this.#zoom(app, 1.6), { 'aria-label': 'Zoom out' }),
       button('+', () => this.#zoom(app, 1 / 1.6), { 'aria-label': 'Zoom in' }),
     );
-    const bar = h('div', { class: 'pane-tools' }, this.#follow);
+    const bar = h('div', { class: 'pane-tools' }, this.#omitted, this.#follow);
     parent.querySelector('.pane-head')?.append(bar);
     parent.append(h('div', { class: 'canvas-box' }, this.#canvas, this.#tip));
     this.#actorFilter.addEventListener('change', redraw);
@@ -81,9 +87,10 @@ export class SpaceTimeView implements View {
   }
 
   reset(app: App): void {
-    this.#axis.follow();
-    const groups = [...groupsOf(app.player.recording.actors).keys()];
-    this.#actorFilter.hidden = groups.length < 3 && app.player.histories === undefined;
+    const isLive = liveTabOf(app) !== undefined;
+    this.#axis.reset(isLive ? 'threads' : 'usual');
+    const groups = isLive ? [] : [...groupsOf(app.player.recording.actors).keys()];
+    this.#actorFilter.hidden = !isLive && groups.length < 3 && app.player.histories === undefined;
     this.#actorFilter.replaceChildren(
       h('option', { value: '' }, 'all'),
       h('option', { value: CLIENTS }, 'clients'),
@@ -92,10 +99,12 @@ export class SpaceTimeView implements View {
   }
 
   /** Returns the names to show: one group, the clients, or everything. */
-  #rowsOf({ player, simulated }: App): string[] {
+  #rowsOf(app: App): string[] {
+    const { player, simulated } = app;
     const { clients, recording } = player;
     const prefix = this.#actorFilter.value;
     if (prefix === CLIENTS) return [...clients];
+    if (liveTabOf(app) !== undefined) return [...actorsShown(app), ALL_CLIENTS];
     if (prefix !== '') return recording.actors.filter((name) => groupPrefix(name) === prefix);
     const isCrowded = simulated?.test !== undefined && clients.length > LAB_CLIENTS_MAX;
     setText(this.#actorFilter.options[0] as HTMLElement, isCrowded ? 'servers' : 'all');
@@ -115,7 +124,7 @@ export class SpaceTimeView implements View {
     this.#drawLabels(pen, app);
     for (const [at, name] of this.#rows.entries()) this.#drawRow(pen, app, name, at);
     const flights = recording.flights.between(this.#axis.left, this.#axis.right, position);
-    this.#arrows = this.#choose(flights);
+    this.#arrows = this.#choose(flights, recording.endpoints);
     pen.context.save();
     pen.context.beginPath();
     pen.context.rect(GUTTER, 0, this.#size.width, this.#size.height);
@@ -199,6 +208,7 @@ export class SpaceTimeView implements View {
     const y = this.#y(at);
     const size = Math.min(12, Math.floor(this.#y(1) - this.#y(0)) + 1);
     const [left, right] = [this.#axis.left, Math.min(this.#axis.right, app.player.endTime)];
+    if (name === ALL_CLIENTS) return;
     if (!recording.actors.includes(name)) {
       pen.line('--line-strong', 1, this.#axis.x(left), y, this.#axis.x(right), y);
       return;
@@ -228,22 +238,33 @@ export class SpaceTimeView implements View {
     };
     const rows = { yOf, height: this.#y(1) - this.#y(0) };
     this.#operations.draw(pen, this.#axis, rows, app);
+    const y = yOf(ALL_CLIENTS);
+    if (y === undefined) return;
+    const load = loadSince(app.player, actorsShown(app), this.#axis.left);
+    drawLoad(pen, this.#axis, load, { y, height: rows.height });
   }
 
-  #choose(flights: readonly Flight[]): readonly Arrow[] {
-    const rows = new Set(this.#rows);
-    const all = flights
-      .filter(({ from, to }) => rows.has(from) && rows.has(to))
-      .map((flight) => ({ flight, family: familyOf(flight) }));
+  #choose(flights: readonly Flight[], clients: readonly string[]): readonly Arrow[] {
+    const rows = new Map(this.#rows.map((name, at) => [name, at]));
+    const shared = rows.get(ALL_CLIENTS);
+    if (shared !== undefined) for (const name of clients) rows.set(name, shared);
+    const all = flights.flatMap((flight): Arrow | [] => {
+      const [from, to] = [flight.from, flight.to].map((name) => rows.get(name));
+      return from === undefined || to === undefined
+        ? []
+        : { flight, family: familyOf(flight), from, to };
+    });
+    this.#omitted.hidden = shared === undefined || all.length <= LIVE_ARROWS_MAX;
+    if (!this.#omitted.hidden)
+      return all.filter(({ flight }) => isRare(flight)).slice(-LIVE_ARROWS_MAX);
     const isCalm = !this.#heartbeats.checked || all.length > ARROWS_MAX;
     const chosen = isCalm ? all.filter(({ family }) => !ROUTINE.has(family)) : all;
     return chosen.slice(-ARROWS_MAX);
   }
 
-  #ends({ flight }: Arrow, time: number): Ends {
+  #ends({ flight, from, to }: Arrow, time: number): Ends {
     const { arrivesAt = time } = flight;
     const end = flight.end === undefined ? Math.min(arrivesAt, time) : arrivesAt;
-    const [from, to] = [this.#rows.indexOf(flight.from), this.#rows.indexOf(flight.to)];
     const takes = arrivesAt - flight.sentAt;
     const share = Math.min(1, (end - flight.sentAt) / takes);
     const rows = takes <= 0 ? lostAfter(to - from) : share * (to - from);
@@ -274,9 +295,11 @@ export class SpaceTimeView implements View {
   #drawMarks(pen: Pen, app: App): void {
     const { recording, position } = app.player;
     const [left, right] = [this.#axis.left, this.#axis.right];
+    const isOneGroup = this.#rows.includes(ALL_CLIENTS);
     for (const mark of recording.marks.all) {
       if (mark.position > position || mark.at > right) break;
       if (mark.at < left || mark.kind === 'commit' || mark.kind === 'answer') continue;
+      if (isOneGroup && mark.kind === 'election' && !this.#rows.includes(mark.actor)) continue;
       const x = this.#axis.x(mark.at);
       const colour = mark.kind === 'election' ? '--good' : '--bad';
       pen.context.setLineDash([3, 3]);
@@ -387,4 +410,7 @@ export class SpaceTimeView implements View {
 interface Arrow {
   readonly flight: Flight;
   readonly family: ReturnType<typeof familyOf>;
+  /** The rows of the sender and of the receiver. */
+  readonly from: number;
+  readonly to: number;
 }

@@ -152,7 +152,7 @@ export function groupHead(
   const replicas = (isOpen ? servers : []).map((actor) => {
     const fault = faultOf(player, actor);
     const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
-    const role = fault ?? nodeAt(player, actor)?.role;
+    const role = fault ?? nodeAt(player, actor)?.role ?? '…';
     const look = fault ? 'faulty' : role === 'leader' ? 'busy' : '';
     return h(
       'button',

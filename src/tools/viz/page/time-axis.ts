@@ -13,6 +13,8 @@ const NOW_AT = 0.82;
 /** On a scale of steps, a step has this width until the user zooms. */
 const STEP_PIXELS = 58;
 const WINDOW_USUAL = 900_000;
+/** Threads are shown in real time, in which the usual window would pass too quickly to read. */
+const WINDOW_THREADS = 10_000_000;
 
 /** Offsets and the window are in microseconds, unless the axis has a scale of steps. */
 export class TimeAxis {
@@ -66,6 +68,12 @@ export class TimeAxis {
 
   get isFollowing(): boolean {
     return this.#from === undefined;
+  }
+
+  /** Follows the current time, in the default window for this kind of run. */
+  reset(kind: 'threads' | 'usual'): void {
+    this.#windowMicros = kind === 'threads' ? WINDOW_THREADS : WINDOW_USUAL;
+    this.follow();
   }
 
   follow(): void {

@@ -1,24 +1,20 @@
 /**
  * The header's tabs: Raft roles, key/value, task lifecycle and shard migration. In the playground,
- * a tab starts a scenario without random faults. For a live system or a trace, a tab selects a part
+ * a tab starts a scenario without random faults. For a live system or a trace, a tab shows one part
  * of that system, and the tabs that the system lacks are hidden.
  */
 import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
-import { isRaftValue } from '../model/raft-node.js';
 import { loadedRaft } from '../model/scenarios.js';
 import { toHash } from '../model/share.js';
-import { isCoordinator } from '../model/tasks.js';
 import { EXAMPLE_JOB, exampleStore, STORE_START_MICROS } from '../stories/courses.js';
-import { leaderOf } from './actions-bar.js';
-import { type App, type Selection, SPEEDS, type View } from './app.js';
-import { subjectOf } from './chart-subject.js';
+import { type App, type LiveTab, SPEEDS, type View } from './app.js';
 import { button, byId, set } from './dom.js';
-import { focusedGroup } from './focus.js';
+import { liveTabOf, liveTabsOf } from './focus.js';
 
 interface Topic {
   readonly label: string;
-  /** The type of the `Subject` whose chart the topic shows. */
-  readonly subject: 'actor' | 'task' | 'shard';
+  /** Undefined for keys and values, because a live store has a command line instead. */
+  readonly liveTab?: LiveTab;
   readonly setup: Setup;
   /** The playback speed at which a user can follow the chart's transitions. */
   readonly speed: number;
@@ -26,8 +22,6 @@ interface Topic {
   readonly skipMicros: number;
   /** The keys and values that are put at the start. */
   readonly data?: Readonly<Record<string, string>>;
-  /** Returns the selection that shows the chart, or undefined if the system has no such part. */
-  readonly find: (app: App) => Selection | undefined;
 }
 
 /** Enough time for a new client to find the leader and finish a put. */
@@ -36,22 +30,13 @@ const PUT_MICROS = 400_000;
 const TOPICS: readonly Topic[] = [
   {
     label: 'Raft roles',
-    subject: 'actor',
+    liveTab: 'raft',
     setup: DEFAULT_SETUP,
     speed: SPEEDS.usual,
     skipMicros: 0,
-    find: (app) => {
-      const { recording, position } = app.player;
-      const isRaft = (name: string) => isRaftValue(recording.stateOf(name, position).value);
-      const nodes = [focusedGroup(app).names, recording.actors].map((it) => it.filter(isRaft));
-      const names = nodes.find(({ length }) => length > 0) ?? [];
-      const actor = leaderOf(app, names) ?? names[0];
-      return actor === undefined ? undefined : { type: 'actor', actor };
-    },
   },
   {
     label: 'Key/value',
-    subject: 'actor',
     setup: {
       scenario: 'kv-lab',
       seed: '7',
@@ -62,30 +47,20 @@ const TOPICS: readonly Topic[] = [
     speed: SPEEDS.usual,
     skipMicros: 1_000_000,
     data: { color: 'blue', fruit: 'apple' },
-    // A live store has a command line instead.
-    find: () => undefined,
   },
   {
     label: 'Task lifecycle',
-    subject: 'task',
+    liveTab: 'job',
     setup: EXAMPLE_JOB,
     speed: 1,
     skipMicros: 0,
-    find: ({ player }) => {
-      const actor = player.recording.actors.find(isCoordinator);
-      return actor === undefined ? undefined : { type: 'actor', actor };
-    },
   },
   {
     label: 'Shard migration',
-    subject: 'shard',
+    liveTab: 'store',
     setup: exampleStore(3),
     speed: SPEEDS.usual,
     skipMicros: STORE_START_MICROS,
-    find: ({ player }) => {
-      const hasShards = player.recording.shardsAt(player.position) !== undefined;
-      return hasShards ? { type: 'shard', shard: 0 } : undefined;
-    },
   },
 ];
 
@@ -114,21 +89,23 @@ export class TopicsView implements View {
   }
 
   drawThrottled(app: App): void {
-    const subject = subjectOf(app);
     const scenario = app.simulated?.setup.scenario;
     for (const [topic, element] of this.#buttons) {
       const isShown =
-        scenario === undefined ? subject.type === topic.subject : scenario === topic.setup.scenario;
+        scenario === undefined
+          ? liveTabOf(app) === topic.liveTab
+          : scenario === topic.setup.scenario;
       set(element, 'aria-pressed', String(isShown && (app.story ?? app.level) === undefined));
-      element.hidden = scenario === undefined && topic.find(app) === undefined;
+      element.hidden =
+        scenario === undefined && !liveTabsOf(app).some((it) => it === topic.liveTab);
     }
   }
 }
 
-function choose(app: App, { setup, skipMicros, data, find }: Topic): void {
+function choose(app: App, { setup, skipMicros, data, liveTab }: Topic): void {
   byId('tab-chart').click();
   if (app.simulated === undefined) {
-    app.select(find(app) ?? app.selection);
+    if (liveTab !== undefined) app.showLive(liveTab);
     return;
   }
   app.open(setup);

@@ -20,7 +20,14 @@ export class Transport implements View {
   readonly #speedText = h('output', { class: 'speed-text' });
   readonly #now = h('b');
   readonly #event = h('small');
-  readonly #time = h('output', { class: 'time' }, this.#now, ' ', this.#event);
+  readonly #time = h(
+    'output',
+    { class: 'time' },
+    this.#now,
+    ' ',
+    h('span', { class: 'host' }),
+    this.#event,
+  );
   readonly #strip = s('svg', {
     viewBox: `0 0 ${STRIP_WIDTH} 12`,
     preserveAspectRatio: 'none',

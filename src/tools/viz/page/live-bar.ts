@@ -1,0 +1,70 @@
+/** The bar above a system on threads: its Raft groups, its servers, and the latest election time. */
+import { failoverOf } from '../model/failover.js';
+import {
+  groupsOf,
+  groupTitle,
+  isJobActor,
+  isReplicaOfStore,
+  serverLabel,
+} from '../model/groups.js';
+import { troubleText } from '../model/picture-text.js';
+import type { App, View } from './app.js';
+import { button, h, set, setText } from './dom.js';
+import { actorsShown, focusedGroup, liveTabOf } from './focus.js';
+
+export class LiveBar implements View {
+  readonly #groups = h('nav', { class: 'topics', 'aria-label': 'Raft groups' });
+  readonly #servers = h('p', { class: 'servers' });
+  readonly #failover = h('p', { class: 'failover', role: 'status' });
+  readonly #element = h(
+    'div',
+    { class: 'live-bar', hidden: true },
+    this.#groups,
+    this.#servers,
+    this.#failover,
+  );
+  #drawn = '';
+
+  constructor(cluster: HTMLElement) {
+    cluster.prepend(this.#element);
+  }
+
+  drawThrottled(app: App): void {
+    const tab = liveTabOf(app);
+    document.body.classList.toggle('on-threads', tab !== undefined);
+    this.#element.hidden = tab === undefined || tab === 'job';
+    if (this.#element.hidden) return;
+    const { player } = app;
+    const { actors, servers } = player.recording;
+    const groups = [...groupsOf(actors.filter((name) => !isJobActor(name)))];
+    const away = servers.names.filter((it) => servers.isUnreachable(it, player.position));
+    const key = JSON.stringify([groups.map(([prefix]) => prefix), servers.names, away]);
+    if (key !== this.#drawn) {
+      this.#drawn = key;
+      this.#groups.replaceChildren(
+        ...groups.map(([it]) => button(groupTitle(it), () => app.showLive('raft', it))),
+      );
+      this.#servers.replaceChildren(...servers.names.map((it) => serverChip(it, away)));
+    }
+    this.#groups.hidden = tab !== 'raft' || groups.length < 2;
+    for (const [at, [prefix, names]] of groups.entries()) {
+      const choice = this.#groups.children[at] as Element;
+      set(choice, 'aria-pressed', String(prefix === focusedGroup(app).prefix));
+      set(choice, 'title', names.some(isReplicaOfStore) ? troubleText(player, names) : '');
+    }
+    const failovers = [...groupsOf(actorsShown(app)).values()].flatMap(
+      (it) => failoverOf(player, it) ?? [],
+    );
+    setText(this.#failover, failovers.sort((a, b) => b.position - a.position)[0]?.text ?? '');
+  }
+}
+
+function serverChip(server: string, away: readonly string[]): HTMLElement {
+  const isAway = away.includes(server);
+  const attributes = {
+    class: `server ${isAway ? 'away' : ''}`,
+    'data-server': server,
+    title: server,
+  };
+  return h('span', attributes, `${serverLabel(server)}${isAway ? ' unreachable' : ''}`);
+}
