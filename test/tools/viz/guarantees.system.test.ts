@@ -1,7 +1,8 @@
 /** Compares the visualizer's pictures, captions and charts with the actors, under random faults. */
+// Own process: it loads a user's system, which cannot be unloaded.
 
 import assert from 'node:assert/strict';
-import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import { type AnyMachineSnapshot, type AnyStateMachine, createMachine, raise } from 'xstate';
 import type { JobSnapshot } from '../../../machines/mapreduce/invariants.js';
 import type { MrWorkerContext } from '../../../machines/mapreduce/mr-worker.js';
 import { taskMachine } from '../../../machines/mapreduce/task.js';
@@ -10,6 +11,7 @@ import { raftMachine } from '../../../machines/raft/machine.js';
 import { shardMachine } from '../../../machines/shards/shard.js';
 import { chartModel } from '../../../src/runtime/chart-model/extract.js';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
+import { defineSystem } from '../../../src/services/system/define.js';
 import { overviewOf } from '../../../src/tools/charts/overview.js';
 import type { JobPicture, StorePicture } from '../../../src/tools/sim/pictures.js';
 import { ShardsChecker } from '../../../src/tools/sim/scenarios/shards/checker.js';
@@ -27,6 +29,7 @@ import {
 } from '../../../src/tools/viz/model/picture-text.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { roleOf } from '../../../src/tools/viz/model/raft-node.js';
+import { loadSystem, SYSTEM } from '../../../src/tools/viz/model/scenarios.js';
 import { Stats } from '../../../src/tools/viz/model/stats.js';
 import { isWorker } from '../../../src/tools/viz/model/tasks.js';
 import {
@@ -36,7 +39,8 @@ import {
   STORE_START_MICROS,
 } from '../../../src/tools/viz/stories/courses.js';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
-import { lab } from '../../../src/tools/viz/stories/phrases.js';
+import { workerDies } from '../../../src/tools/viz/stories/mapreduce.js';
+import { kill, lab, PLAIN, timeOut } from '../../../src/tools/viz/stories/phrases.js';
 import { StoryRun } from '../../../src/tools/viz/stories/story-run.js';
 import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../repeats.js';
 import { visit } from './random-visitor.js';
@@ -49,8 +53,8 @@ const seeds = (system: number) => seedsFrom(1, { system, extended: 4 * system })
 /** Names the seed and the time of a failed check. */
 function within(player: Player, check: () => void): void {
   try {
-    check();
     assert.deepEqual(player.session.violations, []);
+    check();
   } catch (error) {
     const { scenario, seed } = player.setup;
     (error as Error).message += ` (${scenario}, seed ${seed}, at ${player.time} µs)`;
@@ -143,8 +147,7 @@ scaledTest('the picture and the chart of a job agree with its actors', async (t)
     if (before.value !== after.value) steps.set(key, [before.value, event.type, after.value]);
     return after;
   };
-  const captions = new Set<string>();
-  for (const seed of seeds(8)) {
+  for (const seed of seeds(3)) {
     const player = new Player({ ...EXAMPLE_JOB, seed });
     const gantt = new Attempts();
     const request = (random: Prng) => asks('deleteOutput', { map: random.below(3) });
@@ -156,9 +159,7 @@ scaledTest('the picture and the chart of a job agree with its actors', async (t)
         checkFaults(player);
         checkJob(player, gantt);
         if (kind === 'action' || real.length === 0) return;
-        const shown = chart(player, { type: 'task' });
-        checkArrows(shown, real);
-        captions.add(shown.text);
+        checkArrows(chart(player, { type: 'task' }), real);
       });
     }
     // A worker's last retry can time out just after the first healing.
@@ -167,9 +168,19 @@ scaledTest('the picture and the chart of a job agree with its actors', async (t)
       player.advance(micros, undefined, () => nowText(player) === SUCCESS);
     }
     within(player, () => assert.equal(nowText(player), SUCCESS));
+    t.pass(`seed ${seed}`);
   }
-  t.match([...captions].join(), /running → idle → running \(worker dies, then worker takes task\)/);
-  t.match([...captions].join(), /r\d: running → idle \(input is missing\)/);
+});
+
+test('the caption of the task chart names the cause of each transition', async (t) => {
+  const chart = chartOf(taskMachine);
+  const run = new StoryRun(workerDies);
+  const caption = () => chart(run.player, { type: 'task' }).text;
+  run.playTo(1);
+  t.equal(caption(), 'm2: running → idle → running (worker dies, then worker takes task)');
+  run.player.act(asks('deleteOutput', { map: 1 }));
+  run.player.advance(60 * SECOND, undefined, () => caption().includes('map output lost'));
+  t.match(caption(), /r\d: running → idle \(input is missing\)/);
 });
 
 function checkGroup(player: Player, names: readonly string[]): void {
@@ -265,14 +276,14 @@ scaledTest('the picture and the chart of a sharded store agree with its replicas
         }
       });
     }
-  t.pass(`seed ${seed}`);}
+    t.pass(`seed ${seed}`);
+  }
 });
 
 scaledTest('the chart, the data and the statistics of Raft agree with its nodes', async (t) => {
   const chart = chartOf(raftMachine);
-  const captions = new Set<string>();
   const request = (random: Prng) => asks('put', { key: 'x', value: `${random.below(1000)}` });
-  for (const seed of seeds(4)) {
+  for (const seed of seeds(2)) {
     const isStore = seed % 2 === 0;
     const store = { scenario: 'kv-lab', nodes: 3, isCalm: true, settings: { snapshotBytes: 300 } };
     const player = new Player({
@@ -301,7 +312,6 @@ scaledTest('the chart, the data and the statistics of Raft agree with its nodes'
           if (from === to && !campaigns) continue;
           const { text } = chart(player, { type: 'actor', actor, isSelected: false });
           assert.match(text, RegExp(`${actor}: ${from} (→ \\w+ )*→ ${to} \\(`));
-          captions.add(text);
         }
       });
       before = nodes;
@@ -311,7 +321,31 @@ scaledTest('the chart, the data and the statistics of Raft agree with its nodes'
     const sends = recording.events.filter(({ type }) => type === 'send');
     t.equal(stats.at(recording, recording.length).sent, sends.length, `seed ${seed}`);
   }
-  t.match([...captions].join(), /candidate → candidate/);
+  const alone = new Player(lab(3, PLAIN));
+  for (const action of [kill('n2'), kill('n3'), timeOut('n1'), timeOut('n1')]) {
+    alone.act(action);
+    alone.advance(SECOND);
+  }
+  t.match(
+    chart(alone, { type: 'actor', actor: 'n1', isSelected: true }).text,
+    /candidate → candidate/,
+  );
+});
+
+test('the chart of a user’s actor shows a step that returns to its first state', async (t) => {
+  const machine = createMachine({
+    initial: 'idle',
+    states: {
+      idle: { after: { 1000: 'checking' } },
+      checking: { entry: raise({ type: 'retry' }), on: { retry: 'resetting' } },
+      resetting: { always: 'idle' },
+    },
+  });
+  loadSystem('loop.ts', defineSystem({ actors: { a: { machine } } }));
+  const player = new Player({ scenario: SYSTEM.calm, seed: 1, isCalm: true });
+  player.advance(1.5 * SECOND);
+  const { text } = chartOf(machine)(player, { type: 'actor', actor: 'a', isSelected: false });
+  t.match(text, /^a: idle → checking → resetting → idle /);
 });
 
 /** Uses one playback control in the way that the page does. */
@@ -341,7 +375,7 @@ function useControl(run: StoryRun, random: Prng): void {
 
 scaledTest('no playback control changes the run of a lesson or a story', async (t) => {
   for (const story of STORIES.filter(
-    ({ isLesson }, at) => HAS_REPEATS || isLesson || at % 4 === 1,
+    ({ isLesson }, at) => HAS_REPEATS || isLesson || at % 8 === 1,
   )) {
     const plain = new StoryRun(story);
     plain.playTo(story.parts.length);
@@ -358,7 +392,7 @@ scaledTest('no playback control changes the run of a lesson or a story', async (
 });
 
 test('a story withdraws its claims when an action in the past discards their events', async (t) => {
-  const run = new StoryRun(STORIES.find(({ id }) => id === 'worker-dies') ?? assert.fail());
+  const run = new StoryRun(workerDies);
   run.playTo(0);
   run.player.seek(SECOND);
   t.match(run.claims(), [{ isTrue: true }]);

@@ -1,16 +1,16 @@
 import { test } from 'tap';
-import { failoverOf } from '../../../src/tools/viz/model/failover.js';
-import { operationRate } from '../../../src/tools/viz/model/throughput.js';
-import { Recording } from '../../../src/tools/viz/model/recording.js';
-import { workerText } from '../../../src/tools/viz/model/picture-text.js';
-import { EventRing, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
 import type { Attempt } from '../../../actors/mapreduce/attempt-log.js';
+import { EventRing, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
 import type { TraceBody, TraceHeader } from '../../../src/runtime/trace/record.js';
 import { OperationLog } from '../../../src/tools/viz/live/operation-log.js';
 import { Attempts } from '../../../src/tools/viz/model/attempts.js';
+import { failoverOf } from '../../../src/tools/viz/model/failover.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
+import { workerText } from '../../../src/tools/viz/model/picture-text.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
+import { Recording } from '../../../src/tools/viz/model/recording.js';
+import { operationRate } from '../../../src/tools/viz/model/throughput.js';
 import { trafficAt } from '../../../src/tools/viz/model/traffic.js';
 import { lab, PLAIN, propose, timeOut } from '../../../src/tools/viz/stories/phrases.js';
 
@@ -165,7 +165,12 @@ test('live player: a failover under load has its exact time, and does not distor
   for (let count = 0; count < 500; count++) {
     ring.record(510_000, 'g1n2', { type: 'transition', event: 'propose', from, to: from });
   }
-  ring.record(542_000, 'g1n2', { type: 'transition', event: 'voteResult', from, to: { role: 'leader' } });
+  ring.record(542_000, 'g1n2', {
+    type: 'transition',
+    event: 'voteResult',
+    from,
+    to: { role: 'leader' },
+  });
   ring.record(800_000, 'g1n2', replica('leader', 90_000));
   ring.record(1_300_000, 'g1n2', replica('leader', 90_500));
   const recording = new Recording();

@@ -23,7 +23,7 @@ async function open(t: Test, address = PAGE): Promise<Page> {
 /** What a screen reader says of the nodes. */
 async function labels(page: Page): Promise<(string | null)[]> {
   const nodes = await page.locator('.node').all();
-  return Promise.all(nodes.map((node) => node.getAttribute('aria-label')));
+  return Promise.all(nodes.map((node) => node.getAttribute('aria-description')));
 }
 
 async function leaderOn(page: Page): Promise<string> {
@@ -89,7 +89,7 @@ test("page: the playground's views and actions work from a file", inChromium, as
   await page.locator('.actions [data-do="remove"]').click();
   await page.evaluate('conclave.player.advance(1_000_000); conclave.changed()');
   await page.locator('#status.shown', { hasText: /change members to .*: done/ }).waitFor();
-  await page.locator(`${nodeNamed(leader)}[aria-label*="non-member"]`).waitFor();
+  await page.locator(`${nodeNamed(leader)}[aria-description*="non-member"]`).waitFor();
   await page.locator('.actions [data-do="link"]').selectOption(next);
   await page.locator('.actions [data-do="delay"]').selectOption('150');
   await page.locator('.actions [data-do="loss"]').selectOption('30');

@@ -25,6 +25,7 @@ export function* visit(
       yield 'step';
     }
     if (player.isOver) return;
+    player.toEnd();
     if (random.bernoulli(1, 12)) player.seek(player.time - random.below(pauseMicros));
     const actions = request && random.bernoulli(1, 2) ? [request(random)] : faultOf(player, random);
     for (const action of actions) player.act(action);

@@ -21,13 +21,9 @@ export class ExampleJob {
   readonly #job: SimJob;
   readonly #files: SimFiles;
   readonly #expected: readonly KeyValues[];
-  readonly #started: StartedAttempt[] = [];
-  /**
-   * A restarted coordinator uses the same attempt ids again. `#assigned` has the attempts of the
-   * current coordinator, and `#writers` the attempt that wrote the files of each id.
-   */
+  #started: StartedAttempt[] = [];
+  /** The attempts of the current coordinator. A restarted coordinator uses the same ids again. */
   readonly #assigned = new Map<string, StartedAttempt>();
-  readonly #writers = new Map<string, StartedAttempt>();
   #context: JobContext | undefined;
 
   constructor(job: SimJob, files: SimFiles) {
@@ -43,7 +39,8 @@ export class ExampleJob {
       const started = { worker, attempt, received: [], missing: [] };
       const live = this.#context?.[`${task.kind}s`][task.index]?.context.live;
       if (live?.some((it) => it.id === id && it.worker === worker)) this.#assigned.set(id, started);
-      this.#started.push(started);
+      const others = this.#started.filter((it) => it.attempt.id !== id || it.worker !== worker);
+      this.#started = [...others, started];
       port.start(attempt);
     };
     return { ...port, start };
@@ -66,15 +63,8 @@ export class ExampleJob {
     this.#context = context;
   }
 
-  /**
-   * Call after each step. `unreported` has the worker of each attempt that has just written its
-   * files. A reduce reads its input files only at its end.
-   */
-  noteFiles(unreported: ReadonlyMap<string, string>): undefined {
-    for (const [id, worker] of unreported) {
-      const writer = this.#started.findLast((it) => it.attempt.id === id && it.worker === worker);
-      if (writer !== undefined) this.#writers.set(id, writer);
-    }
+  /** Call after each step. A reduce reads its input files only at its end. */
+  noteInputs(): undefined {
     for (const started of this.#started) {
       const { attempt } = started;
       if (!('inputs' in attempt) || this.#outputOf(started).length > 0) continue;
@@ -118,7 +108,7 @@ export class ExampleJob {
 
   #outputOf(started: StartedAttempt): readonly KeyValues[] {
     const { id, job } = started.attempt;
-    if (this.#writers.get(id) !== started) return [];
+    if (!this.#files.writersOf(id).has(started.worker)) return [];
     return this.#files.ofAttempt(job.directory, id).map(pairsOf);
   }
 }

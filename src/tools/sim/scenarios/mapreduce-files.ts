@@ -2,6 +2,7 @@
  * The shared file system of the `mapreduce` scenario. Renames are atomic, and writes can stop
  * halfway.
  */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import {
   parseAttemptId,
   type ReduceInput,
@@ -13,6 +14,15 @@ const TEMPORARY = '.tmp';
 
 export class SimFiles {
   readonly #contents = new Map<string, string>();
+  /**
+   * The workers that have written each attempt's files. There are several only if the user has
+   * restarted the coordinator, which reuses the ids. A real second job has a directory of its own.
+   */
+  readonly #writers = new Map<string, Set<string>>();
+
+  writersOf(attempt: string): Set<string> {
+    return getOrAdd(this.#writers, attempt, () => new Set());
+  }
 
   /** Writes a part of a file under its temporary name, as a crash in the middle leaves it. */
   writePart(path: string, contents: string, length: number): void {
@@ -66,6 +76,7 @@ export class SimFiles {
 
   /** Removes all files of an attempt, complete or not. */
   removeAttempt(directory: string, attempt: string): void {
+    this.#writers.delete(attempt);
     for (const path of [...this.#contents.keys()]) {
       if (path.startsWith(`${directory}/${attempt}/`)) this.#contents.delete(path);
     }

@@ -85,7 +85,7 @@ export function simTasks(context: SimPortContext, world: SimTaskWorld): TasksPor
     abort: (id) => {
       const run = runs.get(id);
       runs.delete(id);
-      run?.abort();
+      run?.abort(() => runs.has(id));
     },
   };
 }
@@ -111,6 +111,7 @@ class Run {
 
   /** Chooses the attempt's outcome, and schedules its progress reports and its end. */
   start(): void {
+    this.#world.files.writersOf(this.#attempt.id).delete(this.#context.name);
     const { faultRates, meanMicros, isSteady } = this.#world;
     const factor = this.#hasFault(faultRates.slowPpm, 'slow') ? 20 : 1;
     const shortest = isSteady ? meanMicros : Math.trunc(meanMicros / 4);
@@ -129,22 +130,28 @@ class Run {
     this.#after(end, () => this.#end(outcome));
   }
 
-  abort(): void {
+  /** `isRepeated` returns true if a restarted coordinator has given the worker this id again. */
+  abort(isRepeated: () => boolean): void {
     for (const cancel of this.#cancels) cancel();
-    if (this.#late.bernoulli(1, 2)) this.#reportLate();
+    if (this.#late.bernoulli(1, 2)) this.#reportLate(isRepeated);
     this.#world.unreported.delete(this.#attempt.id);
+    const writers = this.#world.files.writersOf(this.#attempt.id);
+    writers.delete(this.#context.name);
+    if (writers.size > 0) return;
     this.#world.files.removeAttempt(this.#attempt.job.directory, this.#attempt.id);
   }
 
   /** Delivers an event that was in flight. The worker may have started another attempt by then. */
-  #reportLate(): void {
+  #reportLate(isRepeated: () => boolean): void {
     const late: readonly WithoutAttempt<AttemptEvent>[] = [
       { type: 'attemptProgress', progress: this.#at(STEPS) },
       { type: 'attemptFailed', failure: { kind: 'exit', message: 'aborted' } },
       { type: 'attemptFinished', files: [], counters: this.#counters([]) },
     ];
     const event = this.#late.pick(late);
-    this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => this.#report(event));
+    this.#context.after(this.#late.uniform(0, LATE_MICROS_MAX), () => {
+      if (!isRepeated()) this.#report(event);
+    });
   }
 
   #hasFault(ppm: number, how: string): boolean {
@@ -200,6 +207,7 @@ class Run {
     const partition = (i: number) => (task.kind === 'map' ? i : task.index);
     const results = outputs.map((it, i) => files.write(this.#pathOf(i), partition(i), it));
     unreported.set(id, this.#context.name);
+    files.writersOf(id).add(this.#context.name);
     this.#world.written.add(id);
     const counters = this.#counters(results);
     // The bug affects only reduces, because a reduce detects incomplete map output.

@@ -19,6 +19,7 @@ import {
   type JobSnapshot,
 } from '../../../../machines/mapreduce/invariants.js';
 import type { JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
+import { phaseOf } from '../../../../machines/mapreduce/job-state.js';
 import type {
   ClientNews,
   JobStatusResult,
@@ -188,8 +189,7 @@ class MapReduceRun {
     } else {
       const checker = new CoordinatorChecker(sim, this.#tasks.written);
       const observe = (observation: Observation): void => {
-        if (observation.before === undefined) this.#startOver();
-        this.#example?.noteJob((observation.after as JobSnapshot).context);
+        this.#followJob(observation);
         checker.observe(observation);
         this.#checkStep(observation.before, observation.after);
       };
@@ -231,11 +231,15 @@ class MapReduceRun {
   }
 
   /** The coordinator stores nothing, so it begins the job again if the user restarts it. */
-  #startOver(): void {
-    // The client stops polling when a job ends.
-    if (this.#status?.report) this.#world.sim.after(POLL_MICROS, () => this.#poll());
-    this.#status = undefined;
-    this.#last = undefined;
+  #followJob({ before, after }: Observation): void {
+    const { context } = after as JobSnapshot;
+    if (before === undefined) this.#last = undefined;
+    this.#example?.noteJob(context);
+    // The client has stopped polling if the earlier job has ended.
+    if (this.#status?.report && context.ended === null && phaseOf(context) === 'commit') {
+      this.#status = undefined;
+      this.#world.sim.after(POLL_MICROS, () => this.#poll());
+    }
   }
 
   /** Returns the hooks through which the visualizer reads the job's data. */
@@ -243,7 +247,7 @@ class MapReduceRun {
     const words = new JobWords(this.#job, this.#files);
     const example = this.#example;
     if (example === undefined) return { data: () => words.rowsOf(this.#last?.context) };
-    this.#world.sim.invariant('mapreduce.inputs', () => example.noteFiles(this.#tasks.unreported));
+    this.#world.sim.invariant('mapreduce.inputs', () => example.noteInputs());
     return {
       picture: () => example.picture,
       ask: (request) => example.ask(request),

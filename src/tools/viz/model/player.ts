@@ -47,7 +47,7 @@ export function initialSetup(): Setup {
 const EVENTS_MAX = 600_000;
 /** The number of simulator steps between two calls of `isLate`. */
 const SLICE_EVENTS = 200;
-/** How much simulated time a jump may run in search of the next mark. */
+/** How much simulated time a jump or a step may run in search of its next mark or event. */
 const JUMP_MICROS = 120_000_000;
 
 export class Player extends Playback {
@@ -141,7 +141,10 @@ export class Player extends Playback {
   }
 
   override stepForward(): boolean {
-    while (this.position >= this.recording.length) if (!this.extend()) break;
+    // After its job has ended, a scenario's own timers run forever without an event.
+    const limit = this.recording.isUserSystem ? Infinity : this.#session.now + JUMP_MICROS;
+    while (this.position >= this.recording.length && this.#session.now < limit)
+      if (!this.extend()) break;
     return super.stepForward();
   }
 

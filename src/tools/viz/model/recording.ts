@@ -478,7 +478,8 @@ export class Recording implements Recorder {
     this.moves.noteStep(actor, position, event);
     // A built-in actor's role must agree with its context, so both change with the next sample.
     const change = this.isUserSystem ? { value: to } : {};
-    this.#set(actor, position, from === null ? { value: to, status: 'up' } : change);
+    const isNew = from === null || state === undefined;
+    this.#set(actor, position, isNew ? { value: to, status: 'up' } : change);
   }
 
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {

@@ -60,8 +60,11 @@ function interrupt(app: App, type: 'kill' | 'pause'): void {
   const { recording, position } = player;
   if (!recording.isSimulated) {
     // The sampled attempts are outdated by the time that the action arrives.
-    const actor = recording.actors.find((it) => isWorker(it) && recording.stateOf(it, position).status === 'up');
-    if (actor === undefined) app.notify('No worker is running. Press "heal all" to bring workers back.');
+    const actor = recording.actors.find(
+      (it) => isWorker(it) && recording.stateOf(it, position).status === 'up',
+    );
+    if (actor === undefined)
+      app.notify('No worker is running. Press "heal all" to bring workers back.');
     else app.act({ type, actor });
     return;
   }

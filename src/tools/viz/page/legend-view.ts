@@ -1,12 +1,12 @@
 /** The legend of the cluster. It lists the kinds of messages that have occurred so far. */
 
-import { actorsShown, liveTabOf } from './focus.js';
 import { isLostAtOnce } from '../model/flights.js';
 import { familyOf } from '../model/message-text.js';
 import { SeenFamilies } from '../model/seen-families.js';
 import type { App, View } from './app.js';
 import { FAMILIES, familyColour, HOLLOW, LOST_SHAPE, SHAPES } from './colours.js';
 import { h, s } from './dom.js';
+import { actorsShown, liveTabOf } from './focus.js';
 import { trafficShown } from './traffic-layer.js';
 
 const RECENT_MICROS = 3_000_000;
@@ -30,7 +30,9 @@ export function legendView(parent: HTMLElement): View {
   return {
     drawThrottled(app: App): void {
       const { recording, time } = app.player;
-      const seen = liveTabOf(app) ? recentFamilies(app) : families.upTo(recording.flights.all, time);
+      const seen = liveTabOf(app)
+        ? recentFamilies(app)
+        : families.upTo(recording.flights.all, time);
       for (const item of items) {
         item.toggleAttribute('hidden', !seen.some((it) => it === item.dataset['family']));
       }
@@ -43,7 +45,10 @@ function recentFamilies(app: App): readonly string[] {
   if (trafficShown(app) !== undefined) return [];
   const { recording, time, position } = app.player;
   const names = actorsShown(app);
-  return recording.flights.between(time - RECENT_MICROS, time, position).filter(({ to }) => names.includes(to)).map((it) => (isLostAtOnce(it) ? 'lost' : familyOf(it)));
+  return recording.flights
+    .between(time - RECENT_MICROS, time, position)
+    .filter(({ to }) => names.includes(to))
+    .map((it) => (isLostAtOnce(it) ? 'lost' : familyOf(it)));
 }
 
 function itemOf(family: string, words: string, symbol: SVGElement): HTMLElement {

@@ -115,7 +115,7 @@ export class NodeFigure {
     setText(this.#role, server === undefined ? role : `${role} on ${serverLabel(server)}`);
     setText(this.#term, term);
     setText(this.#log, inflow ?? (lines < 2 ? shortLog(node, role, radius >= TERM_RADIUS) : log));
-    set(this.element, 'aria-label', `${this.#actor}: ${role}, ${term} ${log}`);
+    set(this.element, 'aria-description', `${this.#actor}: ${role}, ${term} ${log}`);
   }
 
   /** Shows x inside the circle. The role and the term appear below it, once they are introduced. */
@@ -127,7 +127,7 @@ export class NodeFigure {
     setText(this.#term, x);
     setText(this.#role, role);
     setText(this.#log, this.#place.lines < 2 ? known.join(', ') : term);
-    set(this.element, 'aria-label', `${this.#actor}: ${[x, ...known].join(', ')}`);
+    set(this.element, 'aria-description', `${this.#actor}: ${[x, ...known].join(', ')}`);
   }
 
   #roleText(moment: Moment, state: ActorState, node?: RaftNode, role?: Role): string {
