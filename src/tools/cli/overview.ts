@@ -48,7 +48,7 @@ export function nextSteps(from: 'clone' | 'package'): string {
     ]);
   }
   return commandList([
-    ['npm start -- --keep', keep],
+    ['npm start -- demo --keep', keep],
     ['npm run playground', 'watch Raft in a browser; edit it, and see it break'],
     ['npm run lab 3A', "run the course's tests of leader election"],
     ['npm run bench', USES['bench --overview']],

@@ -156,7 +156,7 @@ test('live player: a killed worker stays down in its job, but not in the next on
   t.same(texts, ['crashed', 'runs a task']);
 });
 
-test('live player: a failover under load has its exact time, and does not distort the rate', async (t) => {
+test('live player: a failover under load has its exact time and rate', async (t) => {
   const ring = new EventRing(1_000, { perSlot: 8, payloadBytes: 0 });
   const from = { role: 'candidate' };
   ring.record(0, 'g1n1', replica('leader', 100));

@@ -26,7 +26,7 @@ export interface Move {
   readonly reason?: string;
 }
 
-/** `whole` is the step as the trace has it. Only the actors of a user's system report microsteps. */
+/** `whole` is the step as the trace has it. Only a user's actors report microsteps. */
 export function actorMoves(whole: Move, step: Observation): Move[] {
   if (whole.from === null) return [whole];
   const microsteps = (step.effects as readonly Effect[]).filter((it) => it.type === 'microstep');

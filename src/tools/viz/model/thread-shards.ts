@@ -5,7 +5,6 @@ import type { ShownController } from '../../../../actors/shards/controller-machi
 import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
-import { operationsSince } from './throughput.js';
 
 type Shown = ShownController | ShownGroup;
 
@@ -79,4 +78,17 @@ export class ThreadShards {
       }),
     };
   }
+}
+
+type Counter = Pick<ShownGroup['shards'][number], 'shard' | 'operations'>;
+
+/** `before` must be from the same replica, because each replica counts from its own start. */
+export function operationsSince(
+  before: readonly Counter[] | undefined,
+  { shard, operations }: Counter,
+): number {
+  return Math.max(
+    0,
+    operations - (before?.find((it) => it.shard === shard)?.operations ?? operations),
+  );
 }

@@ -4,6 +4,7 @@ import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
 import type { ActorState } from './actor-state.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import type { Moment } from './reach.js';
+import { operationsSince } from './thread-shards.js';
 
 /** The number of operations between two samples of a leader. */
 export interface LoadInterval {
@@ -59,17 +60,4 @@ function operationsBetween(...states: readonly [ActorState, ActorState]): number
     return shards ?? [{ shard: 0, operations: raftNodeOf(snapshot)?.commitIndex ?? 0 }];
   });
   return (after ?? []).reduce((sum, shard) => sum + operationsSince(before, shard), 0);
-}
-
-type Counter = Pick<ShownGroup['shards'][number], 'shard' | 'operations'>;
-
-/** `before` must be from the same replica, because each replica counts from its own start. */
-export function operationsSince(
-  before: readonly Counter[] | undefined,
-  { shard, operations }: Counter,
-): number {
-  return Math.max(
-    0,
-    operations - (before?.find((it) => it.shard === shard)?.operations ?? operations),
-  );
 }

@@ -23,7 +23,7 @@ export type Selection =
   | Exclude<Chosen, { type: 'message' }>
   | { readonly type: 'message'; readonly flight: Flight };
 
-/** On threads, each tab shows one subject: a Raft group, the job, or the groups and their shards. */
+/** On threads, each tab shows one subject: a Raft group, the job, or the store's shards. */
 export type LiveTab = 'raft' | 'job' | 'store';
 
 const FIRST_CHOICE = { tab: 'raft', group: '' } as const;

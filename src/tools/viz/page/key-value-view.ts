@@ -55,7 +55,7 @@ export class KeyValueView implements View {
     );
     const note =
       keys.length === 0
-        ? 'No running node has a key in its memory. A restarted node rebuilds its copy from its log.'
+        ? 'No running node has a key. A restarted node rebuilds its copy from its log.'
         : 'Each node has its own copy. An outdated value is highlighted.';
     this.#table.replaceChildren(
       h('caption', {}, note),

@@ -1,4 +1,4 @@
-/** The bar above a system on threads: its Raft groups, its servers, and the latest election time. */
+/** The bar above a system on threads: its groups, its servers, and the latest election time. */
 import { failoverOf } from '../model/failover.js';
 import {
   groupsOf,

@@ -74,7 +74,7 @@ export function liveStorePicture(app: App): HTMLElement {
   const used = groups.filter((_, at) => rates[at] !== 0 && groups.length <= COLUMNS_MAX);
   const links = {
     'data-to': used.map(({ gid }) => `group ${gid}`).join(),
-    'data-arrow': 'request flowing',
+    'data-arrow': 'request',
   };
   const total = loadLabel(rates.reduce((sum, it) => sum + it, 0));
   const controllers = player.recording.actors.filter((name) => groupPrefix(name) === 'c');

@@ -99,7 +99,9 @@ export class LogsView implements View {
     const width = (end - skipped + 1) * cell + 8;
     const height = HEAD + rows.length * row;
     set(this.#space, 'style', `width:${width}px;height:${height}px`);
-    if (this.#follows) {
+    // A hidden pane cannot scroll. It shows the end of the logs when it returns.
+    if (this.#scroller.clientWidth === 0) this.#follows = true;
+    else if (this.#follows) {
       this.#scrolledTo = Math.max(0, width - this.#scroller.clientWidth);
       if (Math.abs(this.#scroller.scrollLeft - this.#scrolledTo) > 1) {
         this.#scroller.scrollLeft = this.#scrolledTo;

@@ -161,7 +161,8 @@ function nameOn(actor: string, radius: number): string {
 
 /** Two long numbers would be wider than the label. */
 function commitText({ commitIndex, lastIndex }: RaftNode): string {
-  return `${lastIndex < 1000 ? `${commitIndex} of ${lastIndex}` : commitIndex.toLocaleString('en-US')} committed`;
+  if (lastIndex < 1000) return `${commitIndex} of ${lastIndex} committed`;
+  return `${commitIndex.toLocaleString('en-US')} committed`;
 }
 
 /** Returns the one-line label of a small node. */

@@ -112,6 +112,14 @@ export class SpaceTimeView implements View {
   }
 
   draw(app: App): void {
+    if (!isSlowMoving(app)) this.#draw(app);
+  }
+
+  drawThrottled(app: App): void {
+    if (isSlowMoving(app)) this.#draw(app);
+  }
+
+  #draw(app: App): void {
     const pen = this.#pen();
     if (pen === undefined) return;
     const { recording, position, time } = app.player;
@@ -405,6 +413,11 @@ export class SpaceTimeView implements View {
     if (pan !== undefined) this.#pan(app, pan);
     if (zoom !== undefined) this.#zoom(app, zoom);
   }
+}
+
+/** A live group's wide window needs few frames, which leaves more CPU time to the system. */
+function isSlowMoving(app: App): boolean {
+  return app.isPlaying && liveTabOf(app) !== undefined;
 }
 
 interface Arrow {
