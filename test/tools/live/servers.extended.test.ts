@@ -83,5 +83,7 @@ for (const kind of ['--store', '--durable']) {
     await page.locator('.node.down[data-actor^="g1"]').waitFor();
     t.notOk(await page.locator('form.command').isVisible());
     await page.close();
+    // A running server would write to its directory while the test removes it.
+    await server.end('SIGKILL');
   });
 }
