@@ -128,8 +128,9 @@ export class RemoteStore implements StoreAccess {
   }
 
   readonly prepareSpare = (timeoutMs: number): Promise<void> | undefined => {
-    const { pool, spares } = this.#connector;
-    if (!this.#options.usesTls || pool.spare !== undefined) return undefined;
+    const { spares } = this.#connector;
+    // Even a resolved promise would let the caller's next request overtake its `keepAlive`.
+    if (!this.#options.usesTls || !spares.isFirstAttemptDue) return undefined;
     return new Promise((resolve) => spares.prepare(timeoutMs, resolve));
   };
 

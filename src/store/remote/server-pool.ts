@@ -40,9 +40,13 @@ export class ServerPool {
     return this.#spare;
   }
 
-  /** A server of release 0.4.0 does not name itself, so a spare could lead to the same server. */
   get lacksSpare(): boolean {
-    if (!this.keepsSpare || this.#spare !== undefined || !this.isSufficient) return false;
+    return this.keepsSpare && this.canAddSpare;
+  }
+
+  /** A server of release 0.4.0 does not name itself, so a spare could lead to the same server. */
+  get canAddSpare(): boolean {
+    if (this.#spare !== undefined || !this.isSufficient) return false;
     return this.#servers.some(({ status }) => status.member !== '' && status.members.length > 1);
   }
 

@@ -68,7 +68,12 @@ export class SpareDialler {
     });
   }
 
-  /** Opens the first spare ahead of a lease. Calls `done` after the attempt, or at the timeout. */
+  /** Whether the client could have a spare, and its first attempt has not ended yet. */
+  get isFirstAttemptDue(): boolean {
+    return this.#isFirst && this.#pool.canAddSpare;
+  }
+
+  /** Requires `isFirstAttemptDue`. Calls `done` after that attempt, or at the timeout. */
   prepare(timeoutMs: number, done: () => void): void {
     const finish = (): void => {
       this.#loop.cancel(timer);
@@ -77,7 +82,6 @@ export class SpareDialler {
     const timer = this.#loop.after(timeoutMs, finish);
     this.#waiters.add(finish);
     this.check();
-    if (!this.#isFirst || !this.#pool.lacksSpare) finish();
   }
 
   close(): void {

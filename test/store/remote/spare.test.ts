@@ -154,6 +154,33 @@ test('spare: the first kept key of a TLS client waits for it, but not for long',
   }
 });
 
+test('spare: if none can be opened, no later request overtakes a kept key', async (t) => {
+  for (const a of [welcome({ member: 'a:1', members: ['a:1'] }), ALL.a]) {
+    const servers = new ScriptedServers({ a }, { usesTls: true });
+    await servers.connect();
+    void servers.store.prepareSpare(1000);
+    servers.loop.advance();
+    const kept = new ClerkFactory(servers.store, THREAD_RUNTIME).clerk({}).keepAlive('k', 'v');
+    servers.loop.advance();
+    t.equal(servers.calls.length, 1, 'the request has waited for no promise');
+    await Promise.all([t.rejects(kept, { code: 'CLOSED' }), servers.store.close()]);
+  }
+});
+
+test('spare: an abort ends the wait for it, and the key is not put', async (t) => {
+  const servers = new ScriptedServers({ a: ALL.a, b: Buffer.alloc(0) }, { usesTls: true });
+  await servers.connect();
+  const controller = new AbortController();
+  const clerk = new ClerkFactory(servers.store, THREAD_RUNTIME).clerk({});
+  const kept = clerk.keepAlive('k', 'v', { signal: controller.signal });
+  servers.loop.advance();
+  controller.abort();
+  await t.rejects(kept, { code: 'INTERRUPTED' });
+  servers.loop.advance(1000);
+  await servers.store.close();
+  t.same([servers.calls, servers.handleCount()], [[], 0]);
+});
+
 test('spare: the clients of one thread run four handshakes at a time', async (t) => {
   const loop = new ManualLoop();
   const queue = new HandshakeQueue(loop);
