@@ -6,6 +6,8 @@ set -euo pipefail
 # Give up after this many checks without an eviction.
 checks_max=${CHECKS_MAX:-120}
 check_interval_seconds=${CHECK_INTERVAL_SECONDS:-5}
+# Remote clients with a lease need this long to replace their spare connections after a restart.
+settle_seconds=${SETTLE_SECONDS:-30}
 
 field() { kubectl get "$1" --output "jsonpath={$2}"; }
 
@@ -23,6 +25,15 @@ others_are_ready() {
   for other in "${pods[@]}"; do
     [ "$other" = "$1" ] || is_ready "$other" || { echo "waiting for $other"; return 1; }
   done
+}
+
+# This also waits before the first eviction, because an interrupted run may just have evicted a pod.
+others_have_settled() {
+  others_are_ready "$1" || return 1
+  [ "$settle_seconds" != 0 ] || return 0
+  echo "giving clients $settle_seconds s to reconnect before $1 stops"
+  sleep "$settle_seconds" || exit
+  others_are_ready "$1"
 }
 
 # Unlike `kubectl delete`, an eviction is refused if it would exceed the disruption budget.
@@ -53,7 +64,7 @@ for ((checks = 0; checks < checks_max; checks++)); do
       continue
     elif [ "$current" = "$revision" ]; then
       if is_ready "$pod"; then updated=$((updated + 1)); fi
-    elif others_are_ready "$pod" && evict "$pod"; then
+    elif others_have_settled "$pod" && evict "$pod"; then
       echo "evicted $pod"
       checks=0
       break

@@ -51,7 +51,7 @@ async function checkUpdate(t: Test, evicted: readonly number[], { stalls = false
   const stops = join(cluster.folder, 'stops');
   writeFileSync(stops, '');
   const limits = `export CHECK_INTERVAL_SECONDS=1 CHECKS_MAX=${stalls ? evicted.length + 1 : 120}`;
-  const ended = await cluster.spawn(`${limits}\n${UPDATE}`).ended;
+  const ended = await cluster.spawn(`${limits} SETTLE_SECONDS=0\n${UPDATE}`).ended;
   t.match(ended, stalls ? { code: 1, stderr: /has stalled/ } : { code: 0 });
   // The order varies, because a new pod can become ready in the middle of the script's loop.
   const numbers = ended.stdout.match(/(?<=evicted conclave-)\d/g) ?? [];
@@ -88,7 +88,8 @@ test('rolling update: it refuses to run without the budget', { skip }, async (t)
 test('rolling update: it waits for the controller, then replaces each pod', { skip }, async (t) => {
   await cluster.setFault('controllers-paused');
   writeManifest(2);
-  const update = cluster.spawn(UPDATE.replace('bash', 'CHECK_INTERVAL_SECONDS=1 bash -x'));
+  const shell = 'CHECK_INTERVAL_SECONDS=1 SETTLE_SECONDS=1 bash -x';
+  const update = cluster.spawn(UPDATE.replace('bash', shell));
   await update.printed(/kubectl wait/);
   await cluster.setFault();
   t.match(await update.ended, { code: 0 });
