@@ -22,7 +22,22 @@ function replay(link: string): Player | undefined {
   return run.player;
 }
 
-for (const { link, digest } of LINKS) {
+/** The client of the store has changed its batches since then, so these runs have other events. */
+const isOfStore = ({ link }: { link: string }) => /shards-lab|moving-shard/.test(link);
+
+for (const { link } of LINKS.filter(isOfStore)) {
+  test(`a released link opens with all of its actions: ${link.split('&')[0]}`, async (t) => {
+    const session = replay(link)?.session;
+    t.same(session?.violations, []);
+    for (const [index, { at, action }] of fromHash(link)?.driven?.actions.entries() ?? []) {
+      const placed = session?.actions[index];
+      t.same(placed?.action, action);
+      t.ok(Math.abs((placed?.at ?? 0) - at) <= at / 10, `at ${placed?.at} µs, instead of ${at}`);
+    }
+  });
+}
+
+for (const { link, digest } of LINKS.filter((it) => !isOfStore(it))) {
   test(`a released link replays the same events: ${link.split('&')[0]}`, async (t) => {
     const events = JSON.stringify(replay(link)?.recording.events);
     t.equal(createHash('sha256').update(events).digest('hex').slice(0, 16), digest);

@@ -221,6 +221,8 @@ export class Player extends Playback {
 
   #goTo(step: number, at: Micros): void {
     while (this.#session.steps < step && this.#step());
+    // The release that made a link may have needed fewer steps to reach the same time.
+    while (!this.isOver && (this.#session.nextAt() ?? at) < at && this.#step());
     this.#session.goTo(step, at);
   }
 
