@@ -72,7 +72,7 @@ export function* keepKey(
     signal: 0,
   });
   const { runtime, client } = context;
-  const { ttlMs = TTL_MS, ifMissing, restore = false } = options;
+  const { ttlMs = TTL_MS, ifMissing, restore = false, timeoutMs = context.timeoutMs } = options;
   if (typeof restore !== 'boolean') throw usage(`restore must be a boolean, not ${typeof restore}`);
   const signal = signalOf(options);
   const write = { key: checkedKey(key), ttlMicros: ttlMicrosOf(ttlMs) };
@@ -83,8 +83,6 @@ export function* keepKey(
   );
   // The caller may reuse the value's buffer, and an encoded command shares a short-lived one.
   const reclaim = restore && new Uint8Array(encodeOperation({ type: 'transaction', ...claim }));
-  const { timeoutMs: wholeMs = context.timeoutMs } = options;
-  const timeoutMs = yield* awaitSpare(context, wholeMs, signal);
   const askedMs = runtime.elapsedMs();
   const result = yield* awaited(client.result('once', command, accepted, timeoutMs, signal));
   const revision = ifMissing ? decodeCommit(result)?.revision : decodePutRevision(result);
@@ -98,24 +96,18 @@ export function* keepKey(
     const message = `'${key}' was put, but not renewed in time: retry, or raise ttlMs or timeoutMs`;
     throw new ConclaveError('TIMEOUT', message);
   }
-  if (reclaim) return startRestoring(key, new KeyRestorer(lease, reclaim, context), context);
-  return { key, revision, ...startRenewing(key, lease, context) };
-}
-
-/**
- * Lets a remote client open its spare connection first, to protect the key from its start.
- * The wait takes at most a quarter of the timeout. Returns the rest of the timeout.
- */
-function* awaitSpare(
-  { session, runtime }: LockContext,
-  timeoutMs: number | undefined,
-  signal: AbortSignal | undefined,
-): AsyncBody<number | undefined> {
-  const startMs = runtime.elapsedMs();
-  const ready = session.hub.prepareSpare?.(Math.min(SPARE_WAIT_MS, (timeoutMs ?? Infinity) / 4));
-  if (ready === undefined) return timeoutMs;
-  yield* awaited(abortable('keepAlive', signal, () => ready, runtime.Promise));
-  return timeoutMs && timeoutMs - (runtime.elapsedMs() - startMs);
+  const kept = reclaim
+    ? startRestoring(key, new KeyRestorer(lease, reclaim, context), context)
+    : { key, revision, ...startRenewing(key, lease, context) };
+  // A remote client opens its spare connection now, so that the caller gets a protected key.
+  const remainingMs = (timeoutMs ?? Infinity) - (runtime.elapsedMs() - askedMs);
+  const ready = context.session.hub.prepareSpare?.(
+    Math.min(SPARE_WAIT_MS, Math.max(1, remainingMs / 4)),
+  );
+  if (ready === undefined) return kept;
+  // The key is already held, so an abort only ends the wait.
+  yield* awaited(abortable('keepAlive', signal, () => ready, runtime.Promise).catch(() => {}));
+  return kept;
 }
 
 function startRenewing(

@@ -135,50 +135,31 @@ test('spare: closing the client ends the delay, the handshake or the connection'
   }
 });
 
-test('spare: the first kept key of a TLS client waits for it, but not for long', async (t) => {
+test('spare: a TLS client waits for its first one, but not for long', async (t) => {
   for (const [b, timeoutMs, waitMs] of [
     [ALL.b, 60_000, 0],
     [Buffer.alloc(0), 60_000, 500],
-    [Buffer.alloc(0), 400, 100],
+    [Buffer.alloc(0), 100, 100],
   ] as const) {
     const servers = new ScriptedServers({ a: ALL.a, b }, { usesTls: true });
     await servers.connect();
-    const clerk = new ClerkFactory(servers.store, THREAD_RUNTIME).clerk({});
-    const kept = clerk.keepAlive('k', 'v', { timeoutMs });
+    const ready = servers.store.prepareSpare(timeoutMs)?.then(() => 'ready');
     servers.loop.advance(waitMs);
-    t.same([servers.dialled, servers.calls.length], [['a', 'b'], 0]);
-    await new Promise(setImmediate);
-    servers.loop.advance();
-    t.equal(servers.calls.length, 1);
-    await Promise.all([t.rejects(kept, { code: 'CLOSED' }), servers.store.close()]);
+    t.same(servers.dialled, ['a', 'b']);
+    t.equal(await Promise.race([ready, new Promise(setImmediate)]), 'ready');
+    await servers.store.close();
   }
 });
 
-test('spare: if none can be opened, no later request overtakes a kept key', async (t) => {
+test('spare: no later request overtakes a kept key', async (t) => {
   for (const a of [welcome({ member: 'a:1', members: ['a:1'] }), ALL.a]) {
-    const servers = new ScriptedServers({ a }, { usesTls: true });
+    const servers = new ScriptedServers({ a, b: Buffer.alloc(0) }, { usesTls: true });
     await servers.connect();
-    void servers.store.prepareSpare(1000);
-    servers.loop.advance();
     const kept = new ClerkFactory(servers.store, THREAD_RUNTIME).clerk({}).keepAlive('k', 'v');
     servers.loop.advance();
     t.equal(servers.calls.length, 1, 'the request has waited for no promise');
     await Promise.all([t.rejects(kept, { code: 'CLOSED' }), servers.store.close()]);
   }
-});
-
-test('spare: an abort ends the wait for it, and the key is not put', async (t) => {
-  const servers = new ScriptedServers({ a: ALL.a, b: Buffer.alloc(0) }, { usesTls: true });
-  await servers.connect();
-  const controller = new AbortController();
-  const clerk = new ClerkFactory(servers.store, THREAD_RUNTIME).clerk({});
-  const kept = clerk.keepAlive('k', 'v', { signal: controller.signal });
-  servers.loop.advance();
-  controller.abort();
-  await t.rejects(kept, { code: 'INTERRUPTED' });
-  servers.loop.advance(1000);
-  await servers.store.close();
-  t.same([servers.calls, servers.handleCount()], [[], 0]);
 });
 
 test('spare: the clients of one thread run four handshakes at a time', async (t) => {
