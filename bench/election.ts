@@ -41,6 +41,8 @@ interface Experiment extends Omit<ElectionSetup, 'dataDir' | 'seed' | 'signal'> 
   readonly label: string;
   /** The short name in the overview plot. Without it, the experiment has no histogram either. */
   readonly series?: string | undefined;
+  /** Set if the experiment has the user's settings, so that the headlines show it. */
+  readonly headline?: Row['headline'] | undefined;
   /** The fraction of `trials` to run. */
   readonly share: number;
   /** The paper's results, if the paper has the same setup. */
@@ -63,6 +65,7 @@ const TRIALS_MIN = 100;
 /** Without loss, the overview is about medians, which need fewer trials. */
 const MEDIAN_TRIALS_MIN = 30;
 const CDF_POINTS = 40;
+const DETECTION = 'A killed thread is detected at once, and a frozen one after the timeout.';
 const PAPER_SERIES = 'Raft paper, as published';
 
 /** Clusters with shorter timeouts run alone, because a 1 ms delay would distort the result. */
@@ -86,6 +89,17 @@ const MODEL_QUICK_MS = 50;
 
 const rangeName = ({ minMs, maxMs }: TimeoutRange): string => `${minMs}–${maxMs} ms`;
 
+const PLAIN = 'plain Raft';
+
+/** Names the Raft in the paper's setup. Only plain Raft is compared with the paper. */
+function variantName({ option }: RunContext): string {
+  const extras = [
+    ...(option('protected') === 0 ? [] : ['pre-vote']),
+    ...(option('staggered') === 0 ? [] : ['staggered timeouts']),
+  ];
+  return extras.length === 0 ? PLAIN : `Raft with ${extras.join(' and ')}`;
+}
+
 /** Returns the experiments at the given timeouts. With `isChanged`, the other flags apply too. */
 function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChanged: boolean) {
   const { option } = context;
@@ -97,6 +111,10 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
       ...describeFaults(faults),
     ];
     return { nodes, faults, changes };
+  };
+  const headlineOf = (title: string, nodes: string, timeouts: TimeoutRange) => {
+    const setup = [nodes, `timeouts ${rangeName(timeouts)}`, ...describeFaults(faults)].join(', ');
+    return { title: `Election time ${title}`, setup };
   };
   const serve = (event: string, kills: boolean): Experiment => {
     const { changes, ...setup } = setupOf(SERVE.nodes);
@@ -114,6 +132,11 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
       name: name.join(', '),
       label,
       series: label,
+      headline: headlineOf(
+        kills ? 'after a kill' : 'after a freeze',
+        `serve on ${setup.nodes} threads`,
+        { minMs, maxMs },
+      ),
       share: 1,
       minMs,
       maxMs,
@@ -125,7 +148,13 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
   const { minMs, maxMs } = range ?? RECOMMENDED;
   const known = PAPER_RANGES.find((it) => it.minMs === minMs && it.maxMs === maxMs);
   const name = [rangeName({ minMs, maxMs }), ...changes].join(', ');
+  const variant = variantName(context);
   const paper: Experiment = {
+    headline: headlineOf(
+      `of ${variant}`,
+      `${variant} on ${setup.nodes} threads${option('kill') === 0 ? '' : ', leader killed'}`,
+      { minMs, maxMs },
+    ),
     name,
     label: `paper setup, ${name}`,
     series: `paper setup, ${name}`,
@@ -136,7 +165,7 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
     isStaggered: option('staggered') !== 0,
     kills: option('kill') !== 0,
     share: known?.share ?? 1,
-    paper: changes.length === 0 ? known?.paper : undefined,
+    paper: changes.length === 0 && variant === PLAIN ? known?.paper : undefined,
   };
   return [serve('leader killed', true), serve('leader frozen', false), paper] as const;
 }
@@ -148,10 +177,10 @@ function experimentsOf(context: RunContext): Experiment[] {
   const changed = variantsOf(context, range, true);
   const isChanged = range !== undefined || changed.some((it, at) => it.name !== defaults[at]?.name);
   if (isChanged || isOverview) {
-    const pairs = defaults.flatMap((it, at) => [it, changed[at] as Experiment]);
-    const all = pairs.filter((it, at) => it.name !== pairs[at - 1]?.name);
-    // A frozen leader's trials are slow, so the overview could not collect enough for a p99.
-    return all.filter(({ isServe, kills }) => !isOverview || !isServe || kills);
+    return changed.flatMap((it, at) => {
+      const usual = defaults[at] as Experiment;
+      return usual.name === it.name ? [it] : [{ ...usual, headline: undefined }, it];
+    });
   }
   const ranges = PAPER_RANGES.filter(({ minMs, maxMs, share }) => {
     if (context.quick && !context.isDetailed) return QUICK_RANGES.includes(maxMs);
@@ -161,7 +190,7 @@ function experimentsOf(context: RunContext): Experiment[] {
   });
   const papers = ranges.map((it) => {
     const [, , paper] = variantsOf(context, it, false);
-    return it === RECOMMENDED ? paper : { ...paper, series: undefined };
+    return it === RECOMMENDED ? paper : { ...paper, series: undefined, headline: undefined };
   });
   return [defaults[0], defaults[1], ...papers];
 }
@@ -295,7 +324,7 @@ export function statisticsOf(sorted: readonly number[]): Record<string, number> 
 }
 
 async function rowsOf(experiment: Experiment, outcome: Outcome, context: RunContext) {
-  const { name, label, paper, series } = experiment;
+  const { name, label, paper, series, headline } = experiment;
   const { trials, unfinished } = outcome;
   const sorted = trials.map(({ ms }) => ms).sort((a, b) => a - b);
   const statistics = (prefix: string, group: string, values: object): Row[] =>
@@ -311,13 +340,22 @@ async function rowsOf(experiment: Experiment, outcome: Outcome, context: RunCont
   return [
     count('trials', trials.length),
     ...(unfinished > 0 ? [{ ...count('unfinished', unfinished), isDetail: true }] : []),
-    ...(median ? [{ ...median, samples: sorted, hasHistogram: series !== undefined }] : []),
+    ...(median
+      ? [
+          {
+            ...median,
+            samples: sorted,
+            hasHistogram: series !== undefined,
+            ...(headline && { headline }),
+          },
+        ]
+      : []),
     ...others,
     ...statistics(`paper, ${name}`, 'published in the paper', paper ?? {}),
     ...(median && !experiment.isServe ? await splitRows(experiment, trials, context) : []),
     ...(experiment.isServe ? [] : cdfRows(`cdf ${name}`, 'plain Raft', sorted)),
     ...(paper ? paperPoints(`cdf ${name}`, 'paper', paper) : []),
-    ...(series ? cdfRows('cdf', series, sorted) : []),
+    ...(series ? cdfRows(experiment.isServe ? 'serve' : 'cdf', series, sorted) : []),
     ...(series && paper ? paperPoints('cdf', PAPER_SERIES, paper) : []),
   ];
 }
@@ -430,7 +468,8 @@ function plotsOf(context: RunContext): PlotSpec[] {
   const quoted = ['paper', PAPER_SERIES];
   const caption = "Nodes are threads here. Further left is better. The paper's network was slower.";
   return [
-    { name: 'cdf', title: 'Election time (CDF)', ...axes, quoted, caption },
+    { name: 'serve', title: 'Election time (CDF) of serve', ...axes, caption: DETECTION },
+    { name: 'cdf', title: "Election time (CDF), the paper's setup", ...axes, quoted, caption },
     ...experimentsOf(context).map(({ name }) => {
       return {
         name: `cdf ${name}`,
@@ -461,18 +500,13 @@ function sampleSizeNotes(
 }
 
 function notesOf(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples'>[]): string[] {
-  const { option } = context;
   const has = (name: string): boolean => rows.some((row) => row.name === name);
   const experiments = experimentsOf(context);
   const unfinished = experiments.filter(({ name }) => has(`${name}, unfinished`));
-  const extras = [
-    ...(option('protected') === 0 ? [] : ['pre-vote']),
-    ...(option('staggered') === 0 ? [] : ['staggered timeouts']),
-  ];
-  const variant = extras.length === 0 ? 'plain Raft' : extras.join(', ');
+  const variant = variantName(context);
   const serve = `serve: one process, ${SERVE.nodes} nodes, pre-vote, ${rangeName(SERVE)} timeouts.`;
   return [
-    `${serve} A killed thread is detected at once.`,
+    `${serve} ${DETECTION}`,
     `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,
     ...sampleSizeNotes(experiments, rows, context),
     ...(unfinished.length === 0

@@ -5,11 +5,16 @@
  * its speed.
  */
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
-import { usage } from '../src/runtime/support/errors.js';
 import { ELECTION_BETWEEN_MS, SILENCE_MICROS } from '../src/store/replicas/options.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
-import { durationOption, TIMEOUT_OPTIONS } from './framework/options.js';
+import {
+  describeFaults,
+  durationOption,
+  type LinkFaults,
+  SERVER_OPTIONS,
+  validateServerOptions,
+} from './framework/options.js';
 import { summarise } from './framework/statistics.js';
 import { CASES, type FailoverCase, stallableIn } from './peers/failover-cases.js';
 import {
@@ -39,6 +44,9 @@ type System = Subject['system'];
 /** etcd's `--election-timeout`: its default, and the shortest that is in common use. */
 const ETCD_MS = { etcd: 1000, 'tuned etcd': 100 } as const;
 
+/** Beyond this one-way latency, the tuned etcd's timeout is under five round trips. */
+const TUNED_LATENCY_MS_MAX = 10;
+
 const FULL_LOAD = 'under full load';
 
 /** Cases that share their servers and their schedule. No phase learns from an earlier one. */
@@ -53,12 +61,20 @@ interface Phase {
 /** `--timeout` gives both systems the same timeout, so there is no tuned etcd then. */
 function systemsOf({ against, option }: RunContext): System[] {
   if (!against.includes('etcd')) return ['conclave'];
-  return option('from') > 0 ? ['conclave', 'etcd'] : ['conclave', 'etcd', 'tuned etcd'];
+  const hasTuned = option('from') === 0 && option('latency') <= TUNED_LATENCY_MS_MAX;
+  return hasTuned ? ['conclave', 'etcd', 'tuned etcd'] : ['conclave', 'etcd'];
 }
+
+function faultsOf({ option }: RunContext): LinkFaults {
+  return { lossPercent: 0, latencyMs: option('latency') };
+}
+
+const withLatency = (text: string, context: RunContext): string =>
+  [text, ...describeFaults(faultsOf(context))].join(', ');
 
 function settingsOf({ option }: RunContext, system: System): DeploymentSettings {
   const electionMs = system === 'tuned etcd' ? ETCD_MS[system] : option('from') || undefined;
-  return { replicas: option('nodes'), electionMs };
+  return { replicas: option('nodes'), electionMs, latencyMs: option('latency') };
 }
 
 function start(system: System, sandbox: Sandbox, context: RunContext): Promise<Deployment> {
@@ -107,7 +123,7 @@ const CALM: Phase = {
   msMin: 0,
   run: trialPhase(inTurn, async (sandbox, context) => {
     const [single, subjects] = await Promise.all([
-      startControlled(sandbox, settingsOf(context, 'conclave')),
+      startControlled(sandbox, settingsOf(context, 'conclave'), faultsOf(context)),
       startAll(possible([CASES.killed, CASES.stopped, CASES.frozen]), sandbox, context),
     ]);
     return [onConclave(CASES.thread, single), ...subjects];
@@ -305,7 +321,7 @@ export const failover: Benchmark = {
       description: 'full load on each system, to count its needless elections',
     },
     { name: 'nodes', unit: 'nodes', value: 3, range: [3, 9], description: 'replicas' },
-    ...TIMEOUT_OPTIONS.map((it) => ({ ...it, range: [50, 60_000] as const })),
+    ...SERVER_OPTIONS,
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
@@ -317,17 +333,14 @@ export const failover: Benchmark = {
     goal('etcd', CASES.frozen, 0.6),
     ...[CASES.killed, CASES.frozen, CASES.afterPause].map((it) => goal('tuned etcd', it, 1)),
   ],
-  configuration: (context) => ({ timeouts: timeoutsOf(context) }),
-  validate({ option }) {
-    const [from, to] = [option('from'), option('to')];
-    if (to === 2 * from && Number.isInteger(from)) return;
-    throw usage(
-      'in failover, --timeout must run from a whole number of ms to twice that, ' +
-        'such as 200-400, because servers accept only such ranges',
-    );
-  },
-  title({ option }) {
-    return `longest gap in a client's writes when the leader of ${option('nodes')} nodes fails`;
+  configuration: (context) => ({
+    servers: withLatency(`${context.option('nodes')} processes`, context),
+    timeouts: timeoutsOf(context),
+  }),
+  validate: (context) => validateServerOptions('failover', context),
+  title(context) {
+    const event = `the leader of ${context.option('nodes')} nodes fails`;
+    return withLatency(`longest gap in a client's writes when ${event}`, context);
   },
   notes: notesOf,
   run: measure,

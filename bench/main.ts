@@ -12,9 +12,15 @@ import type { ProgressStep } from '../src/tools/cli/progress.js';
 import { electionViewLink } from '../src/tools/live/page-file.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
-import { comparisonText, readResults } from './framework/compare.js';
+import { comparisonText, keepResults, readResults } from './framework/compare.js';
 import type { BenchmarkDocument } from './framework/document.js';
-import { checkNames, type Flags, hasFlag, optionsFor } from './framework/flags.js';
+import {
+  checkNames,
+  type Flags,
+  hasFlag,
+  optionsFor,
+  withoutUnsuitableFlag,
+} from './framework/flags.js';
 import { headlinesOf } from './framework/headlines.js';
 import { htmlReport } from './framework/html-report.js';
 import { listText } from './framework/list.js';
@@ -30,8 +36,9 @@ import {
   type RunSettings,
   runBenchmark,
 } from './framework/runner.js';
+import { SUMMARY_COLUMNS, summaryText } from './framework/summary.js';
 import { runSupervised } from './framework/supervisor.js';
-import { headerText, summaryText, textReport } from './framework/text-report.js';
+import { headerText, textReport } from './framework/text-report.js';
 import { BENCHMARKS } from './registry.js';
 import { installedPeers, PEERS } from './systems/installed.js';
 
@@ -44,8 +51,8 @@ const OVERVIEW: Readonly<Record<string, number>> = {
 /** With etcd, failover needs five trials of three systems. */
 const OVERVIEW_WITH_ETCD: typeof OVERVIEW = { throughput: 30, election: 18, failover: 67 };
 /**
- * The overview plans to end `seconds` after the process started, which includes any build. It stops
- * a benchmark that is still running `graceSeconds` later.
+ * One run of the overview plans to end `seconds` after the process started, which includes any
+ * build. It stops a benchmark that is still running `graceSeconds` later.
  */
 const OVERVIEW_TIME = {
   full: { seconds: 83, graceSeconds: 5 },
@@ -100,6 +107,7 @@ export interface BenchOutput {
 interface Job {
   readonly benchmark: Benchmark;
   readonly settings: RunSettings;
+  readonly ignoredFlags: readonly string[];
   /** Stops the job without failing the command. */
   readonly deadline?: AbortSignal | undefined;
 }
@@ -118,7 +126,8 @@ export async function bench(
   const isOverview = request.overview === true && request.names.length === 0;
   const { json = false, verbose = false, check = false, compare } = request;
   const { html = isOverview ? OVERVIEW_REPORT : undefined } = request;
-  const columns = columnsOf(output);
+  const hasTables = !isOverview || verbose || check;
+  const columns = Math.min(columnsOf(output), hasTables ? Infinity : SUMMARY_COLUMNS);
   const jobs = plan(request, isOverview, output, all);
   const earlier = compare === undefined ? undefined : readEarlier(compare, jobs, output);
   if (html !== undefined) checkReport(html);
@@ -126,31 +135,36 @@ export async function bench(
   const document = { ...(await describeRun(output)), benchmarks };
   const print = (text: string): void => (json ? undefined : output.write(`${text}\n`));
   print(headerText(document, { columns, verbose, isBrief: isOverview }));
-  // The overview must be short, so it has blank lines only between its results.
-  const margin = isOverview ? '' : '\n';
+  // The summary alone fills a terminal, so it gets no blank lines.
+  const margin = hasTables || earlier !== undefined ? '\n' : '';
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);
       if (report === undefined) continue;
-      benchmarks.push(report);
-      // The overview stays short, because its summary replaces the failover table.
-      const isSummarised = isOverview && report.name === 'failover' && !verbose && !check;
-      const gap = benchmarks.length === 1 ? margin : '\n';
-      if (!isSummarised)
-        print(`${gap}${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
+      const { ignoredFlags } = job;
+      benchmarks.push({ ...report, ...(ignoredFlags.length > 0 && { ignoredFlags }) });
+      if (hasTables)
+        print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
       if (earlier === undefined) continue;
       const changes = comparisonText(earlier, report, columns);
       if (json) output.warn?.(changes);
       else print(`\n${changes}`);
     }
     if (isOverview && headlinesOf(benchmarks).length > 0)
-      print(`\n${summaryText(benchmarks, columns)}`);
+      print(margin + summaryText(benchmarks, columns));
   } finally {
     // After a failure, save the earlier results, which may have taken an hour.
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);
     if (benchmarks.length > 0 && html !== undefined) {
       (output.writeFile ?? writeFileSync)(html, htmlReport(document, electionViewLink(html)));
-      print(margin + hanging('', `Report with charts: ${html}`, columns));
+      print(margin + hanging('', `Report with charts and all tables: ${html}`, columns));
+    }
+  }
+  if (isOverview && html !== undefined && !json) {
+    try {
+      keepResults(document, html, compare);
+    } catch (error) {
+      output.warn?.(`the results were not saved for --compare: ${messageOf(error)}`);
     }
   }
   return !check || benchmarks.every((it) => it.comparisons.every(({ holds }) => holds !== false));
@@ -198,14 +212,18 @@ function plan(
     : choose(request.names, all);
   checkNames({ chosen, all }, flags, options);
   const named = namedPeers(request.against, output);
-  const jobs = chosen.map((benchmark): Job => {
-    const values = optionsFor(benchmark, flags, options, chosen);
-    // Faults cannot be injected into the other systems.
-    const isAutomatic = isOverview && !values['loss'] && !values['latency'];
+  const given = Object.entries(flags).flatMap(([flag, text]) => (text === undefined ? [] : flag));
+  const takers = chosen.map((benchmark) => withoutUnsuitableFlag(benchmark, chosen, flags));
+  const jobs = chosen.map((benchmark, at): Job => {
+    const taker = takers[at] as Benchmark;
+    const values = optionsFor(taker, flags, options, takers);
+    // The other systems cannot lose messages, and a single Redis has no link to delay.
+    const isAutomatic = (isOverview && !values['loss']) || benchmark.name === 'failover';
+    const isComparable = (peer: string): boolean => peer !== 'redis' || !values['latency'];
     const settings: RunSettings = {
       quick,
       seed,
-      against: named ?? (isAutomatic || benchmark.name === 'failover' ? installedPeers() : []),
+      against: named ?? (isAutomatic ? installedPeers().filter(isComparable) : []),
       options: values,
       ...(runs !== undefined && { runs }),
       isOverview,
@@ -214,11 +232,12 @@ function plan(
       signal: output.signal,
     };
     benchmark.validate?.(contextFor(benchmark, settings, 0));
-    return { benchmark, settings };
+    const ignoredFlags = given.filter((flag) => !hasFlag(taker, flag)).map((flag) => `--${flag}`);
+    return { benchmark, settings, ignoredFlags };
   });
-  for (const [flag, text] of Object.entries(flags)) {
-    const without = chosen.filter((it) => !hasFlag(it, flag)).map(({ name }) => name);
-    if (text === undefined || without.length === 0) continue;
+  for (const flag of given) {
+    const without = takers.filter((it) => !hasFlag(it, flag)).map(({ name }) => name);
+    if (without.length === 0) continue;
     output.warn?.(`--${flag} does not apply to ${without.join(', ')}`);
   }
   return jobs;
@@ -274,16 +293,17 @@ async function describeRun(output: BenchOutput): Promise<Omit<BenchmarkDocument,
 function* withinOverviewTime(jobs: readonly Job[], request: BenchRequest): Generator<Job> {
   const { seconds, graceSeconds } = OVERVIEW_TIME[request.quick === true ? 'quick' : 'full'];
   const hasEtcd = jobs.some(({ settings }) => settings.against.includes('etcd') && !settings.quick);
-  const remaining =
+  const runSeconds =
     Math.max(seconds / 2, seconds - process.uptime()) + (hasEtcd ? ETCD_SECONDS : 0);
+  const { runs = 1 } = request;
   const given = jobs[0]?.settings.options['duration'];
-  const budget = new Budget(given ?? remaining);
-  const limitMs = Math.round(1000 * (remaining + graceSeconds));
+  const budget = new Budget(runs * (given ?? runSeconds));
+  const limitMs = Math.round(1000 * runs * (runSeconds + graceSeconds));
   const deadline = given === undefined ? AbortSignal.timeout(limitMs) : undefined;
   const plan = hasEtcd ? OVERVIEW_WITH_ETCD : OVERVIEW;
   const weightOf = (job: Job): number => plan[job.benchmark.name] ?? 1;
   for (const [job, ms] of budget.divide(jobs, weightOf)) {
-    const duration = Math.max(1, Math.round(ms / 1000 / (request.runs ?? 1)));
+    const duration = Math.max(1, Math.round(ms / 1000 / runs));
     const options = { ...job.settings.options, duration };
     yield { ...job, settings: { ...job.settings, options }, deadline };
   }

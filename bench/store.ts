@@ -21,6 +21,8 @@ import { Sandbox } from './systems/sandbox.js';
 
 /** The measured rounds of a case. One more round comes first, as a warm-up. */
 const ROUNDS = 3;
+/** V8 needs about this many rounds of writes to optimize the servers and the clerk. */
+const WARM_UP_ROUNDS = 15;
 /** A lost change would otherwise make a round wait forever. */
 const OVERRUN_MS = 120_000;
 /** A server limits the connections that are in their handshake. */
@@ -150,6 +152,13 @@ async function measureAll(sandbox: Sandbox, context: RunContext): Promise<Row[]>
       await new Promise((resolve, reject) => control.watch('', [() => {}], reject).then(resolve));
       await fillList(control, context.option('keys'));
     });
+    context.progress(`${system.name}: warm-up`);
+    const warmUp = { ms: context.option('round'), seed: context.seed };
+    for (let round = 0; round < WARM_UP_ROUNDS; round++) {
+      await withClients(system, 1, context, (control, clients) => {
+        return putRate({ ...warmUp, prefix: 'warm-up/', control, clients });
+      });
+    }
   }
   const rows: Row[] = [];
   for (const each of casesOf(context)) rows.push(...(await measureCase(each, systems, context)));

@@ -1,7 +1,7 @@
 /**
  * Measures the throughput and latency of `conclave serve` over the network, with closed-loop
  * clients and at fixed arrival rates. With `--against`, the same loads run on etcd and Redis.
- * Every system goes through the same phases: idle, cold start, warm-up, and the measured loads.
+ * Every system goes through the same phases: cold start, warm-up, the measured loads, and idle.
  *
  * The detail rows add pipelined loads, two Node.js servers without a disk, and the layers below the
  * server (`throughput-layers.ts`).
@@ -14,9 +14,10 @@ import { HEADLINE_CLIENTS } from './framework/headlines.js';
 import {
   describeFaults,
   durationOption,
-  LATENCY_OPTION,
   LOSS_OPTION,
   linkFaultsOf,
+  SERVER_OPTIONS,
+  validateServerOptions,
 } from './framework/options.js';
 import { counted, summarise } from './framework/statistics.js';
 import { TRIALS_MIN } from './framework/verdict.js';
@@ -47,10 +48,14 @@ const RATE_CONNECTIONS = 50;
 const RATE_SHARES = [0.1, 0.3, 0.5, 0.7];
 /** The cold start is this many writes of one client. */
 const COLD_WRITES = 1500;
-/** The idle CPU use is the median of this many samples, which leaves out the end of the start. */
+/** The idle CPU use is the median of this many samples, which leaves out the end of the load. */
 const IDLE_SAMPLES = 3;
 /** Each phase's share of the time that remains when it begins. For `cold`, it is a limit. */
-const SHARE = { idle: 0.09, cold: 0.25, warmUp: 0.22, closedLoop: 0.65 };
+const SHARE = { cold: 0.2, warmUp: 0.3, closedLoop: 0.6, beforeIdle: 0.85 };
+const IDLE_SAMPLE_MS_MIN = 300;
+const IDLE_MS_MAX = 9000;
+/** V8 optimizes the code for a message after thousands of messages. Many clients share few. */
+const WARM_UP_CLIENTS = [4, 50];
 
 interface Target {
   /** The prefix of the target's row names. */
@@ -69,10 +74,14 @@ interface TargetCase extends Case {
   readonly isDetail: boolean;
 }
 
-/** The overview compares etcd's processes with as many Conclave processes. */
+/**
+ * Each replica gets its own process in the overview, if etcd runs too or the servers are distant.
+ * So it does in any comparison with etcd at a distance, where a lease would favour one process.
+ */
 function serversOf({ option, isSet, isOverview, against }: RunContext): number {
-  const isMatched = isOverview && against.includes('etcd') && !isSet('servers');
-  return option(isMatched ? 'replicas' : 'servers');
+  const isDistant = option('latency') > 0 && option('loss') === 0 && option('fsync') !== 0;
+  const isCluster = against.includes('etcd') ? isOverview || isDistant : isOverview && isDistant;
+  return option(isCluster && !isSet('servers') ? 'replicas' : 'servers');
 }
 
 function replicasOf(context: RunContext): number {
@@ -126,7 +135,13 @@ async function startTargets(sandbox: Sandbox, context: RunContext): Promise<Targ
   const { option, against, seed } = context;
   const [keys, sizeBytes] = [option('keys'), option('size')];
   const fsync = option('fsync') !== 0;
-  const settings = { replicas: replicasOf(context), groups: option('groups'), fsync };
+  const settings = {
+    replicas: replicasOf(context),
+    groups: option('groups'),
+    fsync,
+    electionMs: option('from') || undefined,
+    latencyMs: option('latency'),
+  };
   const target = async (name: string, starting: Promise<Deployment>, offset = 0) => {
     const { ports, processes, connect, ready } = await starting;
     const port = ports[((await ready()) + offset) % ports.length] as number;
@@ -174,27 +189,35 @@ function caseFor(target: Target, load: Load, context: RunContext): TargetCase {
   };
 }
 
-/** Measures the CPU use and memory of the empty servers, all at once. It needs Linux's `/proc`. */
-async function measureIdle(targets: readonly Target[], ms: number, context: RunContext) {
+function idleRow({ name, title = '' }: Target, all: readonly Target[], column: string) {
+  const cell = { case: 'idle, all processes', column, group: all.length > 1 ? title : '' };
+  return { name: `${name}: idle, ${column}`, cell };
+}
+
+/** Measures the memory of the empty servers. It needs Linux's `/proc`. */
+function idleMemory(targets: readonly Target[]): Row[] {
+  if (process.platform !== 'linux') return [];
+  return targets.map((it) => {
+    return { ...idleRow(it, targets, 'memory'), unit: 'MB', value: usageOf(it.pids).residentMB };
+  });
+}
+
+/** Measures all systems at once, after their loads. Before them, it would measure the start. */
+async function idleCpu(targets: readonly Target[], ms: number, context: RunContext) {
   if (process.platform !== 'linux') return [];
   context.progress('idle servers');
-  const measure = async ({ name, title = '', pids }: Target): Promise<Row[]> => {
-    const percents: number[] = [];
-    while (percents.length < IDLE_SAMPLES) {
-      const [before, startMs] = [usageOf(pids), performance.now()];
-      await sleep(ms / IDLE_SAMPLES, undefined, { signal: context.signal });
-      percents.push((100 * (usageOf(pids).cpuMs - before.cpuMs)) / (performance.now() - startMs));
+  const sampleMs = Math.max(IDLE_SAMPLE_MS_MIN, ms / IDLE_SAMPLES);
+  const measure = async (target: Target): Promise<Row> => {
+    const samples: number[] = [];
+    while (samples.length < IDLE_SAMPLES) {
+      const [before, startMs] = [usageOf(target.pids).cpuMs, performance.now()];
+      await sleep(sampleMs, undefined, { signal: context.signal });
+      samples.push((100 * (usageOf(target.pids).cpuMs - before)) / (performance.now() - startMs));
     }
-    const row = (column: string, unit: string, value: number): Row => {
-      const cell = { case: 'idle, all processes', column, group: targets.length > 1 ? title : '' };
-      return { name: `${name}: idle, ${column}`, unit, value, cell };
-    };
-    return [
-      { ...row('CPU', '%', summarise(percents).median), samples: percents },
-      row('memory', 'MB', usageOf(pids).residentMB),
-    ];
+    const value = summarise(samples).median;
+    return { ...idleRow(target, targets, 'CPU'), unit: '%', value, samples };
   };
-  return (await Promise.all(targets.map(measure))).flat();
+  return Promise.all(targets.map(measure));
 }
 
 /**
@@ -220,11 +243,13 @@ async function measureCold(targets: readonly Target[], ms: number, context: RunC
 async function warmUp(targets: readonly Target[], ms: number, context: RunContext): Promise<void> {
   const operations = context.isSet('warm-up') ? context.option('warm-up') : undefined;
   if (operations === 0) return;
+  const counts = operations === undefined ? WARM_UP_CLIENTS : [HEADLINE_CLIENTS];
+  const loads = counts.flatMap((clients) => [true, false].map((isWrite) => ({ isWrite, clients })));
   const cases = targets.flatMap((target) =>
-    [true, false].map((isWrite) => {
-      const weight = isWrite ? 2 : 1;
+    loads.map((load) => {
+      const weight = load.isWrite ? 2 : 1;
       // This includes the client that verifies replies, whose pipelines run other server code.
-      const measured = caseFor(target, { isWrite, clients: 50 }, context);
+      const measured = caseFor(target, load, context);
       return { ...measured, name: `${target.name}: warm-up`, rounds: 1, weight, operations };
     }),
   );
@@ -236,7 +261,7 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
   const targets = await startTargets(sandbox, context);
   try {
     const shown = targets.filter(({ title }) => title !== undefined);
-    const idle = await measureIdle(shown, SHARE.idle * budget.remainingMs, context);
+    const memory = idleMemory(shown);
     const cold = await measureCold(shown, SHARE.cold * budget.remainingMs, context);
     await warmUp(targets, SHARE.warmUp * budget.remainingMs, context);
     const fixed = { isWrite: true, clients: RATE_CONNECTIONS, rate: context.option('rate') };
@@ -246,7 +271,8 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
     ];
     // A short run has too few requests at each rate for a p99, so it has no latency plot.
     const rateShares = isShort(context) || context.option('sweep') === 0 ? [] : RATE_SHARES;
-    const casesMs = (rateShares.length > 0 ? SHARE.closedLoop : 1) * budget.remainingMs;
+    const casesMs =
+      (rateShares.length > 0 ? SHARE.closedLoop : SHARE.beforeIdle) * budget.remainingMs;
     const results = await interleave(cases, casesMs, context);
     const sweep = rateShares.flatMap((share) =>
       shown.map((target) => {
@@ -255,7 +281,10 @@ async function measureServers(sandbox: Sandbox, budget: Budget, context: RunCont
         return caseFor(target, { ...fixed, rate }, context);
       }),
     );
-    const swept = await interleave(sweep, budget.remainingMs, context);
+    const swept = await interleave(sweep, SHARE.beforeIdle * budget.remainingMs, context);
+    for (const { generator } of targets) generator.close();
+    const cpu = await idleCpu(shown, Math.min(budget.remainingMs, IDLE_MS_MAX), context);
+    const idle = cpu.flatMap((row, at) => [row, memory[at] as Row]);
     const table = tableRows(new Map([...results, ...cold]), shown.length);
     return [...table, ...idle, ...barRows(results, context), ...[...swept].flatMap(latencyPoint)];
   } finally {
@@ -303,15 +332,12 @@ function tableRows(results: ReadonlyMap<TargetCase, Measurement>, systems: numbe
     const cell = { case: label, group: systems > 1 ? (target.title as string) : '' };
     const rows = rowsOf(name, result, cell);
     const ours = [...results].find(([it]) => it.load === load)?.[1] as Measurement;
-    if (ours === result) return rows;
-    // With two other systems, the table has no space for their p99.
-    const fitted = rows.map((row) => ({ ...row, isDetail: systems > 2 && /p99$/.test(row.name) }));
-    if (load.rate !== undefined) return fitted;
+    if (ours === result || load.rate !== undefined) return rows;
     const samples = ours.rates.map((rate, round) => rate / (result.rates[round] as number));
     const value = summarise(ours.rates).median / summarise(result.rates).median;
     const ratio = { name: `${name}, ratio`, unit: '×', value, samples };
     const column = target.name === REDIS ? 'Redis' : target.name;
-    return [...fitted, { ...ratio, cell: { case: label, column, ratio: 'rates' } }];
+    return [...rows, { ...ratio, cell: { case: label, column, ratio: 'rates' } }];
   });
 }
 
@@ -391,8 +417,12 @@ function validate(context: RunContext): void {
       `each of the ${servers} servers has one replica: remove --nodes, or make them equal`,
     );
   }
-  if (hasFaults(context) && (servers > 1 || against.length > 0)) {
-    throw usage('--loss and --latency work only within one process: remove --against and servers');
+  validateServerOptions('throughput', context);
+  if (option('loss') > 0 && (servers > 1 || against.length > 0)) {
+    throw usage('--loss works only within one process: remove --against and servers');
+  }
+  if (option('latency') > 0 && servers !== replicasOf(context) && against.includes('etcd')) {
+    throw usage('--latency against etcd needs a process per replica: remove servers and fsync=0');
   }
   if (option('port') === 0 && (servers > 1 || option('raft') + option('kv') === 0)) {
     throw usage('these options leave nothing to measure: remove port=0');
@@ -408,7 +438,8 @@ function titleOf(context: RunContext): string {
     ...(option('groups') > 1 ? [`${option('groups')} groups`] : []),
     `${option('size').toLocaleString('en-US')}-byte values`,
     option('fsync') === 0 ? 'no fsync' : 'fsync before every reply',
-    ...describeFaults(linkFaultsOf(context)),
+    ...(option('from') > 0 ? [`timeouts ${option('from')}–${option('to')} ms`] : []),
+    ...(hasFaults(context) ? describeFaults(linkFaultsOf(context)) : ['loopback']),
   ].join(', ');
 }
 
@@ -416,7 +447,9 @@ function notesOf(context: RunContext): string[] {
   const { against } = context;
   if (context.option('port') === 0) return [];
   const cold = 'first = one client on a new server, before the warm-up.';
-  if (against.length === 0) return [cold];
+  const hasLease = context.option('latency') > 0 && serversOf(context) === 1;
+  const lease = 'In one process, reads use a lease. --option servers=3 measures separate servers.';
+  if (against.length === 0) return hasLease ? [cold, lease] : [cold];
   const members = counted(replicasOf(context), 'member');
   const layout = serversOf(context) === replicasOf(context) ? '' : ' in separate processes';
   const differences = [
@@ -450,9 +483,9 @@ export const throughput: Benchmark = {
       range: [1, 1_000_000],
       description: 'arrival rate of the fixed-rate case',
     },
-    // With more loss or latency, the group has no stable leader.
+    // With more loss, the group has no stable leader.
     { ...LOSS_OPTION, range: [0, 30] },
-    { ...LATENCY_OPTION, range: [0, 100] },
+    ...SERVER_OPTIONS,
     {
       name: 'servers',
       unit: 'processes',

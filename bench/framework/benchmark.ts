@@ -99,13 +99,15 @@ export interface Row {
   readonly cell?: Cell;
   /** True if the row is left out of the table. `--verbose` and `--json` still report it. */
   readonly isDetail?: boolean;
-  /** The repeated measurements behind the value. `--compare` estimates the noise from them. */
+  /** The repeated measurements behind the value. They decide which system is faster. */
   readonly samples?: readonly number[];
   /**
    * Reports the median of all runs' `samples`, the highest value of any run, or their sum. Default:
    * the median of the runs' values.
    */
   readonly pooled?: 'median' | 'max' | 'sum';
+  /** Marks an election time for the headlines. `setup` names its nodes, timeouts and faults. */
+  readonly headline?: { readonly title: string; readonly setup: string };
   /** True if a histogram of `samples` is printed below the table. */
   readonly hasHistogram?: boolean;
   /** Adds the value to a plot. The rows of one `series` form a line over `x`. */

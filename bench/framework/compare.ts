@@ -1,4 +1,6 @@
-/** `--compare`: reads earlier results and reports the changes that exceed the noise. */
+/** `--compare`: keeps and reads earlier results, and reports the changes that exceed the noise. */
+import { copyFileSync, existsSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { ConclaveError, messageOf } from '../../src/runtime/support/errors.js';
 import { hanging } from '../../src/tools/cli/hanging.js';
 import { readSavedJson } from '../../src/tools/cli/input-text.js';
@@ -9,6 +11,26 @@ import { plainTable, renderTable } from './table.js';
 
 /** Smaller changes are never reported, because a machine drifts this much between invocations. */
 const CHANGE_MIN = 0.1;
+/** The rounds of one run share its servers and its minute, so only whole runs show the noise. */
+export const RUNS_MIN = 3;
+/** A t-test of three noisy runs can miss even this factor. It counts if no runs overlap. */
+const CLEAR_FACTOR = 1.75;
+export const RESULTS_FILE = 'bench-results.json';
+export const PREVIOUS_FILE = 'bench-results.previous.json';
+
+/**
+ * Saves the results of the overview beside its report, and keeps those of the one before. Throws
+ * instead of replacing a file that has other data. A previous file that is the `baseline` stays.
+ */
+export function keepResults(document: BenchmarkDocument, report: string, baseline = ''): void {
+  // The report may have gone to a device, such as /dev/null.
+  if (statSync(report, { throwIfNoEntry: false })?.isFile() !== true) return;
+  const file = resolve(dirname(report), RESULTS_FILE);
+  const previous = resolve(dirname(report), PREVIOUS_FILE);
+  for (const path of [file, previous].filter(existsSync)) readResults(path);
+  if (existsSync(file) && resolve(baseline) !== previous) copyFileSync(file, previous);
+  writeFileSync(file, `${JSON.stringify(document, null, 2)}\n`);
+}
 
 /** Reads the output of `bench --json`. Throws `INPUT` if the file is missing or has other data. */
 export function readResults(file: string): BenchmarkDocument {
@@ -36,8 +58,17 @@ export interface Change {
   readonly unit: string;
   readonly before: number;
   readonly after: number;
-  /** `unknown` means that one side has a single measurement, so its noise is not known. */
+  /** `unknown` means that one side has too few runs, so its noise is not known. */
   readonly verdict: 'changed' | 'noise' | 'unknown';
+}
+
+function verdictOfChange(old: ReportedRow, now: ReportedRow): Change['verdict'] {
+  if (Math.min(old.values.length, now.values.length) < RUNS_MIN) return 'unknown';
+  if (Math.abs(now.median - old.median) <= CHANGE_MIN * Math.abs(old.median)) return 'noise';
+  const [low, high] = old.median < now.median ? [old, now] : [now, old];
+  const isApart = Math.max(...low.values) < Math.min(...high.values);
+  const isClear = isApart && high.median >= CLEAR_FACTOR * low.median;
+  return isClear || differs(old.values, now.values) ? 'changed' : 'noise';
 }
 
 /** Compares each value in the table of `after` with the row of the same name in `before`. */
@@ -45,11 +76,7 @@ export function changesOf(before: BenchmarkReport | undefined, after: BenchmarkR
   return after.rows.flatMap((row) => {
     const old = before?.rows.find(({ name, unit }) => name === row.name && unit === row.unit);
     if (old === undefined || row.cell === undefined) return [];
-    const [a, b] = [old.samples ?? old.values, row.samples ?? row.values];
-    const isLarge = Math.abs(row.median - old.median) > CHANGE_MIN * Math.abs(old.median);
-    let verdict: Change['verdict'] = 'noise';
-    if (isLarge && Math.min(a.length, b.length) < 2) verdict = 'unknown';
-    else if (isLarge && differs(a, b)) verdict = 'changed';
+    const verdict = verdictOfChange(old, row);
     return [{ name: row.name, unit: row.unit, before: old.median, after: row.median, verdict }];
   });
 }
@@ -67,19 +94,34 @@ export function comparisonText(
   const [changed = [], noise = [], unknown = []] = ['changed', 'noise', 'unknown'].map((verdict) =>
     changes.filter((change) => change.verdict === verdict),
   );
-  const lines = changed.map(({ name, unit, before: old, after: now }) => {
-    const percent = old === 0 ? '' : `${now > old ? '+' : ''}${Math.round(100 * (now / old - 1))}%`;
-    return [`${name} (${unit})`, formatNumber(old), formatNumber(now), percent];
-  });
+  // Without a verdict, only the first value of each case is shown, such as Conclave's rate.
+  const values = after.rows.filter(({ unit }) => unit !== 'trials').reverse();
+  const firsts = [...new Map(values.map(({ cell, name }) => [cell?.case, name])).values()];
+  const lines = [...changed, ...unknown.filter(({ name }) => firsts.includes(name))].map(
+    ({ name, unit, before: old, after: now, verdict }) => {
+      const percent =
+        old === 0 ? '' : `${now > old ? '+' : ''}${Math.round(100 * (now / old - 1))}%`;
+      return [
+        `${name} (${unit})`,
+        formatNumber(old),
+        formatNumber(now),
+        verdict === 'changed' ? percent : 'no verdict',
+      ];
+    },
+  );
   const settings = Object.entries(after.configuration)
     .filter(([key, value]) => (before?.configuration?.[key] ?? value) !== value)
     .map(([key]) => key);
   const counts = `${counted(changed.length, 'change')} beyond noise, ${noise.length} within noise.`;
   return [
-    wrap(`Compared with ${file}: ${counts}`),
+    wrap(`Compared with ${file}: ${unknown.length < changes.length ? counts : 'no verdict.'}`),
     ...(lines.length > 0 ? renderTable(plainTable(['old', 'new', 'change'], lines), columns) : []),
     ...(unknown.length > 0
-      ? [wrap(`Not tested: ${counted(unknown.length, 'value')} measured once. Use --runs 3.`)]
+      ? [
+          wrap(
+            `A verdict needs the noise between runs. Measure both sides with --runs ${RUNS_MIN}.`,
+          ),
+        ]
       : []),
     ...(settings.length > 0 ? [wrap(`These settings differ: ${settings.join(', ')}.`)] : []),
   ].join('\n');

@@ -5,7 +5,7 @@
 import type { BenchmarkReport, ReportedRow } from './runner.js';
 import { counted, formatMedian, type Summary, summarise } from './statistics.js';
 import { MISSING, plainTable, RATIO_TITLE, type Table } from './table.js';
-import { type Rating, ratingOf } from './verdict.js';
+import { type Rating, ratingOf, systemOf } from './verdict.js';
 
 export interface Quantity {
   readonly label: string;
@@ -15,36 +15,35 @@ export interface Quantity {
 }
 
 /** Another system's figure. */
-interface Rival extends Quantity {
+export interface Rival extends Quantity {
+  readonly rowName: string;
   readonly rating: Rating | undefined;
 }
 
-export interface Headline {
+/** One of Conclave's results. It has a line in a table for each rival. */
+export interface Figure {
   readonly title: string;
-  /** How the figure was measured, such as `50 clients`. */
-  readonly condition: string;
   readonly ours: Quantity;
   /** The strongest comes last. Only failover has a tuned etcd. */
   readonly rivals: readonly Rival[];
-  /** The latencies or the range behind Conclave's figure. */
-  readonly details: readonly Quantity[];
-  /** For election time: plain Raft in the setup of the paper, and the paper's own figure. */
-  readonly paperComparison?: readonly [measured: Quantity, published: Quantity];
 }
 
-type Rows = ReadonlyMap<string, ReportedRow>;
+export interface Headline extends Figure {
+  readonly benchmark: string;
+  /** The settings with which the figure was measured, and the flags that it could not apply. */
+  readonly setup: string;
+  /** The latencies or the range behind Conclave's figure. */
+  readonly details: readonly Quantity[];
+}
 
 export const HEADLINE_CLIENTS = 50;
-const BENCHMARKS = ['throughput', 'election', 'failover'];
 const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze' };
 
 export const listOf = (phrases: readonly string[]): string =>
   new Intl.ListFormat('en-GB').format(phrases);
 
-function rowsByName(reports: readonly BenchmarkReport[]): Rows {
-  const main = reports.filter(({ name }) => BENCHMARKS.includes(name));
-  return new Map(main.flatMap(({ rows }) => rows.map((row) => [row.name, row])));
-}
+const rowOf = ({ rows }: BenchmarkReport, name: string): ReportedRow | undefined =>
+  rows.find((row) => row.name === name);
 
 export function quantity(label: string, summary: Summary, unit: string): Quantity {
   const number = formatMedian(summary, summary.median < 100 ? 2 : 3);
@@ -52,131 +51,141 @@ export function quantity(label: string, summary: Summary, unit: string): Quantit
   return { label, value: summary.median, text: number + suffix };
 }
 
-function rivalOf(rows: Rows, peer: string, name: string): Rival | [] {
-  const other = rows.get(`${peer}: ${name}`);
-  if (other === undefined) return [];
-  const ratio = rows.get(`${peer}: ${name.replace(/, median$/, '')}, ratio`);
-  const rating = ratio && ratingOf(ratio, [...rows.values()]);
-  return { ...quantity(other.cell?.group ?? peer, other, other.unit), rating };
+/** Returns another system's row as a rival. Only the first row of its case has the rating. */
+export function rivalOf(row: ReportedRow, rows: readonly ReportedRow[]): Rival {
+  const system = systemOf(row);
+  const line = rows.filter(({ cell }) => cell?.case === row.cell?.case);
+  const ratio = line.find(({ cell }) => cell?.ratio && cell.column.toLowerCase() === system);
+  const isRated = ratio !== undefined && line.find((it) => systemOf(it) === system) === row;
+  const rating = isRated ? ratingOf(ratio, line, (it) => quantity('', it, '').text) : undefined;
+  const label = system?.replace('redis', 'Redis') ?? row.name.replace(/,.*/, '');
+  return { ...quantity(label, row, row.unit), rowName: row.name, rating };
 }
 
 /** Returns each system's figure for a row. `name` lacks the prefix of the system. */
-function figuresOf(rows: Rows, name: string) {
-  const own = rows.get(`conclave: ${name}`);
-  if (own === undefined) return undefined;
-  const rivals = ['etcd', 'tuned etcd'].flatMap((peer) => rivalOf(rows, peer, name));
-  return { ours: quantity('Conclave', own, own.unit), rivals };
+export function figureOf(report: BenchmarkReport, title: string, name: string): Figure[] {
+  const own = rowOf(report, `conclave: ${name}`) ?? rowOf(report, `Conclave: ${name}`);
+  if (own === undefined) return [];
+  const rivals = ['etcd', 'tuned etcd']
+    .flatMap((peer) => rowOf(report, `${peer}: ${name}`) ?? [])
+    .map((row) => rivalOf(row, report.rows));
+  return [{ title, ours: quantity('Conclave', own, own.unit), rivals }];
 }
 
-/** Returns the measured numbers of clients, which `--clients` can change. */
-function clientCounts(rows: Rows): number[] {
-  const pattern = /^conclave: SET, (\d+) clients?, pipeline 1$/;
-  return [...rows.keys()].flatMap((name) => pattern.exec(name)?.[1] ?? []).map(Number);
-}
-
-function loadName(command: string, clients: number): string {
-  return `${command}, ${counted(clients, 'client')}, pipeline 1`;
-}
-
-function throughputHeadline(rows: Rows, title: string, command: string): Headline | undefined {
-  const counts = clientCounts(rows);
-  const clients = counts.length === 1 ? (counts[0] as number) : HEADLINE_CLIENTS;
-  const name = loadName(command, clients);
-  const figures = figuresOf(rows, name);
-  const details = ['p50', 'p99'].flatMap((statistic) => {
-    const row = rows.get(`conclave: ${name}, ${statistic}`);
-    return row === undefined ? [] : [quantity(`${statistic} latency`, row, row.unit)];
-  });
-  return figures && { title, condition: counted(clients, 'client'), ...figures, details };
-}
-
-function failoverHeadline(rows: Rows, fault: keyof typeof FAULTS): Headline | undefined {
-  const figures = figuresOf(rows, `${fault}, median`);
-  const samples = rows.get(`conclave: ${fault}, median`)?.samples;
-  if (figures === undefined || samples === undefined) return undefined;
-  const details = [
-    quantity('fastest trial', summarise([Math.min(...samples)]), 'ms'),
-    quantity('slowest trial', summarise([Math.max(...samples)]), 'ms'),
-  ];
-  const counts = [...rows.values()].flatMap((row) => {
-    return row.name.endsWith(`: ${fault}, median`) ? (row.samples?.length ?? []) : [];
-  });
-  const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
-  const condition = `median of ${fewest < most ? `${fewest}–` : ''}${counted(most, 'trial')}`;
-  return { title: `Failover after ${FAULTS[fault]}`, condition, ...figures, details };
-}
-
-function electionHeadline(rows: Rows): Headline | undefined {
-  const labels = {
-    'serve, leader killed': 'Conclave',
-    '150–300 ms': 'plain Raft',
-    'paper, 150–300 ms': 'Raft paper',
-  };
-  const [ours, measured, published] = Object.entries(labels).map(([name, label]) => {
-    const row = rows.get(`${name}, median`);
-    return row && quantity(label, row, row.unit);
-  });
-  if (!ours || !measured || !published) return undefined;
-  const figures = {
-    ours,
-    rivals: [],
-    details: [],
-    paperComparison: [measured, published] as const,
-  };
-  return { title: 'Election time', condition: "the leader's thread killed", ...figures };
-}
-
-/** Returns those of the five headline figures that were measured. */
-export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
-  const rows = rowsByName(reports);
+function rangeOf({ samples, values }: ReportedRow): Quantity[] {
+  const { min, max } = summarise(samples ?? values);
   return [
-    throughputHeadline(rows, 'Writes', 'SET'),
-    throughputHeadline(rows, 'Reads', 'GET'),
-    electionHeadline(rows),
-    failoverHeadline(rows, 'SIGKILL'),
-    failoverHeadline(rows, 'SIGSTOP'),
-  ].filter((headline) => headline !== undefined);
+    quantity('fastest trial', summarise([min]), 'ms'),
+    quantity('slowest trial', summarise([max]), 'ms'),
+  ];
 }
 
-/** Has one line for each rival of a figure. Without any rival, it shows a detail instead. */
-export function headlineTable(headlines: readonly Headline[]): Table {
-  const hasRivals = headlines.some(({ rivals }) => rivals.length > 0);
-  const lines = headlines.flatMap(
-    ({ title, condition, ours, rivals, details, paperComparison }) => {
-      const own = [`${title}, ${condition.replace(/^median of /, '')}`, ours.text];
-      const named = (it?: Quantity): string => (it ? `${it.label}: ${it.text}` : MISSING);
-      const compared = rivals.map((it, at) => {
-        return [...(at === 0 ? own : ['', '']), named(it), it.rating?.text ?? MISSING];
-      });
-      if (compared.length > 0) return compared;
-      const rest = (it?: Quantity): string[] => [named(it), ...(hasRivals ? [MISSING] : [])];
-      if (paperComparison === undefined) return [[...own, ...rest(details.at(-1))]];
-      const [measured, published] = paperComparison;
-      const plain = [`${title}, plain Raft, the paper's setup`, measured.text, ...rest(published)];
-      return [[...own, ...rest()], plain];
-    },
+type Unlabelled = Omit<Headline, 'benchmark'>;
+
+function throughputHeadlines(report: BenchmarkReport): Unlabelled[] {
+  // `--clients` replaces the usual numbers of clients.
+  const pattern = /^conclave: SET, (\d+) clients?, pipeline 1$/;
+  const counts = report.rows.flatMap(({ name }) => pattern.exec(name)?.[1] ?? []);
+  const clients = counted(counts.length === 1 ? Number(counts[0]) : HEADLINE_CLIENTS, 'client');
+  return Object.entries({ SET: 'Writes', GET: 'Reads' }).flatMap(([command, title]) => {
+    const name = `${command}, ${clients}, pipeline 1`;
+    const details = ['p50', 'p99'].flatMap((statistic) => {
+      const row = rowOf(report, `conclave: ${name}, ${statistic}`);
+      return row === undefined ? [] : [quantity(`${statistic} latency`, row, row.unit)];
+    });
+    return figureOf(report, `${title}, ${clients}`, name).map((figure) => {
+      const protocols = `Redis protocol${figure.rivals.length > 0 ? " against etcd's gRPC" : ''}`;
+      return { ...figure, setup: `${protocols}, ${report.title}`, details };
+    });
+  });
+}
+
+function failoverHeadlines(report: BenchmarkReport): Unlabelled[] {
+  const { servers = 'servers', timeouts = 'as shipped' } = report.configuration;
+  return Object.entries(FAULTS).flatMap(([fault, words]) => {
+    const rows = report.rows.filter(({ name }) => name.endsWith(`: ${fault}, median`));
+    const trials = counted(Math.min(...rows.map(({ samples = [] }) => samples.length)), 'trial');
+    return figureOf(report, `Failover after ${words}, ${trials}`, `${fault}, median`).map((it) => {
+      const setup = `${servers}, timeouts: ${timeouts}`;
+      return { ...it, setup, details: rangeOf(rows[0] as ReportedRow) };
+    });
+  });
+}
+
+/** The report has a row of the paper only for plain Raft in the paper's setup. */
+function electionHeadlines(report: BenchmarkReport): Unlabelled[] {
+  return report.rows.flatMap((row) => {
+    if (row.headline === undefined) return [];
+    const paper = rowOf(report, `paper, ${row.name}`);
+    const rivals = paper ? [{ ...rivalOf(paper, []), label: 'Raft paper' }] : [];
+    const ours = quantity('Conclave', row, row.unit);
+    return { ...row.headline, ours, rivals, details: rangeOf(row) };
+  });
+}
+
+const SOURCES = [
+  { benchmark: 'throughput', subject: 'Writes and reads', pick: throughputHeadlines },
+  { benchmark: 'failover', subject: 'Failover', pick: failoverHeadlines },
+  { benchmark: 'election', subject: 'Election time', pick: electionHeadlines },
+];
+
+/** Adds the limits of a report: its notes on small samples, and the flags that it ignored. */
+function withLimits(setup: string, { notes, ignoredFlags = [] }: BenchmarkReport): string {
+  const shortfalls = notes.flatMap(
+    (note) => /^(Too few trials|Time ran out)/.exec(note)?.[0] ?? [],
   );
-  return plainTable(['Conclave', ...(hasRivals ? ['rival', RATIO_TITLE] : [''])], lines);
+  const ignored = ignoredFlags.length > 0 ? [`cannot apply ${listOf(ignoredFlags)}`] : [];
+  const some = shortfalls.length > 0 ? [`${listOf(shortfalls).toLowerCase()} in some cases`] : [];
+  return `${[setup, ...some, ...ignored].join('; ')}.`;
 }
 
-export const ELECTION_AND_FAILOVER =
+/** Returns those of the seven headline figures that were measured. */
+export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
+  return SOURCES.flatMap(({ benchmark, pick }) => {
+    const report = reports.find(({ name }) => name === benchmark);
+    if (report === undefined) return [];
+    return pick(report).map((it) => ({ ...it, benchmark, setup: withLimits(it.setup, report) }));
+  });
+}
+
+/** Returns one sentence on the headlines' settings for each benchmark. */
+export function setupsOf(reports: readonly BenchmarkReport[]): string[] {
+  return SOURCES.flatMap(({ benchmark, subject, pick }) => {
+    const report = reports.find(({ name }) => name === benchmark);
+    const setups = [...new Set(report && pick(report).map(({ setup }) => setup))].join('; ');
+    return report && setups !== '' ? `${subject}: ${withLimits(setups, report)}` : [];
+  });
+}
+
+export function figureTable(figures: readonly Figure[]): Table {
+  const lines = figures.flatMap(({ title, ours, rivals }) => {
+    if (rivals.length === 0) return [[title, ours.text, MISSING, MISSING]];
+    return rivals.map(({ label, text, rating }, at) => {
+      const own = at === 0 ? [title, ours.text] : ['', ''];
+      return [...own, `${label}: ${text}`, rating?.text ?? MISSING];
+    });
+  });
+  // Without other systems, the last columns are empty.
+  const titles = ['Conclave', 'rival', RATIO_TITLE].filter((_, at) => {
+    return lines.some((line) => line[at + 1] !== MISSING);
+  });
+  return plainTable(
+    titles,
+    lines.map((line) => line.slice(0, titles.length + 1)),
+  );
+}
+
+const ELECTION_AND_FAILOVER =
   'Election time ends when every node knows the new leader, while failover is the longest gap ' +
   "in a client's writes when a whole server fails.";
 
-export const FAILOVER_RATIO =
+const FAILOVER_RATIO =
   "Conclave's failover is CPU-bound, while etcd waits for its timer, so their ratio " +
   'depends on the machine.';
 
-/** Returns the sentences that the headline figures need: definitions, protocols and timeouts. */
-export function conditionsOf(reports: readonly BenchmarkReport[]): string[] {
-  const rows = rowsByName(reports);
-  const timeouts = reports.find(({ name }) => name === 'failover')?.configuration['timeouts'];
-  const hasEtcd = (load: string) => [...rows.keys()].some((it) => it.startsWith(`etcd: ${load}`));
-  const ofEtcd = hasEtcd('SET') ? ", and etcd's use gRPC" : '';
-  const protocol = `Conclave's writes and reads use the Redis protocol${ofEtcd}.`;
-  return [
-    ...(clientCounts(rows).length > 0 ? [protocol] : []),
-    ...(timeouts === undefined ? [] : [ELECTION_AND_FAILOVER, `Election timeouts: ${timeouts}.`]),
-    ...(hasEtcd('SIG') ? [FAILOVER_RATIO] : []),
-  ];
+/** Returns the sentences that explain the figures of failover. */
+export function definitionsOf(headlines: readonly Headline[]): string[] {
+  const failover = headlines.find(({ benchmark }) => benchmark === 'failover');
+  if (failover === undefined) return [];
+  return [ELECTION_AND_FAILOVER, ...(failover.rivals.length > 0 ? [FAILOVER_RATIO] : [])];
 }

@@ -1,8 +1,15 @@
 /** Renders the results as one HTML file without scripts: headlines, charts, then tables. */
 import { escapeXml } from '../../src/tools/charts/xml.js';
+import { PREVIOUS_FILE, RESULTS_FILE, RUNS_MIN } from './compare.js';
 import type { BenchmarkDocument } from './document.js';
-import { conditionsOf, type Headline, headlinesOf, type Quantity } from './headlines.js';
-import { weaknessOf } from './losses.js';
+import {
+  definitionsOf,
+  figureTable,
+  type Headline,
+  headlinesOf,
+  type Quantity,
+} from './headlines.js';
+import { costsOf, lossesOf, remarksOn } from './losses.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedPlot } from './runner.js';
 import { PLOT_STYLE, svgPlot } from './svg-plot.js';
@@ -24,7 +31,7 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
   grid-template-columns: repeat(auto-fit, minmax(13rem, 1fr)); }
 .card { background: var(--paper); border: 1px solid var(--grid); border-radius: 10px;
   padding: 1rem 0.9rem; display: grid; grid-row: span 4; grid-template-rows: subgrid; gap: 0; }
-.card h2 { font-size: 0.92rem; margin: 0; } .card p { margin: 0; font-size: 0.78rem; }
+.card h2 { font-size: 0.92rem; margin: 0; } .card p { margin: 0.6rem 0 0; font-size: 0.72rem; }
 .result { display: flex; flex-wrap: wrap; align-items: baseline; column-gap: 0.3rem;
   margin: 0.4rem 0 0.6rem; color: var(--faint); }
 .result b { font-size: 2.3rem; line-height: 1.2; letter-spacing: -0.04em; color: var(--ink); }
@@ -37,8 +44,10 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
 .bars span { color: var(--faint); } .bars data { text-align: right; }
 .bars i { height: 0.5rem; min-width: 2px; border-radius: 2px; background: var(--c0); }
 .bars i ~ i { background: var(--peer); }
-.weakness { margin: 1.1rem 0 2rem; padding: 0.1rem 0.8rem; border-left: 3px solid var(--warning);
-  color: var(--ink); font-size: 0.88rem; }
+.pair { display: flex; flex-wrap: wrap; column-gap: 2.5rem; margin-bottom: 1.5rem; }
+.pair > div { flex: 1 1 30rem; min-width: 0; } .pair p { font-size: 0.88rem; }
+pre { margin: 0 0 0.8rem; padding: 0.5rem 0.7rem; overflow-x: auto; font-size: 0.8rem;
+  background: var(--paper); border: 1px solid var(--grid); border-radius: 6px; }
 @media (max-width: 68rem) { .cards { grid-template-columns: 1fr 1fr; } }
 @media (max-width: 36rem) { .cards { gap: 0.5rem; } .card { padding: 0.6rem; }
   .card h2 { font-size: 0.8rem; } .result b { font-size: 1.8rem; }
@@ -102,20 +111,19 @@ function barList(quantities: readonly Quantity[]): string {
  * A card compares a figure with its rivals', and its badge rates it against the strongest one.
  * Without a rival, the card shows the figure's details instead.
  */
-function card({ title, condition, ours, rivals, details, paperComparison }: Headline): string {
+function card({ title, setup, ours, rivals, details }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
   const { label = '', rating } = rivals.at(-1) ?? {};
   const badgeClass = { faster: ' ahead', slower: ' behind' }[rating?.verdict as string] ?? '';
   const words = rating?.text
     .replace(/(faster|slower)$/, `$1 than ${label}`)
     .replace(/(winner|trials)$/, `$1 against ${label}`);
-  const setup = paperComparison ? ". Plain Raft waits for a timeout, in the paper's setup." : '';
   const badge = words && `<span class="ratio${badgeClass}">${escapeXml(words)}</span>`;
-  const others = [...rivals.toReversed(), ...(paperComparison ?? [])];
+  const others = rivals.toReversed();
   return [
-    `<div class="card">${tag('h2', title)}${tag('p', condition + setup)}`,
+    `<div class="card">${tag('h2', title)}`,
     `<div class="result"><span>${figure}</span>${badge ?? ''}</div>`,
-    `${barList(others.length === 0 ? details : [ours, ...others])}</div>`,
+    `${barList(others.length === 0 ? details : [ours, ...others])}${tag('p', setup)}</div>`,
   ].join('');
 }
 
@@ -132,6 +140,23 @@ function section(report: BenchmarkReport): string {
   ].join('');
 }
 
+function lossSection(reports: readonly BenchmarkReport[]): string {
+  const losses = lossesOf(reports);
+  const figures = [...losses, ...costsOf(reports)];
+  const heading = tag('h2', `Where Conclave ${losses.length > 0 ? 'loses' : 'usually loses'}`);
+  const body = table(figureTable(figures)) + tag('p', remarksOn(losses).join(' '));
+  return figures.length === 0 ? '' : `<div>${heading}${body}</div>`;
+}
+
+const QUESTIONS = `<div><h2>Your own questions</h2>
+<p>Servers in three zones, with a round trip of 2 ms:</p><pre>npm run bench -- --latency 1ms</pre>
+<p>More nodes, or other election timeouts:</p><pre>npm run bench -- --nodes 5 --timeout 200-400</pre>
+<p>Did an edit help? A verdict needs ${RUNS_MIN} runs before the edit, and ${RUNS_MIN} after it:</p>
+<pre>npm run bench -- --runs ${RUNS_MIN}
+npm run bench -- --runs ${RUNS_MIN} --compare ${RESULTS_FILE}</pre>
+<p>That file has the latest results of <code>npm run bench</code>, and ${PREVIOUS_FILE} has those
+before them. Outside a clone, use <code>npx conclave bench --overview</code>.</p></div>`;
+
 function explorerParagraph(link: string): string {
   const anchor = `<a href="${escapeXml(link)}">Explore simulated elections</a>`;
   const elsewhere = 'On another computer, run <code>npm run playground</code> and press Elections.';
@@ -147,7 +172,9 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
   const rank = ({ name }: BenchmarkReport) => LEADING.indexOf(name) + 1 || LEADING.length + 1;
   const reports = [...benchmarks].sort((a, b) => rank(a) - rank(b));
   const plots = reports.flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
-  const weakness = weaknessOf(benchmarks);
+  const headlines = headlinesOf(benchmarks);
+  const elections = headlines.filter(({ benchmark }) => benchmark === 'election');
+  const cardRows = [headlines.filter((it) => !elections.includes(it)), elections];
   const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
   return [
@@ -156,11 +183,11 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
-    `<div class="cards">${headlinesOf(benchmarks).map(card).join('')}</div>`,
-    `<p class="conditions">${escapeXml(conditionsOf(benchmarks).join(' '))}</p>`,
+    ...cardRows.map((row) => `<div class="cards">${row.map(card).join('')}</div>`),
+    `<p class="conditions">${escapeXml(definitionsOf(headlines).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
-    weakness === undefined ? '' : `<p class="weakness">${escapeXml(weakness)}</p>`,
+    `<div class="pair">${lossSection(benchmarks)}${headlines.length > 0 ? QUESTIONS : ''}</div>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),
     '<h2>All results</h2>',
     ...reports.map(section),

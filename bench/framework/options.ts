@@ -1,5 +1,6 @@
 /** The options that several benchmarks share. */
 import { type LinkSettings, PLAIN_LINK } from '../../src/runtime/router/link-settings.js';
+import { usage } from '../../src/runtime/support/errors.js';
 import type { BenchmarkOption, RunContext } from './benchmark.js';
 
 export const CLIENTS_RANGE = [1, 100_000] as const;
@@ -52,6 +53,30 @@ export const TIMEOUT_OPTIONS: readonly BenchmarkOption[] = ['from', 'to'].map((n
   automatic: 'as shipped',
   description: `${name === 'from' ? 'minimum' : 'maximum'} election timeout`,
 }));
+
+/** The timeouts and the latency of real servers. With more latency, no leader is stable. */
+export const SERVER_OPTIONS: readonly BenchmarkOption[] = [
+  ...TIMEOUT_OPTIONS.map((it) => ({ ...it, range: [50, 60_000] as const })),
+  { ...LATENCY_OPTION, range: [0, 100] },
+];
+
+export function validateServerOptions(
+  benchmark: string,
+  { option }: Pick<RunContext, 'option'>,
+): void {
+  const from = option('from');
+  if (option('to') !== 2 * from || !Number.isInteger(from)) {
+    throw usage(
+      `in ${benchmark}, --timeout must run from a whole number of ms to twice that, ` +
+        'such as 200-400, because servers accept only such ranges',
+    );
+  }
+  if (from === 0 || 2 * option('latency') < from) return;
+  throw usage(
+    `no leader can stay, because a round trip (${2 * option('latency')} ms) is not shorter than ` +
+      `the timeout (${from} ms): lower --latency or raise --timeout`,
+  );
+}
 
 export function durationOption(value: number, quick: number): BenchmarkOption {
   const description = 'time budget of a run, including startup and warm-up';

@@ -19,7 +19,7 @@ export interface RunSettings {
   readonly signal: AbortSignal;
 }
 
-export interface ReportedRow extends Summary {
+export interface ReportedRow extends Summary, Pick<Row, 'headline'> {
   readonly name: string;
   readonly unit: string;
   /** Undefined for a detail row. */
@@ -52,6 +52,8 @@ export interface BenchmarkReport {
   readonly configuration: Readonly<Record<string, string | number | boolean>>;
   /** The configuration as phrases for a reader, such as `size: 256 bytes`. */
   readonly settings: readonly string[];
+  /** The user's flags that this benchmark cannot apply, such as `--loss`. */
+  readonly ignoredFlags?: readonly string[];
   readonly rows: readonly ReportedRow[];
   readonly comparisons: readonly ReportedComparison[];
   readonly plots: readonly ReportedPlot[];
@@ -156,7 +158,7 @@ function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
       gathered.set(row.name, [...(gathered.get(row.name) ?? []), row]);
   }
   return [...gathered.values()].map((rows) => {
-    const { name, unit, cell, isDetail, hasHistogram, pooled } = rows[0] as Row;
+    const { name, unit, cell, isDetail, hasHistogram, headline, pooled } = rows[0] as Row;
     const other = rows.find((row) => row.unit !== unit);
     if (other) throw new Error(`the row '${name}' has the units ${unit} and ${other.unit}`);
     const samples = rows.flatMap((row) => row.samples ?? []);
@@ -171,6 +173,7 @@ function gatherRows(measured: readonly (readonly Row[])[]): ReportedRow[] {
       ...(isDetail !== true && { cell: cell ?? { case: name, column: '' } }),
       ...(samples.length > 0 && { samples }),
       ...(hasHistogram === true && { hasHistogram }),
+      ...(headline !== undefined && { headline }),
     };
   });
 }

@@ -72,18 +72,10 @@ export function formatNumber(value: number): string {
   return value.toLocaleString('en-US', { minimumSignificantDigits, maximumSignificantDigits: 3 });
 }
 
-/**
- * Formats a median with no more digits than the runs support. The last digit is no finer than the
- * first digit of half their range, and a third digit needs runs that agree within 1%. A single
- * digit is used only if the result lies within the range.
- */
+/** Formats a median with two digits. A third digit needs runs that agree within 1%. */
 export function formatMedian({ median, min, max }: Summary, digitsMax = 3): string {
   if (median === 0) return '0';
-  const error = (max - min) / 2;
-  const magnitude = (value: number): number => Math.floor(Math.log10(Math.abs(value)));
-  const rounded = Number(median.toPrecision(1));
-  const coarse = magnitude(median) > magnitude(error) || rounded < min || rounded > max ? 2 : 1;
-  const digits = Math.min(digitsMax, error < 0.01 * Math.abs(median) ? 3 : coarse);
+  const digits = Math.min(digitsMax, (max - min) / 2 < 0.01 * Math.abs(median) ? 3 : 2);
   return median.toLocaleString('en-US', {
     minimumSignificantDigits: Number.isInteger(median) ? 1 : digits,
     maximumSignificantDigits: digits,

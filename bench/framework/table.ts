@@ -72,7 +72,7 @@ function tableOf(
     const cells = heads.map((head) => {
       const row = rows.find((it) => keyOf(it) === keyOf(head));
       if (row === undefined) return MISSING;
-      return row.cell?.ratio ? ratingOf(row, rows).text : format(row);
+      return row.cell?.ratio ? ratingOf(row, rows, format).text : format(row);
     });
     const spread = hasSpread ? [`±${Math.max(...rows.map(spreadPercent))}%`] : [];
     return { label: rows[0]?.cell?.case ?? '', cells: [...cells, ...spread] };

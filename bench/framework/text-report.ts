@@ -1,8 +1,6 @@
 /** Renders a report for a terminal. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from './document.js';
-import { conditionsOf, headlinesOf, headlineTable } from './headlines.js';
-import { weaknessOf } from './losses.js';
 import { machineLine } from './machine.js';
 import type { BenchmarkReport, ReportedComparison, ReportedRow } from './runner.js';
 import { counted, formatNumber, type Summary } from './statistics.js';
@@ -114,7 +112,11 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
   const { columns = 100, verbose = false, check = false, isBrief = false } = options;
   const wrap = (text: string): string => hanging('', text, columns);
   const runs = report.runs > 1 ? ` (median of ${report.runs} runs)` : '';
-  const tables = verbose ? detailTables(report) : tablesOf(report);
+  // The overview prints its compact tables only with `--verbose`.
+  const tables = [
+    ...(verbose && !isBrief ? [] : tablesOf(report)),
+    ...(verbose ? detailTables(report) : []),
+  ];
   const drawn = isBrief ? [] : report.rows.filter(({ hasHistogram }) => hasHistogram);
   const blocks = [
     [wrap(`${report.name}: ${report.title}${runs}`)],
@@ -128,18 +130,4 @@ export function textReport(report: BenchmarkReport, options: TextOptions = {}): 
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join('\n'))
     .join(isBrief ? '\n' : '\n\n');
-}
-
-/** Renders the headline figures, and the sentence on where Conclave loses. */
-export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
-  const weakness = weaknessOf(reports);
-  // The table of `election` is on the same screen.
-  const headlines = headlinesOf(reports).filter(
-    ({ paperComparison }) => paperComparison === undefined,
-  );
-  return [
-    ...renderTable(headlineTable(headlines), columns),
-    hanging('', conditionsOf(reports).join(' '), columns),
-    ...(weakness === undefined ? [] : [hanging('', weakness, columns)]),
-  ].join('\n');
 }

@@ -34,8 +34,20 @@ export interface Rating {
   readonly text: string;
 }
 
-/** Rates Conclave for a ratio's row. The trials are in the first row of each system in its case. */
-export function ratingOf(ratio: ReportedRow, rows: readonly ReportedRow[]): Rating {
+/** The number at the start of a printed figure. A factor must agree with what the reader sees. */
+export const printedValue = (text: string): number => Number.parseFloat(text.replaceAll(',', ''));
+
+export const formatFactor = (value: number): string => formatMedian(summarise([value]), 2);
+
+/**
+ * Rates Conclave for a ratio's row. The trials are in the first row of each system in its case.
+ * `format` prints the figures next to the rating.
+ */
+export function ratingOf(
+  ratio: ReportedRow,
+  rows: readonly ReportedRow[],
+  format: (row: ReportedRow) => string = formatMedian,
+): Rating {
   const { case: label, column: peer = '', ratio: kind } = ratio.cell ?? {};
   const [ours, theirs] = ['conclave', peer.toLowerCase()].map((system) => {
     return rows.find((it) => it.cell?.case === label && systemOf(it) === system);
@@ -43,15 +55,13 @@ export function ratingOf(ratio: ReportedRow, rows: readonly ReportedRow[]): Rati
   // A higher rate is a shorter time.
   const timesOf = (row?: ReportedRow) => row?.samples?.map((it) => (kind === 'rates' ? -it : it));
   const verdict = verdictOf(timesOf(ours) ?? [], timesOf(theirs) ?? []);
-  const factor = (value: number): string => formatMedian(summarise([value]), 2);
+  if (!ours || !theirs) return { verdict, text: verdict };
+  const factor = printedValue(format(ours)) / printedValue(format(theirs));
   if (kind === 'rates') {
-    // The median of the runs' ratios can differ from the ratio of the two medians next to it.
-    const range = [...new Set([ratio.min, ratio.max].map(factor))].join('–');
-    return { verdict, text: `${range}× ${peer}` };
+    // Several runs give a range, because each has its own ratio.
+    const { min, max } = summarise([factor, ...(ratio.values.length > 1 ? ratio.values : [])]);
+    return { verdict, text: `${[...new Set([min, max].map(formatFactor))].join('–')}× ${peer}` };
   }
-  if (!ours || !theirs || (verdict !== 'faster' && verdict !== 'slower')) {
-    return { verdict, text: verdict };
-  }
-  const [low, high] = [Math.min(ours.median, theirs.median), Math.max(ours.median, theirs.median)];
-  return { verdict, text: `${factor(high / low)}× ${verdict}` };
+  if (verdict !== 'faster' && verdict !== 'slower') return { verdict, text: verdict };
+  return { verdict, text: `${formatFactor(Math.max(factor, 1 / factor))}× ${verdict}` };
 }

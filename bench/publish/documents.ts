@@ -5,18 +5,19 @@
 import { hanging } from '../../src/tools/cli/hanging.js';
 import type { BenchmarkDocument } from '../framework/document.js';
 import {
-  ELECTION_AND_FAILOVER,
-  FAILOVER_RATIO,
+  definitionsOf,
+  figureOf,
+  figureTable,
   headlinesOf,
-  headlineTable,
   listOf,
+  setupsOf,
 } from '../framework/headlines.js';
-import { mainLossesOf, weaknessOf } from '../framework/losses.js';
+import { lossesOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { type Table, tablesOf } from '../framework/table.js';
 import { formatPublished, publishable } from './publishable.js';
-import { STEPS } from './steps.js';
+import { OVERVIEW, STEPS } from './steps.js';
 
 /** The results of one step. */
 export interface StepResult extends BenchmarkDocument {
@@ -36,9 +37,9 @@ const ADVICE = /: raise --/;
 
 const wrap = (text: string): string => hanging('', text, 100);
 
-function reportOf(results: Results, step: string): BenchmarkReport | undefined {
-  const report = results.get(step)?.benchmarks[0];
-  return report && publishable(report, STEPS.find(({ name }) => name === step)?.omitted);
+function reportsOf(results: Results, step: string): BenchmarkReport[] {
+  const { omitted } = STEPS.find(({ name }) => name === step) ?? {};
+  return results.get(step)?.benchmarks.map((report) => publishable(report, omitted)) ?? [];
 }
 
 /** Renders a table with the padding that the formatter would give it. */
@@ -67,7 +68,7 @@ export function chartsOf(results: Results): Map<string, ReportedPlot> {
 }
 
 function chartsOfStep(results: Results, step: string): [string, ReportedPlot][] {
-  const plots = reportOf(results, step)?.plots ?? [];
+  const plots = step === OVERVIEW ? [] : reportsOf(results, step).flatMap((it) => it.plots);
   return plots.map((plot) => [`${step}-${plot.name.toLowerCase().replaceAll(' ', '-')}.svg`, plot]);
 }
 
@@ -85,8 +86,15 @@ function warningOf(results: Results, steps: readonly string[]): string {
 function stepPassage(results: Results, step: string): string {
   const command = results.get(step)?.command ?? STEPS.find(({ name }) => name === step)?.full;
   const line = `    npm start -- bench ${command}`;
-  const report = reportOf(results, step);
+  const reports = reportsOf(results, step);
+  const [report] = reports;
   if (report === undefined || report.rows.length === 0) return line;
+  if (step === OVERVIEW) {
+    const headlines = headlinesOf(reports);
+    const text = [...setupsOf(reports), ...definitionsOf(headlines)].join(' ');
+    const table = markdownTable(figureTable(headlines));
+    return [line, table, wrap(warningOf(results, [step]) + text)].join('\n\n');
+  }
   const charts = chartsOfStep(results, step);
   const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
   const notes = report.notes.filter((note) => !ADVICE.test(note));
@@ -122,30 +130,49 @@ function provenance(results: Results): string {
   return wrap([...sentences, load].join(' '));
 }
 
-/** Names the losses in all published tables. */
+/** Lists the losses in all published tables. */
 function losses(results: Results): string {
-  const text = weaknessOf(STEPS.flatMap(({ name }) => reportOf(results, name) ?? []));
-  // Each system that wins somewhere has one sentence, which becomes an item of a list.
-  const sentences = text?.split(/(?<=\.) (?=It loses)/) ?? [NO_RESULTS];
-  return sentences.map((it) => hanging('- ', it, 100)).join('\n');
+  const all = STEPS.filter(({ name }) => name !== OVERVIEW).flatMap(({ name, setting }) =>
+    lossesOf(reportsOf(results, name)).map((loss) => {
+      return setting === undefined ? loss : { ...loss, title: `${loss.title}, ${setting}` };
+    }),
+  );
+  return all.length === 0 ? NO_RESULTS : markdownTable(figureTable(all));
 }
 
-/** Returns the headline figures, and the main losses. */
+/** The README's rows beyond the headlines: the step, the title and the name of the row. */
+const FURTHER_ROWS = [
+  [OVERVIEW, 'Idle memory', 'idle, memory'],
+  ['store', "Writes, 50 of the store's own clients¹", 'put, 50 connections'],
+  ['regions', 'Writes, 50 clients, 20 ms round trip²', 'SET, 50 clients, pipeline 1'],
+  ['regions', 'Reads, 50 clients, 20 ms round trip²', 'GET, 50 clients, pipeline 1'],
+] as const;
+
+/** Returns the README's table, and the commands that it comes from. */
 function summary(results: Results): string {
-  const steps = ['cluster', 'election', 'failover'];
-  const reports = steps.flatMap((step) => reportOf(results, step) ?? []);
-  const headlines = headlinesOf(reports);
-  if (headlines.length === 0) return NO_RESULTS;
-  const { machine } = results.get('failover') ?? results.get('cluster') ?? {};
-  const cores = machine ? `${machine.cores} cores (${machine.cpu})` : 'one machine';
-  const setup = `Three servers and their clients share ${cores}, and sync every write.`;
-  const tuning = 'The tuned etcd has a tenth of the default election timeout.';
-  const sentences = [setup, tuning, ELECTION_AND_FAILOVER, FAILOVER_RATIO];
-  const text = `${warningOf(results, steps)}${sentences.join(' ')}`;
-  const page = 'docs/start/benchmarks.md';
-  const link = `See [all losses](${page}#where-conclave-loses) and the [method](${page}#method).`;
-  const lost = `${mainLossesOf(reports) ?? ''} ${link}`.trim();
-  return [markdownTable(headlineTable(headlines)), wrap(text), wrap(lost)].join('\n\n');
+  const reports = reportsOf(results, OVERVIEW);
+  const { machine, versions } = results.get(OVERVIEW) ?? {};
+  if (machine === undefined) return NO_RESULTS;
+  const further = FURTHER_ROWS.flatMap(([step, title, name]) => {
+    return reportsOf(results, step).flatMap((report) => figureOf(report, title, name));
+  });
+  const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
+  const sentences = [
+    `These are the medians of \`npm run bench -- --runs ${reports[0]?.runs}\`, with etcd`,
+    `${versions?.['etcd']}. Servers and clients share ${machine.cores} cores (${machine.cpu}).`,
+    ...setupsOf(reports),
+  ];
+  const sources = [
+    `¹ Conclave's own protocol, from ${link('`bench store --against etcd`', 'the-stores-own-client')}.`,
+    `² From ${link('`bench throughput --latency 10ms --against etcd`', 'servers-at-a-distance')}.`,
+    `See ${link('all losses', 'where-conclave-loses')} and the ${link('method', 'method')}.`,
+  ];
+  const warning = warningOf(
+    results,
+    FURTHER_ROWS.map(([step]) => step),
+  );
+  const table = markdownTable(figureTable([...headlinesOf(reports), ...further]));
+  return [table, wrap(warning + sentences.join(' ')), sources.join('\n')].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {

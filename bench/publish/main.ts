@@ -2,7 +2,7 @@
  * `npm run bench:publish`: measures the published benchmarks, saves the results, and rewrites the
  * tables and charts in the documentation.
  *
- *     npm run bench:publish                  # at most an hour
+ *     npm run bench:publish                  # at most 90 minutes
  *     npm run bench:publish -- --quick       # short settings, marked as preliminary
  *     npm run bench:publish -- failover      # measure some steps again, and keep the others
  *     npm run bench:publish -- --render      # rewrite the documents from the saved results

@@ -9,6 +9,8 @@ export interface Step {
   readonly quick: string;
   /** The step is stopped after this time, so that it cannot use up the time of later steps. */
   readonly secondsMax: number;
+  /** Tells the step's losses apart from those of the same benchmark in another step. */
+  readonly setting?: string;
   /** Matches the names of the rows and plots that the documentation leaves out. */
   readonly omitted?: RegExp;
 }
@@ -16,7 +18,7 @@ export interface Step {
 /** Every step has this many runs, and a figure with fewer is not published. */
 export const RUNS = 3;
 /** The limit of all steps together. */
-export const SECONDS_MAX = 3_600;
+export const SECONDS_MAX = 5_400;
 /** A run with a `--duration` may overrun it by this much. */
 const OVERRUN_SECONDS = 25;
 
@@ -37,11 +39,33 @@ function sized(name: string, secondsMax: number, full: string, quick = full): St
 
 const THROUGHPUT = 'throughput --option details=0 --option sweep=0';
 
+/** The step that runs `npm run bench`, for the README. */
+export const OVERVIEW = 'overview';
+
+/** Throughput and failover with this one-way latency between the servers. */
+function atDistance(name: string, latencyMs: number): Step[] {
+  const latency = `--latency ${latencyMs}ms`;
+  const load = `${THROUGHPUT} ${latency} --clients 50 --rate 500 --against etcd`;
+  const trials = `${latency} --quick --option trials=2 --option load=10`;
+  const failover = sized('failover', 480, trials, `${latency} --quick --duration 12s`);
+  const setting = `${2 * latencyMs} ms round trip`;
+  return [
+    { ...timed(name, load, 50, 14), setting, omitted: /idle|cold start/ },
+    { ...failover, name: `${name}-failover`, setting, omitted: /^trials$|thread/ },
+  ];
+}
+
 /**
  * The most important steps come first. The limits of those up to `mapreduce` add up to less than
  * `SECONDS_MAX`.
  */
 export const STEPS: readonly Step[] = [
+  {
+    name: OVERVIEW,
+    full: `--overview --runs ${RUNS}`,
+    quick: `--overview --quick --runs ${RUNS}`,
+    secondsMax: 400,
+  },
   {
     ...timed('cluster', `${THROUGHPUT} --option servers=3 --against etcd`, 65, 14),
     omitted: /^write latency$/,
@@ -57,7 +81,9 @@ export const STEPS: readonly Step[] = [
   },
   { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
   sized('mapreduce', 320, '--size 50 --option log=200', '--size 1 --option log=1'),
-  sized('store', 420, '--against etcd', '--against etcd --quick'),
+  sized('store', 520, '--against etcd', '--against etcd --quick'),
+  ...atDistance('zones', 1),
+  ...atDistance('regions', 10),
   sized('capacity', 720, '--option servers=9', '--quick'),
   // The CPU use of idle instances is too small to tell from noise.
   {

@@ -27,6 +27,8 @@ export interface DeploymentSettings {
   readonly fsync?: boolean;
   /** The minimum election timeout. The maximum is twice as long. Default: the system's own. */
   readonly electionMs?: number | undefined;
+  /** The one-way delay between the processes of a cluster. Clients have none. Default 0. */
+  readonly latencyMs?: number;
 }
 
 export interface Deployment {
@@ -120,14 +122,29 @@ export async function startControlled(
   return deploy(sandbox, { name: 'Conclave', ports: [port], commands, hasChannel: true });
 }
 
+/** Returns the ports at which the servers reach each other. With a latency, a relay has them. */
+async function linkPorts(
+  sandbox: Sandbox,
+  peerPorts: readonly number[],
+  { latencyMs = 0 }: DeploymentSettings,
+): Promise<readonly number[]> {
+  if (latencyMs === 0) return peerPorts;
+  const ports = await freePorts(peerPorts.length);
+  const routes = ports.map((port, index) => `${port}:${peerPorts[index]}`);
+  sandbox.spawn([process.execPath, program('./delay-relay.js'), `${latencyMs}`, ...routes]);
+  return ports;
+}
+
 /** The ports and the command lines of one `conclave serve --join` process per server. */
 async function planCluster(sandbox: Sandbox, settings: DeploymentSettings) {
   const { processes = settings.replicas } = settings;
   const [ports, peerPorts] = [await freePorts(processes), await freePorts(processes)];
-  const members = peerPorts.map((port) => `127.0.0.1:${port}`).join();
+  const linked = await linkPorts(sandbox, peerPorts, settings);
+  const members = linked.map((port) => `127.0.0.1:${port}`);
   const commands = ports.map((port, index) => [
     ...serveCommand(sandbox, port, settings),
-    ...['--join', members, '--name', `s${index}`, '--peer-port', peerPorts[index] as number],
+    ...['--join', members.join(), '--name', `s${index}`, '--peer-port', peerPorts[index] as number],
+    ...(linked === peerPorts ? [] : ['--advertise', members[index] as string]),
   ]);
   return { name: 'the Conclave cluster', ports, peerPorts, commands };
 }
@@ -171,13 +188,14 @@ export async function startEtcd(sandbox: Sandbox, settings: DeploymentSettings) 
   const { replicas, fsync = true, electionMs } = settings;
   const [ports, peerPorts] = [await freePorts(replicas), await freePorts(replicas)];
   const url = (port: number | undefined): string => `http://127.0.0.1:${port}`;
-  const members = peerPorts.map((port, index) => `m${index}=${url(port)}`).join();
+  const linked = await linkPorts(sandbox, peerPorts, settings);
+  const members = linked.map((port, index) => `m${index}=${url(port)}`).join();
   const heartbeatMs = Math.ceil((electionMs ?? 0) / 10);
   const commands = ports.map((port, index) => [
     ...['etcd', '--name', `m${index}`, '--data-dir', sandbox.directory()],
     ...['--listen-client-urls', url(port), '--advertise-client-urls', url(port)],
     ...['--listen-peer-urls', url(peerPorts[index]), '--initial-cluster', members],
-    ...['--initial-advertise-peer-urls', url(peerPorts[index])],
+    ...['--initial-advertise-peer-urls', url(linked[index])],
     ...['--logger', 'zap', '--log-level', 'error', ...(fsync ? [] : ['--unsafe-no-fsync'])],
     ...(electionMs ? ['--election-timeout', electionMs, '--heartbeat-interval', heartbeatMs] : []),
   ]);

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { t as file, test } from 'tap';
 import { LoadGenerator, Measurement } from '../../bench/load/generator.js';
-import { startEtcd } from '../../bench/systems/deployments.js';
+import { startCluster, startEtcd } from '../../bench/systems/deployments.js';
 import { isInstalled } from '../../bench/systems/installed.js';
 import { Sandbox } from '../../bench/systems/sandbox.js';
 import { conclave } from '../tools/cli/child.js';
@@ -48,4 +48,18 @@ test('bench: etcd stores what the gRPC client sends, and its errors count', { sk
     const oversized = new LoadGenerator({ ...settings, sizeBytes: 1_800_000 });
     await t.rejects(oversized.run({ isWrite: true, clients: 1 }, { ms: 1 }), /rejected/);
   });
+});
+
+test('bench: with --latency, a write takes a round trip in both systems', { skip }, async (t) => {
+  for (const start of [startCluster, startEtcd]) {
+    await Sandbox.run(new AbortController().signal, async (sandbox) => {
+      const { ports, connect, ready } = await start(sandbox, { replicas: 2, latencyMs: 40 });
+      const port = ports[await ready()] as number;
+      const settings = { name: '', open: () => connect(port), keys: 1, sizeBytes: 2, seed: 1 };
+      const results = new Measurement();
+      const limit = { ms: Infinity, operations: 5 };
+      await new LoadGenerator(settings).run({ isWrite: true, clients: 1 }, limit, results);
+      t.ok((results.latencyMs(0.5) ?? 0) >= 80, start.name);
+    });
+  }
 });

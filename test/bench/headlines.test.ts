@@ -1,11 +1,14 @@
 import { test } from 'tap';
 import type { RatioKind, Row } from '../../bench/framework/benchmark.js';
+import { figureTable, headlinesOf } from '../../bench/framework/headlines.js';
 import { htmlReport } from '../../bench/framework/html-report.js';
-import { weaknessOf } from '../../bench/framework/losses.js';
+import { lossesOf } from '../../bench/framework/losses.js';
+import type { BenchmarkReport } from '../../bench/framework/runner.js';
+import { summaryText } from '../../bench/framework/summary.js';
 import { tablesOf } from '../../bench/framework/table.js';
-import { summaryText } from '../../bench/framework/text-report.js';
 import { verdictOf } from '../../bench/framework/verdict.js';
 import { withResults } from '../../bench/publish/documents.js';
+import { loadResults } from '../../bench/publish/files.js';
 import { MACHINE, reportOfRuns } from './reports.js';
 
 function compared(name: string, ratio: RatioKind, ours: number, theirs: number): Row[] {
@@ -34,6 +37,9 @@ const ROWS: Record<string, Row[]> = {
   failover: [...compared('SIGKILL', 'times', 50, 1000), ...compared('SIGSTOP', 'times', 300, 200)],
 };
 
+const lossLines = (reports: readonly BenchmarkReport[]): string[] =>
+  figureTable(lossesOf(reports)).lines.map(({ label, cells }) => [label, ...cells].join(' | '));
+
 function reportsOf(names: RegExp) {
   const reports = Object.entries(ROWS).map(([name, rows]) => {
     return reportOfRuns([rows.filter((row) => names.test(row.name))], { name });
@@ -41,18 +47,19 @@ function reportsOf(names: RegExp) {
   return Promise.all(reports);
 }
 
-test('bench summary: four figures, each with a ratio that says who is faster', async (t) => {
+test('bench summary: each figure and each loss is a row that says who is faster', async (t) => {
   const lines = summaryText(await reportsOf(/./), 80)
     .split('\n')
-    .slice(0, 5);
+    .slice(0, 6);
   t.same(
     lines.map((line) => line.split(/ {2,}/)),
     [
       ['', 'Conclave', 'rival', 'comparison'],
-      ['Writes, 50 clients', '11,500/s', 'etcd 3: 5,000/s', '2.3× etcd'],
-      ['Reads, 50 clients', '21,000/s', 'etcd 3: 6,000/s', '3.5× etcd'],
-      ['Failover after a kill, 5 trials', '50 ms', 'etcd 3: 1,000 ms', '20× faster'],
-      ['Failover after a freeze, 5 trials', '300 ms', 'etcd 3: 200 ms', '1.5× slower'],
+      ['Writes, 50 clients', '11,500/s', 'etcd: 5,000/s', '2.3× etcd'],
+      ['Reads, 50 clients', '21,000/s', 'etcd: 6,000/s', '3.5× etcd'],
+      ['Failover after a kill, 5 trials', '50 ms', 'etcd: 1,000 ms', '20× faster'],
+      ['Failover after a freeze, 5 trials', '300 ms', 'etcd: 200 ms', '1.5× slower'],
+      ['First writes after a start', '300/s', 'etcd: 600/s', '0.50× etcd'],
     ],
   );
 });
@@ -63,14 +70,43 @@ test("bench table: a ratio does not stand under the other system's heading", asy
   t.same(table?.lines[0]?.cells, ['21,000', '6,000', '3.5× etcd']);
 });
 
-test('bench summary: the sentence names the losses beyond noise, and no others', async (t) => {
-  t.equal(
-    weaknessOf(await reportsOf(/./)),
-    'By the medians, Conclave loses to etcd in ' +
-      'the first writes after a start (300/s against 600/s) and ' +
-      'failover after a freeze (300 ms against 200 ms).',
-  );
-  t.match(weaknessOf(await reportsOf(/pipeline/)), 'not clearly behind');
+test('bench summary: the losses are those beyond noise, with the largest first', async (t) => {
+  t.same(lossLines(await reportsOf(/./)), [
+    'First writes after a start | 300/s | etcd: 600/s | 0.50× etcd',
+    'Failover after a freeze | 300 ms | etcd: 200 ms | 1.5× slower',
+  ]);
+  t.same(lossLines(await reportsOf(/pipeline/)), []);
+});
+
+test('bench summary: it fits a terminal, and counts the losses that the report adds', async (t) => {
+  const lost = Array.from({ length: 30 }, (_, at) => compared(`case ${at}`, 'times', 30, 20));
+  const overview = loadResults().get('overview')?.benchmarks ?? [];
+  const benchmarks = [...overview, await reportOfRuns([lost.flat()])];
+  const text = summaryText(benchmarks, 80);
+  t.match(text, /^(.{0,80}\n){15,21}.{0,80}$/);
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
+  t.equal(page.match(/<td>Fixed /g)?.length, 30);
+  const alone = summaryText(benchmarks.slice(-1), 80);
+  t.equal(Number(/lists (\d+) more/.exec(alone)?.[1]) + alone.split('Fixed').length - 1, 30);
+});
+
+test('bench: a printed factor is the ratio of the printed figures', async (t) => {
+  for (const ms of [34.4, 96.4, 149, 1449]) {
+    const runs = [0.7, 1, 1.4].map((it) => compared('SIGKILL', 'times', it * ms, it * 9.04));
+    const report = await reportOfRuns(runs, { name: 'failover' });
+    for (const { lines } of [figureTable(headlinesOf([report])), ...tablesOf(report)]) {
+      const cells = lines[0]?.cells.map((it) => Number(it.replace(/[^\d.]/g, ''))) ?? [];
+      const [ours = 0, theirs = 0, factor] = cells;
+      t.equal(factor, Number((ours / theirs).toPrecision(2)));
+    }
+  }
+});
+
+test('bench: a card and the summary name the flags that a benchmark cannot apply', async (t) => {
+  const benchmarks = (await reportsOf(/SIG/)).map((it) => ({ ...it, ignoredFlags: ['--loss'] }));
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
+  t.equal(page.match(/cannot apply --loss/g)?.length, 2);
+  t.match(summaryText(benchmarks, 200), /Failover: .*cannot apply --loss/);
 });
 
 test('bench report: without etcd it has four full cards, and compares with nothing', async (t) => {
@@ -79,17 +115,17 @@ test('bench report: without etcd it has four full cards, and compares with nothi
   const page = htmlReport({ machine: MACHINE, versions: {}, date, benchmarks });
   t.same(page.match(/(?<=class="result"><span><b>)[\d,]+/g), ['11,500', '21,000', '50', '300']);
   t.match(page, /fastest trial.*?45 ms.*?slowest trial.*?55 ms/);
-  t.match(page, 'first writes after a start (300/s, against 950/s later)');
+  t.match(page, /Writes, 1 client.*?950\/s.*?First writes after a start.*?300\/s/);
   t.match(page, '2026-01-02 03:04 UTC');
   t.notMatch(page, /etcd|undefined|NaN/);
 });
 
-test('bench summary: the sentence agrees with the ratio when the speed drifts', async (t) => {
+test('bench summary: a loss agrees with the ratio when the speed drifts', async (t) => {
   const run = (ours: number, theirs: number) => compared('SIGKILL', 'times', ours, theirs);
   const report = await reportOfRuns([run(120, 100), run(200, 250), run(360, 300)], {
     name: 'failover',
   });
-  t.match(summaryText([report], 100), /loses to etcd in failover after a kill/);
+  t.match(lossLines([report]), [/^Failover after a kill/]);
 });
 
 test('bench: a verdict needs five trials, and more trials outweigh an outlier', async (t) => {
@@ -115,27 +151,34 @@ test('bench: every output gives the same verdict, and keeps a loss without one',
       name: 'failover',
     });
     const document = { machine: MACHINE, versions: {}, benchmarks: [report] };
-    const result = { ...document, step: 'failover', command: '', isQuick: false };
+    const result = { ...document, step: 'overview', command: '', isQuick: false };
     const thrice = { ...report, rows: report.rows.map((it) => ({ ...it, values: [1, 1, 1] })) };
-    const results = new Map([['failover', { ...result, benchmarks: [thrice] }]]);
+    const results = new Map([['overview', { ...result, benchmarks: [thrice] }]]);
     const readme = withResults('<!-- results: summary -->\n<!-- end -->', results);
     for (const text of [summaryText([report], 200), htmlReport(document), readme]) {
       const verdicts = text.match(/too few trials|no clear winner|[\d.]+× (faster|slower)/g);
       t.same([...new Set(verdicts)], [verdict]);
-      t.match(text.replace(/\s+/g, ' '), 'after a kill (205 ms against 100 ms)');
+      t.match(text, /Failover after a kill.*205 ms.*etcd: 100 ms/);
     }
   }
 });
 
-test('bench report: election time has a card, and the paper gets no verdict', async (t) => {
-  const medians = { 'serve, leader killed': 42, '150–300 ms': 180, 'paper, 150–300 ms': 171 };
-  const rows = Object.entries(medians).map(([name, value]) => {
-    return { name: `${name}, median`, unit: 'ms', value };
-  });
-  const benchmarks = [await reportOfRuns([rows], { name: 'election' })];
-  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
-  t.match(page, /class="card"><h2>Election time.*?42.*?plain Raft.*?180 ms.*?Raft paper.*?171 ms/);
-  t.notMatch(page, /faster|slower/);
+test('bench report: only plain Raft stands beside the paper, without a verdict', async (t) => {
+  const all = loadResults().get('overview')?.benchmarks ?? [];
+  const benchmarks = all.filter(({ name }) => name === 'election');
+  t.same(
+    headlinesOf(benchmarks).map(({ title, setup, rivals }) => [
+      title,
+      setup.replace(/;.*/, '.'),
+      rivals[0]?.text,
+    ]),
+    [
+      ['Election time after a kill', 'serve on 3 threads, timeouts 300–600 ms.', undefined],
+      ['Election time after a freeze', 'serve on 3 threads, timeouts 300–600 ms.', undefined],
+      ['Election time of plain Raft', 'plain Raft on 5 threads, timeouts 150–300 ms.', '171 ms'],
+    ],
+  );
+  t.notMatch(htmlReport({ machine: MACHINE, versions: {}, benchmarks }), /× (faster|slower)/);
 });
 
 test('bench summary: losses come from every table, also from a case without a phrase', async (t) => {
@@ -148,11 +191,10 @@ test('bench summary: losses come from every table, also from a case without a ph
     await reportOfRuns([compared('list', 'times', 30, 20)], { name: 'store' }),
     await reportOfRuns([tail], { name: 'other' }),
   ];
-  t.equal(
-    weaknessOf(reports),
-    'By the medians, Conclave loses to etcd in store "list" (30 ms against 20 ms). ' +
-      'It loses to the tuned etcd in the p99 of other "scan" (9 ms against 4 ms).',
-  );
+  t.same(lossLines(reports), [
+    'Store "list" | 30 ms | etcd: 20 ms | 1.5× slower',
+    'Other "scan", p99 | 9 ms | tuned etcd: 4 ms | 2.3× as long',
+  ]);
 });
 
 test('bench summary: a rounded figure lies within the range of its runs', async (t) => {
@@ -168,10 +210,10 @@ test('bench summary: each way to be behind is a loss', async (t) => {
     return { name, unit, value, cell: { case: column === '' ? name : 'script', column } };
   };
   const cases: readonly (readonly [readonly Row[], RegExp])[] = [
-    [[surely, ...others], /to etcd in failover after a kill \(105 ms against 100 ms\)/],
-    [byMedians, /to etcd in failover after a kill \(160 ms against 130 ms\)/],
-    [[row('a', 'calls/s', 10, 'conclave'), row('b', 'calls/s', 20, 'redis')], /Redis .*10\/s/],
-    [[row('conclave mapreduce sort', 's', 5), row('GNU sort', 's', 3)], /to GNU sort in sorting/],
+    [[surely, ...others], /after a kill . 105 ms . etcd: 100 ms/],
+    [byMedians, /after a kill . 160 ms . etcd: 130 ms/],
+    [[row('a', 'calls/s', 10, 'conclave'), row('b', 'calls/s', 20, 'redis')], /10\/s . Redis/],
+    [[row('conclave mapreduce sort', 's', 5), row('GNU sort', 's', 3)], /Sorting.*GNU sort/],
   ];
-  for (const [rows, loss] of cases) t.match(weaknessOf([await reportOfRuns([rows])]), loss);
+  for (const [rows, loss] of cases) t.match(lossLines([await reportOfRuns([rows])]), [loss]);
 });

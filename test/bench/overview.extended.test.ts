@@ -11,7 +11,7 @@ const skip =
   !(isInstalled('etcd') && isInstalled('redis-server')) &&
   'needs the Debian packages etcd-server and redis-server';
 
-test('bench --overview: prints three results in 39 lines, and writes a report', {
+test('bench --overview: prints one table in 24 lines, and writes a report', {
   skip,
 }, async (t) => {
   const directory = t.testdir();
@@ -21,26 +21,13 @@ test('bench --overview: prints three results in 39 lines, and writes a report', 
     options,
   );
   t.equal(code, 0, stderr);
-  const lines = (stdout + stderr).trimEnd().split('\n');
-  t.ok(Math.max(...lines.map(({ length }) => length)) <= 100, stdout);
-  // The warnings and the list of losses depend on the machine's load.
-  const variable = /^(Too few trials|Time ran out).*\n|^By the medians((?!Report with).+\n)+/gm;
-  t.ok(stdout.replace(variable, '').trimEnd().split('\n').length <= 39, stdout);
-  t.match(stdout, /Conclave .* etcd .* Redis/);
-  for (const load of ['write', 'read']) {
-    for (const clients of [1, 50, 256]) {
-      t.match(stdout, new RegExp(`^${load}, ${clients} client.*× etcd .*× Redis$`, 'm'));
-    }
-  }
-  t.match(stdout, /etcd \d+\.\d+\.\d+ .* Redis \d+\.\d+\.\d+/, 'the versions are named');
-  t.match(stdout, /^write, first ≤\d.*× etcd .*× Redis$/m);
-  t.match(stdout, /^idle, all processes( +\d[\d.,]*){6}$/m);
-  t.match(stdout, /^serve, thread killed +\d/m);
-  t.match(stdout, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603$/m);
+  t.match(stdout, /^(.{0,80}\n){1,24}$/);
+  t.match(stdout, /^Writes, 50 clients.*× etcd\nReads, 50 clients.*× etcd$/m);
+  t.match(stdout, /^Election time after a kill.*\n.*freeze.*\n.*plain Raft.* Raft paper: 171 ms/m);
   for (const fault of ['kill', 'freeze']) {
     t.match(stdout, new RegExp(`^Failover after a ${fault}.* ms .* ms +too few trials$`, 'm'));
   }
-  t.match(stdout, /^By the medians, Conclave loses to /m);
+  t.match(stdout, /^The report lists \d+ more losses/m);
   t.notMatch(stdout, /MISSED|NaN|undefined/);
   t.match(stdout, /bench-report\.html\n$/);
   const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
@@ -48,8 +35,8 @@ test('bench --overview: prints three results in 39 lines, and writes a report', 
     'Election time',
     'Conclave, killed',
     'tuned etcd, frozen',
-    'Election timeouts: Conclave 600–1,200 ms',
-    'use the Redis protocol',
+    'timeouts: Conclave 600–1,200 ms',
+    'Redis protocol against',
     'playground/index.html#elections',
     'Write throughput',
     'Read throughput',
@@ -57,6 +44,35 @@ test('bench --overview: prints three results in 39 lines, and writes a report', 
   ]) {
     t.match(report.slice(0, report.indexOf('<table')), title);
   }
+  const tables = report.replaceAll('<tr><td>', '\n').replace(/(<[^>]*>)+/g, ' ');
+  for (const load of ['write', 'read']) {
+    for (const clients of [1, 50, 256]) {
+      t.match(tables, new RegExp(`^${load}, ${clients} client.*× etcd .*× Redis`, 'm'));
+    }
+  }
+  t.match(tables, /etcd \d+\.\d+\.\d+ .*Redis \d+\.\d+\.\d+/, 'the versions are named');
+  t.match(tables, /^write, first ≤\d.*× etcd .*× Redis/m);
+  t.match(tables, /^idle, all processes( +\d[\d.,]*){6}/m);
+  t.match(tables, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603/m);
+  t.match(tables, /Where Conclave loses.*--latency.*--nodes.*--timeout.*--runs 3 --compare/s);
   t.notMatch(report, 'Write latency against throughput', 'a short run has too few samples');
-  t.same([readdirSync(directory), processesIn(directory)], [['bench-report.html'], []]);
+  t.same(
+    [readdirSync(directory), processesIn(directory)],
+    [['bench-report.html', 'bench-results.json'], []],
+  );
+});
+
+test("bench election: the cards show the user's settings, and not the paper", async (t) => {
+  const cwd = t.testdir();
+  const words = 'bench election --latency 100ms --timeout 600-1200 --nodes 3 --html r.html';
+  const options = ['--option', 'trials=1', '--option', 'systems=1'];
+  const { code, stderr } = await conclave([...words.split(' '), ...options], { cwd });
+  t.equal(code, 0, stderr);
+  const cards = readFileSync(join(cwd, 'r.html'), 'utf8').match(/"card">.*?<\/p>/g) ?? [];
+  t.equal(cards.length, 3);
+  for (const card of cards) {
+    t.match(card, 'on 3 threads, timeouts 600–1200 ms, 100 ms latency');
+    t.ok(Number(/<b>(.*?)</.exec(card)?.[1]?.replace(',', '')) >= 200, 'a vote takes a round trip');
+    t.notMatch(card, 'paper');
+  }
 });

@@ -24,18 +24,15 @@ test('bench:publish: every step has a command, and the main steps always get the
     const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, new Map());
     t.match(passage, `npm start -- bench ${full}\n`);
   }
-  const main = ['cluster', 'election', 'failover', 'mailbox', 'mapreduce'];
+  const main = ['overview', 'cluster', 'election', 'failover', 'mailbox', 'mapreduce'];
   const first = STEPS.slice(0, 1 + STEPS.findLastIndex(({ name }) => main.includes(name)));
   t.ok(first.reduce((sum, { secondsMax }) => sum + secondsMax, 0) < SECONDS_MAX);
 });
 
-test('bench:publish: the saved results have all five headline figures', async (t) => {
-  const results = loadResults();
-  const reports = ['cluster', 'election', 'failover'].flatMap(
-    (step) => results.get(step)?.benchmarks ?? [],
-  );
+test('bench:publish: the saved results have all seven headline figures', async (t) => {
+  const reports = loadResults().get('overview')?.benchmarks ?? [];
   const ratings = headlinesOf(reports).map(({ rivals }) => rivals.filter((it) => it.rating).length);
-  t.same(ratings, [1, 1, 0, 2, 2]);
+  t.same(ratings, [1, 1, 2, 2, 0, 0, 0]);
 });
 
 test('bench:publish: a figure or a chart with fewer than three runs is left out', async (t) => {
@@ -59,14 +56,14 @@ test('bench:publish: a figure or a chart with fewer than three runs is left out'
   t.notMatch(partial, /\| b |chart/);
 });
 
-test('bench:publish: a wider spread leaves fewer digits', async (t) => {
+test('bench:publish: a third digit needs runs that agree', async (t) => {
   const format = (median: number, error: number) =>
     formatMedian(summarise([median - error, median, median + error]));
   t.same(
     [0, 100, 500, 9000, 12_000].map((error) => format(23_456, error)),
-    ['23,500', '23,500', '23,000', '23,000', '20,000'],
+    ['23,500', '23,500', '23,000', '23,000', '23,000'],
   );
-  t.same([format(0.855, 0.02), format(0.855, 0.2), format(0, 0)], ['0.86', '0.9', '0']);
+  t.same([format(0.855, 0.02), format(0.855, 0.2), format(0, 0)], ['0.86', '0.86', '0']);
 });
 
 test('bench:publish: the manual lists commits with commas, and omits advice on flags', async (t) => {

@@ -1,8 +1,14 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
 import { statisticsOf } from '../../bench/election.js';
 import type { Benchmark, Row, RunContext } from '../../bench/framework/benchmark.js';
-import { changesOf } from '../../bench/framework/compare.js';
+import {
+  changesOf,
+  PREVIOUS_FILE,
+  RESULTS_FILE,
+  readResults,
+} from '../../bench/framework/compare.js';
 import { type Flags, optionsFor } from '../../bench/framework/flags.js';
 import { svgPlot } from '../../bench/framework/svg-plot.js';
 import { plainTable, RATIO_TITLE, renderTable, tablesOf } from '../../bench/framework/table.js';
@@ -135,8 +141,15 @@ test('bench failover: the gap may start at the fault, or after a late reply', as
 
 test('bench --compare: a change must be large and exceed the noise', async (t) => {
   const verdictOf = async (...sides: [number[], number[]]) => {
-    const [before, after] = sides.map((samples) => {
-      return reportOf([{ name: 'x', unit: 'ms', value: samples[0] as number, samples }]);
+    const [before, after] = sides.map((runs) => {
+      // The rounds of a run agree, which says nothing about the noise between runs.
+      const rowOf = (value: number) => ({
+        name: 'x',
+        unit: 'ms',
+        value,
+        samples: Array(5).fill(value),
+      });
+      return reportOfRuns(runs.map((value) => [rowOf(value)]));
     });
     return changesOf(await before, await (after as NonNullable<typeof after>))[0]?.verdict;
   };
@@ -144,6 +157,33 @@ test('bench --compare: a change must be large and exceed the noise', async (t) =
   t.equal(await verdictOf([100, 60, 170], [150, 90, 210]), 'noise');
   t.equal(await verdictOf([100, 100, 100], [103, 103, 103]), 'noise');
   t.equal(await verdictOf([100], [200, 201]), 'unknown');
+  t.equal(await verdictOf([100], [151]), 'unknown');
+  t.equal(await verdictOf([100], [101]), 'unknown');
+  t.equal(await verdictOf([75, 100, 130], [150, 200, 260]), 'changed');
+});
+
+test('bench --compare: single runs show both values, and the last two are kept', async (t) => {
+  const directory = t.testdir();
+  let [value, text] = [100, ''];
+  const all = ['throughput', 'election', 'failover'].map((name): Benchmark => {
+    const run = () => [{ name: 'x', unit: 'ms', value }];
+    return { name, description: '', options: [], runs: { full: 1, quick: 1 }, run };
+  });
+  const output = { write: (part: string) => (text += part), progress: () => {}, signal };
+  const request = { names: [], overview: true, against: [], html: join(directory, 'a.html') };
+  await bench(request, output, all);
+  value = 151;
+  await bench({ ...request, compare: join(directory, RESULTS_FILE) }, output, all);
+  t.match(text, /^x \(ms\) +100 +151 +no verdict$/m);
+  t.notMatch(text, 'beyond noise');
+  const kept = [PREVIOUS_FILE, RESULTS_FILE].map((it) => readResults(join(directory, it)));
+  t.same(
+    kept.map(({ benchmarks }) => benchmarks[0]?.rows[0]?.median),
+    [100, 151],
+  );
+  writeFileSync(join(directory, RESULTS_FILE), 'of another tool');
+  await bench(request, output, all);
+  t.equal(readFileSync(join(directory, RESULTS_FILE), 'utf8'), 'of another tool');
 });
 
 test('bench flags: each sets the matching option, in its unit', async (t) => {
@@ -157,6 +197,15 @@ test('bench flags: each sets the matching option, in its unit', async (t) => {
   });
   t.same(optionsOf('mapreduce', { size: '1GB' }), { size: 1000 });
   t.same(optionsOf('soak', { duration: '30' }), { seconds: 30 });
+});
+
+test('bench flags: servers ignore a value that only suits the election benchmark', async (t) => {
+  const all = BENCHMARKS.map((it) => ({ ...it, run: () => [] }));
+  let text = '';
+  const output = { write: (part: string) => (text += part), progress: () => {}, signal };
+  const request = { names: ['throughput', 'election'], flags: { timeout: '12-24' }, json: true };
+  await bench(request, output, all);
+  t.match(JSON.parse(text).benchmarks, [{ ignoredFlags: ['--timeout'] }, { name: 'election' }]);
 });
 
 test('bench: bad input is refused before anything runs', async (t) => {
@@ -179,6 +228,7 @@ test('bench: bad input is refused before anything runs', async (t) => {
       /--clients does not apply to election; use it with: .*throughput/,
     ],
     [{ names: ['failover'], flags: { timeout: '100-150' } }, /such as 200-400/],
+    [{ names: ['throughput'], flags: { timeout: '100', latency: '50' } }, /no leader can stay/],
     [{ names: ['throughput'], flags: { loss: '5' }, options: { servers: 3 } }, /one process/],
     [{ compare: join(directory, 'missing.json') }, /ENOENT.*--json/],
     [{ compare: join(directory, 'text.json') }, /not JSON/],

@@ -1,0 +1,32 @@
+/** The output of `npm run bench`: one table that fits a terminal of 80 × 24, with its conditions. */
+import { hanging } from '../../src/tools/cli/hanging.js';
+import { figureTable, headlinesOf, setupsOf } from './headlines.js';
+import { costsOf, lossesOf, remarksOn } from './losses.js';
+import type { BenchmarkReport } from './runner.js';
+import { renderTable } from './table.js';
+
+export const SUMMARY_COLUMNS = 80;
+/** The header and the name of the report take the other two lines. */
+const LINES_MAX = 22;
+
+/** Renders the headline figures, and as many losses as fit. */
+export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
+  const headlines = headlinesOf(reports);
+  const shown = headlines.flatMap(({ rivals }) => rivals.map(({ rowName }) => rowName));
+  const losses = lossesOf(reports).filter(({ rivals }) => !shown.includes(rivals[0].rowName));
+  const wrap = (text: string): string[] => hanging('', text, columns).split('\n');
+  for (let count = losses.length; ; count--) {
+    const figures = [...headlines, ...costsOf(reports), ...losses.slice(0, count)];
+    const rest = losses.length - count;
+    const remarks = [
+      ...(rest > 0 ? [`The report lists ${rest} more ${rest > 1 ? 'losses' : 'loss'}.`] : []),
+      ...remarksOn(losses),
+    ];
+    const lines = [
+      ...renderTable(figureTable(figures), columns),
+      ...(remarks.length > 0 ? wrap(remarks.join(' ')) : []),
+      ...setupsOf(reports).flatMap(wrap),
+    ];
+    if (lines.length <= LINES_MAX || count === 0) return lines.join('\n');
+  }
+}
