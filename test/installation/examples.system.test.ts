@@ -62,25 +62,29 @@ charges: [{"order":"42","cents":1999}]
 
 // Each example installs the package. These two start in the same way as the one above.
 if (HAS_REPEATS) {
-scaledTest('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
-  const output = await example('leader-election');
-  const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
-  const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
-  t.not(second, first, output);
-  t.ok(Number(secondToken) > Number(firstToken));
-});
+  scaledTest(
+    'leader-election elects another process, with a higher token',
+    { timeout: 0 },
+    async (t) => {
+      const output = await example('leader-election');
+      const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
+      const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
+      t.not(second, first, output);
+      t.ok(Number(secondToken) > Number(firstToken));
+    },
+  );
 
-scaledTest('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
-  const output = await example('service-discovery');
-  t.same(output.match(/\w+ from web-\d/g), [
-    'Hello from web-1',
-    'Hello from web-2',
-    'Hola from web-1',
-    'Hola from web-2',
-    'Hola from web-2',
-  ]);
-  t.match(output, / pass 3\b/, 'its own tests pass');
-});
+  scaledTest('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+    const output = await example('service-discovery');
+    t.same(output.match(/\w+ from web-\d/g), [
+      'Hello from web-1',
+      'Hello from web-2',
+      'Hola from web-1',
+      'Hola from web-2',
+      'Hola from web-2',
+    ]);
+    t.match(output, / pass 3\b/, 'its own tests pass');
+  });
 }
 
 test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {

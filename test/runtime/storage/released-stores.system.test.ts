@@ -167,44 +167,50 @@ for (const release of selected(['0.2.0', ...RECORDED])) {
 for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 4)) {
   const pathOf = (name: string): string => join(root, release, name);
 
-  scaledTest(`${release}: entries open with their revisions and TTLs, also from a backup`, async (t) => {
-    const recorded: Entry[] = JSON.parse(readFileSync(pathOf('entries.json'), 'utf8'));
-    const pairOf = ({ key, value }: Entry) => [key, value];
-    const kept = recorded.filter(({ key }) => !key.endsWith('expired'));
-    await restore({ from: pathOf('entries.backup'), dataDir: pathOf('entries-restored') });
-    for (const name of ['entries-data', 'entries-restored']) {
-      await using store = await startStore({ dataDir: pathOf(name) });
-      const clerk = store.clerk();
-      for (const key of ['{snapshot}expired', '{log}expired']) {
-        await until(async () => (await clerk.get(key)) === null);
+  scaledTest(
+    `${release}: entries open with their revisions and TTLs, also from a backup`,
+    async (t) => {
+      const recorded: Entry[] = JSON.parse(readFileSync(pathOf('entries.json'), 'utf8'));
+      const pairOf = ({ key, value }: Entry) => [key, value];
+      const kept = recorded.filter(({ key }) => !key.endsWith('expired'));
+      await restore({ from: pathOf('entries.backup'), dataDir: pathOf('entries-restored') });
+      for (const name of ['entries-data', 'entries-restored']) {
+        await using store = await startStore({ dataDir: pathOf(name) });
+        const clerk = store.clerk();
+        for (const key of ['{snapshot}expired', '{log}expired']) {
+          await until(async () => (await clerk.get(key)) === null);
+        }
+        const entries = [];
+        for await (const entry of clerk.list()) entries.push(entry);
+        t.strictSame(entries.map(pairOf), kept.map(pairOf), name);
+        for (const [at, { revision }] of entries.entries()) {
+          const before = (kept[at] as Entry).revision;
+          if (name === 'entries-data') t.equal(revision, before);
+          else t.ok(revision > before, 'a restore raises all revisions');
+        }
       }
-      const entries = [];
-      for await (const entry of clerk.list()) entries.push(entry);
-      t.strictSame(entries.map(pairOf), kept.map(pairOf), name);
-      for (const [at, { revision }] of entries.entries()) {
-        const before = (kept[at] as Entry).revision;
-        if (name === 'entries-data') t.equal(revision, before);
-        else t.ok(revision > before, 'a restore raises all revisions');
-      }
-    }
-  });
+    },
+  );
 
-  scaledTest(`${release}: a retry keeps its idempotency key and its count of attempts`, async (t) => {
-    const keys: string[] = [];
-    const charge = fromPromise<string>(async ({ self }) => {
-      keys.push(idempotencyKeyOf(self));
-      throw new Error('unavailable');
-    });
-    await using durable = await startDurable({
-      machines: { order: order.provide({ actors: { charge } }) },
-      retries: { charge: { maxAttempts: 3, backoff: { initialMs: 1 } } },
-      dataDir: pathOf('retry-data'),
-      onError: () => {},
-    });
-    await until(async () => (await durable.count('order')).failed === 1);
-    const key = readFileSync(pathOf('retry-key'), 'utf8');
-    t.strictSame(keys, [key, key], 'the first of three attempts was recorded');
-  });
+  scaledTest(
+    `${release}: a retry keeps its idempotency key and its count of attempts`,
+    async (t) => {
+      const keys: string[] = [];
+      const charge = fromPromise<string>(async ({ self }) => {
+        keys.push(idempotencyKeyOf(self));
+        throw new Error('unavailable');
+      });
+      await using durable = await startDurable({
+        machines: { order: order.provide({ actors: { charge } }) },
+        retries: { charge: { maxAttempts: 3, backoff: { initialMs: 1 } } },
+        dataDir: pathOf('retry-data'),
+        onError: () => {},
+      });
+      await until(async () => (await durable.count('order')).failed === 1);
+      const key = readFileSync(pathOf('retry-key'), 'utf8');
+      t.strictSame(keys, [key, key], 'the first of three attempts was recorded');
+    },
+  );
 }
 
 const VIDEO_IDS = PLACES.flatMap(videoIdsOf);
@@ -257,49 +263,60 @@ async function checkWaitingWork(t: Test, servers: string[]): Promise<void> {
 for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 5)) {
   const pathOf = (name: string): string => join(root, release, name);
 
-  scaledTest(`${release}: backlogs, rollbacks and retries continue, also from a backup`, async (t) => {
-    await restore({ from: pathOf('shared.backup'), dataDir: pathOf('shared-restored') });
-    for (const name of ['shared-data', 'shared-restored']) {
-      const [peerPort = 0] = await freePorts(1);
-      const servers = [`127.0.0.1:${peerPort}`];
-      await using _server = await startDurable({
-        machines: { other: createMachine({}) },
-        dataDir: pathOf(name),
-        join: servers,
-        peerPort,
-      });
-      await checkBacklogsAndDeploys(t, servers);
-      await checkWaitingWork(t, servers);
-      // A worker would run the next attempt, and so replace the recorded error.
-      await using caller = await connectDurable({ servers, machines: { order }, worker: false });
-      t.equal((await caller.count('order')).retryingPromise, PLACES.length);
-      for (const place of PLACES) {
-        t.match(await caller.get('order', place).promiseRetries(), [{ error: /unavailable/ }]);
+  scaledTest(
+    `${release}: backlogs, rollbacks and retries continue, also from a backup`,
+    async (t) => {
+      await restore({ from: pathOf('shared.backup'), dataDir: pathOf('shared-restored') });
+      for (const name of ['shared-data', 'shared-restored']) {
+        const [peerPort = 0] = await freePorts(1);
+        const servers = [`127.0.0.1:${peerPort}`];
+        await using _server = await startDurable({
+          machines: { other: createMachine({}) },
+          dataDir: pathOf(name),
+          join: servers,
+          peerPort,
+        });
+        await checkBacklogsAndDeploys(t, servers);
+        await checkWaitingWork(t, servers);
+        // A worker would run the next attempt, and so replace the recorded error.
+        await using caller = await connectDurable({ servers, machines: { order }, worker: false });
+        t.equal((await caller.count('order')).retryingPromise, PLACES.length);
+        for (const place of PLACES) {
+          t.match(await caller.get('order', place).promiseRetries(), [{ error: /unavailable/ }]);
+        }
       }
-    }
-  });
+    },
+  );
 
-  scaledTest(`${release}: a cursor resumes with every value and the ends of transactions`, async (t) => {
-    await using store = await startStore({ dataDir: pathOf('changes-data') });
-    const clerk = store.clerk();
-    const cursor = readFileSync(pathOf('changes-cursor'), 'utf8');
-    const changes = [];
-    for await (const change of clerk.watch({ prefix: '{a}watched/', cursor, transactions: true })) {
-      if (change.type === 'synced') break;
-      const value = change.value?.replace(SHARED_VALUE, 'shared');
-      changes.push([change.key, value, change.endsTransaction]);
-    }
-    const keys = PLACES.map((place) => `{a}watched/${place}`);
-    const expected = keys.flatMap((key) => [
-      [key, 'shared', true],
-      [key, 'shared!', true],
-      [key, 'small', false],
-      [`${key}-copy`, 'shared', true],
-    ]);
-    t.same(changes, expected);
-    for (const key of keys) t.ok(Number.isFinite(await clerk.getTtl(key)), 'the put kept the TTL');
-    for (const place of PLACES) t.ok((await clerk.get(`{a}unwatched/${place}`)) === SHARED_VALUE);
-  });
+  scaledTest(
+    `${release}: a cursor resumes with every value and the ends of transactions`,
+    async (t) => {
+      await using store = await startStore({ dataDir: pathOf('changes-data') });
+      const clerk = store.clerk();
+      const cursor = readFileSync(pathOf('changes-cursor'), 'utf8');
+      const changes = [];
+      for await (const change of clerk.watch({
+        prefix: '{a}watched/',
+        cursor,
+        transactions: true,
+      })) {
+        if (change.type === 'synced') break;
+        const value = change.value?.replace(SHARED_VALUE, 'shared');
+        changes.push([change.key, value, change.endsTransaction]);
+      }
+      const keys = PLACES.map((place) => `{a}watched/${place}`);
+      const expected = keys.flatMap((key) => [
+        [key, 'shared', true],
+        [key, 'shared!', true],
+        [key, 'small', false],
+        [`${key}-copy`, 'shared', true],
+      ]);
+      t.same(changes, expected);
+      for (const key of keys)
+        t.ok(Number.isFinite(await clerk.getTtl(key)), 'the put kept the TTL');
+      for (const place of PLACES) t.ok((await clerk.get(`{a}unwatched/${place}`)) === SHARED_VALUE);
+    },
+  );
 }
 
 // A rebuild from the other replicas would hide a misread log id or checksum from the tests above.
