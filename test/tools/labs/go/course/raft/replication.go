@@ -120,6 +120,10 @@ func (rf *Raft) send(peer int, term int, method string, args interface{}) {
 	}
 	wasSilent := rf.unanswered[peer] > unansweredMax
 	rf.unanswered[peer] = 0
+	// A late rejection may have moved nextIndex below the entries that are known to match.
+	if reply.Success && reply.NextIndex > rf.nextIndex[peer] {
+		rf.nextIndex[peer] = reply.NextIndex
+	}
 	if reply.Success && reply.NextIndex > rf.matchIndex[peer]+1 {
 		rf.matchIndex[peer], rf.nextIndex[peer] = reply.NextIndex-1, reply.NextIndex
 		rf.commitIfReplicated(reply.NextIndex - 1)
