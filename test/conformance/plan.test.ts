@@ -18,6 +18,11 @@ test('a number selects a lab, a part or a test', async (t) => {
   t.same(list('2').sort(), list('kvsrv/2025', 'lock').sort());
 });
 
+test('a name that go test prints selects its test', async (t) => {
+  t.same(list('TestFigure83C', 'TestPersist12C'), list('3C/Figure8', '3C/Persist1'));
+  t.same(list('TestBackup'), ['raft/B/Backup']);
+});
+
 test('the names of 2020 are accepted or explained', async (t) => {
   t.same(list('2B'), list('3B'));
   t.same(list('2020-2'), list('3'));

@@ -4,9 +4,11 @@ import { PreparedRun } from '../sim/prepared-run.js';
 import { shrink } from '../sim/shrink.js';
 import { fitted } from '../sim/story/diagram.js';
 import { storyOf, transcriptOf } from '../sim/story/story.js';
+import { headlineOf } from './failure-kinds.js';
 import type { LabTest } from './lab-test.js';
 import { TOOL_LIMIT } from './lab-world.js';
 import { CODE_ERROR } from './own/misuse.js';
+import { followingEntry } from './own/own-story.js';
 import { paperRuleOf } from './paper-rules.js';
 import type { RaftUnderTest } from './raft/raft-test.js';
 
@@ -73,37 +75,36 @@ export function shortestFailure(
   return shrunk.reduce((best, it) => (it.steps < best.steps ? it : best)).run;
 }
 
-function headlineOf({ invariant }: Pick<Violation, 'invariant'>): string {
-  const rule = paperRuleOf(invariant);
-  if (rule !== undefined) return `Violation of ${rule.name}`;
-  if (invariant === TOOL_LIMIT) return 'Cannot run';
-  return invariant === CODE_ERROR ? 'Error in the code' : 'Failed check';
-}
-
 /** Returns undefined if the run passes. */
 export function explain(
   { storyDescriber, describer, diagnose }: RaftUnderTest,
   test: LabTest,
   run: LabRun,
+  lineChars?: number,
 ): Explanation | undefined {
   const prepared = prepare(test, run);
   const found = prepared.runToViolation();
   if (found === undefined) return undefined;
   const rule = paperRuleOf(found.invariant);
   const advice = rule?.check === undefined ? '' : ` Check ${rule.check}.`;
-  const ruleLines = rule ? fitted(`The rule (${rule.source}): ${rule.says}${advice}`) : [];
+  const ruleLines = rule ? [`The rule (${rule.source}): ${rule.says}${advice}`] : [];
   const notes = [...(diagnose?.(prepared.sim, found) ?? []), ...ruleLines];
-  const linesMax = LINES_MAX - notes.length;
+  const linesMax = LINES_MAX - notes.flatMap((it) => fitted(it)).length;
+  const usual = storyDescriber ?? describer;
+  const [, disputed] =
+    (/^S\d/.test(found.invariant) && /(?:entry|index) (\d+)/.exec(found.detail)) || [];
   const style = {
-    describer: storyDescriber ?? describer,
+    describer: usual && disputed ? followingEntry(Number(disputed), usual) : usual,
+    lineChars,
     linesMax,
     headline: headlineOf,
     isTerse: true,
   };
   const story = storyOf({ ...run, scenario: test.scenario }, style);
   if (story === undefined) return undefined;
-  const { violation, lines } = story;
-  return { run, violation, headline: headlineOf(violation), lines: [...lines, ...notes] };
+  const { violation } = story;
+  const lines = [...story.lines, ...notes.flatMap((it) => fitted(it, 0, lineChars))];
+  return { run, violation, headline: headlineOf(violation), lines };
 }
 
 /** Returns every step of a run, with all of its output. */
@@ -111,6 +112,8 @@ export function transcript(
   { describer }: RaftUnderTest,
   { scenario }: LabTest,
   run: LabRun,
+  lineChars?: number,
 ): string[] {
-  return transcriptOf({ ...run, scenario }, { describer, isTerse: true, rowCharsMax: Infinity });
+  const style = { describer, isTerse: true, rowCharsMax: Infinity, lineChars };
+  return transcriptOf({ ...run, scenario }, style);
 }

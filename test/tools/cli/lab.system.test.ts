@@ -54,6 +54,18 @@ scaledTest('lab 3C fails with the bug of Figure 8 in the built-in Raft', slow, a
   });
 });
 
+test('a failure of one search does not hide a crash in a later one', slow, async (t) => {
+  save(
+    edited(EXAMPLE, [
+      ['currentTerm: event.term, votedFor: null', 'currentTerm: event.term'],
+      ['const saved = host.readState();', '$& saved?.missing.field;'],
+    ]),
+  );
+  const { stdout } = await lab('3A/Search 3C/Search raft.ts --seeds 1..4');
+  t.match(stdout, /1\. Error in the code.*2\. Violation of Availability.*shortest failure: 3C/s);
+  t.match(stdout, 'The stricter search: FAILED in 3A, 3C');
+});
+
 test('the command and the playground find the same failure', {
   ...inChromium,
   ...slow,

@@ -52,9 +52,7 @@ export class LabPool {
       if (!(error instanceof BusyLoop)) throw error;
       stop.abort();
       const name = `${labOf(test).id}/${test.name}`;
-      const stuck = seeds[seeds.length === 1 ? 0 : error.seedsBegun - 1];
-      const seed = stuck === undefined ? `seeds ${seeds[0]}..${seeds.at(-1)}` : `seed ${stuck}`;
-      throw new ConclaveError('INPUT', `cannot run ${name}, ${seed}: ${error.message}`, {
+      throw new ConclaveError('INPUT', `cannot run ${name}, seed ${seeds[0]}: ${error.message}`, {
         cause: error,
       });
     });

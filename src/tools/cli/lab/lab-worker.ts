@@ -3,6 +3,7 @@ import { threadId } from 'node:worker_threads';
 import { workerData } from 'piscina';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { raftTestsOn } from '../../labs/catalog.js';
+import type { Failure } from '../../labs/failure-kinds.js';
 import {
   type Explanation,
   explain,
@@ -13,17 +14,19 @@ import {
 } from '../../labs/failures.js';
 import type { GoHooks } from '../../labs/go/go-module.js';
 import { type LabTest, pathOf } from '../../labs/lab-test.js';
-import { STRICTER, TOOL_LIMIT } from '../../labs/lab-world.js';
+import { STRICTER } from '../../labs/lab-world.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import { ALL_TESTS } from './all-tests.js';
-import { countSeed, countSwitch, type Pulse } from './go/busy-loop.js';
+import { countSwitch, type Pulse } from './go/busy-loop.js';
 import { fragmentOf, labRunOf, type Outcome, type RunOptions, runnable } from './suite.js';
 
 export interface WorkerSettings extends Omit<RunOptions, 'seed'> {
   /** The user's Raft. */
   readonly code: UserCode | undefined;
+  /** The width of a story. */
+  readonly lineChars?: number;
 }
 
 export interface LabTask {
@@ -46,12 +49,7 @@ export interface TaskResult {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export interface FailedSeed {
-  readonly seed: number;
-  readonly isLimit: boolean;
-}
-
-const { code, ...settings } = workerData as WorkerSettings;
+const { code, lineChars, ...settings } = workerData as WorkerSettings;
 let currentPulse: Pulse | undefined;
 const variables: Record<string, string> = {};
 const hooks: GoHooks = {
@@ -102,15 +100,11 @@ const JOBS = {
     }
   },
 
-  /** Returns the first seed that fails. */
-  search(path: string, seeds: readonly number[]): FailedSeed | undefined {
+  /** Runs one seed of a search. */
+  search(path: string, [seed = 1]: readonly number[]): Failure | undefined {
     const test = raftTests.get(path) as LabTest;
-    for (const seed of seeds) {
-      if (currentPulse) countSeed(currentPulse);
-      const found = violationOf(test, labRunOf(test.scenario, { ...settings, seed }));
-      if (found !== undefined) return { seed, isLimit: found.invariant === TOOL_LIMIT };
-    }
-    return undefined;
+    const found = violationOf(test, labRunOf(test.scenario, { ...settings, seed }));
+    return found && { invariant: found.invariant, detail: found.detail };
   },
 
   /** Explains the failure of the first seed, or a shorter one among the other seeds of a search. */
@@ -127,14 +121,14 @@ const JOBS = {
 
   transcribe(path: string, seeds: readonly number[]): readonly string[] {
     const test = raftTests.get(path) as LabTest;
-    return transcript(raft, test, runToShow(test, seeds));
+    return transcript(raft, test, runToShow(test, seeds), lineChars);
   },
 };
 
 export type Jobs = typeof JOBS;
 
 function explained(test: LabTest, run: LabRun): Explained | undefined {
-  const found = explain(raft, test, run);
+  const found = explain(raft, test, run, lineChars);
   return found && { ...found, fragment: `${fragmentOf(test.scenario, found.run)}&show=violation` };
 }
 

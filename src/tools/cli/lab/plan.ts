@@ -143,10 +143,12 @@ function checkPlan(plan: Omit<Plan, 'notes'>): void {
     throw usage('--steps takes one Raft test and one seed, such as 3A/ReElection --seed 1');
 }
 
-/** Translates the names of 2020 whose labs have another name here. */
+/** Translates the names that `go test` prints, and those of 2020 whose labs have another name. */
 function currentName(name: string): string {
   return name
     .toLowerCase()
+    .replace(/^test(\w+)(\d[a-d])$/, '$2/$1')
+    .replace(/^test(?=\w+$)/, '')
     .replace(/^2020-1|^mapreduce/, '1')
     .replace(/^2020-2|^2(?=[a-d])/, '3')
     .replace(/^shardmaster/, 'shardctrler');

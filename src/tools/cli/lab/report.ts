@@ -1,15 +1,17 @@
 /** Prints the results of lab tests and searches, and the story of a failure. */
 import { type CourseLab, labOf } from '../../labs/course.js';
+import { headlineOf } from '../../labs/failure-kinds.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
-import { STRICTER } from '../../labs/lab-world.js';
+import { STRICTER, TOOL_LIMIT } from '../../labs/lab-world.js';
 import { isSearch } from '../../labs/search/search-test.js';
 import { hanging } from '../hanging.js';
 import type { Output } from '../output.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../quantities.js';
 import { quoted } from '../sim-story.js';
 import { isGoPath } from './go/course-folder.js';
-import type { Explained, FailedSeed } from './lab-worker.js';
-import type { Plan, Search } from './plan.js';
+import type { Explained } from './lab-worker.js';
+import type { Plan } from './plan.js';
+import type { FailedSeed, SearchResult } from './search-seeds.js';
 import type { Outcome, RunnableTest } from './suite.js';
 
 export interface FailedRun {
@@ -27,8 +29,8 @@ export class Report {
   readonly #output: Output;
   readonly #tests: { test: string; runs: number; failedSeeds: number[] }[] = [];
   readonly #searches: { lab: string; runs: number; failedSeed: number | undefined }[] = [];
-  /** The verdict of the last search. */
-  #lastVerdict = '';
+  /** The first run with each distinct failure of the searches. */
+  #distinct: FailedSeed[] = [];
   #story: object | undefined;
   #lab: CourseLab | undefined;
   #firstLink: string | undefined;
@@ -88,20 +90,33 @@ export class Report {
     }
   }
 
-  addSearch({ test, seeds }: Search, failed: FailedSeed | undefined): void {
-    const failedSeed = failed?.seed;
+  addSearch(test: TestName, { runs, failed }: SearchResult): void {
+    const [first] = failed;
     const output = this.#output;
     if (this.#searches.length === 0)
       output.print(output.colours.bold('Search for bugs, stricter than the course'));
-    const hasPassed = failedSeed === undefined;
-    const runs = hasPassed ? seeds.length : seeds.indexOf(failedSeed) + 1;
     const lab = labOf(test).id;
-    this.#searches.push({ lab, runs, failedSeed });
-    const result = hasPassed
-      ? `no violation in ${plural(runs, 'run')}`
-      : `${failed?.isLimit ? 'a limit' : 'a failure'} with seed ${failedSeed}`;
-    this.#lastVerdict = this.#verdict(failed ? [failed] : []);
-    output.print(`  ${this.#lastVerdict}  ${lab}: ${result}`);
+    this.#searches.push({ lab, runs, failedSeed: first?.seed });
+    const more = failed.length > 1 ? `, and ${failed.length - 1} more in ${runs} runs` : '';
+    const result = first
+      ? `${first.invariant === TOOL_LIMIT ? 'a limit' : 'a failure'} with seed ${first.seed}${more}`
+      : `no violation in ${plural(runs, 'run')}`;
+    output.print(`  ${this.#seedsVerdict(failed)}  ${lab}: ${result}`);
+  }
+
+  /** A single kind of failure needs no list, because its story follows. */
+  addDistinctFailures(kinds: readonly (readonly [FailedSeed, ...FailedSeed[]])[]): void {
+    const output = this.#output;
+    this.#distinct = kinds.map(([first]) => first);
+    if (kinds.length < 2) return;
+    output.print(`\n${output.colours.bold('Distinct failures, the most severe first')}`);
+    for (const [at, runs] of kinds.entries()) {
+      const [first] = runs;
+      const text = `${headlineOf(first)}, in ${plural(runs.length, 'run')}: ${first.detail}`;
+      const name = `${labOf(first.test).id}/${first.test.name}`;
+      output.print(hanging(`  ${at + 1}. `, text, output.columns));
+      output.print(`     ${this.#repeatCommand(name, first.seed)}`);
+    }
   }
 
   addStory(test: TestName, { run, lines, violation, headline }: Explained, link: string): void {
@@ -112,7 +127,7 @@ export class Report {
         'The search delays timers and repeats old messages.'
       : `The story of ${name}, seed ${run.seed}:`;
     const repeat = this.#repeatCommand(name, run.seed);
-    output.print(`\n${output.colours.bold(title)}`);
+    output.print(`\n${output.colours.bold(hanging('', title, output.columns))}`);
     for (const line of lines) {
       output.print(
         line.startsWith(headline)
@@ -135,6 +150,9 @@ export class Report {
       passedCourse: this.#tests.length === 0 ? undefined : courseFailures.length === 0,
       tests: this.#tests,
       searches: this.#searches,
+      searchFailures: this.#distinct.map(({ test, seed, invariant, detail }) => {
+        return { test: pathOf(test), seed, invariant, detail };
+      }),
       failure: this.#story,
     });
     const { length } = this.#tests;
@@ -177,12 +195,17 @@ export class Report {
   }
 
   #searchVerdict(): string {
-    const last = this.#searches.at(-1);
-    if (last === undefined) return 'starts when the tests above pass';
-    if (last.failedSeed !== undefined) return `${this.#lastVerdict} in ${last.lab}`;
+    if (this.#searches.length === 0) return 'starts when the tests above pass';
+    const verdict = this.#seedsVerdict(this.#distinct);
+    const failed = this.#searches.filter(({ failedSeed }) => failedSeed !== undefined);
+    if (failed.length > 0) return `${verdict} in ${failed.map(({ lab }) => lab).join(', ')}`;
     const runs = this.#searches.reduce((sum, it) => sum + it.runs, 0);
     const labs = this.#searches.map(({ lab }) => lab).join(', ');
-    return `${this.#lastVerdict} (no violation in ${plural(runs, 'run')} of ${labs})`;
+    return `${verdict} (no violation in ${plural(runs, 'run')} of ${labs})`;
+  }
+
+  #seedsVerdict(failed: readonly FailedSeed[]): string {
+    return this.#verdict(failed.map(({ invariant }) => ({ isLimit: invariant === TOOL_LIMIT })));
   }
 
   #verdict(failures: readonly Pick<Outcome, 'isLimit'>[]): string {

@@ -4,28 +4,29 @@
 import { setMaxListeners } from 'node:events';
 import { usage } from '../../../runtime/support/errors.js';
 import { labOf } from '../../labs/course.js';
+import { distinctFailures } from '../../labs/failure-kinds.js';
 import { pathOf, type TestName } from '../../labs/lab-test.js';
 import { isGoCode, type UserCode } from '../../labs/user-raft.js';
 import { PAGE } from '../../live/page-file.js';
+import { LINE_CHARS } from '../../sim/story/diagram.js';
 import type { ExitCode } from '../command.js';
 import type { LabInvocation } from '../commands/lab.js';
 import type { Output } from '../output.js';
 import { BusyLoop } from './go/busy-loop.js';
 import { isGoPath } from './go/course-folder.js';
 import { LabPool } from './lab-pool.js';
-import type { FailedSeed, Jobs } from './lab-worker.js';
+import type { Jobs } from './lab-worker.js';
 import { type Caller, type Plan, readPlan, type Search } from './plan.js';
 import { writeRaftPage } from './raft-page.js';
 import { Report } from './report.js';
+import { type FailedSeed, runSearch } from './search-seeds.js';
 import { writeSkeleton } from './skeleton.js';
 import type { Outcome } from './suite.js';
 
 /** The runs that are queued ahead for each thread, so that a slow test leaves no thread idle. */
 const RUNS_AHEAD = 8;
-/** The seeds of a search are short, so each task runs several. */
-const BATCH_SEEDS = 10;
-/** A failure after this many commands has a long story, and the search may find a shorter one. */
-const LONG_COMMANDS = 10;
+/** A failure after so many commands or so much time is long. The search may find a shorter one. */
+const LONG = { commands: 10, millis: 15_000 };
 
 /** The commands that the report prints must work in the way that this one was started. */
 function defaultCaller(): Caller {
@@ -69,7 +70,7 @@ function* goNotes(variables: object): Generator<string> {
   const names = Object.keys(variables).sort();
   if (names.length > 0)
     yield `To repeat these runs, give ${names.join(' and ')} the same value. A page contains it.`;
-  yield 'Each goroutine ran until it waited, so data races still need `go test -race`.';
+  yield 'Conclave does not detect data races, so also run `go test -race`.';
 }
 
 class LabRunner {
@@ -89,7 +90,8 @@ class LabRunner {
     setMaxListeners(0, signal);
     this.#report = new Report(plan, output);
     const { bug, checksInvariants, trace, jobs } = plan;
-    const settings = { code, bug, checksInvariants, isTraced: trace !== undefined };
+    const lineChars = Math.min(LINE_CHARS, output.columns);
+    const settings = { code, lineChars, bug, checksInvariants, isTraced: trace !== undefined };
     this.#pool = new LabPool(settings, jobs, signal);
   }
 
@@ -151,41 +153,34 @@ class LabRunner {
     }
   }
 
-  /** Returns the first search that fails, with its seeds from the failing one on. */
+  /** Returns the first search that has the most severe failure, and the seeds that show it. */
   async #runSearches(): Promise<Search | undefined> {
-    for (const search of this.#plan.searches) {
+    const failed: FailedSeed[] = [];
+    for (const search of this.#plan.searches.filter(({ test }) => this.#isWorthSearching(test))) {
       const { test, seeds } = search;
-      const failure = this.#report.failures.find((it) => labOf(it.test) === labOf(test));
-      if (failure !== undefined && failure.outcome.operations < LONG_COMMANDS) break;
-      const failed = await this.#search(search);
-      this.#report.addSearch(search, failed);
-      if (failed !== undefined) return { test, seeds: seeds.slice(seeds.indexOf(failed.seed)) };
-      if (failure !== undefined) break;
+      const result = await runSearch(search, this.#plan.jobs, (seed, done) => {
+        this.#progress('searching', labOf(test).id, done, seeds.length);
+        return this.#call('search', test, [seed]);
+      });
+      failed.push(...result.failed);
+      if (failed[0]?.busyLoop) throw failed[0].busyLoop;
+      this.#report.addSearch(test, result);
     }
-    return undefined;
+    const kinds = distinctFailures(failed);
+    this.#report.addDistinctFailures(kinds);
+    const [worst] = kinds;
+    if (worst === undefined) return undefined;
+    const [{ test }] = worst;
+    return { test, seeds: worst.filter((it) => it.test === test).map(({ seed }) => seed) };
   }
 
-  async #search({ test, seeds }: Search): Promise<FailedSeed | undefined> {
-    const started: Promise<FailedSeed | undefined>[] = [];
-    const batches = Array.from({ length: Math.ceil(seeds.length / BATCH_SEEDS) }, (_, at) => () => {
-      started[at] = this.#call(
-        'search',
-        test,
-        seeds.slice(at * BATCH_SEEDS, (at + 1) * BATCH_SEEDS),
-      );
-      return started[at];
-    });
-    let done = 0;
-    for await (const failed of inOrder(batches, this.#plan.jobs + 1)) {
-      if (failed !== undefined) {
-        // A later batch may lose its thread to a busy loop. A task queued behind it never runs.
-        await Promise.allSettled(started);
-        return failed;
-      }
-      done = Math.min(seeds.length, done + BATCH_SEEDS);
-      this.#progress('searching', labOf(test).id, done, seeds.length);
-    }
-    return undefined;
+  /** True if the course's tests of that part have passed, or if the first failure is long. */
+  #isWorthSearching(search: TestName): boolean {
+    const { courseFailures } = this.#report;
+    const { outcome } = courseFailures.find(({ test }) => labOf(test) === labOf(search)) ?? {};
+    if (outcome) return outcome.operations >= LONG.commands || outcome.millis >= LONG.millis;
+    // On a user's Raft, the tests after a failed part have not run.
+    return !this.#plan.file || courseFailures.every(({ test }) => test.part > search.part);
   }
 
   async #explain({ test, seeds }: Search): Promise<void> {

@@ -1,7 +1,6 @@
 /** The simulated fixture for a Raft in Go: its servers and disks, the service and the checker. */
 import { isAnswer } from '../../../../actors/message-kinds.js';
 import type { Micros } from '../../../../actors/ports.js';
-import type { ProposeResult } from '../../../../actors/raft/clients.js';
 import { type Prng, stream } from '../../../runtime/random/prng.js';
 import type { Simulation, Violation } from '../../sim/index.js';
 import type { ProgramHost } from '../../sim/program.js';
@@ -13,10 +12,10 @@ import { LAB_CHECK, TOOL_LIMIT, type Traffic } from '../lab-world.js';
 import { CODE_ERROR } from '../own/misuse.js';
 import { OWN_RAFT } from '../own/own-bed.js';
 import type { StartResult } from '../own/own-server.js';
-import { INITIAL_STATE, type OwnSnapshot, type OwnState } from '../own/own-state.js';
-import { OWN_DESCRIBER } from '../own/own-story.js';
+import { INITIAL_STATE, type OwnState } from '../own/own-state.js';
 import type { SafetyChecker } from '../own/safety-checker.js';
-import { failOnce, userLab } from '../own/user-lab.js';
+import { accepted, failOnce, HOP_MICROS, labStatus, userLab } from '../own/user-lab.js';
+import { type UserServerContext, UserServers } from '../own/user-servers.js';
 import { decodeCommand } from '../raft/lab-service.js';
 import type { RaftLab } from '../raft/raft-lab.js';
 import type { RaftLabPlan } from '../raft/raft-plan.js';
@@ -25,15 +24,15 @@ import { Pending } from '../script.js';
 import type { SimWorld } from '../sim-world.js';
 import { GO_SEARCH_SHARE, type GoRaftCode } from './go-code.js';
 import type { GoDisk } from './go-events.js';
+import { GoPauses } from './go-pauses.js';
 import { GoServer, type GoServerContext } from './go-server.js';
 import { GoService } from './go-service.js';
 import { blockedHint, blockedText, stallLines } from './go-stall.js';
-import { GO_STORY_DESCRIBER, outputLines } from './go-story.js';
+import { GO_DESCRIBER, GO_STORY_DESCRIBER, outputLines } from './go-story.js';
+import { SavedLogs } from './saved-logs.js';
 
 /** The course's longest delay of a lost call, and the time in which it notices a dead server. */
 const CALL_MICROS_MAX = 7_100_000;
-/** The schedules of the search expect a command to arrive as late as a message would. */
-const SEARCH_START_MICROS = 1000;
 /** Matches the checks that fail because nothing happens. */
 const STALL = /no leader|no agreement|have committed|not finished|in a deadlock/;
 const NO_BYTES = new Uint8Array();
@@ -44,7 +43,7 @@ export function goRaft(code: GoRaftCode, hooks?: GoHooks): RaftUnderTest {
   return {
     prefix: OWN_RAFT,
     bugs: {},
-    describer: OWN_DESCRIBER,
+    describer: GO_DESCRIBER,
     storyDescriber: GO_STORY_DESCRIBER,
     tests: code.tester.tests,
     searchShare: GO_SEARCH_SHARE,
@@ -62,20 +61,16 @@ interface LoadedCode extends GoRaftCode {
   readonly module: GoModule;
 }
 
-function accepted(result: StartResult | undefined): ProposeResult | undefined {
-  return result?.isLeader ? { ...result, isLeader: true } : undefined;
-}
-
 class GoBed implements RaftBed {
   readonly lab: RaftLab;
+  readonly pauses: GoPauses | undefined;
   readonly #sim: Simulation;
   readonly #code: LoadedCode;
   readonly #plan: RaftLabPlan;
   readonly #service: GoService;
   readonly #checker: SafetyChecker | undefined;
-  readonly #disks = new Map<string, GoDisk>();
-  /** The latest incarnation of each server. */
-  readonly #servers = new Map<string, GoServer>();
+  readonly #servers: UserServers<GoServer, GoDisk>;
+  readonly #logs = new SavedLogs();
   /** A function that ends each of the tester's calls in flight, and the server of that call. */
   readonly #pending = new Map<() => void, string>();
   /** The first complaint that the user's `labgob` has printed. */
@@ -85,6 +80,10 @@ class GoBed implements RaftBed {
     this.#sim = world.sim;
     this.#code = code;
     this.#plan = plan;
+    this.#servers = new UserServers(world.sim);
+    // Pauses disturb the exact schedules that other mistakes need, so only even seeds have them.
+    if (plan.isSearch && Number(world.sim.kernel.seed) % 2 === 0)
+      this.pauses = new GoPauses(world.sim);
     const { lab, checker } = userLab(world, plan, options, {
       traffic: this.#countTraffic(world.traffic),
       kill: (name) => {
@@ -96,14 +95,8 @@ class GoBed implements RaftBed {
       proposeBurst: (name, commands) => {
         return this.#call(name, commands, (all) => commands.map((_, at) => accepted(all[at])));
       },
-      status: (name) => {
-        return this.#call(
-          name,
-          [],
-          ([it]) => it && { currentTerm: it.term, isLeader: it.isLeader },
-        );
-      },
-      savedBytes: (name) => this.#disks.get(name)?.state.length ?? 0,
+      status: (name) => this.#call(name, [], ([it]) => labStatus(it)),
+      savedBytes: (name) => this.#servers.disks.get(name)?.state.length ?? 0,
       indexOf: (_, at) => at,
     });
     lab.hasWideCommands = true;
@@ -114,17 +107,15 @@ class GoBed implements RaftBed {
       return this.#service.noOpHint(reason) + blockedHint(this.#running(), this.#sim.now);
     };
     if (!plan.isSearch) watchHandlers(world.sim);
-    for (const [server, name] of lab.names.entries()) {
-      this.#disks.set(name, { state: NO_BYTES, snapshot: NO_BYTES });
-      world.sim.spawnProgram(name, (host) => this.#boot(server, host));
-    }
+    const emptyDisk = { state: NO_BYTES, snapshot: NO_BYTES };
+    this.#servers.spawn(lab.names, emptyDisk, (...start) => this.#boot(...start));
   }
 
   /** A server whose `GetState` has been blocked for long does not count as a leader. */
   stateOf(server: number): ServerState | undefined {
     const name = this.lab.name(server);
-    const state = this.#sim.state<OwnSnapshot>(name)?.ownRaft;
-    const program = this.#servers.get(name);
+    const state = this.#servers.stateOf(name);
+    const program = this.#servers.latest.get(name);
     if (state === undefined || program?.blockedSince === undefined) return state;
     const isLeader = state.isLeader && blockedText(program, this.#sim.now) === undefined;
     return { term: state.term, isLeader, isStale: true };
@@ -139,37 +130,31 @@ class GoBed implements RaftBed {
   }
 
   #running(): [string, GoServer][] {
-    return [...this.#servers].filter(([name]) => this.#sim.actor(name).isAlive);
+    return [...this.#servers.latest].filter(([name]) => this.#sim.actor(name).isAlive);
   }
 
-  #boot(server: number, host: ProgramHost): GoServer {
-    const sim = this.#sim;
-    const name = this.lab.name(server);
-    const disk = this.#disks.get(name) as GoDisk;
+  #boot(server: number, host: ProgramHost, context: UserServerContext<GoDisk>): GoServer {
+    const { name, disk } = context;
     const { module, tester } = this.#code;
     this.#abandonCalls(name);
     this.#service.restart(server, disk.snapshot);
-    const program = new GoServer(host, {
-      name,
-      servers: this.lab.names,
+    return new GoServer(host, {
+      ...context,
       kinds: KINDS,
       module,
-      disk,
+      pauses: this.pauses,
+      logs: this.#logs,
+      appliedIndex: () => this.lab.appliedAt(server),
       settings: { ...tester, snapshotEvery: this.#plan.snapshotEvery ?? 0 },
       random: stream(host.random.uint32(), 'go'),
       ...this.#lossPolicy(name, stream(host.random.uint32(), 'calls')),
-      now: () => sim.now,
-      hasFailed: () => sim.violations.length > 0,
-      fail: (detail, { isLimit }) => failOnce(sim, isLimit ? TOOL_LIMIT : CODE_ERROR, detail),
-      narrate: (text) => sim.narrate(name, text),
+      fail: (detail, { isLimit }) => failOnce(this.#sim, isLimit ? TOOL_LIMIT : CODE_ERROR, detail),
       printed: (text) => {
         if (text.startsWith('labgob ')) this.#gobWarning ??= outputLines(text)[0];
       },
       stepped: this.#stepChecker(name),
       serve: (effect) => this.#service.handle(server, effect),
     });
-    this.#servers.set(name, program);
-    return program;
   }
 
   /**
@@ -215,14 +200,13 @@ class GoBed implements RaftBed {
       if (answers.push(it) >= commands.length) end();
     };
     this.#pending.set(end, name);
-    const server = this.#servers.get(name);
     if (!this.#sim.actor(name).isAlive) end();
-    else if (commands.length === 0) server?.post({ kind: 'getState', answer });
+    else if (commands.length === 0)
+      this.#servers.latest.get(name)?.post({ kind: 'getState', answer });
     else {
       for (const command of commands) this.#service.submitted.add(command);
-      const at = kernel.now + (this.#plan.isSearch ? SEARCH_START_MICROS : 0);
-      // Equal tie keys keep simultaneous calls in order.
-      kernel.at(at, () => server?.post({ kind: 'start', commands, answer }), 0);
+      const delay = this.#plan.isSearch ? HOP_MICROS : 0;
+      this.#servers.callAfter(delay, name, (it) => it.post({ kind: 'start', commands, answer }));
     }
     return result;
   }

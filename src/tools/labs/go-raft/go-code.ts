@@ -23,4 +23,4 @@ export interface GoRaftCode {
 }
 
 /** A run in Go costs more than one in JavaScript, so the search has this share of the seeds. */
-export const GO_SEARCH_SHARE = 0.3;
+export const GO_SEARCH_SHARE = 0.5;

@@ -1,5 +1,5 @@
 /** The events of `shims/main` and of the Persister, and the causes of a Go server's steps. */
-import type { Envelope, Outgoing } from '../../../../actors/ports.js';
+import type { Envelope, Micros, Outgoing } from '../../../../actors/ports.js';
 import type { Printed } from '../go/go-process.js';
 import { RPC_DECODERS } from '../go/go-rpc.js';
 import type { Command } from '../own/interface.js';
@@ -22,6 +22,7 @@ export const DECODERS = {
   save: (state: Uint8Array, snapshot: Uint8Array) => ({ type: 'save', state, snapshot }) as const,
   apply: (index: number, command: Command) => ({ type: 'apply', index, command }) as const,
   install: (index: number, snapshot: Uint8Array) => ({ type: 'install', index, snapshot }) as const,
+  paused: (site: string) => ({ type: 'paused', site }) as const,
   snapshotDue: (index: number, bytes: number) => ({ type: 'snapshotDue', index, bytes }) as const,
 };
 
@@ -54,7 +55,17 @@ export type TesterCall = (
   | { readonly kind: 'start'; readonly commands: readonly Command[] }
 ) & { readonly answer: (result: StartResult) => void };
 
+/** The end of a goroutine's pause. */
+export interface Resume {
+  readonly kind: 'resume';
+  readonly id: number;
+  /** Such as `before Lock at raft.go:12 in Start`. */
+  readonly site: string;
+  readonly pausedAt: Micros;
+}
+
 export type GoCause =
+  | Resume
   | Extract<Cause, { kind: 'boot' }>
   | TesterCall
   | { readonly kind: 'message'; readonly envelope: Envelope }

@@ -8,9 +8,12 @@ import type { Program, ProgramHost } from '../../sim/program.js';
 import type { GoModule } from '../go/go-module.js';
 import { GoProcess } from '../go/go-process.js';
 import { RpcEndpoint, type RpcOptions } from '../go/go-rpc.js';
+import { readGob } from '../go/gob.js';
 import type { Crash, Goroutine } from '../go/traceback.js';
+import type { Command } from '../own/interface.js';
 import type { StartResult } from '../own/own-server.js';
 import { INITIAL_STATE, type OwnSnapshot, type OwnState } from '../own/own-state.js';
+import type { UserServerContext } from '../own/user-servers.js';
 import {
   DECODERS,
   type GoCause,
@@ -18,26 +21,26 @@ import {
   type GoEffect,
   type GoEvent,
   lastCallFirst,
+  type Resume,
   type TesterCall,
 } from './go-events.js';
-import { causeText, observationOf } from './go-story.js';
+import type { GoPauses } from './go-pauses.js';
+import { causeText, observationOf, withLog } from './go-story.js';
+import type { SavedLogs } from './saved-logs.js';
 
 export type ServiceEffect = Extract<GoEffect, { type: 'apply' | 'install' | 'snapshotDue' }>;
 
-export interface GoServerContext extends RpcOptions {
-  readonly name: string;
+export interface GoServerContext extends RpcOptions, UserServerContext<GoDisk> {
   readonly module: GoModule;
-  readonly disk: GoDisk;
+  readonly pauses: GoPauses | undefined;
+  readonly logs: SavedLogs;
   readonly random: Prng;
   /** More values for `conclave.Setting`. */
   readonly settings: object;
   /** See `Program.ignoresLoss`. */
   readonly ignoresLoss: boolean;
-  /** Returns the simulator's time. A server's own clock may be slow. */
-  now(): Micros;
-  hasFailed(): boolean;
+  appliedIndex(): number;
   fail(detail: string, crash: Crash): void;
-  narrate(text: string): void;
   printed(text: string): void;
   /** `state` is undefined if `GetState` is blocked. `started` has the results of `Start`. */
   stepped(state: OwnState | undefined, started: readonly StartResult[]): void;
@@ -60,7 +63,11 @@ export class GoServer implements Program {
   readonly #process: GoProcess<GoEvent>;
   readonly #rpc: RpcEndpoint;
   /** The tester's calls that have not returned, by id. */
-  readonly #calls = new Map<number, TesterCall>();
+  readonly #calls = new Map<number, { call: TesterCall; command: Command | undefined }>();
+  /** The last answer of `GetState`. Unlike `state`, it never has the log. */
+  #probed = INITIAL_STATE;
+  #isProbing = false;
+  #lastPause = 0;
   #lastCall = PROBE;
   #alarm: Micros | undefined;
   #window = { startedAt: 0, calls: 0 };
@@ -75,7 +82,13 @@ export class GoServer implements Program {
     this.#process = new GoProcess<GoEvent>(module, {
       now: () => sim.clock.now(),
       random: context.random,
-      settings: { ...settings, ...disk, me: servers.indexOf(name), servers: servers.length },
+      settings: {
+        ...settings,
+        ...disk,
+        me: servers.indexOf(name),
+        servers: servers.length,
+        requestPause: context.pauses && ((site: string) => this.#requestPause(site)),
+      },
       decoders: DECODERS,
     });
   }
@@ -96,7 +109,7 @@ export class GoServer implements Program {
   }
 
   /** Queues a call behind the messages that have arrived. */
-  post(call: TesterCall): void {
+  post(call: TesterCall | Resume): void {
     this.#sim.post({ type: 'completed', port: 'tester', event: call });
   }
 
@@ -110,11 +123,9 @@ export class GoServer implements Program {
         const [rpc, delivery] = this.#rpc.lost(input);
         this.#step({ kind: 'lost', rpc, to: input.to }, () => go.send(...delivery));
       } else if (input.type === 'completed') {
-        const call = input.event as TesterCall;
-        const commands = call.kind === 'start' ? call.commands : [undefined];
-        const first = this.#lastCall + 1;
-        for (const _ of commands) this.#calls.set(++this.#lastCall, call);
-        this.#step(call, () => go.send(call.kind, first, ...commands));
+        const call = input.event as TesterCall | Resume;
+        if (call.kind === 'resume') this.#step(call, () => go.send('resume', call.id));
+        else this.#call(call);
       }
     }
     if ((go.deadline ?? Infinity) <= this.#sim.clock.now())
@@ -124,11 +135,26 @@ export class GoServer implements Program {
     this.#sim.wakeAt(this.#alarm);
   }
 
+  #call(call: TesterCall): void {
+    const commands = call.kind === 'start' ? call.commands : [undefined];
+    const first = this.#lastCall + 1;
+    for (const command of commands) this.#calls.set(++this.#lastCall, { call, command });
+    this.#step(call, () => this.#process.send(call.kind, first, ...commands));
+  }
+
+  /** See `shims/conclave/pause.go`. The probe is not a part of the test, and causes no pause. */
+  #requestPause(site: string): number {
+    const { pauses, name, now } = this.#context;
+    const resume: Resume = { kind: 'resume', id: ++this.#lastPause, site, pausedAt: now() };
+    return !this.#isProbing && pauses?.request(name, site, () => this.post(resume)) ? resume.id : 0;
+  }
+
   #step(cause: GoCause, run: () => void): void {
     const context = this.#context;
     if (context.hasFailed()) return;
     const go = this.#process;
     const before = this.state;
+    const countChange = context.pauses?.changeCounter(context.name);
     run();
     // Most timers only poll, and most lost calls are ignored. A call of `GetState` after each would
     // keep restarting the timers of a Raft that serves it from a `select` with `time.After`.
@@ -150,7 +176,13 @@ export class GoServer implements Program {
       return;
     }
     const isKnown = !isIdle && this.blockedSince === undefined;
-    context.stepped(isKnown ? this.state.ownRaft : undefined, started);
+    context.stepped(isKnown ? this.#probed : undefined, started);
+    if (cause.kind === 'message') countChange?.('message');
+    const saved = effects.findLast((it) => it.type === 'save');
+    if (saved) countChange?.('save');
+    if (saved && countChange && readGob(saved.snapshot) !== readGob(context.disk.snapshot))
+      countChange('snapshot');
+    if (this.#probed.term !== before.ownRaft.term) countChange?.('term');
     for (const effect of effects) if (!context.hasFailed()) this.#perform(effect);
     for (const effect of effects) {
       if (effect.type === 'snapshotDue')
@@ -160,14 +192,16 @@ export class GoServer implements Program {
 
   #answersTo(call: TesterCall, events: readonly GoEvent[]): StartResult[] {
     return events.flatMap((it) => {
-      return it.type === 'answer' && this.#calls.get(it.id) === call ? it.result : [];
+      return it.type === 'answer' && this.#calls.get(it.id)?.call === call ? it.result : [];
     });
   }
 
   /** Calls `GetState`, and returns the events that it causes, apart from its own output. */
   #probe(): GoEvent[] {
     this.blockedSince = this.#context.now();
+    this.#isProbing = true;
     this.#process.send('getState', PROBE);
+    this.#isProbing = false;
     const events = this.#process.events.splice(0);
     this.#takeState(events);
     return events.filter(({ type }) => type !== 'print');
@@ -180,8 +214,8 @@ export class GoServer implements Program {
     this.blockedSince = undefined;
     const { term, isLeader } = answer.result;
     const role = isLeader ? 'leader' : undefined;
-    const ownRaft = { term, isLeader, role, view: undefined } as const;
-    this.state = { ...this.state, ownRaft, value: role ?? 'not leader' };
+    this.#probed = { term, isLeader, role, view: undefined };
+    this.state = { ...this.state, ownRaft: this.#probed, value: role ?? 'not leader' };
     return true;
   }
 
@@ -207,13 +241,34 @@ export class GoServer implements Program {
   #observe(cause: GoCause, before: OwnSnapshot, effects: GoEffect[], started?: StartResult): void {
     const { observe, clock, ports } = this.#sim;
     if (observe === undefined) return;
+    const shownBefore = this.#showLogs(cause, before, effects);
     const step = observationOf(cause, effects, started, this.#context.disk);
     const isSame =
       before.value === this.state.value && before.ownRaft.term === this.state.ownRaft.term;
     if (cause.kind === 'getState' && step.effects.length === 0 && isSame) return;
     const isBoot = cause.kind === 'boot';
-    observe({ ...step, now: clock.now(), before: isBoot ? undefined : before, after: this.state });
+    observe({
+      ...step,
+      now: clock.now(),
+      before: isBoot ? undefined : shownBefore,
+      after: this.state,
+    });
     for (const it of step.effects) if (it.type === 'log') ports.logger.log('info', it.text);
+  }
+
+  /** Adds the saved log to `state`. Returns `before` with its log, which may only now be known. */
+  #showLogs(cause: GoCause, before: OwnSnapshot, effects: readonly GoEffect[]): OwnSnapshot {
+    const { logs, disk, appliedIndex } = this.#context;
+    if (cause.kind === 'start') for (const command of cause.commands) logs.starting(command);
+    for (const { id, result } of effects.filter((it) => it.type === 'answer')) {
+      const command = this.#calls.get(id)?.command;
+      if (command !== undefined) logs.started(command, result);
+    }
+    for (const it of effects) if (it.type === 'apply') logs.applied(it.index, it.command);
+    const saved = effects.findLast((it) => it.type === 'save') ?? disk;
+    const applied = effects.findLast((it) => it.type === 'apply' || it.type === 'install');
+    this.state = withLog(this.state, logs.logOn(saved), applied?.index ?? appliedIndex());
+    return withLog(before, logs.logOn(disk), appliedIndex());
   }
 
   #perform(effect: GoEffect): void {
@@ -225,9 +280,10 @@ export class GoServer implements Program {
         context.disk.state = effect.state;
         context.disk.snapshot = effect.snapshot;
       } else if (effect.type === 'answer') {
-        this.#calls.get(effect.id)?.answer(effect.result);
+        this.#calls.get(effect.id)?.call.answer(effect.result);
         this.#calls.delete(effect.id);
       } else if (effect.type === 'print') context.printed(effect.text);
+      else if (effect.type === 'paused') context.narrate(`pauses a goroutine ${effect.site}`);
       else context.serve(effect);
     } catch (crash) {
       const action = effect.type === 'send' ? `sends to ${effect.message.to}` : 'persists';

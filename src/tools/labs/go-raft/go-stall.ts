@@ -1,6 +1,5 @@
 /** Explains a test that has stalled, by the goroutines that are blocked at its end. */
 import type { Micros } from '../../../../actors/ports.js';
-import { fitted } from '../../sim/story/diagram.js';
 import { waitLines } from '../go/traceback.js';
 import type { GoServer } from './go-server.js';
 
@@ -40,8 +39,8 @@ export function stallLines(servers: Servers, now: Micros): string[] {
   const places = waitLines(first.goroutines);
   const hidden = places.splice(PLACES_SHOWN).length;
   return [
-    ...fitted(`The goroutines of ${first.name} (${first.reason}${also}):`),
-    ...places.flatMap((place) => fitted(place, 2).map((line) => `  ${line}`)),
+    `The goroutines of ${first.name} (${first.reason}${also}):`,
+    ...places.map((place) => `  ${place}`),
     ...(hidden === 0 ? [] : [`  and at ${hidden} more places`]),
   ];
 }

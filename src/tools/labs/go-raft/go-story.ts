@@ -1,8 +1,11 @@
 /** Presents the steps of a Raft in Go in the same form as those of a Raft in JavaScript. */
+import { millis } from '../../sim/choices.js';
+import { WEIGHT } from '../../sim/story/diagram.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
 import { decodeRpc } from '../go/go-rpc.js';
 import { KINDS } from '../lab-network.js';
 import type { Cause, StartResult } from '../own/own-server.js';
+import type { Log, OwnSnapshot } from '../own/own-state.js';
 import { OWN_DESCRIBER } from '../own/own-story.js';
 import { brief } from '../own/plain-data.js';
 import type { Effect } from '../own/server-host.js';
@@ -13,14 +16,32 @@ const LINES_MAX = 1000;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: solutions colour their logs
 const COLOUR = /\x1b\[[\d;]*m/g;
 
+export const GO_DESCRIBER: NodeDescriber = {
+  ...OWN_DESCRIBER,
+  legend: (rows) => [
+    ...OWN_DESCRIBER.legend(rows),
+    ...(rows.some(({ text }) => text.includes('log ['))
+      ? ['Logs are shown as last persisted.']
+      : []),
+  ],
+};
+
 /** Many solutions log every step, so in a story output neither selects nor lengthens a row. */
 export const GO_STORY_DESCRIBER: NodeDescriber = {
-  ...OWN_DESCRIBER,
+  ...GO_DESCRIBER,
   describe: (step, delay) => {
     const effects = step.effects.filter(({ type }) => type !== 'log');
-    return OWN_DESCRIBER.describe({ ...step, effects }, delay);
+    const row = OWN_DESCRIBER.describe({ ...step, effects }, delay);
+    if (step.event.type !== 'resume') return row;
+    return { text: row.text, weight: row.isIdle ? WEIGHT.major : WEIGHT.fault };
   },
 };
+
+export function withLog(state: OwnSnapshot, log: Log | undefined, applied: number): OwnSnapshot {
+  const unknown = { votedFor: undefined, nextIndex: {}, matchIndex: {} };
+  const view = log && { ...unknown, log, commitIndex: applied, isInferred: true };
+  return { ...state, ownRaft: { ...state.ownRaft, view } };
+}
 
 /** `disk` is the server's disk before the step. */
 export function observationOf(
@@ -84,6 +105,10 @@ function eventOf(cause: GoCause, result: StartResult | undefined): Cause & { typ
         type: 'lost',
         text: `gets no reply to ${cause.rpc} from ${cause.to}`,
       };
+    case 'resume': {
+      const text = `resumes ${cause.site}, paused since ${millis(cause.pausedAt)}`;
+      return { kind: 'other', type: 'resume', text };
+    }
     case 'getState':
       return { kind: 'other', type: 'GetState', text: 'gets GetState()' };
     case 'wake':
@@ -102,6 +127,8 @@ export function causeText(cause: GoCause): string {
     }
     case 'lost':
       return `after a lost ${cause.rpc} to ${cause.to}`;
+    case 'resume':
+      return 'after a pause';
     case 'wake':
       return 'after a timer';
     case 'getState':

@@ -63,13 +63,17 @@ const DECODER = new TextDecoder();
 
 /** Returns the first value of the stream, or undefined if the bytes are not valid gob. */
 export function readGob(bytes: Uint8Array): unknown {
+  const [first] = readGobs(bytes);
+  return first;
+}
+
+/** Yields the values of the stream, up to its end or to the first bytes that are not valid gob. */
+export function* readGobs(bytes: Uint8Array): Generator<unknown> {
+  const reader = new GobReader(bytes);
   try {
-    const reader = new GobReader(bytes);
-    reader.unsigned();
-    return reader.typedValue(reader.nextType());
+    while (!reader.isAtEnd && reader.unsigned() > 0) yield reader.typedValue(reader.nextType());
   } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
+    if (!(error instanceof RangeError)) throw error;
   }
 }
 
@@ -80,6 +84,10 @@ class GobReader {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at >= this.#bytes.length;
   }
 
   /** Reads the descriptions before a value, each followed by a length. Returns the value's type. */
@@ -103,7 +111,8 @@ class GobReader {
   }
 
   #bits(): bigint {
-    const [first = 0] = this.#take(1);
+    const first = this.#bytes[this.#at++];
+    if (first === undefined) throw new RangeError('the gob ends too early');
     if (first < 0x80) return BigInt(first);
     return this.#take(256 - first).reduce((sum, it) => (sum << 8n) | BigInt(it), 0n);
   }

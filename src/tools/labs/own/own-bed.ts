@@ -5,7 +5,6 @@ import type { ProposeResult } from '../../../../actors/raft/clients.js';
 import type { Simulation } from '../../sim/index.js';
 import type { ProgramHost } from '../../sim/program.js';
 import type { BedOptions } from '../lab-test.js';
-import type { LabStatus } from '../lab-world.js';
 import { decodeCommand } from '../raft/lab-service.js';
 import type { RaftLab } from '../raft/raft-lab.js';
 import type { RaftLabPlan } from '../raft/raft-plan.js';
@@ -16,19 +15,17 @@ import type { Command } from './interface.js';
 import { CODE_ERROR } from './misuse.js';
 import { type ApplyEffect, type Call, OwnServer } from './own-server.js';
 import { OwnService } from './own-service.js';
-import type { OwnSnapshot } from './own-state.js';
 import { OWN_DESCRIBER } from './own-story.js';
 import { encodedSize } from './plain-data.js';
 import { type RaftCode, RaftModule } from './raft-module.js';
 import type { SafetyChecker } from './safety-checker.js';
 import type { Disk } from './server-host.js';
-import { failOnce, userLab } from './user-lab.js';
+import { accepted, failOnce, HOP_MICROS, labStatus, userLab } from './user-lab.js';
+import { type UserServerContext, UserServers } from './user-servers.js';
 
 /** The names of the scenarios on a user's Raft start with this word. */
 export const OWN_RAFT = 'own-raft';
 
-/** A call of `start()` and its result each take as long as a message, as for the built-in Raft. */
-const HOP_MICROS = 1000;
 /** The messages per server and second that count as a flood, before and after the first command. */
 const FLOOD = { idle: 1000, busy: 20_000 };
 
@@ -48,50 +45,40 @@ class OwnBed implements RaftBed {
   readonly #module: RaftModule;
   readonly #service: OwnService;
   readonly #checker: SafetyChecker | undefined;
-  readonly #disks = new Map<string, Disk>();
-  /** The latest incarnation of each server. */
-  readonly #servers = new Map<string, OwnServer>();
+  readonly #servers: UserServers<OwnServer, Disk>;
   /** `term.index` of an accepted command → the index that the course would have returned. */
   readonly #indexes = new Map<string, number>();
 
   constructor(module: RaftModule, world: SimWorld, plan: RaftLabPlan, options: BedOptions) {
     this.#sim = world.sim;
     this.#module = module;
+    this.#servers = new UserServers(world.sim);
     const { lab, checker } = userLab(world, plan, options, {
       propose: (name, command) => this.#propose(name, decodeCommand(command)),
-      status: (name) => Pending.of(this.#status(name)),
-      savedBytes: (name) => encodedSize(this.#disks.get(name)?.state),
+      status: (name) => Pending.of(labStatus(this.#servers.stateOf(name))),
+      savedBytes: (name) => encodedSize(this.#servers.disks.get(name)?.state),
       indexOf: (term, at) => this.#indexes.get(`${term}.${at}`),
     });
     this.lab = lab;
     this.#checker = checker;
     this.#service = new OwnService(lab, plan.snapshotEvery ?? 0);
-    for (const [server, name] of lab.names.entries()) {
-      this.#disks.set(name, { state: undefined, snapshot: undefined });
-      world.sim.spawnProgram(name, (host) => this.#boot(server, host));
-    }
+    const emptyDisk = { state: undefined, snapshot: undefined };
+    this.#servers.spawn(lab.names, emptyDisk, (...start) => this.#boot(...start));
   }
 
   stateOf(server: number): ServerState | undefined {
-    return this.#sim.state<OwnSnapshot>(this.lab.name(server))?.ownRaft;
+    return this.#servers.stateOf(this.lab.name(server));
   }
 
-  #boot(server: number, host: ProgramHost): OwnServer {
-    const sim = this.#sim;
-    const name = this.lab.name(server);
-    const disk = this.#disks.get(name) as Disk;
+  #boot(server: number, host: ProgramHost, context: UserServerContext<Disk>): OwnServer {
+    const { name, disk } = context;
     this.lab.began(server);
     if (disk.snapshot !== undefined) this.#service.restore(server, disk.snapshot);
-    const program = new OwnServer(host, {
-      name,
-      servers: this.lab.names,
-      disk,
+    return new OwnServer(host, {
+      ...context,
       module: this.#module,
-      now: () => sim.now,
       messagesMax: () => (this.#service.hasCommands ? FLOOD.busy : FLOOD.idle),
-      hasFailed: () => sim.violations.length > 0,
-      fail: (detail) => failOnce(sim, CODE_ERROR, detail),
-      narrate: (text) => sim.narrate(name, text),
+      fail: (detail) => failOnce(this.#sim, CODE_ERROR, detail),
       apply: (effect) => this.#apply(server, effect),
       stepped: (cause, before, after) => {
         this.#checker?.stepped(name, cause, before.ownRaft, after.ownRaft);
@@ -100,8 +87,6 @@ class OwnBed implements RaftBed {
         this.#indexes.set(`${term}.${index}`, this.#service.started(server, cause.command, index));
       },
     });
-    this.#servers.set(name, program);
-    return program;
   }
 
   #apply(server: number, effect: ApplyEffect): Call | undefined {
@@ -115,17 +100,9 @@ class OwnBed implements RaftBed {
   #propose(name: string, command: Command): Pending<ProposeResult | undefined> {
     const answer = new Pending<ProposeResult | undefined>();
     const call: Call = { kind: 'start', command };
-    const server = this.#servers.get(name);
-    // Equal tie keys keep simultaneous calls in order.
-    this.#sim.kernel.at(this.#sim.now + HOP_MICROS, () => server?.post(call), 0);
-    this.#sim.after(2 * HOP_MICROS, () => {
-      answer.settle(call.result?.isLeader ? { ...call.result, isLeader: true } : undefined);
-    });
+    // The call and its result each take as long as a message, as for the built-in Raft.
+    this.#servers.callAfter(HOP_MICROS, name, (server) => server.post(call));
+    this.#sim.after(2 * HOP_MICROS, () => answer.settle(accepted(call.result)));
     return answer;
-  }
-
-  #status(name: string): LabStatus | undefined {
-    const state = this.#sim.state<OwnSnapshot>(name)?.ownRaft;
-    return state && { currentTerm: state.term, isLeader: state.isLeader };
   }
 }

@@ -39,9 +39,7 @@ export type ApplyEffect = Extract<Effect, { type: 'apply' | 'install' }>;
 
 export interface ServerContext extends HostContext {
   readonly module: RaftModule;
-  hasFailed(): boolean;
   fail(detail: string): void;
-  narrate(text: string): void;
   stepped(cause: Cause, before: OwnSnapshot, after: OwnSnapshot): void;
   /** Returns the service's call of `snapshot()`, if one is due. */
   apply(effect: ApplyEffect): Call | undefined;

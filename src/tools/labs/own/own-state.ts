@@ -23,6 +23,8 @@ export interface Log {
 interface Variables {
   readonly log: Log;
   readonly commitIndex: number;
+  /** True for Go, where `log` is the persisted log, and `commitIndex` the last applied index. */
+  readonly isInferred?: boolean;
   /** Undefined if `view()` does not give it. */
   readonly votedFor: string | null | undefined;
   readonly nextIndex: Readonly<Record<string, number>>;

@@ -14,6 +14,7 @@ import type { NodeDescriber } from '../../sim/story/story.js';
 import { KINDS } from '../lab-network.js';
 import type { Cause } from './own-server.js';
 import {
+  entryAt,
   firstChange,
   type Log,
   lastIndexOf,
@@ -47,6 +48,27 @@ export const OWN_DESCRIBER: NodeDescriber = {
     text.replace(`${KINDS.request} message`, 'request').replace(`${KINDS.reply} message`, 'reply'),
   describe,
 };
+
+/** Makes a story keep each step that changes the entry, or in which a leader commits it. */
+export function followingEntry(index: number, describer: NodeDescriber): NodeDescriber {
+  return {
+    ...describer,
+    describe: (step, delay) => {
+      const row = describer.describe(step, delay);
+      const { view: before } = stateIn(step.before ?? step.after);
+      const { view: after, isLeader, term } = stateIn(step.after);
+      if (before === undefined || after === undefined || index <= after.log.snapshotIndex)
+        return row;
+      const isChanged = entryAt(before.log, index) !== entryAt(after.log, index);
+      const commits = isLeader && before.commitIndex < index && index <= after.commitIndex;
+      if (!isChanged && !commits) return row;
+      const last = entryAt(after.log, after.commitIndex)?.term ?? term;
+      const note =
+        commits && last < term ? `; ${after.commitIndex}@${last} is of an older term` : '';
+      return { text: row.text + note, weight: WEIGHT.essential };
+    },
+  };
+}
 
 function describe(step: Observation, delay: string): Description {
   const cause = step.event as unknown as Cause;
@@ -108,7 +130,7 @@ function* stateFacts(before: OwnState, after: OwnState): Facts {
   } else if (!votedFor && before.view.votedFor && after.term === before.term) {
     yield [WEIGHT.major, 'forgets its vote'];
   }
-  if (log !== before.view.log) {
+  if (!isSameLog(before.view.log, log)) {
     const last = lastIndexOf(before.view.log);
     const first = firstChange(before.view.log, log);
     if (first <= last)
@@ -122,9 +144,14 @@ function* stateFacts(before: OwnState, after: OwnState): Facts {
     const old = before.isLeader ? before.view.matchIndex[peer] : 0;
     if (index !== (old ?? 0)) yield [WEIGHT.normal, `matchIndex[${peer}]=${index}`];
   }
-  if (commitIndex !== before.view.commitIndex) {
+  if (commitIndex !== before.view.commitIndex && !after.view.isInferred) {
     yield [after.isLeader ? WEIGHT.major : WEIGHT.normal, `commitIndex ${commitIndex}`];
   }
+}
+
+function isSameLog(a: Log, b: Log): boolean {
+  if (a.snapshotIndex !== b.snapshotIndex || a.entries.length !== b.entries.length) return false;
+  return a === b || firstChange(a, b) > lastIndexOf(b);
 }
 
 /** Keeps the order of the effects, and merges those of the same kind. */
@@ -175,6 +202,7 @@ function logText(log: Log): string {
 export function ownStateText({ role, term, view }: OwnState): string {
   const parts = [`${role ?? 'non-leader'} in term ${term}`];
   if (view?.votedFor !== undefined) parts.push(`votedFor ${view.votedFor ?? 'none'}`);
-  if (view !== undefined) parts.push(logText(view.log), `commitIndex ${view.commitIndex}`);
+  const progress = view?.isInferred ? 'applied' : 'commitIndex';
+  if (view !== undefined) parts.push(logText(view.log), `${progress} ${view.commitIndex}`);
   return parts.join(', ');
 }

@@ -9,6 +9,7 @@ import type { Command, Host } from './interface.js';
 import { Misuse } from './misuse.js';
 import { isCount } from './own-state.js';
 import { brief, copyPlain, isUnchanged, typeOf } from './plain-data.js';
+import type { UserServerContext } from './user-servers.js';
 
 export interface Disk {
   state: unknown;
@@ -28,14 +29,9 @@ export interface Timer {
   readonly callback: () => void;
 }
 
-export interface HostContext {
-  readonly name: string;
-  readonly servers: readonly string[];
-  readonly disk: Disk;
+export interface HostContext extends UserServerContext<Disk> {
   /** Returns the number of messages that a server may send within one simulated second. */
   messagesMax(): number;
-  /** Returns the simulator's time. A server's own clock may be slow. */
-  now(): Micros;
 }
 
 const MILLI = 1000;

@@ -1,13 +1,19 @@
 /** The parts of a fixture that a user's Raft in JavaScript and one in Go have in common. */
+import type { ProposeResult } from '../../../../actors/raft/clients.js';
 import type { Simulation } from '../../sim/index.js';
+import { failureKind } from '../failure-kinds.js';
 import { LabNetwork } from '../lab-network.js';
 import type { BedOptions } from '../lab-test.js';
-import { LAB_CHECK, type LabWorld } from '../lab-world.js';
+import { LAB_CHECK, type LabStatus, type LabWorld } from '../lab-world.js';
 import { RaftLab } from '../raft/raft-lab.js';
 import { networkOf, type RaftLabPlan, serverNames } from '../raft/raft-plan.js';
+import type { ServerState } from '../raft/raft-test.js';
 import type { SimWorld } from '../sim-world.js';
+import type { StartResult } from './own-server.js';
 import { SafetyChecker } from './safety-checker.js';
 
+/** The time of a message. The schedules of the search expect a command to take as long. */
+export const HOP_MICROS = 1000;
 /** Each `persist` copies the whole log, so a test's cost grows with the square of its length. */
 const CLIENT_PAUSE_MILLIS = 50;
 
@@ -50,5 +56,15 @@ export function userLab(
 
 /** Only the first failure counts, because the others follow from it. */
 export function failOnce(sim: Simulation, invariant: string, detail: string): void {
-  if (sim.violations.length === 0) sim.violate(invariant, detail);
+  if (sim.violations.length > 0) return;
+  sim.kernel.fingerprint = () => failureKind({ invariant, detail });
+  sim.violate(invariant, detail);
+}
+
+export function accepted(result: StartResult | undefined): ProposeResult | undefined {
+  return result?.isLeader ? { ...result, isLeader: true } : undefined;
+}
+
+export function labStatus(state: ServerState | undefined): LabStatus | undefined {
+  return state && { currentTerm: state.term, isLeader: state.isLeader };
 }

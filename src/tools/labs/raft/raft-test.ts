@@ -14,9 +14,19 @@ export interface ServerState {
   readonly isStale?: boolean;
 }
 
+/** Pauses the goroutines of a Raft and of its service. */
+export interface Pauses {
+  /** Chooses new places for pauses. `source` is the round's name for the shrinker. */
+  beginRound(source: string, seed: number): void;
+  /** Resumes all goroutines in this instant, and pauses none until the next round. */
+  end(): void;
+}
+
 /** The running servers of one test. */
 export interface RaftBed {
   readonly lab: RaftLab;
+  /** Undefined in a run without pauses. */
+  readonly pauses?: Pauses | undefined;
   /** Answers immediately, unlike `lab.status`. Returns undefined while the server is down. */
   stateOf(server: number): ServerState | undefined;
 }

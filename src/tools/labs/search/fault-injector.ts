@@ -9,9 +9,10 @@ import { isAnswer } from '../../../../actors/message-kinds.js';
 import type { Envelope } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
 import type { Simulation } from '../../sim/index.js';
+import type { LabWorld } from '../lab-world.js';
 import { encodeCommand } from '../raft/lab-service.js';
 import type { RaftLab } from '../raft/raft-lab.js';
-import type { RaftBed } from '../raft/raft-test.js';
+import type { Pauses, RaftBed } from '../raft/raft-test.js';
 import { awaited, Pending, type Script, sleep } from '../script.js';
 
 export type Servers = readonly number[];
@@ -44,6 +45,9 @@ export class FaultInjector {
   readonly lab: RaftLab;
   /** Every message between two servers so far, including the lost ones. */
   readonly sent: SentMessage[] = [];
+  readonly pauses: Pauses | undefined;
+  /** The result of each `submit`. */
+  readonly submitted: ReturnType<LabWorld['propose']>[] = [];
   readonly #bed: RaftBed;
   readonly #sim: Simulation;
   /** The name under which the shrinker counts the faults of the current round. */
@@ -53,6 +57,7 @@ export class FaultInjector {
 
   constructor(bed: RaftBed, sim: Simulation) {
     this.lab = bed.lab;
+    this.pauses = bed.pauses;
     this.#bed = bed;
     this.#sim = sim;
     sim.watchSends((envelope) => {
@@ -81,9 +86,11 @@ export class FaultInjector {
   }
 
   /** Returns false if the shrinker has removed the round. */
-  beginRound(number: number): boolean {
+  beginRound(number: number, seed: number): boolean {
     this.#source = `r${number}`;
-    return this.#sim.kernel.choices.allowsGroup(this.#source);
+    if (!this.#sim.kernel.choices.allowsGroup(this.#source)) return false;
+    this.pauses?.beginRound(this.#source, seed);
+    return true;
   }
 
   /**
@@ -174,7 +181,8 @@ export class FaultInjector {
 
   /** Calls `Start` with a new command, without waiting for the result. */
   submit(server: number): void {
-    this.lab.world.propose(this.lab.name(server), encodeCommand(++this.#lastCommand));
+    const command = encodeCommand(++this.#lastCommand);
+    this.submitted.push(this.lab.world.propose(this.lab.name(server), command));
   }
 
   /** Delivers the messages again, or for the first time if they were lost. */

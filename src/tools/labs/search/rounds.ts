@@ -127,6 +127,13 @@ export const rivalCandidates: Round = function* (faults, random, { hasRestarts, 
     );
   }
   faults.runClocks([], all);
+  if (faults.pauses !== undefined && random.bernoulli(2, 3)) {
+    // The handlers of both requests may overlap, and neither candidate learns of the other's win.
+    faults.partition([first, ...voters], [second, ...voters]);
+    yield* faults.redeliver(requests.flat());
+    faults.pauses.end();
+    return yield* sleep(EXCHANGE_MILLIS);
+  }
   const isSplit = random.bernoulli(1, 3);
   for (const [at, candidate] of [first, second].entries()) {
     const half = voters.filter((_, place) => place % 2 === at);
@@ -154,6 +161,36 @@ export const rivalCandidates: Round = function* (faults, random, { hasRestarts, 
     yield* sleep(2);
     yield* faults.reboot(reboots);
   }
+};
+
+/** Submits commands so closely that the work on one overlaps with the next. */
+export function* commandStream(faults: FaultInjector, leader: number, random: Prng): Script {
+  for (let left = random.uniform(2, 5); left > 0; left--) {
+    const millis = random.pick([1, 3, 3, 12, 12, 120]);
+    if (faults.allows()) faults.submit(leader);
+    yield* sleep(millis);
+  }
+}
+
+/**
+ * A new leader takes over and gets commands, while one server may fall behind and catch up. The
+ * servers are mostly connected, so the mistake of a goroutine that resumes reaches the others.
+ */
+export const takeover: Round = function* (faults, random, { hasCommands, hasRestarts }) {
+  const all = faults.lab.all();
+  const order = random.shuffle(all);
+  const candidate = order.find((it) => !faults.isLeader(it)) ?? 0;
+  const others = order.filter((it) => it !== candidate);
+  const leader = yield* faults.elect(candidate, others.slice(random.pick([0, 0, 1])));
+  if (leader === undefined) return;
+  faults.runClocks([leader], all);
+  const followers = order.filter((it) => it !== leader);
+  for (const absent of random.pick([[0], [1, 0], [0, 1, 0], [0, followers.length]])) {
+    if (faults.allows()) faults.partition([leader, ...followers.slice(absent)]);
+    yield* sleep(random.pick([1, EXCHANGE_MILLIS]));
+    if (hasCommands) yield* commandStream(faults, leader, random);
+  }
+  if (hasRestarts && random.bernoulli(1, 6)) yield* faults.reboot(order.slice(random.below(3)));
 };
 
 /** No message arrives until every follower has timed out. */

@@ -11,6 +11,7 @@ import {
   type Phase,
   type Round,
   rivalCandidates,
+  takeover,
   turmoil,
 } from './rounds.js';
 
@@ -27,7 +28,7 @@ interface Cast {
 type Pattern = (cast: Cast, random: Prng) => Round[];
 
 /** The followers learn the commit index within this time. */
-const SETTLE_MILLIS = 250;
+export const SETTLE_MILLIS = 250;
 
 /**
  * An entry of an old term reaches a majority, and a rival with a newer entry replaces it (Raft
@@ -141,6 +142,13 @@ export function scheduleOf(random: Prng, all: Servers, { hasCommands }: Features
   });
   const pattern = random.pick(PATTERNS)(castOf(random, all), random);
   return [...random.pick([[], [calm]]), ...pattern, ...randomRounds(0, 2)];
+}
+
+/** The rounds of a run in which goroutines pause. */
+export function pausedScheduleOf(random: Prng, all: Servers, features: Features): Round[] {
+  if (random.bernoulli(1, 3)) return scheduleOf(random, all, features);
+  const rounds = features.hasCommands ? [takeover] : [takeover, rivalCandidates];
+  return Array.from({ length: random.uniform(3, 5) }, () => random.pick(rounds));
 }
 
 function castOf(random: Prng, all: Servers): Cast {

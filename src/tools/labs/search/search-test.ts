@@ -7,9 +7,9 @@ import type { Simulation } from '../../sim/index.js';
 import { type LabTest, labTest, type TestName } from '../lab-test.js';
 import type { RaftUnderTest } from '../raft/raft-test.js';
 import { type Script, sleep } from '../script.js';
-import { FaultInjector, type Servers } from './fault-injector.js';
-import { type Features, lateVotes } from './rounds.js';
-import { longScheduleOf, scheduleOf } from './schedules.js';
+import { EXCHANGE_MILLIS, FaultInjector, type Servers } from './fault-injector.js';
+import { commandStream, type Features, lateVotes } from './rounds.js';
+import { longScheduleOf, pausedScheduleOf, SETTLE_MILLIS, scheduleOf } from './schedules.js';
 
 const SEARCH = 'Search';
 
@@ -76,18 +76,22 @@ function* search(
   random: Prng,
   features: Features & { readonly holdsVotes: boolean },
 ): Script {
-  const { lab } = faults;
+  const { lab, pauses } = faults;
   const all = lab.all();
   // Stories and the visualizer notice a partition only after an event.
   yield* sleep(0);
-  const isLong = features.hasCommands && sim.stream('search.long').bernoulli(1, LONG_LOG_ODDS);
-  const schedule = isLong ? longScheduleOf(random, all) : scheduleOf(random, all, features);
+  const isLong =
+    features.hasCommands && !pauses && sim.stream('search.long').bernoulli(1, LONG_LOG_ODDS);
+  const shortScheduleOf = pauses ? pausedScheduleOf : scheduleOf;
+  const schedule = isLong ? longScheduleOf(random, all) : shortScheduleOf(random, all, features);
   if (features.holdsVotes && random.bernoulli(1, 3)) schedule.unshift(lateVotes);
+  // A run with pauses waits twice for the cluster, in `applyAccepted` and in `recover`.
+  const faultMillis = pauses ? FAULT_MILLIS - RECOVERY_MILLIS : FAULT_MILLIS;
   for (const [at, round] of schedule.entries()) {
     // Each round has its own random numbers, which the removal of another round does not change.
-    const own = stream(random.uint32(), 'round');
-    if (lab.world.nowMillis() < FAULT_MILLIS && faults.beginRound(at + 1))
-      yield* round(faults, own, features);
+    const seed = random.uint32();
+    if (lab.world.nowMillis() < faultMillis && faults.beginRound(at + 1, seed))
+      yield* round(faults, stream(seed, 'round'), features);
   }
   // In a third of the runs, a bare majority must do without the others.
   const minority = random.bernoulli(1, 3) ? random.shuffle(all).slice(lab.majority) : [];
@@ -96,6 +100,15 @@ function* search(
   faults.partition(all);
   faults.runClocks(all);
   const running = all.filter((it) => !lost.includes(it));
+  if (pauses !== undefined) {
+    const seed = random.uint32();
+    if (features.hasCommands && faults.beginRound(schedule.length + 1, seed))
+      yield* lastCommands(faults, running, stream(seed, 'round'));
+    // The time for the recovery starts only now.
+    pauses.end();
+    const stall = yield* applyAccepted(faults, running);
+    if (stall !== undefined) return sim.violate('liveness', stall);
+  }
   const isRepeated =
     random.bernoulli(1, 3) &&
     sim.allowsFault('repeat', '', 'requests of older terms keep arriving');
@@ -104,6 +117,40 @@ function* search(
   const problem = yield* recover(faults, running, features, millis);
   const hint = isRepeated ? '. A request of an older term must not restart the election timer' : '';
   if (problem !== undefined) sim.violate('liveness', `after ${millis / 1000} s, ${problem}${hint}`);
+}
+
+/** Goroutines still pause while the servers catch up on the repaired network. */
+function* lastCommands(faults: FaultInjector, servers: Servers, random: Prng): Script {
+  yield* faults.until(() => faults.leaderOf(servers) !== undefined, RETRY_MILLIS);
+  const leader = faults.leaderOf(servers);
+  if (leader === undefined) return;
+  yield* commandStream(faults, leader, random);
+  yield* sleep(SETTLE_MILLIS);
+}
+
+/**
+ * While a leader keeps its term, all servers must apply the commands that it has accepted. Another
+ * command would hide a lost wake-up, so this submits none. Returns the problem, if any.
+ */
+function* applyAccepted(faults: FaultInjector, servers: Servers): Script<string | undefined> {
+  const { lab } = faults;
+  yield* sleep(EXCHANGE_MILLIS);
+  const leader = faults.leaderOf(servers);
+  if (leader === undefined) return undefined;
+  const term = faults.termOf(leader);
+  const results = faults.submitted.map((it) => (it.isSettled ? it.value : undefined));
+  const index = Math.max(
+    0,
+    ...results.map((it) => (it?.isLeader && it.term === term ? it.index : 0)),
+  );
+  const behind = () => servers.filter((it) => lab.appliedAt(it) < index).map((it) => lab.name(it));
+  const isDeposed = () => faults.leaderOf(servers) !== leader || faults.termOf(leader) !== term;
+  if (yield* faults.until(() => behind().length === 0 || isDeposed(), RECOVERY_MILLIS))
+    return undefined;
+  return (
+    `after ${RECOVERY_MILLIS / 1000} s without faults, ${lab.name(leader)} still leads term ` +
+    `${term}, but its entry ${index} has not been applied on ${behind().join(' and ')}`
+  );
 }
 
 /** Waits for one leader, and for a new command on all servers. Returns the problem, if any. */

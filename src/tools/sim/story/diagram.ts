@@ -3,8 +3,18 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import { wrap } from '../../../runtime/chart-model/labels.js';
 import { subjectsOf } from './focus.js';
 
-/** How much a row matters, as a power of two. A long story leaves out the lightest rows. */
-export const WEIGHT = { routine: 0, minor: 2, normal: 4, major: 6, fault: 8 } as const;
+/**
+ * How much a row matters, as a power of two. A long story leaves out the lightest rows, but grows
+ * to keep the essential ones.
+ */
+export const WEIGHT = {
+  routine: 0,
+  minor: 2,
+  normal: 4,
+  major: 6,
+  fault: 8,
+  essential: 64,
+} as const;
 
 /** A consequence of a step. */
 export type Fact = readonly [weight: number, text: string];
@@ -30,7 +40,9 @@ export interface Row extends Description {
 
 /** The last rows of the run, and of each suspect, are shown even if they are routine. */
 const LAST_ROWS = 3;
-const LINE_CHARS = 100;
+export const LINE_CHARS = 100;
+/** In a very narrow terminal, the text of a row still gets this width. */
+const TEXT_CHARS_MIN = 20;
 const COLUMN_CHARS = 5;
 /** The width of all columns together. Less active nodes get no column. */
 const COLUMNS_CHARS = 26;
@@ -49,9 +61,11 @@ export function described(input: string, facts: readonly Fact[]): Description {
 }
 
 /** Wraps a text so that it fits into a line after `margin` columns. Later lines are indented. */
-export function fitted(text: string, margin = 0): string[] {
-  if (margin + text.length <= LINE_CHARS) return [text];
-  const width = LINE_CHARS - margin - 2;
+export function fitted(text: string, margin = 0, lineChars = LINE_CHARS): string[] {
+  if (margin + text.length <= lineChars) return [text];
+  if (text.startsWith(' '))
+    return fitted(text.slice(1), margin + 1, lineChars).map((it) => ` ${it}`);
+  const width = Math.max(TEXT_CHARS_MIN, lineChars - margin - 2);
   const breakable = text
     .replace(UNBREAKABLE, (it) => it.replaceAll(' ', NO_BREAK_SPACE))
     .replace(new RegExp(`[^ ]{${width}}(?=[^ ])`, 'gu'), '$& ');
@@ -94,7 +108,7 @@ export function rankRows(
     const isRepeat = row.weight <= WEIGHT.normal && repeated > Math.min(row.weight, repeatsMax);
     if (isRepeat && (!isLast || repeatsMax < Infinity)) continue;
     const bonus = (isLast ? WEIGHT.fault : 0) + (isSuspect ? 1 : 0) + (subject ? WEIGHT.major : 0);
-    const score = (1 << (row.weight + bonus)) / Math.sqrt(1 + scored.length) / (1 + repeated) ** 2;
+    const score = 2 ** (row.weight + bonus) / Math.sqrt(1 + scored.length) / (1 + repeated) ** 2;
     scored.push({ row, score: age === 0 ? Infinity : score });
   }
   return scored.sort((a, b) => b.score - a.score).map(({ row }) => row);
@@ -137,6 +151,7 @@ export function drawDiagram(
   rows: readonly Row[],
   nodes: readonly Address[],
   columnsChars = COLUMNS_CHARS,
+  lineChars = LINE_CHARS,
 ): string[] {
   const headings = headingsOf(rows, nodes, columnsChars);
   const columns = [...headings.keys()];
@@ -159,7 +174,7 @@ export function drawDiagram(
     // A fault or a crash that has no column is marked between the time and the first column.
     const mark = target < 0 && (symbol === '!' || symbol === 'X') ? symbol : ' ';
     const marked = lifelines.slice(0, timeChars + 1) + mark + lifelines.slice(timeChars + 2);
-    return fitted(text, marked.length).map((it, at) => (at === 0 ? marked : idle) + it);
+    return fitted(text, marked.length, lineChars).map((it, at) => (at === 0 ? marked : idle) + it);
   });
   return [join('ms', (heading) => heading).trimEnd(), ...lines];
 }

@@ -13,6 +13,7 @@ import {
   type Description,
   drawDiagram,
   fitted,
+  LINE_CHARS,
   type Row,
   rankRows,
   symbolLegend,
@@ -32,6 +33,8 @@ import { describeRaftStep, type RaftStep } from './raft-step.js';
 import { foldStall } from './stall.js';
 
 const LINES_MAX = 40;
+/** A story with essential rows has at least this many others. */
+const CONTEXT_ROWS = 6;
 /** The story ends with the states of at most this many nodes. */
 const STATES_MAX = 5;
 /** A message that took longer than this is shown with its age. */
@@ -70,6 +73,8 @@ export interface StoryStyle {
   readonly isTerse?: boolean;
   /** Default: `LINES_MAX`. */
   readonly linesMax?: number;
+  /** Default: `LINE_CHARS`. A narrower story has the same rows, on more than `linesMax` lines. */
+  readonly lineChars?: number | undefined;
   /** The width of all the nodes' columns together. */
   readonly columnsChars?: number;
   /** Default: `ROW_CHARS`. */
@@ -223,12 +228,12 @@ class StoryRecorder implements Recorder, Narrator {
   }
 
   transcript(): string[] {
-    return drawDiagram(this.#rows, this.#sim.actorNames());
+    return drawDiagram(this.#rows, this.#sim.actorNames(), undefined, this.#style.lineChars);
   }
 
   lines(violation: Violation): string[] {
     const { invariant, detail, atMicros } = violation;
-    const { linesMax = LINES_MAX, describer } = this.#style;
+    const { linesMax = LINES_MAX, lineChars = LINE_CHARS, describer } = this.#style;
     const headline =
       this.#style.headline?.(violation) ?? `Violation of "${invariantName(invariant)}"`;
     const actors = this.#sim.actorNames();
@@ -245,24 +250,35 @@ class StoryRecorder implements Recorder, Narrator {
     const end = [
       ...this.#finalStates(suspects),
       `${headline} at ${millis(atMicros)}: ${sentence}.`,
-    ].flatMap((it) => fitted(it));
+    ];
     const relevant = this.#style.select?.(this.#rows, violation) ?? this.#relevantRows(problem);
     const ranked = rankRows(relevant, suspects, subjects, this.#style.isTerse ? 1 : Infinity);
     // The columns, the legend and the line breaks all depend on which rows are shown.
-    for (let count = linesMax; ; count--) {
+    const draw = (count: number, width: number): string[] => {
+      const fit = (texts: string[]) => texts.flatMap((it) => fitted(it, 0, width));
       const shown = new Set(ranked.slice(0, count));
       const rows = relevant.filter((it) => shown.has(it));
       const [heading, ...diagram] = drawDiagram(
         rows,
         actors.length > 0 ? actors : named,
         this.#style.columnsChars,
+        width,
       );
       const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
       const legend =
         describer?.legend(rows) ?? this.#legend([...rows.map(({ text }) => text), ...end]);
-      const lines = [...legend, ...symbolLegend(rows), `${heading}   ${share}`, ...diagram, ...end];
-      if (lines.length <= linesMax || count === 0) return lines;
-    }
+      return [
+        ...fit([...legend, ...symbolLegend(rows)]),
+        `${heading}   ${share}`,
+        ...diagram,
+        ...fit(end),
+      ];
+    };
+    const essential = ranked.filter(({ weight }) => weight === WEIGHT.essential).length;
+    const countMin = essential === 0 ? 0 : essential + CONTEXT_ROWS;
+    let count = linesMax;
+    while (count > countMin && draw(count, LINE_CHARS).length > linesMax) count--;
+    return draw(count, lineChars);
   }
 
   #relevantRows(problem: string): readonly Row[] {

@@ -15,7 +15,7 @@ import { SvgParts } from './svg-parts.js';
 const BLOCK_ENTRIES = 50_000;
 const NO_LOGS = 'No actor in this scenario has a Raft log.';
 const NO_VIEW = 'Give your Raft a view() method to see its logs here.';
-const IN_GO = 'The log of a Raft in Go is not visible. Select a message to see its entries.';
+const IN_GO = 'No log is recognized in the persisted state yet. Messages show their entries.';
 
 export class LogsView implements View {
   readonly #names = h('div', { class: 'log-names' });

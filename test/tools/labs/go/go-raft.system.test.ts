@@ -14,7 +14,6 @@ import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
 import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
 import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
 import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
-import { searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
 import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../../repeats.js';
 import { ROOT } from '../../../suites.js';
@@ -234,31 +233,9 @@ scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async 
   t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
 });
 
-scaledTest(
-  "the default search finds the mistakes that the course's tests miss",
-  withGo,
-  async (t) => {
-    const code = await testRaft();
-    const parts = {
-      ...(HAS_SAMPLE && { 'forgets-vote': 'C' }),
-      ...(HAS_REPEATS && {
-        'counts-old-votes': 'A',
-        'always-truncates': 'B',
-        'commits-old-terms': 'B',
-      }),
-    };
-    for (const [mistake, part] of Object.entries(parts)) {
-      const raft = withMistake(code, mistake);
-      const search = testOf(raft, `${part}/Search`);
-      const fails = (seed: number) => /^S\d/.test(violationOf(search, { seed })?.invariant ?? '');
-      t.ok(searchSeeds(search, raft.searchShare).some(fails), mistake);
-    }
-  },
-);
-
 test('the layouts of all years build unchanged', withGo, async (t) => {
   const root = t.testdir();
-  setVariable(t, 'GOFLAGS', '-race');
+  setVariable(t, 'GOFLAGS', '-race -buildmode=pie');
   const old = goRaft(await build(courseOf(2020, join(root, '2020'))));
   t.same(failuresOf(old, /Persist3/, 0), []);
 
@@ -280,8 +257,8 @@ test('a build that fails says whether the solution or this tool is at fault', wi
   const cases = [
     [
       'go rf.ticker()',
-      'go rf.reset()',
-      /does not compile:\n.*raft\.go:\d+:\d+: rf\.reset undefined/,
+      'rf.mu.Unlock(); go rf.reset()',
+      /does not compile:\n.*raft\.go:92:24: rf\.reset undefined/,
     ],
     ['300+rand', 'Interval+rand', /^cannot run .* uses Interval from config\.go/],
     ['GetState() (', 'GetState(...int) (', /^cannot run .* must be those of the course/],
@@ -302,6 +279,8 @@ test('a build that fails says whether the solution or this tool is at fault', wi
     'func f() {\n\tq.snapshotTerm = p.snapshotTerm\n}$&',
   ]);
   await t.rejects(build(folder), { message: /^cannot run .* saves the field snapshotTerm/ });
+  setVariable(t, 'GOFLAGS', '-ldflags=-unknown -gcflags=-unknown');
+  await t.rejects(build(join(COURSE, 'raft')), { message: /^cannot run .* toolchain has failed/ });
 });
 
 test('gofmt and go vet accept the shims and the test Raft', withGo, async (t) => {

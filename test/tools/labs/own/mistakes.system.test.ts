@@ -6,6 +6,7 @@ import { BUILT_IN_RAFT } from '../../../../src/tools/labs/raft/sim-bed.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { ROOT } from '../../../docs/documents.js';
 import { HAS_REPEATS, scaledTest, seedCount, test } from '../../../repeats.js';
+import { CHECK_MISTAKES } from './check-mistakes.js';
 import { type Edit, MISTAKES } from './mistakes.js';
 import { EXAMPLE, edited, failuresOf, guidedRaft, load, testOf, unusualRaft } from './rafts.js';
 
@@ -20,6 +21,13 @@ for (const [mistake, { edits, caught }] of Object.entries(MISTAKES)) {
     t.ok((isSearch(labTest) ? searchSeeds(labTest) : [1]).includes(seed), 'a default seed');
     t.equal(violationOf(labTest, { seed })?.invariant, violation);
     t.equal(violationOf(testOf(example, name), { seed }), undefined, 'the example passes');
+  });
+}
+
+for (const [detail, name, seed, ...edits] of CHECK_MISTAKES) {
+  test(`${name} with seed ${seed} can fail with "${detail.source}"`, async (t) => {
+    const raft = await load({ 'raft.ts': edited(EXAMPLE, edits) });
+    t.match(violationOf(testOf(raft, name), { seed })?.detail, detail);
   });
 }
 

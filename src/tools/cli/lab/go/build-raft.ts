@@ -4,10 +4,12 @@ import { ConclaveError } from '../../../../runtime/support/errors.js';
 import type { GoRaftCode } from '../../../labs/go-raft/go-code.js';
 import { type CourseFolder, cannotRun, goFilesIn, readCourseFolder } from './course-folder.js';
 import { GoFailure } from './go-tool.js';
-import { prepareBuild } from './overlay.js';
+import { addPauses, prepareBuild } from './overlay.js';
 
 /** Matches the folder of a package that the student has not written. */
 const THIRD_PARTY = /@v\d|[\\/]vendor[\\/]/;
+/** Matches the file at the start of a compile error. */
+const GO_FILE = /^\S.*?\.go(?=:\d)/;
 const ERRORS_SHOWN = 12;
 
 /** Rejects with an `INPUT` error. It calls `onSource` with each folder, before it compiles it. */
@@ -18,19 +20,28 @@ export async function buildGoRaft(
 ): Promise<GoRaftCode> {
   const folder = readCourseFolder(operand);
   try {
-    const { go, mainFile } = await prepareBuild(folder, signal);
+    const prepared = await prepareBuild(folder, signal);
+    const { go, mainFile } = prepared;
     const runtime = await go.runtime();
     const folders = (await go.sourceFolders(mainFile)).filter((it) => {
       return !THIRD_PARTY.test(relative(folder.path, it));
     });
     for (const it of folders) onSource(it);
-    const wasm = (await go.build(mainFile)).toString('base64');
     const sources = folders
+      .filter((it) => basename(it) !== 'labgob')
       .flatMap(goFilesIn)
       .filter((it) => !it.endsWith('_test.go') && !go.overlay.has(it));
-    const files = sources
-      .filter((it) => basename(dirname(it)) !== 'labgob')
-      .map((it) => `${basename(dirname(it))}/${basename(it)}`);
+    await addPauses(prepared, sources);
+    const module = await go.build(mainFile).catch(async (error: unknown) => {
+      if (!(error instanceof GoFailure)) throw error;
+      // The pauses shift the columns, so the errors must come from the student's own text.
+      for (const file of sources) go.overlay.delete(file);
+      await go.build(mainFile);
+      const reason = "it compiles, but not with the search's pauses. Please report this bug";
+      throw cannotRun(folder, `${reason} of Conclave:\n${error.message}`);
+    });
+    const wasm = module.toString('base64');
+    const files = sources.map((it) => `${basename(dirname(it))}/${basename(it)}`);
     const program = { wasm, runtime, environment: {}, files };
     return { program, tester: folder.tester };
   } catch (error) {
@@ -44,13 +55,25 @@ function explained({ message }: GoFailure, folder: CourseFolder): ConclaveError 
   const fromHere = (file: string): string => relative('', resolve(folder.path, file));
   const errors = lines
     .slice(0, ERRORS_SHOWN)
-    .map((it) => `\n  ${it.replace(/^\S.*?\.go(?=:\d)/, fromHere)}`)
+    .map((it) => `\n  ${it.replace(GO_FILE, fromHere)}`)
     .join('');
-  const reason = limitIn(lines, folder);
-  if (reason !== undefined) return cannotRun(folder, `${reason}.${errors}`);
   const isOld = /requires [Gg]o|invalid go version|is not in (GOROOT|std)/.test(message);
   const advice = isOld ? '\nYour Go may be too old. Get a newer one from https://go.dev/dl/' : '';
+  const reason = limitIn(lines, folder) ?? toolchainProblem(lines, folder);
+  if (reason !== undefined) return cannotRun(folder, `${reason}.${errors}${advice}`);
   return new ConclaveError('INPUT', `${folder.operand} does not compile:${errors}${advice}`);
+}
+
+/** Returns undefined if an error is about the code in the course's folders. */
+function toolchainProblem(errors: readonly string[], { path }: CourseFolder): string | undefined {
+  if (errors.some((it) => /is not in (GOROOT|std)/.test(it)))
+    return 'your Go lacks a package that it imports. Check the name of that package';
+  const isInCode = errors.some((error) => {
+    const [file] = GO_FILE.exec(error) ?? [];
+    if (file === undefined) return /import cycle|found packages/.test(error);
+    return resolve(path, file).startsWith(dirname(path)) && !/: (Get|reading) "?http/.test(error);
+  });
+  return isInCode ? undefined : 'the Go toolchain has failed. Check `go env` and your go.mod';
 }
 
 function limitIn(errors: readonly string[], { testerFiles }: CourseFolder): string | undefined {

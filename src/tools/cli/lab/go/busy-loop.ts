@@ -11,8 +11,6 @@ export type Pulse = Int32Array;
 /** A counter that is odd while Go has the thread, and the id of that thread. */
 const SWITCHES = 0;
 const THREAD = 1;
-/** The number of seeds that a search has begun. */
-const SEEDS_BEGUN = 2;
 const CHECK_MS = 250;
 /** Counting checks instead of time keeps a suspended machine from looking like a loop. */
 const CHECKS_MAX = 32;
@@ -26,20 +24,8 @@ export function countSwitch(pulse: Pulse, threadId: number): void {
   Atomics.add(pulse, SWITCHES, 1);
 }
 
-export function countSeed(pulse: Pulse): void {
-  Atomics.add(pulse, SEEDS_BEGUN, 1);
-}
-
 /** The message continues a sentence about the run. */
-export class BusyLoop extends Error {
-  /** 0 unless the task is a search. */
-  readonly seedsBegun: number;
-
-  constructor(message: string, seedsBegun: number) {
-    super(message);
-    this.seedsBegun = seedsBegun;
-  }
-}
+export class BusyLoop extends Error {}
 
 /**
  * Rejects with a `BusyLoop` if the task stays in Go for 8 s. The caller must then end its thread.
@@ -49,7 +35,7 @@ export async function guarded<T>(
   files: readonly string[],
   run: (pulse: Pulse) => Promise<T>,
 ): Promise<T> {
-  const pulse = new Int32Array(new SharedArrayBuffer(12));
+  const pulse = new Int32Array(new SharedArrayBuffer(8));
   let timer: NodeJS.Timeout | undefined;
   const stuck = new Promise<never>((_, reject) => {
     let seen = { switches: 0, checks: 0 };
@@ -58,7 +44,7 @@ export async function guarded<T>(
       if (switches !== seen.switches || switches % 2 === 0) seen = { switches, checks: 0 };
       if (++seen.checks !== CHECKS_MAX) return;
       const names = await runningFunctions(Atomics.load(pulse, THREAD), files).catch(() => []);
-      reject(new BusyLoop(busyLoopText(names), Atomics.load(pulse, SEEDS_BEGUN)));
+      reject(new BusyLoop(busyLoopText(names)));
     }, CHECK_MS);
   });
   try {

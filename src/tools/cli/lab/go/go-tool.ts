@@ -14,6 +14,8 @@ import { withMemoryLimit } from './module-limits.js';
 export class GoFailure extends Error {}
 
 const MINOR_VERSION_MIN = 17;
+/** These override the settings of `GOFLAGS` that WebAssembly lacks. */
+const PLAIN_BUILD = ['-race=false', '-msan=false', '-buildmode=default'];
 const GET_GO = 'Install Go from https://go.dev/dl/, check that `go version` works, and try again';
 
 export class GoTool {
@@ -71,7 +73,7 @@ export class GoTool {
   build(mainFile: string): Promise<Buffer> {
     return this.#withOverlay(async (overlay, scratch) => {
       const module = join(scratch, 'main.wasm');
-      const flags = ['-trimpath', '-race=false', overlay];
+      const flags = ['-trimpath', ...PLAIN_BUILD, overlay];
       // From Go 1.23, the linker needs this flag for `shims/environment`.
       if (this.#minorVersion >= 23) flags.push('-ldflags=-checklinkname=0');
       await this.#run('build', ...flags, '-o', module, mainFile);
@@ -79,9 +81,16 @@ export class GoTool {
     });
   }
 
+  /** Runs a program on this machine, and returns its output. */
+  async runNatively(mainFile: string, operands: readonly string[]): Promise<string> {
+    const [GOOS, GOARCH] = (await this.#run('env', 'GOHOSTOS', 'GOHOSTARCH')).split(/\s+/);
+    const words = ['run', ...PLAIN_BUILD, mainFile, '--', ...operands];
+    return await this.#runWith({ ...this.#environment, GOOS, GOARCH }, words);
+  }
+
   async #list(...words: string[]): Promise<string[]> {
     const text = await this.#withOverlay((overlay) =>
-      this.#run('list', '-e', '-race=false', overlay, ...words),
+      this.#run('list', '-e', ...PLAIN_BUILD, overlay, ...words),
     );
     return text.split('\n').filter(Boolean);
   }
@@ -109,8 +118,12 @@ export class GoTool {
     }
   }
 
-  async #run(...words: string[]): Promise<string> {
-    const options = { cwd: this.#folder, env: this.#environment, signal: this.#signal };
+  #run(...words: string[]): Promise<string> {
+    return this.#runWith(this.#environment, words);
+  }
+
+  async #runWith(env: NodeJS.ProcessEnv, words: readonly string[]): Promise<string> {
+    const options = { cwd: this.#folder, env, signal: this.#signal };
     try {
       return (await promisify(execFile)('go', words, options)).stdout;
     } catch (cause) {

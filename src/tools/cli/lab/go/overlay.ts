@@ -1,6 +1,6 @@
 /** Arranges the build of a student's Raft: the shims replace the course's tester and network. */
 import { existsSync, readFileSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type CourseFolder, cannotRun, goFilesIn, readCode, textOf } from './course-folder.js';
 import { GoTool } from './go-tool.js';
@@ -14,11 +14,24 @@ const ENVIRONMENT = '0conclave';
 const MAIN = 'conclavemain';
 const PERSISTER_METHOD = /^func \((\w+) \*Persister\) \w+\((?:[^{]|(?<=interface|struct)\{\})*\{/gm;
 
-/** Returns the `go` command with its overlay, and the file to build. */
+interface PreparedBuild {
+  /** The `go` command with its overlay. */
+  readonly go: GoTool;
+  readonly mainFile: string;
+  /** The import path of `shims/conclave`. */
+  readonly bridge: string;
+}
+
+/** The output of `pause-sites` for one file. Offsets count bytes. */
+interface FileSites {
+  readonly packageEnd: number;
+  readonly sites: readonly { readonly offset: number; readonly text: string }[];
+}
+
 export async function prepareBuild(
   folder: CourseFolder,
   signal: AbortSignal,
-): Promise<{ go: GoTool; mainFile: string }> {
+): Promise<PreparedBuild> {
   const solution = textOf(folder.solution);
   // The start of the import paths of the course's packages, such as `6.5840/` or `../`.
   const prefix = /"([^"\s]*\/|)labrpc"/.exec(solution)?.[1];
@@ -50,14 +63,35 @@ export async function prepareBuild(
   const root = dirname(labrpc.folder);
   const mainFile = join(root, MAIN, 'main.go');
   overlay.set(mainFile, shim('go-raft/shims/main/main.go'));
-  overlay.set(join(root, BRIDGE, 'conclave.go'), shim('go/shims/conclave/conclave.go'));
+  for (const name of ['conclave.go', 'pause.go'])
+    overlay.set(join(root, BRIDGE, name), shim(`go/shims/conclave/${name}`));
   overlay.set(join(root, ENVIRONMENT, 'read.go'), shim('go/shims/environment/environment.go'));
   for (const name of ['labrpc.go', 'codec.go'])
     overlay.set(join(labrpc.folder, name), shim(`go/shims/labrpc/${name}`));
   if (tester1?.folder)
     overlay.set(join(tester1.folder, 'annotations.go'), shim('go/shims/tester1/annotations.go'));
   connectPersister(go, folder, tester1?.folder || folder.path, shim('go/shims/tester1/disk.go'));
-  return { go, mainFile };
+  return { go, mainFile, bridge: prefix + BRIDGE };
+}
+
+/** Overlays the files with copies that call `conclave.Pause`. Every line keeps its number. */
+export async function addPauses(
+  { go, mainFile, bridge }: PreparedBuild,
+  files: readonly string[],
+): Promise<void> {
+  const found = await go.runNatively(join(LABS, 'go/pause-sites/main.go'), files);
+  for (const [file, { packageEnd, sites }] of Object.entries<FileSites>(JSON.parse(found))) {
+    const fromFile = relative(dirname(file), join(mainFile, '../..', BRIDGE)).replaceAll(sep, '/');
+    const path = bridge.startsWith('.') ? fromFile : bridge;
+    const bytes = readFileSync(file);
+    let copy = `${bytes.subarray(0, packageEnd)}; import ${BRIDGE} "${path}"`;
+    let copied = packageEnd;
+    for (const { offset, text } of sites.toSorted((a, b) => a.offset - b.offset)) {
+      copy += `${bytes.subarray(copied, offset)};${BRIDGE}.Pause(${JSON.stringify(text)});`;
+      copied = offset;
+    }
+    go.overlay.set(file, copy + bytes.subarray(copied));
+  }
 }
 
 /** Until 2020 the course had no module, and its imports were relative to the folder or GOPATH. */

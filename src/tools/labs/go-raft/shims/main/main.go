@@ -50,6 +50,7 @@ func main() {
 		}
 	})
 	conclave.Handle("snapshot", func([]js.Value) { maySnapshot <- struct{}{} })
+	conclave.AllowPauses()
 	conclave.Ready()
 
 	applyCh := make(chan raftapi.ApplyMsg)
@@ -71,7 +72,12 @@ func runService(applyCh chan raftapi.ApplyMsg) {
 	}
 	snapshotEvery := conclave.Setting("snapshotEvery").Int()
 	lastApplied := 0
-	for message := range applyCh {
+	for {
+		conclave.Pause("before reading applyCh in the service")
+		message, isOpen := <-applyCh
+		if !isOpen {
+			return
+		}
 		// The ApplyMsg of 2020 has no fields for snapshots.
 		fields := reflect.ValueOf(message)
 		if snapshotEvery > 0 && fields.FieldByName("SnapshotValid").Bool() {
@@ -98,6 +104,7 @@ func install(message reflect.Value) (int, bool) {
 	snapshot := message.FieldByName("Snapshot").Bytes()
 	if conclave.Setting("asksBeforeInstall").Bool() {
 		<-isMade
+		conclave.Pause("before CondInstallSnapshot in the service")
 		term := int(message.FieldByName("SnapshotTerm").Int())
 		if !rf.(conditionalInstaller).CondInstallSnapshot(term, index, snapshot) {
 			return 0, false
@@ -117,6 +124,7 @@ func takeSnapshot(index int) {
 	if conclave.Setting("checksOrder").Bool() {
 		snapshot.Write(make([]byte, index*commandBytes))
 	}
+	conclave.Pause("before Snapshot in the service")
 	conclave.Emit("snapshotDue", index, snapshot.Len())
 	<-maySnapshot
 	<-isMade

@@ -1,0 +1,35 @@
+package conclave
+
+import (
+	"sync"
+	"syscall/js"
+)
+
+var (
+	// Returns the number of a new pause at a site, or 0. It is undefined in a run without pauses.
+	requestPause js.Value
+	// The channel on which each paused goroutine waits, by the number of its pause.
+	paused sync.Map
+)
+
+// AllowPauses must not be called by an init function, which the simulator could not resume.
+func AllowPauses() {
+	requestPause = Setting("requestPause")
+	Handle("resume", func(values []js.Value) {
+		resumed, _ := paused.LoadAndDelete(values[0].Int())
+		close(resumed.(chan struct{}))
+	})
+}
+
+// Pause lets the simulator suspend this goroutine, as Go's scheduler could.
+func Pause(site string) {
+	if requestPause.IsUndefined() {
+		return
+	}
+	if number := requestPause.Invoke(site).Int(); number != 0 {
+		resumed := make(chan struct{})
+		paused.Store(number, resumed)
+		Emit("paused", site)
+		<-resumed
+	}
+}
