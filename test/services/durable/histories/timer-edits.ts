@@ -64,10 +64,10 @@ export function editTimers(random: Prng, edit: string, given: Timers, used: Time
 
 /** Whether the timers differ at most in numbers that keep their order and reuse no old one. */
 export function isRenumbering(a: Timers, b: Timers): boolean {
-  return (
-    String(shortestFirst(a).map(labelOf)) === String(shortestFirst(b).map(labelOf)) &&
-    !reusesNumber(a, b)
-  );
+  // A fired timer with a new number and new `params` may be a new timer, so it may be refused.
+  const describe = (timers: Timers) =>
+    String(shortestFirst(timers).map((it) => `${labelOf(it)} ${it.hasParams === true}`));
+  return describe(a) === describe(b) && !reusesNumber(a, b);
 }
 
 /**
