@@ -151,15 +151,15 @@ const FURTHER_ROWS = [
 /** Returns the README's table, and the commands that it comes from. */
 function summary(results: Results): string {
   const reports = reportsOf(results, OVERVIEW);
-  const { machine, versions } = results.get(OVERVIEW) ?? {};
+  const { machine } = results.get(OVERVIEW) ?? {};
   if (machine === undefined) return NO_RESULTS;
   const further = FURTHER_ROWS.flatMap(([step, title, name]) => {
     return reportsOf(results, step).flatMap((report) => figureOf(report, title, name));
   });
   const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
   const sentences = [
-    `These are the medians of \`npm run bench -- --runs ${reports[0]?.runs}\`, with etcd`,
-    `${versions?.['etcd']}. Servers and clients share ${machine.cores} cores (${machine.cpu}).`,
+    `These are the medians of \`npm run bench -- --runs ${reports[0]?.runs}\`.`,
+    `Servers and clients share ${machine.cores} cores (${machine.cpu}).`,
     ...setupsOf(reports),
   ];
   const sources = [

@@ -16,6 +16,7 @@ test('bench: the documents show the saved results of every published step', asyn
   for (const [path, text] of generatedFiles(results)) {
     const message = `${path} is current (npm run bench:publish -- --render)`;
     t.equal(readFileSync(join(ROOT, path), 'utf8'), text, message);
+    t.notMatch(text, /undefined|NaN/);
   }
 });
 

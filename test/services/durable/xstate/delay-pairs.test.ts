@@ -59,6 +59,7 @@ const CASES = {
   '20a → 20c 60a': 'refused',
   '20a 60c → 20c 60a': 'refused',
   '10 20 → 70 migrate → 10': '10',
+  '20p → 20q': '',
   '20p → 70q': 'refused',
   '20p 60q → 20Q 60P': 'refused',
   '20p 60q → 20Q 70P': 'refused',
