@@ -150,7 +150,8 @@ function lossSection(reports: readonly BenchmarkReport[]): string {
 
 const QUESTIONS = `<div><h2>Your own questions</h2>
 <p>Servers in three zones, with a round trip of 2 ms:</p><pre>npm run bench -- --latency 1ms</pre>
-<p>More nodes, or other election timeouts:</p><pre>npm run bench -- --nodes 5 --timeout 200-400</pre>
+<p>More nodes, or other election timeouts:</p>
+<pre>npm run bench -- --nodes 5 --timeout 200-400</pre>
 <p>Did an edit help? A verdict needs ${RUNS_MIN} runs before the edit, and ${RUNS_MIN} after it:</p>
 <pre>npm run bench -- --runs ${RUNS_MIN}
 npm run bench -- --runs ${RUNS_MIN} --compare ${RESULTS_FILE}</pre>

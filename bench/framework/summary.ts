@@ -1,4 +1,4 @@
-/** The output of `npm run bench`: one table that fits a terminal of 80 × 24, with its conditions. */
+/** The output of `npm run bench`: one table and its settings, in a terminal of 80 × 24. */
 import { hanging } from '../../src/tools/cli/hanging.js';
 import { figureTable, headlinesOf, setupsOf } from './headlines.js';
 import { costsOf, lossesOf, remarksOn } from './losses.js';

@@ -163,7 +163,8 @@ function summary(results: Results): string {
     ...setupsOf(reports),
   ];
   const sources = [
-    `¹ Conclave's own protocol, from ${link('`bench store --against etcd`', 'the-stores-own-client')}.`,
+    "¹ Conclave's own protocol, from",
+    `${link('`bench store --against etcd`', 'the-stores-own-client')}.`,
     `² From ${link('`bench throughput --latency 10ms --against etcd`', 'servers-at-a-distance')}.`,
     `See ${link('all losses', 'where-conclave-loses')} and the ${link('method', 'method')}.`,
   ];

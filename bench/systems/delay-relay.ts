@@ -1,7 +1,7 @@
 /**
  * A process that delays the bytes between servers, so that `--latency` needs no root:
  *
- *     node delay-relay.js ONE_WAY_MS RELAY_PORT:SERVER_PORT…
+ *     node delay-relay.js <one-way ms> <relay port>:<server port>…
  *
  * A relay port refuses connections while its server does, because followers detect a killed leader
  * that way. The relay cannot delay that refusal, so it adds the refusal's round trip to the end of
