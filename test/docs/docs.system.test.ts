@@ -35,7 +35,10 @@ test('documents: each command line names a command and options that exist', asyn
   const helpOf = new Map<string, string>();
   for (const document of [...DOCUMENTS, RELEASED]) {
     for (const words of commandLinesOf(read(document))) {
-      const command = words[0]?.startsWith('-') ? [] : words.slice(0, 1);
+      // `npm start` gives other options to the demo.
+      const [first = '--help'] = words;
+      const name = first.startsWith('-') ? 'demo' : first;
+      const command = /^(-h|-v|--help|--version)$/.test(first) ? [] : [name];
       const key = command.join();
       const help = helpOf.get(key) ?? run([CLI, ...command, '--help'], ROOT);
       helpOf.set(key, help);
