@@ -33,6 +33,7 @@ class TestStore extends BaseClient<Request> {
       ...THREAD_RUNTIME,
       loop,
       elapsedMs: loop.elapsedMs,
+      suspendedMs: () => 0,
       onResume: () => () => {},
     };
     const router = { shards: 1, shard: () => this, of: () => this, close() {} };
