@@ -465,7 +465,7 @@ export const taskMachine = setup({
         ],
         attemptRevoked: [
           {
-            description: 'worker dies or gives up',
+            description: 'worker dies or aborts',
             guard: 'endsLastAttempt',
             target: 'idle',
             actions: 'revoke',
