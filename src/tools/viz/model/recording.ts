@@ -45,13 +45,6 @@ import { Track } from './track.js';
 
 type Transition = Extract<TraceEvent, { type: 'transition' }>;
 
-interface RecordedData {
-  readonly rows: readonly DataRow[];
-  /** Each replica's row with the highest applied index so far, which may precede a crash. */
-  readonly newest: readonly DataRow[];
-  readonly readAt: number;
-}
-
 const NAME_CHARS_MAX = 13;
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -73,7 +66,7 @@ export class Recording implements Recorder {
   /** The network's change count when its links were last recorded. */
   #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
-  readonly #data = new Track<RecordedData>();
+  readonly #data = new Track<{ readonly rows: readonly DataRow[]; readonly readAt: number }>();
   readonly #pictures = new Track<{ readonly picture: Picture; readonly text: string }>();
   #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
@@ -213,18 +206,7 @@ export class Recording implements Recorder {
     if (this.isMuted || rows === undefined) return;
     const last = this.#data.last?.rows;
     const isSame = last?.length === rows.length && rows.every((row, at) => row === last[at]);
-    if (isSame) return;
-    const newest = rows.map((row) => {
-      const earlier = this.#data.last?.newest.find(({ name }) => name === row.name);
-      return earlier && Number(earlier.source) > Number(row.source) ? earlier : row;
-    });
-    this.#data.set(this.length, { rows, newest, readAt: this.length });
-  }
-
-  /** Returns the newest data that any of these replicas has had up to the position. */
-  newestDataAt(position: number, names: readonly Address[]): DataRow | undefined {
-    const rows = this.#data.at(position)?.newest.filter(({ name }) => names.includes(name));
-    return rows?.sort((a, b) => Number(b.source) - Number(a.source))[0];
+    if (!isSame) this.#data.set(this.length, { rows, readAt: this.length });
   }
 
   /** Returns the data at the position. Undefined unless the run is a simulation that has data. */
@@ -312,7 +294,10 @@ export class Recording implements Recorder {
     this.entries.truncate(length);
     this.#linkChanges = -1;
     this.#committed.clear();
-    for (const { actor, index = 0 } of this.marks.all) this.#newlyCommitted(actor, index);
+    for (const actor of this.actors) {
+      const node = raftNodeOf(this.stateOf(actor, length).snapshot);
+      this.#newlyCommitted(actor, node?.commitIndex ?? 0);
+    }
   }
 
   /** The data that is indexed by position. */
@@ -543,11 +528,10 @@ export class Recording implements Recorder {
       this.#mark('election', event, position, `${actor} becomes leader${term}`);
     }
     if (node === undefined) return;
-    const index = node.commitIndex;
-    const entries = this.#newlyCommitted(actor, index);
+    const entries = this.#newlyCommitted(actor, node.commitIndex);
     if (entries === 0) return;
-    const text = `${actor} commits up to ${index}`;
-    this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries, index });
+    const text = `${actor} commits up to ${node.commitIndex}`;
+    this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries });
   }
 
   /** Advances the group's commit index and returns the number of newly committed entries. */

@@ -79,7 +79,7 @@ export class LogsView implements View {
       const state = recording.stateOf(actor, position);
       const node = keptLogOf(state);
       const wasRaft = node !== undefined || /n\d+(@|$)/.test(actor);
-      return wasRaft ? [{ actor, node, isDown: state.snapshot === undefined }] : [];
+      return wasRaft ? [{ actor, node, isDown: state.status === 'down' }] : [];
     });
     const hasLogs = rows.some(({ node }) => showsLog(node));
     const noView = loadedRaft()?.isGo ? IN_GO : NO_VIEW;
@@ -150,9 +150,7 @@ export class LogsView implements View {
 }
 
 function textOf({ actor, node, isDown }: LogRow): string {
-  if (node === undefined) return `${actor} is not running`;
+  if (node === undefined) return `${actor} is down`;
   const log = `${actor}: ${countText(node.lastIndex, 'entry', 'entries')}`;
-  return isDown
-    ? `${log} on disk; the node is not running`
-    : `${log}, ${node.commitIndex} committed`;
+  return isDown ? `${log} on disk; the node is down` : `${log}, ${node.commitIndex} committed`;
 }

@@ -137,8 +137,7 @@ export class StoryView implements View {
     const { story: run } = app;
     if (run === undefined) return;
     const claims = run.claims();
-    const state = [run.isGoing, run.hasDiverged, run.isContradicted];
-    const key = JSON.stringify([run.story.id, run.at, state, claims]);
+    const key = JSON.stringify([run.story.id, run.at, run.isGoing, run.hasDiverged, claims]);
     if (key === this.#drawn) return;
     const isNew = !this.#drawn.startsWith(JSON.stringify([run.story.id, run.at]).slice(0, -1));
     this.#drawn = key;
@@ -190,7 +189,7 @@ export class StoryView implements View {
       ),
       h('p', { class: 'source' }, place, hasMorePanes(app) && morePanesButton(app)),
       h('ol', { class: 'beats', tabindex: 0, 'aria-live': 'polite' }, ...parts),
-      ...(run.isContradicted ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
+      ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
       h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
     ];
   }
@@ -278,7 +277,7 @@ function menuItem(
 
 function claimList(claims: ReturnType<StoryRun['claims']>): HTMLElement {
   const items = claims.map(({ text, isTrue }) => {
-    const sign = { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not true now:' };
+    const sign = { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not yet:' };
     return h('li', { class: isTrue ? 'true' : 'open' }, h('span', sign, isTrue ? '✓' : '·'), text);
   });
   return h('ul', { class: 'claims' }, ...items);
