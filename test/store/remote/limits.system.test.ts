@@ -36,7 +36,10 @@ test("limits: a client stays within the server's limits on calls in flight", asy
     const transport = { dial: () => ({ write: () => sent++, destroy: () => {} }) };
     const place = { host: '127.0.0.1', port: 0 };
     const failures: string[] = [];
-    const handshake = { failed: ({ code }) => void failures.push(code) } as Handshake;
+    const handshake = {
+      hello: { isSpare: false },
+      failed: ({ code }) => void failures.push(code),
+    } as Handshake;
     const connection = new ServerConnection(
       transport as unknown as Transport,
       place,
