@@ -73,6 +73,8 @@ class ClerksRun {
 
   async #client(name: string): Promise<void> {
     const machine = await new Promise<ClientMachine>((done) => this.#cluster.addClient(name, done));
+    // Its locks and elections entitle it to a spare connection.
+    machine.holdsLease = true;
     const store = new KvStore(machine.store);
     const clerk = store.clerk();
     const repeat = async (task: (round: number) => Promise<void>): Promise<void> => {
