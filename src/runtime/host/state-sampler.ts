@@ -12,7 +12,7 @@ import { plainCopy } from '../trace/plain-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 import { isSystemActor, type Sample, withChart } from '../trace/samples.js';
 
-/** The interval between samples is at least this multiple of the last sample's duration. */
+/** The interval between samples is at least this multiple of a sample's duration. */
 const COST_FACTOR = 50;
 /**
  * The sampling interval of a state that keeps changing. The first change after an idle period is
@@ -48,6 +48,8 @@ export class StateSampler {
   /** The earliest time for the next sample, given the cost of the last one. */
   #readyAt: Micros = Number.NEGATIVE_INFINITY;
   #sampledAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The duration of the last sample. The initial value limits the wait after the first one. */
+  #tookMicros = PAUSE_MICROS / COST_FACTOR;
   #moves = 0;
   /** Known after the first sample. */
   isSystemActor = false;
@@ -114,7 +116,10 @@ export class StateSampler {
     };
     this.isSystemActor = isSystemActor(shown);
     const since = this.isSystemActor ? Math.max(this.#readyAt, now - BURST.micros) : now;
-    this.#readyAt = since + Math.round((performance.now() - startedMs) * 1000 * COST_FACTOR);
+    const tookMicros = (performance.now() - startedMs) * 1000;
+    // One slow sample usually means that the thread was preempted, not that the state is large.
+    this.#readyAt = since + Math.round(Math.min(tookMicros, this.#tookMicros) * COST_FACTOR);
+    this.#tookMicros = tookMicros;
     if (this.#hasSentChart) return body;
     this.#hasSentChart = true;
     return withChart(body, machine);

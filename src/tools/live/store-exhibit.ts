@@ -12,7 +12,7 @@ export function storeExhibit(store: Store<ShardedTopology>, title = 'store'): Sh
   const { system } = store.replicas;
   const { peers } = store.topology;
   return {
-    title: peers === undefined ? title : `from ${system.servers.address.slice(1)}`,
+    title: peers === undefined ? title : `server ${system.servers.address.slice(1)}`,
     system,
     servers: peers && new AllServers(system, peers),
     lives: new StoreHandle(store),

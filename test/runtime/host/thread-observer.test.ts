@@ -3,6 +3,7 @@ import { test } from 'tap';
 import { StateSampler } from '../../../src/runtime/host/state-sampler.js';
 import { ThreadObserver } from '../../../src/runtime/host/thread-observer.js';
 import type { ThreadRouter } from '../../../src/runtime/router/thread-router.js';
+import { performance } from '../../../src/runtime/support/timers.js';
 import { type EventBatch, unpackEvents } from '../../../src/runtime/trace/event-ring.js';
 import { until } from '../../until.js';
 
@@ -66,4 +67,22 @@ test("thread observer: an actor's last state is reported, however quickly it cha
   const told = batches.flatMap(unpackEvents).map((event) => event.type === 'state' && event.value);
   t.same(told, ['reducing', 'done']);
   t.end();
+});
+
+test('state sampler: only repeated slow samples delay the next one', async (t) => {
+  const { now } = performance;
+  t.teardown(() => Object.assign(performance, { now }));
+  let clockMs = 0;
+  performance.now = () => clockMs;
+  const durationsMs = [140, 1, 140, 1, 140, 140];
+  const sampler = new StateSampler({
+    name: 'a',
+    incarnation: 1,
+    state: () => ({ value: 'mapping', context: {}, machine: { id: 'job' } }),
+    shown: () => {
+      clockMs += durationsMs.shift() ?? 0;
+    },
+  });
+  const seconds = [0, 1, 2, 3, 4, 5, 6, 11, 12].filter((it) => sampler.latest(it * 1_000_000));
+  t.same(seconds, [0, 1, 2, 3, 4, 5, 12]);
 });

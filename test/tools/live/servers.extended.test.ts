@@ -38,7 +38,12 @@ test(
     await page.keyboard.press('k');
     await replica('c', '.down').waitFor();
     await page.locator('.actions [data-do="restart"]').click();
-    await replica('c', ':not(.down)').waitFor();
+    await replica('c', ':is(.leader, .follower)').waitFor();
+    await page.keyboard.press('k');
+    await replica('c', '.down').waitFor();
+    await page.keyboard.press('Escape');
+    await page.locator('.actions [data-do="heal all"]').click();
+    await replica('c', ':is(.leader, .follower)').waitFor();
 
     await b.end('SIGKILL');
     await page.locator('.server.away[data-server="b"]').waitFor();

@@ -40,13 +40,24 @@ import {
 } from '../../../src/tools/viz/stories/courses.js';
 import { STORIES } from '../../../src/tools/viz/stories/index.js';
 import { workerDies } from '../../../src/tools/viz/stories/mapreduce.js';
-import { kill, lab, PLAIN, timeOut } from '../../../src/tools/viz/stories/phrases.js';
+import {
+  alone,
+  apart,
+  HEAL,
+  kill,
+  lab,
+  PLAIN,
+  propose,
+  restart,
+  timeOut,
+} from '../../../src/tools/viz/stories/phrases.js';
 import { StoryRun } from '../../../src/tools/viz/stories/story-run.js';
 import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../repeats.js';
+import { ExplanationChecker } from './explanation-checker.js';
 import { visit } from './random-visitor.js';
 
 const SECOND = 1_000_000;
-const SUCCESS = 'The job has succeeded.';
+const SUCCESS = /^The job has succeeded(; coord\. is down)?\.$/;
 
 const seeds = (system: number) => seedsFrom(1, { system, extended: 4 * system });
 
@@ -90,8 +101,8 @@ function checkFaults(player: Player): void {
   for (const name of player.recording.actors) {
     const { isAlive, isPaused } = player.session.sim.actor(name);
     const fault = faultOf(player, name);
-    assert.equal(fault === 'crashed', !isAlive);
-    assert.equal(fault === 'stalled', isAlive && isPaused);
+    assert.equal(fault === 'down', !isAlive);
+    assert.equal(fault === (isWorker(name) ? 'stalled' : 'paused'), isAlive && isPaused);
   }
 }
 
@@ -126,6 +137,8 @@ function checkJob(player: Player, gantt: Attempts): void {
       assert.ok(context.live.some((it) => it.id === id && it.worker === worker));
     }
   }
+  const isDone = reduces.length > 0 && reduces.every(({ value }) => value === 'done');
+  if (isDone && nowText(player).startsWith('The job has succeeded')) return;
   if (job === undefined) assert.match(nowText(player), /begins the job again|^The job starts/);
   else if (job.reducesDone < 2 && job.ended === null && !faultOf(player, 'coordinator')) {
     const progress =
@@ -165,9 +178,12 @@ scaledTest('the picture and the chart of a job agree with its actors', async (t)
     // A worker's last retry can time out just after the first healing.
     for (const micros of [5 * SECOND, 90 * SECOND]) {
       for (const action of healingActions(player)) player.act(action);
-      player.advance(micros, undefined, () => nowText(player) === SUCCESS);
+      player.advance(micros, undefined, () => SUCCESS.test(nowText(player)));
     }
-    within(player, () => assert.equal(nowText(player), SUCCESS));
+    within(player, () => assert.match(nowText(player), SUCCESS));
+    player.act(kill('coordinator'));
+    for (const action of healingActions(player)) player.act(action);
+    within(player, () => assert.match(nowText(player), SUCCESS));
     t.pass(`seed ${seed}`);
   }
 });
@@ -280,28 +296,31 @@ scaledTest('the picture and the chart of a sharded store agree with its replicas
   }
 });
 
-scaledTest('the chart, the data and the statistics of Raft agree with its nodes', async (t) => {
+scaledTest('Raft’s chart, data, statistics and explanations agree with its nodes', async (t) => {
   const chart = chartOf(raftMachine);
   const request = (random: Prng) => asks('put', { key: 'x', value: `${random.below(1000)}` });
+  const proposal = (random: Prng) => propose(`n${random.uniform(1, 3)}`, 'x=1');
   for (const seed of seeds(2)) {
     const isStore = seed % 2 === 0;
     const store = { scenario: 'kv-lab', nodes: 3, isCalm: true, settings: { snapshotBytes: 300 } };
     const player = new Player({
-      ...(isStore ? store : lab(3, { preVote: false, electionMillis: 300 })),
+      ...(isStore ? store : lab(3, { preVote: false, electionMillis: 300, snapshotEvery: 3 })),
       seed,
     });
     const { recording } = player;
+    const explanations = new ExplanationChecker(player);
     let stats = new Stats(recording);
     let before: (AnyMachineSnapshot | undefined)[] = [];
     for (const kind of visit(player, {
       rounds: 30,
       pauseMicros: SECOND,
-      ...(isStore && { request }),
+      request: isStore ? request : proposal,
     })) {
       const nodes = recording.actors.map((it) => player.session.sim.state<AnyMachineSnapshot>(it));
       within(player, () => {
         checkFaults(player);
         checkData(player);
+        explanations.check(kind);
         checkGroup(player, recording.actors);
         for (const [at, actor] of kind === 'step' ? recording.actors.entries() : []) {
           const [old, node] = [before[at], nodes[at]];
@@ -321,15 +340,50 @@ scaledTest('the chart, the data and the statistics of Raft agree with its nodes'
     const sends = recording.events.filter(({ type }) => type === 'send');
     t.equal(stats.at(recording, recording.length).sent, sends.length, `seed ${seed}`);
   }
-  const alone = new Player(lab(3, PLAIN));
+  const single = new Player(lab(3, PLAIN));
   for (const action of [kill('n2'), kill('n3'), timeOut('n1'), timeOut('n1')]) {
-    alone.act(action);
-    alone.advance(SECOND);
+    single.act(action);
+    single.advance(SECOND);
   }
   t.match(
-    chart(alone, { type: 'actor', actor: 'n1', isSelected: true }).text,
+    chart(single, { type: 'actor', actor: 'n1', isSelected: true }).text,
     /candidate → candidate/,
   );
+});
+
+test('explanations stay true after a snapshot, a lost voter and a restart of all', async (t) => {
+  const player = new Player(lab(3, { ...PLAIN, snapshotEvery: 3 }));
+  const explanations = new ExplanationChecker(player);
+  const writes = Array.from({ length: 6 }, () => propose('n2', 'x=2'));
+  for (const actions of [
+    [timeOut('n1')],
+    [alone(['n1'], 3), propose('n1', 'x=lost'), timeOut('n2')],
+    ...Array.from({ length: 5 }, () => writes),
+    [apart(['n1', 'n3'], ['n2'])],
+    [HEAL, kill('n3')],
+    [propose('n2', 'x=3')],
+    [kill('n1'), kill('n2')],
+    [restart('n1'), restart('n2')],
+  ]) {
+    for (const action of actions) player.act(action);
+    explanations.check('action');
+    player.advance(0.2 * SECOND, undefined, () => {
+      explanations.check('step');
+      return false;
+    });
+  }
+  t.same(player.session.violations, []);
+});
+
+test('the newest data outlives the replicas that had it', async (t) => {
+  const player = new Player({ scenario: 'kv-lab', seed: 1, nodes: 3, isCalm: true });
+  const { recording } = player;
+  player.act(asks('put', { key: 'x', value: 'new' }));
+  player.advance(2 * SECOND);
+  for (const action of [kill('n1'), kill('n2'), restart('n3')]) player.act(action);
+  player.advance(0.2 * SECOND);
+  const { cells = [] } = recording.newestDataAt(player.position, recording.actors) ?? {};
+  t.equal(cells.find(({ key }) => key === 'x')?.value, 'new');
 });
 
 test('the chart of a user’s actor shows a step that returns to its first state', async (t) => {
@@ -399,4 +453,14 @@ test('a story withdraws its claims when an action in the past discards their eve
   run.player.act({ type: 'kill', actor: 'mr-worker-2' });
   t.match(run.claims(), [{ isTrue: false }]);
   t.ok(run.hasDiverged);
+});
+
+test('a story withdraws a claim that an action makes false after its part', async (t) => {
+  const run = new StoryRun(workerDies);
+  run.playTo(0);
+  t.notOk(run.isContradicted);
+  run.player.act(restart('coordinator'));
+  run.player.advance(1_000);
+  t.match(run.claims(), [{ isTrue: false }]);
+  t.ok(run.isContradicted);
 });

@@ -153,7 +153,7 @@ test('live player: a killed worker stays down in its job, but not in the next on
   recording.record(1, 'mr-coordinator', { ...KILLED, reason: 'stopped' });
   recording.record(2, 'mr-worker-1', running);
   const texts = [3, 5].map((position) => workerText({ recording, position }, 'mr-worker-1'));
-  t.same(texts, ['crashed', 'runs a task']);
+  t.same(texts, ['down', 'runs a task']);
 });
 
 test('live player: a failover under load has its exact time and rate', async (t) => {
@@ -181,4 +181,11 @@ test('live player: a failover under load has its exact time and rate', async (t)
   t.equal(failoverOf({ recording, position: 3 }, recording.actors), undefined);
   t.equal(operationRate(now, recording.actors), 1_000);
   t.equal(operationRate({ ...now, time: 9_000_000 }, recording.actors), 0);
+});
+
+test('live player: a gap between samples does not raise the rate', async (t) => {
+  const recording = new Recording();
+  recording.record(0, 'g1n1', replica('leader', 0));
+  recording.record(7_000_000, 'g1n1', replica('leader', 700));
+  t.equal(operationRate({ recording, position: 2, time: 7_000_000 }, recording.actors), 100);
 });

@@ -50,3 +50,11 @@ test('now: the sentence gives the progress of a job, and the total of additions'
   t.equal(job?.at(-1), 'The job has succeeded.');
   t.match(ledger?.at(-1), /^The server’s total is (\d{4}), and the acknowledged .* sum to \1\.$/);
 });
+
+test('now: the sentence names a paused leader', async (t) => {
+  const player = new Player(lab(3, PLAIN));
+  player.act(timeOut('n1'));
+  player.advance(200_000);
+  player.act({ type: 'pause', actor: 'n1' });
+  t.match(nowText(player), /^The leader n1 is paused/);
+});

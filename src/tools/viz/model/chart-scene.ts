@@ -26,7 +26,7 @@ export interface Instance {
   readonly name: string;
   /** The text of the instance's badge. */
   readonly label: string;
-  /** Null while the instance is down. */
+  /** Null while the instance is down or starting. */
   readonly value: StateValue | null;
   /** The index of the badge's colour: a term, a group id, or a kind of task. 0 is grey. */
   readonly colour: number;
@@ -76,9 +76,9 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
     const colour = raftNodeOf(snapshot)?.term ?? 0;
     return { name, label, value, colour, isSelected: isSelected && name === actor };
   });
-  const { value, snapshot } = recording.stateOf(actor, position);
+  const { status, value, snapshot } = recording.stateOf(actor, position);
   const role = isRaftValue(value) ? roleOf(value) : raftNodeOf(snapshot)?.own?.role;
-  const state = value === null ? 'down' : (role ?? stateText(value));
+  const state = status === 'down' ? 'down' : (role ?? stateText(value ?? 'starting'));
   const own = `${shortName(actor)}: ${state}`;
   const all = isGrouped
     ? `Raft in ${groupTitle(prefix)}`

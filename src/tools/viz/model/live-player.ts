@@ -10,7 +10,9 @@ import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js'
 import { OperationLog } from '../live/operation-log.js';
 import { HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
 import { type Flight, isLostAtOnce, isRare } from './flights.js';
+import { isJobActor } from './groups.js';
 import { type ActionType, Playback } from './playback.js';
+import { isCoordinator } from './tasks.js';
 import { countText } from './words.js';
 
 /** Maximum number of events kept. Beyond it, the older half is dropped. */
@@ -156,10 +158,15 @@ export class LivePlayer extends Playback {
     return super.isPaced && !(this.#isFollowing && this.line !== undefined);
   }
 
-  override refusalOf(action: ActionType): string | undefined {
+  override refusalOf(action: ActionType, actor: Address = ''): string | undefined {
     const { line } = this.#options;
     if (line === undefined) return 'This is a recorded trace, so it is read-only.';
     if (action === 'jump') return 'The clock of a running system cannot be changed.';
+    if (line.hasJob && isJobActor(actor)) {
+      if (this.recording.stateOf(actor, this.recording.length).hasStopped)
+        return `${actor} has exited.`;
+      if (isCoordinator(actor)) return 'The job needs its coordinator. Select a worker.';
+    }
     const isReal = this.recording.servers.names.length > 0 && LINK_ACTIONS.includes(action);
     return line.refusal ?? (isReal ? REAL_LINKS : undefined);
   }

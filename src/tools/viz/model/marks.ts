@@ -13,6 +13,8 @@ export interface Mark {
   readonly text: string;
   /** For a commit, the number of newly committed entries. */
   readonly entries?: number;
+  /** For a commit, the index of the last of these entries. */
+  readonly index?: number;
 }
 
 /** A list of marks, sorted by position. */

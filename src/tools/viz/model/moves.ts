@@ -14,14 +14,11 @@ import { Track } from './track.js';
 
 export class Moves {
   readonly #tracks = new Map<string, Track<Move>>();
-  /** The events that the coordinator has handled since its last snapshot. */
-  readonly #jobEvents = new Set<string>();
   #tasks: readonly Task[] = [];
 
   /** Records a transition of an actor or a task. */
   noteStep(name: string, position: number, move: Move): void {
-    const { from, to, event, isReentered } = move;
-    if (isCoordinator(name) && event !== undefined) this.#jobEvents.add(event);
+    const { from, to, isReentered } = move;
     if (isReentered || !isSameValue(from, to)) this.#trackOf(name).append(position, move);
   }
 
@@ -30,11 +27,7 @@ export class Moves {
     this.#note(actor, position, snapshot.value);
     if (!isCoordinator(actor)) return;
     this.#tasks = tasksOf(snapshot);
-    for (const task of this.#tasks) {
-      const from = this.#tracks.get(task.name)?.last?.to;
-      this.#note(task.name, position, task.value, taskEventOf(task, from, this.#jobEvents));
-    }
-    this.#jobEvents.clear();
+    for (const { name, value } of this.#tasks) this.#note(name, position, value);
   }
 
   /** Records that an actor has ended. A later coordinator has new tasks with the same names. */
@@ -94,20 +87,4 @@ export function copyName(shard: number, gid: number): string {
 
 function isSameValue(a: StateValue | null, b: StateValue | null): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
-}
-
-/**
- * Threads report the coordinator's events but not those of its tasks. Several events lead to
- * `idle`, so this function derives the task's event from the coordinator's.
- */
-function taskEventOf(
-  { name, value }: Task,
-  from: StateValue | null | undefined,
-  jobEvents: ReadonlySet<string>,
-): string | undefined {
-  if (value !== 'idle') return undefined;
-  if (from === 'done') return name.startsWith('map') ? 'outputLost' : 'inputChanged';
-  if (jobEvents.has('workerLost')) return 'attemptRevoked';
-  if (jobEvents.has('sweepDue') === jobEvents.has('taskAsked')) return undefined;
-  return jobEvents.has('sweepDue') ? 'deadlinePassed' : 'attemptFailed';
 }

@@ -5,6 +5,7 @@ import { NO_GROUP } from '../../../../machines/shards/configuration.js';
 import { hasCrashed } from './actor-state.js';
 import { groupsOf, groupTitle, shortName } from './groups.js';
 import { addedBy, totalOf } from './ledger-text.js';
+import { faultOf } from './picture-text.js';
 import { type RaftNode, showsLog } from './raft-node.js';
 import {
   canCommit,
@@ -86,8 +87,11 @@ function problemOf(moment: Moment, names: readonly Address[]): string | undefine
   const candidate = nodes.find(({ role }) => role === 'candidate' || role === 'preCandidate');
   if (candidate !== undefined) return campaignText(candidate);
   if (leader === undefined && newest?.own !== undefined) return 'no server is the leader';
-  if (leader === undefined)
-    return 'no leader is running, so the nodes wait for an election timeout';
+  if (leader === undefined) {
+    const paused = latestLeader(moment, names)?.context.id;
+    const cause = paused ? `the leader ${shortName(paused)} is paused` : 'no leader is running';
+    return `${cause}, so the nodes wait for an election timeout`;
+  }
   return `the leader ${shortName(leader.context.id)} has lost its majority, and cannot commit`;
 }
 
@@ -119,10 +123,10 @@ function jobText({ recording, position }: Moment, actors: readonly Address[]): s
   const state = recording.stateOf(actors.find(isCoordinator) ?? '', position);
   const tasks = tasksOf(state.snapshot ?? state.remains);
   if (tasks.length === 0) return undefined;
+  const ended = outcomeOf(state);
+  if (ended) return `the job ${ended === 'cancelled' ? 'was' : 'has'} ${ended}`;
   if (hasCrashed(state)) return 'the coordinator stores nothing, so a restart begins the job again';
   if (state.snapshot === undefined) return 'the job starts';
-  const ended = outcomeOf(state.snapshot);
-  if (ended) return `the job ${ended === 'cancelled' ? 'was' : 'has'} ${ended}`;
   for (const kind of ['map', 'reduce']) {
     const all = tasks.filter(({ name }) => name.startsWith(kind));
     const done = all.filter(({ value }) => value === 'done').length;
@@ -143,7 +147,8 @@ function replicationText({ recording }: Moment, leaders: readonly RaftNode[]): s
     return 'each group has a leader, which has committed all its entries';
   const { context, term, lastIndex, lastTerm } = busy ?? first;
   const leads = `${shortName(context.id)} leads term ${term}`;
-  if (!showsLog(first)) return leads;
+  // On threads, entries commit faster than this sentence is redrawn.
+  if (!showsLog(first) || !recording.isSimulated) return leads;
   if (busy === undefined) return `${leads}, and has committed all its entries`;
   const command = recording.entries.textOf(context.id, lastIndex, lastTerm);
   return `${leads}, and is replicating entry ${lastIndex}${command && ` (${command})`}`;
@@ -161,15 +166,11 @@ function actorsText({ recording, position }: Moment, actors: readonly Address[])
   return `${countText(running, 'actor is', 'actors are')} running`;
 }
 
-function faultsOf({ recording, position }: Moment, actors: readonly Address[]): string[] {
-  const { servers } = recording;
-  const faultOf = (name: Address): string => {
-    if (servers.isUnreachable(servers.serverOf(name), position)) return 'unreachable';
-    const state = recording.stateOf(name, position);
-    return state.status === 'down' && !hasCrashed(state) ? 'absent' : state.status;
-  };
-  const faults = ['down', 'paused', 'unreachable'].flatMap((fault) => {
-    const names = actors.filter((name) => faultOf(name) === fault).map(recording.nameOf);
+function faultsOf(moment: Moment, actors: readonly Address[]): string[] {
+  const { recording, position } = moment;
+  const all = actors.map((name) => faultOf(moment, name));
+  const faults = ['down', 'paused', 'stalled', 'unreachable'].flatMap((fault) => {
+    const names = actors.filter((_, at) => all[at] === fault).map(recording.nameOf);
     if (names.length === 0) return [];
     const noun = recording.isUserSystem ? 'actors' : 'nodes';
     const subject = names.length > NAMES_MAX ? `${names.length} ${noun}` : listText(names);

@@ -9,9 +9,9 @@ import type { GroupOverview, ShardsOverview } from '../../../../machines/shards/
 import type { AttemptPicture } from '../../sim/pictures.js';
 import { hasCrashed } from './actor-state.js';
 import { canCommit, isIsolated, latestLeader, type Moment } from './reach.js';
-import { tasksOf } from './tasks.js';
+import { isWorker, tasksOf } from './tasks.js';
 
-type Fault = 'crashed' | 'stalled' | 'cut off' | 'unreachable';
+type Fault = 'down' | 'paused' | 'stalled' | 'cut off' | 'unreachable';
 
 /** Names the fault of an actor. Undefined if it is healthy, has not started or has finished. */
 export function faultOf(moment: Moment, actor: Address): Fault | undefined {
@@ -19,8 +19,8 @@ export function faultOf(moment: Moment, actor: Address): Fault | undefined {
   const { servers } = recording;
   const state = recording.stateOf(actor, position);
   if (servers.isUnreachable(servers.serverOf(actor), position)) return 'unreachable';
-  if (state.status === 'down') return hasCrashed(state) ? 'crashed' : undefined;
-  if (state.status === 'paused') return 'stalled';
+  if (state.status === 'down') return hasCrashed(state) ? 'down' : undefined;
+  if (state.status === 'paused') return isWorker(actor) ? 'stalled' : 'paused';
   return isIsolated(moment, actor) ? 'cut off' : undefined;
 }
 

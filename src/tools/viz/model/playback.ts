@@ -31,7 +31,7 @@ export abstract class Playback {
   abstract get header(): TraceHeader;
 
   /** Returns the reason why this kind of action is unavailable, or undefined if it is allowed. */
-  abstract refusalOf(action: ActionType): string | undefined;
+  abstract refusalOf(action: ActionType, actor?: Address): string | undefined;
 
   /** Applies an action: in a simulation at the moment shown, in a live system now. */
   abstract act(action: SimAction): void;

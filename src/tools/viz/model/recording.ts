@@ -45,6 +45,13 @@ import { Track } from './track.js';
 
 type Transition = Extract<TraceEvent, { type: 'transition' }>;
 
+interface RecordedData {
+  readonly rows: readonly DataRow[];
+  /** Each replica's row with the highest applied index so far, which may precede a crash. */
+  readonly newest: readonly DataRow[];
+  readonly readAt: number;
+}
+
 const NAME_CHARS_MAX = 13;
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -66,7 +73,7 @@ export class Recording implements Recorder {
   /** The network's change count when its links were last recorded. */
   #linkChanges = -1;
   readonly #shards = new Track<ShardsOverview>();
-  readonly #data = new Track<{ readonly rows: readonly DataRow[]; readonly readAt: number }>();
+  readonly #data = new Track<RecordedData>();
   readonly #pictures = new Track<{ readonly picture: Picture; readonly text: string }>();
   #tracks = new Map<Address, Track<ActorState>>();
   /** The names of all actors and clients seen so far, sorted. */
@@ -206,7 +213,18 @@ export class Recording implements Recorder {
     if (this.isMuted || rows === undefined) return;
     const last = this.#data.last?.rows;
     const isSame = last?.length === rows.length && rows.every((row, at) => row === last[at]);
-    if (!isSame) this.#data.set(this.length, { rows, readAt: this.length });
+    if (isSame) return;
+    const newest = rows.map((row) => {
+      const earlier = this.#data.last?.newest.find(({ name }) => name === row.name);
+      return earlier && Number(earlier.source) > Number(row.source) ? earlier : row;
+    });
+    this.#data.set(this.length, { rows, newest, readAt: this.length });
+  }
+
+  /** Returns the newest data that any of these replicas has had up to the position. */
+  newestDataAt(position: number, names: readonly Address[]): DataRow | undefined {
+    const rows = this.#data.at(position)?.newest.filter(({ name }) => names.includes(name));
+    return rows?.sort((a, b) => Number(b.source) - Number(a.source))[0];
   }
 
   /** Returns the data at the position. Undefined unless the run is a simulation that has data. */
@@ -294,10 +312,7 @@ export class Recording implements Recorder {
     this.entries.truncate(length);
     this.#linkChanges = -1;
     this.#committed.clear();
-    for (const actor of this.actors) {
-      const node = raftNodeOf(this.stateOf(actor, length).snapshot);
-      this.#newlyCommitted(actor, node?.commitIndex ?? 0);
-    }
+    for (const { actor, index = 0 } of this.marks.all) this.#newlyCommitted(actor, index);
   }
 
   /** The data that is indexed by position. */
@@ -528,10 +543,11 @@ export class Recording implements Recorder {
       this.#mark('election', event, position, `${actor} becomes leader${term}`);
     }
     if (node === undefined) return;
-    const entries = this.#newlyCommitted(actor, node.commitIndex);
+    const index = node.commitIndex;
+    const entries = this.#newlyCommitted(actor, index);
     if (entries === 0) return;
-    const text = `${actor} commits up to ${node.commitIndex}`;
-    this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries });
+    const text = `${actor} commits up to ${index}`;
+    this.marks.add({ kind: 'commit', position, at: event.at, actor, text, entries, index });
   }
 
   /** Advances the group's commit index and returns the number of newly committed entries. */

@@ -3,6 +3,7 @@ import type { ShownJob } from '../../../../actors/mapreduce/attempt-log.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { JobContext } from '../../../../machines/mapreduce/job-state.js';
 import type { TaskValue } from '../../../../machines/mapreduce/task.js';
+import type { ActorState } from './actor-state.js';
 
 export interface Task {
   /** For example `map 3`, as in `Attempt.task`. */
@@ -35,9 +36,10 @@ export function tasksOf(snapshot: unknown): readonly Task[] {
   });
 }
 
-/** Returns `succeeded`, `failed` or `cancelled` for a job that has ended. */
-export function outcomeOf(snapshot: unknown): string | undefined {
-  return (snapshot as { value?: { ended?: string } } | undefined)?.value?.ended;
+/** Returns `succeeded`, `failed` or `cancelled` for an ended job, also after a later crash. */
+export function outcomeOf({ status, snapshot, remains }: ActorState): string | undefined {
+  const last = status === 'down' ? remains : snapshot;
+  return (last as { value?: { ended?: string } } | undefined)?.value?.ended;
 }
 
 /** Abbreviates `map 3` to `m3`. */

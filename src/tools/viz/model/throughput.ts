@@ -32,8 +32,9 @@ export function loadSince(
       if (from !== undefined && to !== undefined && later !== undefined) {
         if (to < since) break;
         if (to - from < INTERVAL_MICROS_MIN) continue;
-        // An idle leader is not sampled, so its previous sample can be much older than the load.
-        const start = Math.max(from, to - WINDOW_MICROS);
+        // A sleeping leader is not sampled, so its last sample can be much older than the load.
+        const wasAsleep = raftNodeOf(state.snapshot)?.context.isAsleep;
+        const start = wasAsleep ? Math.max(from, to - WINDOW_MICROS) : from;
         intervals.push({ from: start, to, count: operationsBetween(state, later) });
       }
       if (recording.timeOf(at) < since) break;

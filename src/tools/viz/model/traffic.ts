@@ -55,8 +55,9 @@ export function trafficAt(
   for (const name of actors) {
     const [old, node] = [before, now].map((moment) => sampleAt(moment, name));
     if (old === undefined || node === undefined) continue;
-    // The two samples are rarely exactly a second apart. An idle node's sample can be much older.
-    const seconds = (node.at - Math.max(old.at, since - WINDOW_MICROS)) / 1_000_000;
+    // A sleeping node is not sampled, so its last sample can be much older than the load.
+    const start = old.context.isAsleep ? Math.max(old.at, since - WINDOW_MICROS) : old.at;
+    const seconds = (node.at - start) / 1_000_000;
     if (seconds <= 0) continue;
     const entries = (node.lastIndex - old.lastIndex) / seconds;
     if (node.role === 'leader')

@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../../../actors/ports.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
-import type { RaftNode } from './raft-node.js';
+import { type RaftNode, raftNodeOf } from './raft-node.js';
 import {
   countVoters,
   hasOnDisk,
@@ -52,35 +52,52 @@ export function whyEntry(moment: Moment, owner: Address, index: number): string 
   return (fate(moment, entry) ?? whyOpen(moment, entry, log)).map(sentence).join(' ');
 }
 
+/**
+ * Returns present and past states of nodes that have committed the index. The present ones are not
+ * enough, because a crash loses the commit index, and a snapshot discards the entry's term.
+ */
+function committersOf(moment: Moment, peers: readonly Address[], index: number): RaftNode[] {
+  const { recording, position } = moment;
+  const first = recording.marks.all.find((mark) => {
+    return (mark.index ?? 0) >= index && mark.position <= position && peers.includes(mark.actor);
+  });
+  return [
+    ...peers.map((peer) => nodeAt(moment, peer)),
+    first && nodeAt({ recording, position: first.position }, first.actor),
+    // On threads, the commit can be older than the recording.
+    ...peers.map((peer) => raftNodeOf(recording.stateOf(peer, position).remains)),
+  ].flatMap((node) => (node !== undefined && node.commitIndex >= index ? node : []));
+}
+
 /** Explains the entry if a node has committed its index. Otherwise returns undefined. */
 function fate(moment: Moment, { owner, index, term, name }: Entry): string[] | undefined {
-  const committers = peersOf(moment, owner).flatMap((peer) => {
-    const node = nodeAt(moment, peer);
-    return node !== undefined && node.commitIndex >= index ? [{ peer, node }] : [];
-  });
+  const peers = peersOf(moment, owner);
+  const committers = committersOf(moment, peers, index);
   const [first] = committers;
   if (first === undefined) return undefined;
-  const isSame = ({ node }: { node: RaftNode }) =>
-    index < node.firstIndex || termAt(node.context.log, index) === term;
-  const other = committers.find((it) => !isSame(it));
-  const own = committers.find(({ peer }) => peer === owner);
-  if (other !== undefined && (own === undefined || other.peer !== owner)) {
-    const theirs = termAt(other.node.context.log, index);
-    const text = `${other.peer} has committed a different entry ${index}, of term ${theirs}`;
-    if (own !== undefined) return [`${owner} has committed ${name} of term ${term}, but ${text}`];
+  const holders = committers.filter(({ firstIndex }) => firstIndex <= index);
+  if (holders.length === 0) {
+    const text = `${first.context.id} has committed an entry ${index}, now in its snapshot`;
+    return [text, `the recording does not show whether ${owner} has the same entry`];
+  }
+  const knows = (peer: Address) => (nodeAt(moment, peer)?.commitIndex ?? 0) >= index;
+  const other = holders.find(({ context }) => termAt(context.log, index) !== term)?.context;
+  if (other !== undefined) {
+    const theirs = termAt(other.log, index);
+    const text = `${other.id} has committed a different entry ${index}, of term ${theirs}`;
+    if (knows(owner)) return [`${owner} has committed ${name} of term ${term}, but ${text}`];
     return [`${name} on ${owner} should be overwritten: ${text} (Raft §5.3)`];
   }
-  const { configuration } = (own ?? first).node;
+  const { configuration } = (knows(owner) && nodeAt(moment, owner)) || first;
   const { yes } = countVoters(configuration, (peer) => hasOnDisk(logAt(moment, peer), index, term));
   const where = `${listText(yes)} ${yes.length === 1 ? 'has' : 'have'} it on disk`;
   const committed = `${name} is committed: ${where}; the quorum is ${quorumText(configuration)}`;
-  if (own !== undefined) return [committed];
-  const obstacle = obstaclesText(moment, first.peer, [owner]);
-  const news = `${owner} does not know this yet`;
-  return [
-    committed,
-    obstacle === '' ? `${news}: the next heartbeat should tell it (leaderCommit)` : news,
-  ];
+  if (knows(owner)) return [committed];
+  if (!peers.some(knows)) return [committed, 'no running node knows this yet'];
+  const leader = latestLeader(moment, peers.filter(knows))?.context.id;
+  const isReached = leader !== undefined && obstaclesText(moment, leader, [leader, owner]) === '';
+  const next = isReached ? ': the next heartbeat should tell it (leaderCommit)' : '';
+  return [committed, `${owner} does not know this yet${next}`];
 }
 
 function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
@@ -94,7 +111,8 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
   const needs = quorumText((leader ?? log).configuration);
   const where = yes.length === 0 ? 'on no disk yet' : `on ${listText(yes)}`;
   const has = `${where}${yes.length === 1 ? ' only' : ''}`;
-  if (leader === undefined) {
+  // A leader of an earlier term can neither commit nor overwrite the entry.
+  if (leader === undefined || leader.term < term) {
     return [`${name} is not committed: it is ${has}, and there is no leader to commit it`];
   }
   const id = leader.context.id;

@@ -8,7 +8,8 @@ import { flightText } from './system-text.js';
 import { countText, sentence } from './words.js';
 
 export function whyMessage(moment: Moment, flight: Flight): string {
-  const { from, to, end } = flight;
+  const { from, to } = flight;
+  const end = flight.endPosition <= moment.position ? flight.end : undefined;
   const message = messageOf(flight);
   const lost = end === 'cut' || end === 'loss' || end === 'gone' ? ` ${LOST[end]}` : '';
   if (flight.eventType !== undefined) return `${from} to ${to}: ${flightText(flight)}.${lost}`;
@@ -60,8 +61,7 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
     case 'appendResult':
       return message.isSuccess
         ? `has all entries up to ${message.matchIndex} on disk (success, matchIndex)`
-        : `rejects the entries from ${to}: its log does not match at prevLogIndex ` +
-            `${message.rejectedIndex}, so ${to} retries from an earlier index (Raft §5.3)`;
+        : rejectionText(moment, flight, message);
     case 'installSnapshot':
       return (
         `sends its snapshot because ${to} needs entries that were compacted ` +
@@ -70,7 +70,7 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
     case 'snapshotResult':
       return message.isDone
         ? `has the snapshot up to entry ${message.lastIndex}`
-        : `has ${countText(message.nextOffset, 'byte')} of the snapshot`;
+        : rejectionText(moment, flight, message);
     case 'timeoutNow':
       return (
         `transfers leadership to ${to}, which starts an election immediately (TimeoutNow, ` +
@@ -79,6 +79,42 @@ function says(moment: Moment, flight: Flight, message: RaftMessage): string {
     case 'sleep':
       return `tells ${to} that the group is idle: heartbeats stop until the next request`;
   }
+}
+
+type Reply = EventOf<'appendResult' | 'snapshotResult'>;
+
+/** Explains a reply that does not report success. */
+function rejectionText(moment: Moment, flight: Flight, reply: Reply): string {
+  const { to } = flight;
+  const term = requestTermOf(moment, flight, reply);
+  if (term !== undefined && term < reply.term) {
+    return (
+      `rejects a request of term ${term}: it is already in term ${reply.term}, ` +
+      `so ${to} should step down (Raft §5.1)`
+    );
+  }
+  if (reply.type === 'snapshotResult') {
+    return `has ${countText(reply.nextOffset, 'byte')} of the snapshot`;
+  }
+  if (term === undefined) return `rejects the entries from ${to}`;
+  return (
+    `rejects the entries from ${to}: its log does not match at prevLogIndex ` +
+    `${reply.rejectedIndex}, so ${to} retries from an earlier index (Raft §5.3)`
+  );
+}
+
+/** Returns the term of the request that the reply answers, or undefined if it was not recorded. */
+function requestTermOf({ recording }: Moment, answer: Flight, reply: Reply): number | undefined {
+  // A follower echoes the heartbeat round only for a request of its own term.
+  if (reply.round > 0) return reply.term;
+  for (const flight of recording.flights.sentBefore(answer.sentPosition)) {
+    if (flight.from !== answer.to || flight.to !== answer.from) continue;
+    if (flight.end !== 'delivered' || flight.endPosition > answer.sentPosition) continue;
+    const request = messageOf(flight);
+    if (request?.type !== 'appendEntries' && request?.type !== 'installSnapshot') continue;
+    if (request.term < reply.term || request.round === 0) return request.term;
+  }
+  return undefined;
 }
 
 function appendText(to: string, message: EventOf<'appendEntries'>): string {

@@ -11,6 +11,7 @@ import { type RaftNode, raftNodeOf } from './raft-node.js';
 import {
   countVoters,
   latestLeader,
+  logAt,
   type Moment,
   nodeAt,
   obstaclesText,
@@ -94,12 +95,29 @@ function leaderText(moment: Moment, node: RaftNode): string {
     const newer = `${latest.context.id} now leads term ${latest.term}`;
     return sentence(`${id} believes it is the leader of term ${term}, but ${newer}`);
   }
-  // Voters that are down or in a later term no longer show this vote, so they are omitted.
-  const voters = configuration.voters.filter((name) => {
-    const voter = nodeAt(moment, name);
-    return voter?.term === term && voter.votedFor === id;
+  const voters = electorsOf(moment, id, term);
+  // On threads, the samples can miss votes.
+  const isKnown =
+    moment.recording.isSimulated ||
+    countVoters(configuration, (name) => voters.includes(name)).isEnough;
+  return sentence(`${id} leads term ${term}${isKnown ? `: ${listText(voters)} voted for it` : ''}`);
+}
+
+/** Returns the nodes that voted for the leader, even if they are now down or in a later term. */
+function electorsOf(moment: Moment, leader: Address, term: number): readonly Address[] {
+  const { recording, position } = moment;
+  const election = recording.marks.all.findLast((mark) => {
+    return mark.kind === 'election' && mark.actor === leader && mark.position <= position;
   });
-  return sentence(`${id} leads term ${term}: ${listText(voters)} voted for it`);
+  const hasVoted = (node?: RaftNode) => node?.term === term && node.votedFor === leader;
+  return peersOf(moment, leader).filter((name) => {
+    if (hasVoted(logAt(moment, name))) return true;
+    for (const [, { snapshot }] of recording.changesBefore(name, election?.position ?? 0)) {
+      const node = raftNodeOf(snapshot);
+      if (node !== undefined && node.term <= term) return hasVoted(node);
+    }
+    return false;
+  });
 }
 
 function candidateText(moment: Moment, node: RaftNode): string {

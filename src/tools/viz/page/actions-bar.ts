@@ -1,17 +1,18 @@
 /** The toolbar of actions for the current selection, with their keyboard shortcuts. */
 
 import { VISITOR } from '../../sim/scenarios/shards/manual-client.js';
-import type { ActorState } from '../model/actor-state.js';
+import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
 import { healingActions } from '../model/healing.js';
 import { LivePlayer } from '../model/live-player.js';
 import { configurationAround, isIsolated, latestLeader, nodeAt } from '../model/reach.js';
 import { isOwnScenario } from '../model/scenarios.js';
+import { outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { button, h, set } from './dom.js';
 import { focusedGroup, isAboutJob, isKeyValueLab, liveTabOf } from './focus.js';
-import { isJobRunning, jobActions } from './job-actions.js';
+import { coordinatorState, isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
 import {
@@ -30,9 +31,16 @@ const JUMP_MICROS = 10_000_000;
 /** CSS classes that are added one at a time until the buttons fit. */
 const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
 const KILL_LEADER = 'kill the leader';
+/** Matches the buttons that their own action replaces, as "kill" becomes "restart". */
+const TOGGLE = /^(kill|restart|pause|resume|isolate|reconnect|add|remove|(move to )?group \d.*)$/;
 
 export class ActionsBar implements View {
-  readonly #element = h('div', { class: 'actions', role: 'toolbar', 'aria-label': 'Actions' });
+  readonly #element = h('div', {
+    class: 'actions',
+    role: 'toolbar',
+    tabindex: -1,
+    'aria-label': 'Actions',
+  });
   #drawn = '';
   #selection: Selection | undefined;
 
@@ -81,9 +89,11 @@ export class ActionsBar implements View {
     this.#greyOut(app);
     this.#fit();
     if (place < 0) return;
-    // An action can replace its own button, as "kill" does with "restart".
     const same = controls().find(({ dataset }) => dataset['do'] === focused.dataset['do']);
-    (same ?? controls()[place] ?? controls().at(-1))?.focus();
+    const successor = controls()[place];
+    const isToggle = [focused, successor].every((it) => TOGGLE.test(it?.dataset['do'] ?? ''));
+    // The focus must not land on an unrelated fault, which a second Enter would inject.
+    (same ?? (isToggle ? successor : this.#element))?.focus();
   }
 
   /**
@@ -100,12 +110,14 @@ export class ActionsBar implements View {
   }
 
   /** Disables unavailable actions and gives the reason in a tooltip. */
-  #greyOut({ player }: App): void {
+  #greyOut({ player, selection }: App): void {
+    const actor = selection.type === 'actor' ? selection.actor : undefined;
     const refusal = player.refusalOf('kill');
     for (const control of this.#element.querySelectorAll<HTMLElement>('[data-do]')) {
       const label = control.dataset['do'] ?? '';
-      const isLinkAction = /^(cut|restore|delay|loss|isolate|split|heal)\b/.test(label);
-      const why = player.refusalOf(label === 'time out' ? 'jump' : isLinkAction ? 'cut' : 'kill');
+      const isLinkAction = /^(cut|restore|delay|loss|isolate|split)\b/.test(label);
+      const type = label === 'time out' ? 'jump' : isLinkAction ? 'cut' : 'kill';
+      const why = player.refusalOf(type, isLinkAction ? undefined : actor);
       if (why === undefined || label === 'link') continue;
       control.setAttribute('aria-disabled', 'true');
       control.title = why;
@@ -137,6 +149,7 @@ function keyOf(app: App): string {
     isAboutJob(app),
     liveTabOf(app),
     isJobRunning(app),
+    outcomeOf(coordinatorState(app)),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
   ].join();
 }
@@ -320,7 +333,15 @@ export function toggleIsolation(app: App, actor: string): void {
 }
 
 export function healAll(app: App): void {
-  for (const action of healingActions(app.player)) app.act(action);
+  const { player } = app;
+  const actions = healingActions(player);
+  // Servers refuse the action for links. Report a refusal only if there is nothing else to do.
+  const allowed = actions.filter(({ type }) => player.refusalOf(type) === undefined);
+  for (const action of allowed.length > 0 ? allowed : actions) app.act(action);
+  const job = coordinatorState(app);
+  if (hasCrashed(job) && outcomeOf(job) !== undefined) {
+    app.notify('The job has ended, so its coordinator stays down. A restart would repeat the job.');
+  }
 }
 
 /**

@@ -218,7 +218,10 @@ export class App {
 
   /** Applies an action at the moment shown, or tells the user why it is unavailable. */
   act(action: SimAction): void {
-    const refusal = this.player.refusalOf(action.type);
+    const refusal = this.player.refusalOf(
+      action.type,
+      'actor' in action ? action.actor : undefined,
+    );
     if (refusal !== undefined) {
       this.notify(refusal);
       return;

@@ -4,6 +4,7 @@ import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { OverviewArrow } from '../../charts/overview.js';
 import { activePaths } from '../../charts/taken.js';
+import { hasCrashed } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
 import { type Scene, type Subject, sceneOf } from '../model/chart-scene.js';
 import { lastTaken } from '../model/last-taken.js';
@@ -83,12 +84,15 @@ export class ChartSheet {
     const badges = this.#app.player.recording.isUserSystem ? instances.length : 0;
     if (chart !== this.#chart || badges !== this.#badges) this.#load(chart);
     this.#badges = badges;
+    const { recording, position } = this.#app.player;
+    const down = instances
+      .filter(({ name, value }) => value === null && hasCrashed(recording.stateOf(name, position)))
+      .map(({ label }) => label);
+    setText(this.#down, down.length === 0 ? '' : `down: ${down.join(', ')}`);
     const key = JSON.stringify([title, instances, changes[0]]);
     if (key === this.#drawn) return;
     this.#drawn = key;
     setText(this.#title, title);
-    const down = instances.filter(({ value }) => value === null).map(({ label }) => label);
-    setText(this.#down, down.length === 0 ? '' : `down: ${down.join(', ')}`);
     this.#mark(scene);
     if (chart === undefined) {
       const isRunning = instances.some(({ value }) => value !== null);

@@ -95,17 +95,14 @@ export function layoutCluster(
   return { width: size.width, height: size.height, places, islands };
 }
 
-/** Lays out one group on threads. Its clients are one box, in the corner nearest the leader. */
+/** Lays out one group on threads. Its clients are one box in the top left corner. */
 export function layoutLiveGroup(
   actors: readonly string[],
-  { clients, leader }: Readonly<Record<'clients' | 'leader', string>>,
+  clients: string,
   size: Size,
 ): ClusterLayout {
-  // Only a triangle leaves its corners free. Any other ring needs a margin on the left.
-  const isTriangle = actors.length === 3;
-  const layout = layoutCluster(actors, isTriangle ? [] : [clients], size, new Map([['', actors]]));
-  const x = isTriangle && leader === actors[1] ? size.width - LIVE_CLIENTS.x : LIVE_CLIENTS.x;
-  return { ...layout, places: new Map(layout.places).set(clients, { ...LIVE_CLIENTS, x }) };
+  const layout = layoutCluster(actors, [clients], size, new Map([['', actors]]));
+  return { ...layout, places: new Map(layout.places).set(clients, LIVE_CLIENTS) };
 }
 
 /** A node style together with an arrangement (ring or row). */

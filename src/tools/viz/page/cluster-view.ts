@@ -54,8 +54,6 @@ export class ClusterView implements View {
   #flights: readonly Flight[] = [];
   #trafficKey = '';
   #names = '';
-  /** The latest leader of a live group, next to which its clients are drawn. */
-  #leader = '';
   /** The cached size of the drawing. Reading it from the DOM would force a layout. */
   #size = { width: 600, height: 400 };
 
@@ -97,11 +95,7 @@ export class ClusterView implements View {
     const { player } = app;
     const { recording, position } = player;
     const actors = actorsShown(app);
-    const tab = liveTabOf(app);
-    if (tab !== undefined) this.#leader = leaderOf(app, actors) ?? this.#leader;
-    const names = [actors, recording.endpoints, recording.isUserSystem, tab, this.#leader].join(
-      '|',
-    );
+    const names = [actors, recording.endpoints, recording.isUserSystem, liveTabOf(app)].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
@@ -141,7 +135,7 @@ export class ClusterView implements View {
     const size = app.isLesson ? lessonSize(this.#size) : this.#size;
     const groups = isUserSystem ? new Map([['', actors]]) : undefined;
     const layout = isLive
-      ? layoutLiveGroup(actors, { clients: ALL_CLIENTS, leader: this.#leader }, size)
+      ? layoutLiveGroup(actors, ALL_CLIENTS, size)
       : layoutCluster(actors, endpoints, size, groups);
     const places = new Map(layout.places);
     for (const name of isLive ? endpoints : []) places.set(name, places.get(ALL_CLIENTS) as Place);

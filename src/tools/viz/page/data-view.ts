@@ -17,7 +17,7 @@ interface DataTable {
   /** The heading of the column for `DataRow.source`. */
   readonly source: string;
   readonly rows: readonly DataRow[];
-  /** The replica that has applied the most entries. Values that differ from its own are marked. */
+  /** The newest data that a replica has had. A running replica's other values are marked. */
   readonly newest?: DataRow | undefined;
 }
 
@@ -75,7 +75,6 @@ export function dataTableOf(app: App): DataTable {
   const all = recording.dataAt(position) ?? [];
   const isJob = recording.actors.some(isWorker);
   if (isJob) return { title: 'Words counted by each task', source: 'input', rows: all };
-  const isUp = ({ name }: DataRow) => recording.stateOf(name, position).status !== 'down';
   const rowsOf = (names: readonly string[]) => all.filter(({ name }) => names.includes(name));
   if (selection.type === 'shard') {
     const { shard } = selection;
@@ -88,7 +87,7 @@ export function dataTableOf(app: App): DataTable {
   }
   const { prefix, names } = focusedGroup(app);
   const rows = rowsOf(names);
-  const [newest] = rows.filter(isUp).sort((a, b) => Number(b.source) - Number(a.source));
+  const newest = recording.newestDataAt(position, names);
   const title = `Keys and values${prefix === '' ? '' : ` of ${groupTitle(prefix)}`}`;
   return { title, source: 'applied', rows, newest };
 }
@@ -127,6 +126,6 @@ function cellOf(key: string, row: DataRow, newest: DataRow): HTMLElement {
     ({ cells }) => cells.find((cell) => cell.key === key)?.value,
   );
   const text = value.length > VALUE_CHARS_MAX ? `…${value.slice(1 - VALUE_CHARS_MAX)}` : value;
-  if (value === latest) return h('td', { title: value }, text);
-  return h('td', { class: 'differs', title: `${value} (differs from ${newest.name})` }, text);
+  if (value === latest || row.source === 'down') return h('td', { title: value }, text);
+  return h('td', { class: 'differs', title: `${value} (outdated)` }, text);
 }

@@ -11,6 +11,7 @@ import type { App } from './app.js';
 import { type ChipPlace, layoutChips } from './chip-layout.js';
 import { type ClusterLayout, ISLAND, type Island } from './cluster-layout.js';
 import { asButton, s, set, setText } from './dom.js';
+import { MEANINGS } from './store-picture.js';
 
 /** The width that the enlarge button covers in the pane's corner. */
 const CORNER = 40;
@@ -146,7 +147,7 @@ export class Islands {
       set(text, 'y', place.height / 2 + 4);
       set(chip, 'font-size', place.width < 18 ? 9.5 : 11.5);
       set(chip, 'class', `shard ${holder.value}${shard === this.#selected ? ' selected' : ''}`);
-      set(chip, 'aria-label', `Shard ${shard} in group ${gid}: ${holder.value}`);
+      set(chip, 'aria-label', `Shard ${shard} in group ${gid}: ${MEANINGS[holder.value]}`);
       return key;
     });
   }

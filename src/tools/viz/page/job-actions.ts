@@ -1,5 +1,6 @@
 /** Toolbar actions for a MapReduce job: kill or stall a worker that is running a task. */
 
+import type { ActorState } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
 import { isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
@@ -19,8 +20,10 @@ export function jobActions(app: App): HTMLElement[] {
     ];
   }
   if (simulated === undefined) return [];
-  if (app.level !== undefined)
-    return [h('span', {}, 'The job is not running. Press “Start over”.')];
+  if (app.level !== undefined) {
+    const remedy = outcomeOf(coordinatorState(app)) === undefined ? 'heal all' : 'Start over';
+    return [h('span', {}, `The job is not running. Press “${remedy}”.`)];
+  }
   const again = (): void => {
     app.open(simulated.setup);
     app.play(true);
@@ -29,12 +32,13 @@ export function jobActions(app: App): HTMLElement[] {
 }
 
 /** False once the coordinator has ended the job, or if there is no job. */
-export function isJobRunning({ player: { recording, position } }: App): boolean {
-  const { status, snapshot } = recording.stateOf(
-    recording.actors.find(isCoordinator) ?? '',
-    position,
-  );
-  return status !== 'down' && outcomeOf(snapshot) === undefined;
+export function isJobRunning(app: App): boolean {
+  const state = coordinatorState(app);
+  return state.status !== 'down' && outcomeOf(state) === undefined;
+}
+
+export function coordinatorState({ player: { recording, position } }: App): ActorState {
+  return recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
 }
 
 /** Deletes the files of the selected map task, or else those of the first one that is done. */
@@ -58,23 +62,23 @@ function deleteOutput(app: App): void {
 function interrupt(app: App, type: 'kill' | 'pause'): void {
   const { player, selection } = app;
   const { recording, position } = player;
-  if (!recording.isSimulated) {
-    // The sampled attempts are outdated by the time that the action arrives.
-    const actor = recording.actors.find(
-      (it) => isWorker(it) && recording.stateOf(it, position).status === 'up',
-    );
-    if (actor === undefined)
-      app.notify('No worker is running. Press "heal all" to bring workers back.');
-    else app.act({ type, actor });
-    return;
-  }
   const coordinator = recording.actors.find(isCoordinator) ?? '';
-  const running = new Attempts().at(recording, coordinator, position).filter(({ end, worker }) => {
-    return end === null && isWorker(worker) && recording.stateOf(worker, position).status === 'up';
+  const workers = recording.actors.filter((name) => {
+    return isWorker(name) && recording.stateOf(name, position).status === 'up';
   });
+  const running = new Attempts()
+    .at(recording, coordinator, position)
+    .filter(({ end, worker }) => end === null && workers.includes(worker));
   const attempt =
     running.find(({ task }) => selection.type === 'task' && selection.task === task) ??
     running.at(-1);
+  const actor = attempt?.worker ?? workers[0];
+  if (!recording.isSimulated && actor !== undefined) {
+    // The worker may have another task by the time that the action arrives.
+    app.notify(`${type === 'kill' ? 'Killing' : 'Stalling'} ${shortName(actor)}.`);
+    app.act({ type, actor });
+    return;
+  }
   if (attempt === undefined) {
     app.notify('No worker is running a task. Press Play, or "heal all" to bring workers back.');
     return;

@@ -67,7 +67,7 @@ function coordinatorPart(app: App, assigned: readonly string[]): HTMLElement {
   const fault = faultOf(app.player, actor);
   const links = {
     'data-id': actor,
-    'data-to': fault !== 'crashed' && assigned.join(),
+    'data-to': fault !== 'down' && assigned.join(),
     'data-arrow': 'move',
   };
   const choice = selects(app, { type: 'actor', actor });

@@ -41,7 +41,7 @@ export class KeyValueView implements View {
       recording.stateOf(name, position).status === 'down' ? `${name} (down)` : name,
     );
     const replies = repliesOf(app);
-    const drawn = JSON.stringify([rows, heads, replies]);
+    const drawn = JSON.stringify([rows, newest, heads, replies]);
     if (drawn === this.#drawn) return;
     this.#drawn = drawn;
     const keys = [...new Set(rows.flatMap(({ cells }) => cells.map(({ key }) => key)))].sort();
@@ -96,8 +96,8 @@ function valueCell(key: string, row: DataRow, newest = row): HTMLElement {
   const [value, latest] = [row, newest].map(
     ({ cells }) => cells.find((it) => it.key === key)?.value,
   );
-  const mark = value === latest ? {} : { class: 'differs', title: `differs from ${newest.name}` };
-  return h('td', mark, value ?? '–');
+  const isOutdated = value !== latest && row.source !== 'down';
+  return h('td', isOutdated ? { class: 'differs', title: 'outdated' } : {}, value ?? '–');
 }
 
 /** Returns the number of pending requests and the latest replies, as lines of text. */

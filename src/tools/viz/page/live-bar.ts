@@ -66,5 +66,5 @@ function serverChip(server: string, away: readonly string[]): HTMLElement {
     'data-server': server,
     title: server,
   };
-  return h('span', attributes, `${serverLabel(server)}${isAway ? ' unreachable' : ''}`);
+  return h('span', attributes, `server ${serverLabel(server)}${isAway ? ' unreachable' : ''}`);
 }

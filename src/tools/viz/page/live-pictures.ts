@@ -92,7 +92,7 @@ export function liveStorePicture(app: App): HTMLElement {
       ),
     ),
     h('div', { class: 'groups' }, ...parts),
-    shardKey(),
+    shardKey(app),
   );
 }
 

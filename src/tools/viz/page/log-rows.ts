@@ -29,6 +29,7 @@ export interface LogRow {
   readonly actor: string;
   /** The node's log, or undefined if it is unknown. */
   readonly node: RaftNode | undefined;
+  /** Stays true after a restart until the node has loaded its log. */
   readonly isDown: boolean;
 }
 

@@ -79,7 +79,7 @@ export class LogsView implements View {
       const state = recording.stateOf(actor, position);
       const node = keptLogOf(state);
       const wasRaft = node !== undefined || /n\d+(@|$)/.test(actor);
-      return wasRaft ? [{ actor, node, isDown: state.status === 'down' }] : [];
+      return wasRaft ? [{ actor, node, isDown: state.snapshot === undefined }] : [];
     });
     const hasLogs = rows.some(({ node }) => showsLog(node));
     const noView = loadedRaft()?.isGo ? IN_GO : NO_VIEW;
@@ -150,7 +150,9 @@ export class LogsView implements View {
 }
 
 function textOf({ actor, node, isDown }: LogRow): string {
-  if (node === undefined) return `${actor} is down`;
+  if (node === undefined) return `${actor} is not running`;
   const log = `${actor}: ${countText(node.lastIndex, 'entry', 'entries')}`;
-  return isDown ? `${log} on disk; the node is down` : `${log}, ${node.commitIndex} committed`;
+  return isDown
+    ? `${log} on disk; the node is not running`
+    : `${log}, ${node.commitIndex} committed`;
 }

@@ -124,8 +124,9 @@ function start(saved: SavedRun | undefined): App {
     new BrokenView(byId('cluster')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),
-    new LogsView(app, byId('logs')),
+    // The Gantt chart hides or reveals the logs, which then measure their width.
     new GanttView(app, byId('logs')),
+    new LogsView(app, byId('logs')),
     new ChartView(app, byId('panel-chart')),
     new Inspector(byId('panel-state')),
     new EventsView(app, byId('panel-events')),

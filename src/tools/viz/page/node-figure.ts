@@ -112,7 +112,9 @@ export class NodeFigure {
     const { radius, lines } = this.#place;
     const term = node === undefined ? '' : `term ${node.term}`;
     const log = node === undefined || !showsLog(node) ? '' : commitText(node);
-    setText(this.#role, server === undefined ? role : `${role} on ${serverLabel(server)}`);
+    // Only the short role of a node that is down leaves space for the word "server".
+    const on = role === 'down' ? 'on server' : 'on';
+    setText(this.#role, server === undefined ? role : `${role} ${on} ${serverLabel(server)}`);
     setText(this.#term, term);
     setText(this.#log, inflow ?? (lines < 2 ? shortLog(node, role, radius >= TERM_RADIUS) : log));
     set(this.element, 'aria-description', `${this.#actor}: ${role}, ${term} ${log}`);
@@ -161,7 +163,8 @@ function nameOn(actor: string, radius: number): string {
 
 /** Two long numbers would be wider than the label. */
 function commitText({ commitIndex, lastIndex }: RaftNode): string {
-  if (lastIndex < 1000) return `${commitIndex} of ${lastIndex} committed`;
+  if (lastIndex < 100) return `${commitIndex} of ${lastIndex} committed`;
+  if (lastIndex < 1000) return `${commitIndex}/${lastIndex} committed`;
   return `${commitIndex.toLocaleString('en-US')} committed`;
 }
 

@@ -1,6 +1,7 @@
 /** Shows the search for bugs in the edited code, and offers the shortest failure. */
 
 import { LAB_CHECK, TOOL_LIMIT } from '../../labs/lab-world.js';
+import { paperRuleOf } from '../../labs/paper-rules.js';
 import { type FoundFailure, quickSearch, type SearchProgress } from '../../labs/quick-search.js';
 import { BUILT_IN_RAFT } from '../../labs/raft/sim-bed.js';
 import { type UserCode, userRaft } from '../../labs/user-raft.js';
@@ -109,8 +110,9 @@ function raftReport(
   const { invariant, detail } = failure.violation;
   const { headline, lines, run, scenario } = failure;
   const full = invariant === LAB_CHECK ? detail : `${headline}: ${detail}`;
-  // The detail names the servers of the search's run, which the built-in Raft's picture lacks.
-  const reason = sentence(`in that run: ${code === undefined ? headline : full}`);
+  // The built-in Raft's picture has other servers than the detail, so a rule's name replaces it.
+  const isNamed = code === undefined && paperRuleOf(invariant) !== undefined;
+  const reason = sentence(`in a separate test run: ${isNamed ? headline : full}`);
   const setup = { ...run, scenario, isCalm: true };
   return { state, text, failure: { verdict: verdictOf(failure), reason, lines, setup } };
 }

@@ -56,7 +56,7 @@ export function storePicture(app: App, picture: StorePicture): HTMLElement {
       controllerPart(app, overview),
     ),
     h('div', { class: 'groups' }, ...groups),
-    shardKey(),
+    shardKey(app),
   );
 }
 
@@ -77,7 +77,7 @@ export function groupPart(
 }
 
 /** Explains the colours of the shards. */
-export function shardKey(): HTMLElement {
+export function shardKey(app: App): HTMLElement {
   const item = (value: ShardValue, concept: string, text: string) =>
     h('span', { class: `of-${concept}` }, h('i', { class: `copy ${value}` }), text);
   return h(
@@ -86,6 +86,8 @@ export function shardKey(): HTMLElement {
     item('serving', 'moves', 'serves requests'),
     item('installing', 'moves', 'incoming copy'),
     item('frozen', 'freezing', 'refuses requests'),
+    // A simulation writes these words into the shard itself.
+    app.simulated === undefined && item('deleting', 'freezing', MEANINGS.deleting),
   );
 }
 

@@ -137,7 +137,8 @@ export class StoryView implements View {
     const { story: run } = app;
     if (run === undefined) return;
     const claims = run.claims();
-    const key = JSON.stringify([run.story.id, run.at, run.isGoing, run.hasDiverged, claims]);
+    const state = [run.isGoing, run.hasDiverged, run.isContradicted];
+    const key = JSON.stringify([run.story.id, run.at, state, claims]);
     if (key === this.#drawn) return;
     const isNew = !this.#drawn.startsWith(JSON.stringify([run.story.id, run.at]).slice(0, -1));
     this.#drawn = key;
@@ -189,7 +190,7 @@ export class StoryView implements View {
       ),
       h('p', { class: 'source' }, place, hasMorePanes(app) && morePanesButton(app)),
       h('ol', { class: 'beats', tabindex: 0, 'aria-live': 'polite' }, ...parts),
-      ...(run.hasDiverged ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
+      ...(run.isContradicted ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
       h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
     ];
   }
@@ -277,7 +278,7 @@ function menuItem(
 
 function claimList(claims: ReturnType<StoryRun['claims']>): HTMLElement {
   const items = claims.map(({ text, isTrue }) => {
-    const sign = { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not yet:' };
+    const sign = { class: 'sign', role: 'img', 'aria-label': isTrue ? 'true:' : 'not true now:' };
     return h('li', { class: isTrue ? 'true' : 'open' }, h('span', sign, isTrue ? '✓' : '·'), text);
   });
   return h('ul', { class: 'claims' }, ...items);

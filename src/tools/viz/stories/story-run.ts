@@ -95,6 +95,12 @@ export class StoryRun {
     return this.#at >= 0 && !this.isGoing && this.#finished === undefined;
   }
 
+  /** True if the run has diverged, or if the user has made a finished part's claim false. */
+  get isContradicted(): boolean {
+    if (this.hasDiverged) return true;
+    return !this.isGoing && !this.isUnmodified && this.claims().some(({ isTrue }) => !isTrue);
+  }
+
   /** True if playback must go through `advance`, because the script has more to do. */
   get isScripted(): boolean {
     return this.isGoing || (this.hasNext && this.isUnmodified && !this.hasDiverged);
@@ -126,11 +132,11 @@ export class StoryRun {
 
   /** Returns the claims of the current part, and whether each holds. */
   claims(): readonly { readonly text: string; readonly isTrue: boolean }[] {
-    const played = this.#finished;
+    const isPlayed = this.player.position <= (this.#finished?.end ?? -1);
     return claimsOf(this.part).map((claim) => ({
       text: claim.text,
       // The claims of a finished part stay true while the user looks at an earlier moment.
-      isTrue: played !== undefined || this.#holds(claim),
+      isTrue: isPlayed || this.#holds(claim),
     }));
   }
 
