@@ -26,6 +26,11 @@ export function test(...definition: Definition): void {
   if (HAS_SAMPLE) scaledTest(...definition);
 }
 
+/** Defines a test for the extended suite only. */
+export function repeatTest(...definition: Definition): void {
+  if (HAS_REPEATS) scaledTest(...definition);
+}
+
 /** The system suite runs the cases in `sample`, and the extended suite runs the others. */
 export function isSelected<T>(item: T, sample: readonly T[]): boolean {
   return sample.includes(item) ? HAS_SAMPLE : HAS_REPEATS;

@@ -1,3 +1,10 @@
+import { HAS_REPEATS, HAS_SAMPLE } from '../repeats.js';
 import { runOneSeed } from './one-seed.js';
 
-runOneSeed(({ lab, part }) => !/^(raft|shard)/.test(lab) && part.startsWith('2025'));
+/** These have a subset of the faults of the two tests whose names end in `Linearizable`. */
+const VARIANTS = /^(ManyPartitions|Persist|SnapshotRecover|SnapshotUnreliable)(?!.*Linearizable)/;
+
+runOneSeed(({ lab, part, name }) => {
+  const isInSuite = VARIANTS.test(name) ? HAS_REPEATS : HAS_SAMPLE;
+  return !/^(raft|shard)/.test(lab) && part.startsWith('2025') && isInSuite;
+});

@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
+import { isSelected, scaledTest, test } from '../repeats.js';
+import { helpOf } from '../tools/cli/in-process.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 import { commandLinesOf, examplesOf } from './examples.js';
 
 /** The README of the released version: its programs and commands keep working. */
 const RELEASED = 'test/fixtures/readme-0.1.0.txt';
-const CLI = join(ROOT, 'dist/src/cli/main.js');
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
 function run(args: readonly string[], cwd: string): string {
@@ -16,12 +16,12 @@ function run(args: readonly string[], cwd: string): string {
   return status === 0 ? stdout : `exit ${status}\n${stdout}${stderr}`;
 }
 
-test('documents: each example runs and prints what it says', async (t) => {
+scaledTest('documents: each example runs and prints what it says', async (t) => {
   // Inside the package, so that `import 'conclave'` finds it, but outside the folders of the build,
   // which other tests copy.
   const folder = join(ROOT, 'dist/manual-examples');
   rmSync(folder, { recursive: true, force: true });
-  for (const document of [...DOCUMENTS, RELEASED]) {
+  for (const document of [...DOCUMENTS, RELEASED].filter((it) => isSelected(it, DOCUMENTS))) {
     const { files, outputs } = examplesOf(read(document));
     const home = join(folder, document);
     if (files.size > 0) mkdirSync(home, { recursive: true });
@@ -32,17 +32,13 @@ test('documents: each example runs and prints what it says', async (t) => {
 });
 
 test('documents: each command line names a command and options that exist', async (t) => {
-  const helpOf = new Map<string, string>();
   for (const document of [...DOCUMENTS, RELEASED]) {
     for (const words of commandLinesOf(read(document))) {
       // `npm start` gives other options to the demo.
       const [first = '--help'] = words;
       const name = first.startsWith('-') ? 'demo' : first;
       const command = /^(-h|-v|--help|--version)$/.test(first) ? [] : [name];
-      const key = command.join();
-      const help = helpOf.get(key) ?? run([CLI, ...command, '--help'], ROOT);
-      helpOf.set(key, help);
-      t.notMatch(help, /^exit /, `${document}: ${words.join(' ')}`);
+      const help = helpOf(...command);
       // The argument after `--on-option` belongs to the batch system.
       const own = words.filter((_, at) => words[at - 1] !== '--on-option');
       for (const option of own.filter((word) => word.startsWith('--'))) {

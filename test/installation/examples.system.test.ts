@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file } from 'tap';
 import { envWithCertificates } from '../extra-certificates.js';
-import { HAS_REPEATS, scaledTest, test } from '../repeats.js';
+import { HAS_REPEATS, repeatTest, scaledTest, test } from '../repeats.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
 import { until } from '../until.js';
@@ -60,7 +60,7 @@ charges: [{"order":"42","cents":1999}]
   );
 });
 
-// Each example installs the package. These two start in the same way as the one above.
+// Each example installs the package. The others start in the same way as the one above.
 if (HAS_REPEATS) {
   scaledTest(
     'leader-election elects another process, with a higher token',
@@ -87,7 +87,7 @@ if (HAS_REPEATS) {
   });
 }
 
-test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
+repeatTest('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
   const summary = `GET /orders/:id requests=5 median=3ms max=11ms
 POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
@@ -95,7 +95,7 @@ PUT /orders/:id requests=3 median=9ms max=14ms
   t.equal(await example('mapreduce'), summary);
 });
 
-test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
+repeatTest('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
   t.match(
     await example('bank'),
     /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
@@ -156,7 +156,7 @@ scaledTest(
   },
   async (t) => {
     t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
-    const latest = HAS_REPEATS ? 'examples/nextjs' : '../my-bank';
+    const latest = HAS_REPEATS ? 'examples/nextjs' : 'examples/order-service';
     const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
     t.notMatch(packed, /node_modules|\.tgz|\/out\//);
   },

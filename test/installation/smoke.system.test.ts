@@ -25,7 +25,7 @@ import {
   ROOT,
   run,
 } from './forms.js';
-import { useCommands } from './use-commands.js';
+import { useCommands, useTools } from './use-commands.js';
 
 file.setTimeout(0);
 
@@ -41,7 +41,12 @@ const [clone, tarball, git] = [
 file.teardown(() => rmSync(temporary, { recursive: true, force: true }));
 await commitWorkingTree(clone);
 
-async function useEverything(t: Test, { project, entry }: Installation): Promise<void> {
+async function useEverything(t: Test, installation: Installation): Promise<void> {
+  await useCommandsAndLibrary(t, installation);
+  await useTools(t, installation.entry, join(installation.project, 'tools'));
+}
+
+async function useCommandsAndLibrary(t: Test, { project, entry }: Installation): Promise<void> {
   await useCommands(t, entry, join(project, 'commands'));
   const cwd = join(project, 'library');
   mkdirSync(cwd);
@@ -63,8 +68,10 @@ if (HAS_REPEATS) {
 
 scaledTest('a tarball works', { timeout: 0 }, async (t) => {
   const installation = await installTarball(clone, tarball);
-  if (HAS_SAMPLE) await useEverything(t, installation);
-  if (HAS_REPEATS) await t.resolves(run(tarball, installation.entry, 'demo'));
+  if (HAS_SAMPLE) await useCommandsAndLibrary(t, installation);
+  if (!HAS_REPEATS) return;
+  await useTools(t, installation.entry, join(tarball, 'tools'));
+  await t.resolves(run(tarball, installation.entry, 'demo'));
 });
 
 scaledTest(

@@ -18,11 +18,14 @@ const OFFLINE = [
   'mapreduce --task map --number 0 --out planned',
   'sim --scenario kv --seed 1 --duration 1 --trace run.jsonl --history history.jsonl',
   'run commit.ts --duration 0 --no-http',
-  'sim commit.ts --seed 1',
   'replay run.jsonl',
   'check history.jsonl --html history.html',
   'viz --export viz.html',
   'charts raft',
+];
+/** These commands are slow, and need no output of the others. */
+const TOOLS = [
+  'sim commit.ts --seed 1',
   'lab 3A/InitialElection raft.ts --jobs 1',
   'proof --scenario exactly-once --quick',
   'bench step --quick --runs 1 --option events=1000',
@@ -30,17 +33,33 @@ const OFFLINE = [
 
 type Command = (line: string) => Promise<void>;
 
-export async function useCommands(t: Test, entry: string, cwd: string): Promise<void> {
+/** Creates the folder with the input files, and returns a function that runs a command there. */
+function commandIn(t: Test, entry: string, cwd: string): Command {
   mkdirSync(cwd);
   writeFileSync(join(cwd, 'words.txt'), 'one two two');
   writeFileSync(join(cwd, 'raft.ts'), EXAMPLE);
   cpSync(new URL('../../../examples/two-phase-commit.ts', import.meta.url), join(cwd, 'commit.ts'));
-  const unused = new Set(COMMANDS.map(({ name }) => name));
-  const command: Command = async (line) => {
-    const words = line.split(' ');
-    unused.delete(words[0] as string);
-    const { code, stderr } = await conclave(words, { entry, cwd });
+  return async (line) => {
+    const { code, stderr } = await conclave(line.split(' '), { entry, cwd });
     t.equal(code, 0, line, { stderr });
+  };
+}
+
+export async function useTools(t: Test, entry: string, cwd: string): Promise<void> {
+  const command = commandIn(t, entry, cwd);
+  for (const line of TOOLS) await command(line);
+  courseOf(2024, join(cwd, 'src'));
+  if (!withGo.skip) await command('lab 3A/InitialElection ./src/raft --jobs 1');
+}
+
+/** Runs all commands except those of `useTools`. */
+export async function useCommands(t: Test, entry: string, cwd: string): Promise<void> {
+  const run = commandIn(t, entry, cwd);
+  const unused = new Set(COMMANDS.map(({ name }) => name));
+  for (const line of TOOLS) unused.delete(line.split(' ')[0] as string);
+  const command: Command = (line) => {
+    unused.delete(line.split(' ')[0] as string);
+    return run(line);
   };
   await command('cert ca');
   await command('cert server 127.0.0.1');
@@ -58,8 +77,6 @@ export async function useCommands(t: Test, entry: string, cwd: string): Promise<
   const put = `kv put key value --servers 127.0.0.1:${peerPort}`;
   await whileRunning(store, { entry, cwd }, () => command(put));
   for (const line of OFFLINE) await command(line);
-  courseOf(2024, join(cwd, 'src'));
-  if (!withGo.skip) await command('lab 3A/InitialElection ./src/raft --jobs 1');
   for (const name of ['viz', 'playground']) {
     await whileRunning(`${name} --port 0 --no-open`, { entry, cwd }, async (line) => {
       t.match(await textAt(/http:\S+/.exec(line)?.[0] as string), /<html/, `the port of ${name}`);

@@ -5,7 +5,7 @@ import { currentApi, missingFrom } from './public-api.js';
 
 file.setTimeout(0);
 
-const api = await currentApi();
+const api = currentApi();
 
 for (const release of RECORDED) {
   test(`every export, member, command and flag of ${release} still exists`, async (t) => {

@@ -6,16 +6,16 @@ import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import ts from 'typescript';
 import { COMMANDS } from '../../src/tools/cli/commands.js';
-import { ROOT, run } from '../installation/forms.js';
-import { MAIN } from '../tools/cli/child.js';
+import { ROOT } from '../installation/forms.js';
+import { helpOf } from '../tools/cli/in-process.js';
 
 /** The members of each export, such as `conclave/kv Clerk`, and the flags of each command. */
 export type Api = Map<string, readonly string[]>;
 
-export async function currentApi(): Promise<Api> {
+export function currentApi(): Api {
   const api = libraryApi();
   for (const { name } of COMMANDS) {
-    const help = await run(ROOT, process.execPath, MAIN, name, '--help');
+    const help = helpOf(name);
     api.set(`command ${name}`, help.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm) ?? []);
   }
   return api;

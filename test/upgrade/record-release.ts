@@ -164,7 +164,7 @@ try {
   await recordRetry();
   await recordSharedDurable();
   packReleased(root, `released-${release}`);
-  writeFileSync(apiFixture(release), formatApi(await currentApi()));
+  writeFileSync(apiFixture(release), formatApi(currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);
 } finally {
   process.chdir(tmpdir());

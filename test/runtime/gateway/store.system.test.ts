@@ -2,8 +2,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import type { RsmEndpoint } from '../../../src/store/clients/rsm-endpoint.js';
+import { repeatTest, test } from '../../repeats.js';
 import { HERE, serverOf } from './pair.js';
 import { clientOf, replicaOf, SERVERS, type Server, spawnReplica } from './replica.js';
 import { type WireTap, wireTap } from './wire-tap.js';
@@ -48,41 +49,45 @@ class Processes {
   }
 }
 
-test('gateway: a store on three servers loses nothing when any of them is killed', async (t) => {
-  const processes = new Processes(t);
-  let client: RsmEndpoint | undefined;
-  const { system, place } = await serverOf(t, 'client', {
-    onServer: ({ server, isConnected }) => {
-      if (!isConnected) client?.nodeDied(replicaOf(server));
-    },
-  });
-  processes.places.set('client', place);
-  await Promise.all(SERVERS.map((name) => processes.start(name)));
-  for (const name of SERVERS) {
-    processes.introduce(name);
-    system.servers.add(name, processes.places.get(name) as string);
-  }
-  const asked = clientOf(system);
-  const { clerk } = asked;
-  client = asked.client;
-  t.teardown(() => clerk.close());
+// The system suite kills complete servers in `store/bootstrap/kills.system.test.ts`.
+repeatTest(
+  'gateway: a store on three servers loses nothing when any of them is killed',
+  async (t) => {
+    const processes = new Processes(t);
+    let client: RsmEndpoint | undefined;
+    const { system, place } = await serverOf(t, 'client', {
+      onServer: ({ server, isConnected }) => {
+        if (!isConnected) client?.nodeDied(replicaOf(server));
+      },
+    });
+    processes.places.set('client', place);
+    await Promise.all(SERVERS.map((name) => processes.start(name)));
+    for (const name of SERVERS) {
+      processes.introduce(name);
+      system.servers.add(name, processes.places.get(name) as string);
+    }
+    const asked = clientOf(system);
+    const { clerk } = asked;
+    client = asked.client;
+    t.teardown(() => clerk.close());
 
-  let count = 0;
-  const append = async (times: number): Promise<void> => {
-    for (let at = 0; at < times; at++) await clerk.append('log', `${++count} `);
-  };
-  await append(20);
-  for (const victim of [...SERVERS, asked.client.client.target.split('@')[1] as Server]) {
-    const writing = append(20);
-    await processes.kill(victim);
-    await writing;
+    let count = 0;
+    const append = async (times: number): Promise<void> => {
+      for (let at = 0; at < times; at++) await clerk.append('log', `${++count} `);
+    };
     await append(20);
-    await processes.start(victim);
-    processes.introduce(victim);
-  }
-  const expected = Array.from({ length: count }, (_, at) => `${at + 1} `).join('');
-  t.equal(await clerk.get('log'), expected, `${count} writes, each once and in order`);
-});
+    for (const victim of [...SERVERS, asked.client.client.target.split('@')[1] as Server]) {
+      const writing = append(20);
+      await processes.kill(victim);
+      await writing;
+      await append(20);
+      await processes.start(victim);
+      processes.introduce(victim);
+    }
+    const expected = Array.from({ length: count }, (_, at) => `${at + 1} `).join('');
+    t.equal(await clerk.get('log'), expected, `${count} writes, each once and in order`);
+  },
+);
 
 test('gateway: writes continue while the link between the leader and one follower is cut', async (t) => {
   const servers = await Promise.all(SERVERS.map((name) => serverOf(t, name)));

@@ -34,9 +34,7 @@ const SAMPLE = [
   'one server, kill: conclave-data.json is missing',
   'cluster, kill: snapshot is changed in one bit',
   'cluster, kill: server.json is missing',
-  'cluster, kill: journal is changed in one bit',
   'cluster: three JSON files are garbage',
-  'cluster: a server moves',
 ];
 
 /** `CASES` selects cases by a regular expression. */

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import { RaftCluster, startServer, startStore } from '../../../src/entry/lazy.js';
 import { agreeAfterPowerFailure } from '../../../src/store/replicas/power-failure-recovery.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { firstOrRest, isSelected, scaledTest, test } from '../../repeats.js';
 import { ask, Fleet } from '../../store/bootstrap/fleet.js';
 import { served } from '../../tools/cli/served.js';
 import { until } from '../../until.js';
@@ -79,7 +79,8 @@ for (const [at, [name, lose]] of Object.entries(LOSSES).entries()) {
     t.ok((await store.clerk().lock('job').acquire()).token > token, 'no token is issued twice');
   });
 
-  test(`missing logs: the start fails if, for two of three replicas, ${name}`, async (t) => {
+  if (!isSelected(at, [0])) continue;
+  scaledTest(`missing logs: the start fails if, for two of three replicas, ${name}`, async (t) => {
     const { dataDir, folder } = await storeWithStaleReplica(t);
     for (const node of ['n1', 'n2']) {
       cpSync(folder(node), `${folder(node)}.kept`, { recursive: true });

@@ -78,7 +78,6 @@ const FAULTS: Record<string, [RegExp, (path: string) => void]> = {
 
 const SAMPLE = [
   'cluster: every *.log is emptied, then a kill',
-  'cluster: every *.log is emptied, then a clean stop',
   'one replica: the logs are cut and extended, then a clean stop',
   'one replica: the logs are replaced by copies, then a kill',
   'one replica: the snapshots are deleted, then a kill',

@@ -3,7 +3,7 @@
  * an intact majority. Otherwise nothing is moved. The system suite runs a sample.
  */
 import { t as file } from 'tap';
-import { isSelected, scaledTest, test } from '../../repeats.js';
+import { isSelected, repeatTest, scaledTest } from '../../repeats.js';
 import { assertFilled, endAll, fill, setBad, startServers } from './bad-disk-servers.js';
 
 file.setTimeout(0);
@@ -45,7 +45,8 @@ for (const [layout, words] of Object.entries(LAYOUTS)) {
   }
 }
 
-test('without a majority, a member with an unreadable log reports STORAGE', async (t) => {
+// The system suite checks this refusal on one server.
+repeatTest('without a majority, a member with an unreadable log reports STORAGE', async (t) => {
   const servers = await startServers(t, 3, ['--groups', '1']);
   const [a] = servers;
   await fill(servers);

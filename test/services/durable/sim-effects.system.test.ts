@@ -1,5 +1,5 @@
 /** Simulates what an application observes outside the store: actions, emits and snapshots. */
-import { test } from 'tap';
+
 import { assign, emit, setup } from 'xstate';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { COMMIT, RequestOf } from '../../../actors/durable/protocol.js';
@@ -11,7 +11,8 @@ import { decode } from '../../../src/services/durable/record/values.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import type { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { simulate, type World } from '../../../src/tools/sim/index.js';
-import { checkSeeds } from '../../tools/sim/seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, seedsUpTo } from '../../tools/sim/seed-batch.js';
 import type { Untyped } from './fixtures.js';
 
 const CLIENTS = 4;
@@ -146,26 +147,30 @@ class EffectsRun extends DurableRun {
   }
 }
 
-test('sim: actions and emits follow their commit at most once, and snapshots are in order', (t) => {
-  const scenario = { ...durableScenario(workflowWith(() => {})), hasSmallLimits: true };
-  checkSeeds(t, {
-    seeds: Number(process.env['SEEDS'] ?? 40),
-    run: (seed) => {
-      const start = (world: World) => new EffectsRun(world, seed % 2 ? inVersion3 : undefined);
-      return simulate({ scenario: { ...scenario, start }, seed });
-    },
-    reached: [
-      'action',
-      'emit',
-      'snapshot',
-      'durable.undoneCalls',
-      'durable.operatorInterventions',
-      'undo of an overdue lock',
-      'commit under an overdue lock',
-    ],
-  });
-  t.end();
-});
+scaledTest(
+  'sim: actions and emits follow their commit at most once, and snapshots are in order',
+  (t) => {
+    const scenario = { ...durableScenario(workflowWith(() => {})), hasSmallLimits: true };
+    checkSample(t, {
+      seeds: 40,
+      sample: [...seedsUpTo(8), 10, 17],
+      run: (seed) => {
+        const start = (world: World) => new EffectsRun(world, seed % 2 ? inVersion3 : undefined);
+        return simulate({ scenario: { ...scenario, start }, seed });
+      },
+      reached: [
+        'action',
+        'emit',
+        'snapshot',
+        'durable.undoneCalls',
+        'durable.operatorInterventions',
+        'undo of an overdue lock',
+        'commit under an overdue lock',
+      ],
+    });
+    t.end();
+  },
+);
 
 test('sim: the checks fail if the key of an undone send is forgotten', async (t) => {
   const bug = (ports: HostPorts): HostPorts => ({

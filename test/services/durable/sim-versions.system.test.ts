@@ -1,5 +1,4 @@
 /** Simulates two and three versions of a machine side by side, under faults. */
-import { test } from 'tap';
 import { type AnyStateMachine, assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import {
@@ -23,10 +22,11 @@ import { storedWorkOf } from '../../../src/services/durable/xstate/record.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { simulate, type World } from '../../../src/tools/sim/index.js';
+import { scaledTest, seedsFrom, test } from '../../repeats.js';
 
 const ACCOUNTS = 4;
 const ROUNDS = 12;
-const SEEDS = Number(process.env['SEEDS'] ?? 4);
+const SEEDS = seedsFrom(1, { system: 1, extended: 4 });
 /** The longest time between two restarts of a deploy. */
 const RESTART_MS = 8_000;
 const ROLLBACK_MS = 60_000;
@@ -224,8 +224,8 @@ function violationsOf(plan: Plan, seed: number, wrapPorts?: (ports: HostPorts) =
 }
 
 for (const [name, plan] of Object.entries(PLANS)) {
-  test(`sim: no step has the effect of an outdated machine, in ${name}`, async (t) => {
-    for (let seed = 1; seed <= SEEDS; seed++) t.same(violationsOf(plan, seed), [], `seed ${seed}`);
+  scaledTest(`sim: no step has the effect of an outdated machine, in ${name}`, async (t) => {
+    for (const seed of SEEDS) t.same(violationsOf(plan, seed), [], `seed ${seed}`);
   });
 
   test(`sim: the checkers fail if the deploys have no order, in ${name}`, async (t) => {

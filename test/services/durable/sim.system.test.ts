@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { test } from 'tap';
 import { assign, enqueueActions, fromCallback, fromPromise, sendTo, setup } from 'xstate';
 import { ByteReader, ByteWriter } from '../../../actors/codec/bytes.js';
 import {
@@ -22,6 +21,8 @@ import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, recordedFirst, seedsUpTo } from '../../tools/sim/seed-batch.js';
 import { DAY_MS, order } from './machines.js';
 
 const IDS = ['a', 'b', 'c', 'd'];
@@ -155,28 +156,30 @@ class LockCrashRun extends DurableRun {
   }
 }
 
-test('sim: events, messages, timers and jobs keep their guarantees under faults', async (t) => {
-  const totals = new Map<string, number>();
-  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 40); seed++) {
-    const variant = {
-      ...workflow,
-      repeatActions: seed % 4 === 0,
-      ...(seed % 7 < 3 && FAILING_WORK),
+scaledTest(
+  'sim: events, messages, timers and jobs keep their guarantees under faults',
+  async (t) => {
+    const run = (seed: number) => {
+      const variant = {
+        ...workflow,
+        repeatActions: seed % 4 === 0,
+        ...(seed % 7 < 3 && FAILING_WORK),
+      };
+      const scenario = { ...durableScenario(variant), hasSmallLimits: true };
+      if (seed % 5 === 0) {
+        scenario.start = (world) => new LockCrashRun(world, variant as unknown as Workflow);
+      }
+      return simulate({ scenario, seed, nodes: 1 + (seed % 3) });
     };
-    const scenario = { ...durableScenario(variant), hasSmallLimits: true };
-    if (seed % 5 === 0) {
-      scenario.start = (world) => new LockCrashRun(world, variant as unknown as Workflow);
-    }
-    const { violations, counters } = simulate({ scenario, seed, nodes: 1 + (seed % 3) });
-    t.same(violations, [], `seed ${seed}`);
-    for (const [name, n] of Object.entries(counters)) totals.set(name, n + (totals.get(name) ?? 0));
-  }
-  t.ok(totals.get('durable.undoneCalls'), 'crashes in the actions of a call');
-  t.ok(totals.get('durable.operatorInterventions'), 'crashes in the actions of a message');
-  for (const fault of ['crash', 'shutdown', 'partition', 'failover']) {
-    t.ok(totals.get(`durable.faults.${fault}`), fault);
-  }
-});
+    const reached = [
+      // These two count crashes in the actions of a call, and in those of a message.
+      'durable.undoneCalls',
+      'durable.operatorInterventions',
+      ...['crash', 'shutdown', 'partition', 'failover'].map((it) => `durable.faults.${it}`),
+    ];
+    checkSample(t, { seeds: 40, sample: seedsUpTo(10), run, reached });
+  },
+);
 
 test('sim: a seed replays exactly, and 30 days take few events', async (t) => {
   const scenario = durableScenario({
@@ -340,10 +343,10 @@ function scenarioWith(bug: Bug): Scenario {
 for (const [what, caught, bug, knownSeed = 1] of BUGS) {
   test(`sim: the checks fail if ${what}`, async (t) => {
     const scenario = scenarioWith(bug);
-    const seeds = new Set([knownSeed, ...Array.from({ length: 60 }, (_, at) => at + 1)]);
+    const seeds = recordedFirst(knownSeed, 60);
     const catches = (seed: number): boolean =>
       simulate({ scenario, seed }).violations.some(({ detail }) => caught.test(detail));
-    t.ok([...seeds].some(catches));
+    t.ok(seeds.some(catches));
   });
 }
 

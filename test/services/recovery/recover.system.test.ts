@@ -8,7 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import {
   recover,
@@ -18,6 +18,7 @@ import {
   startStore,
   verifyBackup,
 } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { unpackReleased } from '../../runtime/storage/released-data.js';
 import { copyDirectory, filesOf } from '../../store/backup/directories.js';
 import { conclave } from '../../tools/cli/child.js';
@@ -41,52 +42,55 @@ async function askRedis(dataDir: string, ...words: string[]): Promise<unknown> {
   return await wire.ask(...words).finally(() => wire.close());
 }
 
-test('recover: it reads the directories of earlier releases, and keeps their files', async (t) => {
-  const root = t.testdir();
-  const [first, second] = [join(root, 'first'), join(root, 'second')];
-  unpackReleased(first);
-  unpackReleased(second, 'released-0.1.1');
-  const dataDir = join(second, 'server-2');
-  const before = filesOf(dataDir);
-  const { report } = await recover({ dataDir, output: join(root, 'backup') });
-  t.equal(
-    (await verifyBackup({ from: join(root, 'backup') })).createdAt,
-    report?.groups
-      .map(({ lastEntryAt }) => lastEntryAt)
-      .sort()
-      .at(-1),
-    'the backup is as old as its data',
-  );
-  await t.rejects(recover({ dataDir, confirm: () => false }), { code: 'REFUSED' });
-  t.same(filesOf(dataDir), before, 'neither a backup nor a refusal changes a file');
-  await restore({ from: join(root, 'backup'), dataDir: join(root, 'restored') });
-  t.equal(await askRedis(join(root, 'restored'), 'DBSIZE'), 1007);
-  const { keptIn = '' } = await recover({ dataDir, confirm });
-  for (const path of [dataDir, join(root, 'restored')]) {
-    const { version } = JSON.parse(readFileSync(join(path, 'conclave-data.json'), 'utf8'));
-    t.equal(version, CLUSTER_VERSION, 'earlier releases refuse the directory');
-  }
-  t.same(
-    // The upgrade of the directory has added the log ids.
-    filesOf(keptIn).filter((it) => !it.startsWith('log-ids')),
-    before.filter((it) => !it.startsWith('lock')),
-  );
-  t.same(await askRedis(dataDir, 'MGET', 'a', 'scripted', 'k999'), ['42', 'hi!', 'v999']);
+repeatTest(
+  'recover: it reads the directories of earlier releases, and keeps their files',
+  async (t) => {
+    const root = t.testdir();
+    const [first, second] = [join(root, 'first'), join(root, 'second')];
+    unpackReleased(first);
+    unpackReleased(second, 'released-0.1.1');
+    const dataDir = join(second, 'server-2');
+    const before = filesOf(dataDir);
+    const { report } = await recover({ dataDir, output: join(root, 'backup') });
+    t.equal(
+      (await verifyBackup({ from: join(root, 'backup') })).createdAt,
+      report?.groups
+        .map(({ lastEntryAt }) => lastEntryAt)
+        .sort()
+        .at(-1),
+      'the backup is as old as its data',
+    );
+    await t.rejects(recover({ dataDir, confirm: () => false }), { code: 'REFUSED' });
+    t.same(filesOf(dataDir), before, 'neither a backup nor a refusal changes a file');
+    await restore({ from: join(root, 'backup'), dataDir: join(root, 'restored') });
+    t.equal(await askRedis(join(root, 'restored'), 'DBSIZE'), 1007);
+    const { keptIn = '' } = await recover({ dataDir, confirm });
+    for (const path of [dataDir, join(root, 'restored')]) {
+      const { version } = JSON.parse(readFileSync(join(path, 'conclave-data.json'), 'utf8'));
+      t.equal(version, CLUSTER_VERSION, 'earlier releases refuse the directory');
+    }
+    t.same(
+      // The upgrade of the directory has added the log ids.
+      filesOf(keptIn).filter((it) => !it.startsWith('log-ids')),
+      before.filter((it) => !it.startsWith('lock')),
+    );
+    t.same(await askRedis(dataDir, 'MGET', 'a', 'scripted', 'k999'), ['42', 'hi!', 'v999']);
 
-  await recover({ dataDir: join(first, 'serve-data'), confirm });
-  t.equal(await askRedis(join(first, 'serve-data'), 'DBSIZE'), 457);
-  for (const [path, count] of [
-    [join(first, 'store-data'), 300],
-    [join(second, 'shard-data'), 400],
-  ] as const) {
-    await recover({ dataDir: path, confirm });
-    t.equal(await keysIn(path, count), count);
-  }
-  const tally = { dataDir: join(second, 'tally-data'), stateMachine: join(second, 'tally.mjs') };
-  await recover({ ...tally, confirm });
-  await using machine = await startReplicated({ ...tally, replicas: 1 });
-  t.equal((await machine.read<Map<number, unknown>>()).size, 200);
-});
+    await recover({ dataDir: join(first, 'serve-data'), confirm });
+    t.equal(await askRedis(join(first, 'serve-data'), 'DBSIZE'), 457);
+    for (const [path, count] of [
+      [join(first, 'store-data'), 300],
+      [join(second, 'shard-data'), 400],
+    ] as const) {
+      await recover({ dataDir: path, confirm });
+      t.equal(await keysIn(path, count), count);
+    }
+    const tally = { dataDir: join(second, 'tally-data'), stateMachine: join(second, 'tally.mjs') };
+    await recover({ ...tally, confirm });
+    await using machine = await startReplicated({ ...tally, replicas: 1 });
+    t.equal((await machine.read<Map<number, unknown>>()).size, 200);
+  },
+);
 
 test('recover: it names missing groups and moving shards, and needs confirmation', async (t) => {
   const dataDir = join(t.testdir(), 'data');

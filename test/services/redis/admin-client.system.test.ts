@@ -5,7 +5,7 @@ import { t as file, test } from 'tap';
 import { askServer } from '../../../src/services/redis/admin/admin-client.js';
 import { ReplyReader } from '../../../src/services/redis/protocol/reply-reader.js';
 import { eachChunk, listening, writeCut } from '../../cut-streams.js';
-import { conclave } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 
 file.setTimeout(0);
 
@@ -75,7 +75,12 @@ test('admin status: a group whose leader this server does not reach is named', a
   const server = createServer((socket) => {
     socket.once('data', () => socket.end(`$${status.length}\r\n${status}\r\n`));
   });
-  const { stdout } = await conclave(['admin', '--port', `${await listening(t, server)}`, 'status']);
+  const { stdout } = await conclaveHere([
+    'admin',
+    '--port',
+    `${await listening(t, server)}`,
+    'status',
+  ]);
   t.same(stdout.match(/^no leader.*/gm), [
     'no leader of group 2 is reachable from this server: 1 of 2 replicas are up',
   ]);

@@ -2,7 +2,7 @@
 import { t as file, test } from 'tap';
 import { startServer } from '../../../src/entry/lazy.js';
 import { ask } from '../../store/bootstrap/fleet.js';
-import { conclave } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 
 file.setTimeout(0);
 
@@ -13,7 +13,7 @@ test('admin: the command line warns, and CONCLAVE.ADMIN logs and replies OK', as
     onEvent: (it) => it.type === 'log' && lines.push(it.message),
   });
   const admin = (line: string) =>
-    conclave(['admin', ...line.split(' '), '--port', `${server.port}`]);
+    conclaveHere(['admin', ...line.split(' '), '--port', `${server.port}`]);
   const weaker = /warning: shards have moved to group 2, which tolerates 0 replica failures/;
   t.match(await admin('join 2:1'), { code: 0, stdout: 'done', stderr: weaker });
   t.match(await admin('move 0,15 2'), { code: 0, stderr: weaker });

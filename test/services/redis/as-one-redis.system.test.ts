@@ -1,9 +1,10 @@
 /** Behaviour that clients expect from a standalone Redis. */
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
 import { ARGUMENTS_MAX } from '../../../src/services/redis/protocol/limits.js';
+import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from './wire-client.js';
 
 file.setTimeout(0);
@@ -38,7 +39,7 @@ test('standalone mode: the server reports no cluster, and lists its subcommands'
   t.ok(((await client.ask('COMMAND', 'LIST')) as string[]).includes('client|kill'));
 });
 
-test('standalone mode: a command may have a million arguments', async (t) => {
+repeatTest('standalone mode: a command may have a million arguments', async (t) => {
   const client = new WireClient(server.port);
   t.teardown(() => client.close());
   const count = ARGUMENTS_MAX - 1;

@@ -4,8 +4,9 @@
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { startServer } from '../../../src/services/redis/index.js';
+import { repeatTest, test } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -48,7 +49,7 @@ test('clients: redis-cli in both protocols, and its pipe mode', { skip }, async 
 
 const UNKNOWN = "ERR unknown command 'nothing', with args beginning with: 'x' '0' \n\n";
 
-test('clients: redis-benchmark with and without a pipeline', { skip }, async (t) => {
+repeatTest('clients: redis-benchmark with and without a pipeline', { skip }, async (t) => {
   const server = await startServer({ groups: 1, memory: true, port: 0 });
   t.teardown(() => server.close());
   for (const pipeline of ['1', '16']) {

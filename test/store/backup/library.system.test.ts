@@ -2,7 +2,7 @@
 import { createReadStream, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { assign, createMachine, fromPromise, sendTo } from 'xstate';
 import { type Durable, instanceRef } from '../../../src/entry/durable.js';
 import {
@@ -17,6 +17,7 @@ import {
   startTelemetry,
 } from '../../../src/entry/lazy.js';
 import { CodeRecord } from '../../../src/services/replicated/code-record.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { ask, freePorts } from '../bootstrap/fleet.js';
 import { copyDirectory } from './directories.js';
 
@@ -281,30 +282,33 @@ test('recover: durable groups from different moments exchange messages again', a
   await t.resolves(totalAfterRound(bank));
 });
 
-for (const size of [1, 2]) {
-  test(`restore: a standby of ${size} that starts last issues the highest tokens`, async (t) => {
-    const root = t.testdir();
-    const from = join(root, 'backup');
-    await using old = await startStore({ replicas: 1, groups: 1 });
-    await old.backup(from);
-    for (const name of ['standby-0', 'main']) await restore({ from, dataDir: join(root, name) });
-    const peerPorts = await freePorts(size);
-    const startStandby = (at: number): Promise<KvStore> => {
-      const member = {
-        join: peerPorts.map((it) => `127.0.0.1:${it}`),
-        peerPort: peerPorts[at] ?? 0,
+for (const size of firstOrRest([1, 2])) {
+  scaledTest(
+    `restore: a standby of ${size} that starts last issues the highest tokens`,
+    async (t) => {
+      const root = t.testdir();
+      const from = join(root, 'backup');
+      await using old = await startStore({ replicas: 1, groups: 1 });
+      await old.backup(from);
+      for (const name of ['standby-0', 'main']) await restore({ from, dataDir: join(root, name) });
+      const peerPorts = await freePorts(size);
+      const startStandby = (at: number): Promise<KvStore> => {
+        const member = {
+          join: peerPorts.map((it) => `127.0.0.1:${it}`),
+          peerPort: peerPorts[at] ?? 0,
+        };
+        const options = { replicas: 1, groups: 1, ...(size > 1 && member) };
+        return startStore({ dataDir: join(root, `standby-${at}`), ...options });
       };
-      const options = { replicas: 1, groups: 1, ...(size > 1 && member) };
-      return startStore({ dataDir: join(root, `standby-${at}`), ...options });
-    };
-    // The first server of the cluster already waits for its peer while the main store runs.
-    const waiting = size > 1 ? startStandby(0) : undefined;
-    await using main = await startStore({ dataDir: join(root, 'main') });
-    const { token } = await main.clerk().lock('lock').acquire();
-    await using standby = await startStandby(size - 1);
-    await using _ = await waiting;
-    t.ok((await standby.clerk().lock('lock').acquire()).token > token);
-  });
+      // The first server of the cluster already waits for its peer while the main store runs.
+      const waiting = size > 1 ? startStandby(0) : undefined;
+      await using main = await startStore({ dataDir: join(root, 'main') });
+      const { token } = await main.clerk().lock('lock').acquire();
+      await using standby = await startStandby(size - 1);
+      await using _ = await waiting;
+      t.ok((await standby.clerk().lock('lock').acquire()).token > token);
+    },
+  );
 }
 
 test('restore: the first start lets the main thread run while it installs the data', async (t) => {

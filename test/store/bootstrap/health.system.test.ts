@@ -1,6 +1,6 @@
 /** Health checks and status output while servers start and stop. */
 import { t as file, test } from 'tap';
-import { conclave } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
 import { Fleet, freePorts, ServerProcess } from './fleet.js';
 
@@ -27,7 +27,7 @@ test('serve --health-port: alive all the time, ready while it has a majority', a
   t.match(a.stdout, ` health=127.0.0.1:${health}`);
   await fleet.get('c').end('SIGKILL');
   await until(async () => (await get('/readyz?verbose')) === '200 ok');
-  const admin = (...words: string[]) => conclave(['admin', '--port', `${a.port}`, ...words]);
+  const admin = (...words: string[]) => conclaveHere(['admin', '--port', `${a.port}`, ...words]);
   let status = '';
   await until(async () => {
     status = (await admin('status')).stdout;

@@ -1,26 +1,31 @@
 /** `conclave serve --join`: a cluster of processes on this machine. */
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { ask, Fleet } from './fleet.js';
 
 file.setTimeout(0);
 
 const NAMES = ['a', 'b', 'c'];
 
-test('serve --join: three servers bootstrap one store, which survives the loss of any of them', async (t) => {
-  const fleet = await Fleet.of(t, NAMES);
-  await fleet.startAll();
-  for (const name of NAMES) t.equal(await ask(fleet.get(name).port, 'SET', name, '1'), 'OK');
-  for (const name of NAMES) {
-    const others = NAMES.filter((it) => it !== name);
-    await fleet.get(name).end('SIGKILL');
-    const [first = '', second = ''] = others;
-    const { port: left } = fleet.get(first);
-    t.equal(await ask(left, 'SET', name, '2'), 'OK', `without ${name} it is written`);
-    t.equal(await ask(fleet.get(second).port, 'GET', name), '2', 'and read at the other');
-    const port = await fleet.start(name).ready();
-    t.equal(await ask(port, 'GET', name), '2', 'the same command brings it back');
-  }
-});
+// The system suite kills random servers in `kills.system.test.ts`.
+repeatTest(
+  'serve --join: three servers bootstrap one store, which survives the loss of any of them',
+  async (t) => {
+    const fleet = await Fleet.of(t, NAMES);
+    await fleet.startAll();
+    for (const name of NAMES) t.equal(await ask(fleet.get(name).port, 'SET', name, '1'), 'OK');
+    for (const name of NAMES) {
+      const others = NAMES.filter((it) => it !== name);
+      await fleet.get(name).end('SIGKILL');
+      const [first = '', second = ''] = others;
+      const { port: left } = fleet.get(first);
+      t.equal(await ask(left, 'SET', name, '2'), 'OK', `without ${name} it is written`);
+      t.equal(await ask(fleet.get(second).port, 'GET', name), '2', 'and read at the other');
+      const port = await fleet.start(name).ready();
+      t.equal(await ask(port, 'GET', name), '2', 'the same command brings it back');
+    }
+  },
+);
 
 test('serve --join: a stopped server exits with 0 and can rejoin', async (t) => {
   const fleet = await Fleet.of(t, NAMES);

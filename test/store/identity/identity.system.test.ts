@@ -4,6 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { conclave } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
 import { ask, freePorts, ServerProcess } from '../bootstrap/fleet.js';
 
@@ -31,7 +32,7 @@ function machinesOf(t: Test) {
 const addressOf = ({ peer }: Machine): string => `127.0.0.1:${peer}`;
 const kill = (...all: Machine[]) => Promise.all(all.map((it) => it.process.end('SIGKILL')));
 const admin = (it: Machine, ...words: string[]) =>
-  conclave(['admin', ...words, '--port', `${it.process.port}`]);
+  conclaveHere(['admin', ...words, '--port', `${it.process.port}`]);
 
 function start(machine: Machine, list: readonly Machine[]): ServerProcess {
   const { name, data, peer, health } = machine;
@@ -109,7 +110,10 @@ test('identity: a recovered cluster never serves next to the old one', async (t)
   const id = /^cluster (\w{16})$/m.exec((await admin(a, 'status')).stdout)?.[1];
   t.match(await get(b, '/metrics'), `conclave_cluster_info{cluster_id="${id}"} 1`);
   await admin(c, 'backup', `${c.data}.backup`);
-  t.match((await conclave(['restore', `${c.data}.backup`, '--verify'])).stdout, `cluster ${id}`);
+  t.match(
+    (await conclaveHere(['restore', `${c.data}.backup`, '--verify'])).stdout,
+    `cluster ${id}`,
+  );
 
   await kill(a);
   const recover = () => conclave(['recover', '--yes', '--data', a.data]);

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { connectDurable, startDurable, startStore } from '../../../src/entry/lazy.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
@@ -10,27 +9,31 @@ import { readAttachPort } from '../../../src/store/remote/attach-port.js';
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { RemoteStore } from '../../../src/store/remote/remote-store.js';
 import type { Candidate } from '../../../src/store/remote/server-connector.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { freePorts } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { kill, startProcess } from './processes.js';
 
-for (const layout of [{}, { groups: 1, shards: 2 }]) {
-  test(`attach: sends apply once across a takeover, with ${JSON.stringify(layout)}`, async (t) => {
-    const options = { dataDir: t.testdir(), attach: true, replicas: 1, ...layout };
-    const owner = startProcess(t, 'owner', options);
-    await once(owner, 'message');
-    const handles = await Promise.all([0, 1].map(() => startDurable({ ...options, machines })));
-    t.teardown(() => Promise.all(handles.map((it) => it.close())));
-    const counts = handles.map(async (durable, id) => {
-      const ledger = await durable.create('ledger', `${id}`);
-      for (let sent = 0; sent < 100; sent++) {
-        if (sent === 50) setImmediate(kill, owner);
-        await ledger.send({ type: 'add', number: 1 });
-      }
-      return (await ledger.getSnapshot()).context.count;
-    });
-    t.same(await Promise.all(counts), [100, 100]);
-  });
+for (const layout of firstOrRest([{}, { groups: 1, shards: 2 }])) {
+  scaledTest(
+    `attach: sends apply once across a takeover, with ${JSON.stringify(layout)}`,
+    async (t) => {
+      const options = { dataDir: t.testdir(), attach: true, replicas: 1, ...layout };
+      const owner = startProcess(t, 'owner', options);
+      await once(owner, 'message');
+      const handles = await Promise.all([0, 1].map(() => startDurable({ ...options, machines })));
+      t.teardown(() => Promise.all(handles.map((it) => it.close())));
+      const counts = handles.map(async (durable, id) => {
+        const ledger = await durable.create('ledger', `${id}`);
+        for (let sent = 0; sent < 100; sent++) {
+          if (sent === 50) setImmediate(kill, owner);
+          await ledger.send({ type: 'add', number: 1 });
+        }
+        return (await ledger.getSnapshot()).context.count;
+      });
+      t.same(await Promise.all(counts), [100, 100]);
+    },
+  );
 }
 
 test('attach: of simultaneous starts one owns the store, and its clients keep their locks', async (t) => {

@@ -12,7 +12,8 @@ import {
 } from '../../../src/runtime/gateway/rotate-authority.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
-import { conclave, MAIN } from '../../tools/cli/child.js';
+import { MAIN } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { previousRelease, skip } from '../../upgrade/previous-release.js';
 import { Fleet } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
@@ -42,7 +43,7 @@ test('app certificates: a server accepts only a valid one, also after a rotation
   await t.rejects(use(expired), { code: 'REFUSED', message: /has expired/ });
   await t.rejects(use(redis), { code: 'REFUSED', message: /not for an application/ });
   await t.rejects(use(), { code: 'REFUSED', message: /uses TLS certificates and this client/ });
-  await conclave(['cert', 'app', 'cli', '--dir', ca]);
+  await conclaveHere(['cert', 'app', 'cli', '--dir', ca]);
   await t.resolves(use(join(ca, 'apps', 'cli')));
   for (const step of [startRotation, reissueAll, finishRotation]) {
     await step(ca, 100);
@@ -75,7 +76,7 @@ for (const release of firstOrRest(['current', '0.1.1', '0.2.0'] as const)) {
           '--key',
           `${stem}.key`,
         ];
-        return conclave(['admin', 'status', '--port', `${port}`, ...files]);
+        return conclaveHere(['admin', 'status', '--port', `${port}`, ...files]);
       };
       t.match((await status(join(server, 'server'))).stdout, 'configuration');
       t.match(await status(join(app, 'app')), { stdout: /^$/, stderr: /certificate/ });

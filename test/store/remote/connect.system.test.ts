@@ -6,6 +6,7 @@ import { connectDurable, connectStore, startTelemetry } from '../../../src/entry
 import { clientFrame, TO_SERVER } from '../../../src/store/remote/client-protocol.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { conclave } from '../../tools/cli/child.js';
+import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
 import { Fleet, freePorts, ServerProcess } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
@@ -131,7 +132,7 @@ test('serve --durable: one server runs without --join, and serves conclave admin
   t.teardown(() => wire.close());
   t.match(await wire.ask('AUTH', 'local-admin', 'wrong'), Error);
   t.match(await wire.ask('CONCLAVE.ADMIN', 'stop'), { message: /^NOAUTH/ });
-  const admin = (...rest: string[]) => conclave(['admin', '--port', `${port}`, ...rest]);
+  const admin = (...rest: string[]) => conclaveHere(['admin', '--port', `${port}`, ...rest]);
   t.match(await admin('status'), { stdout: /leader/ });
   t.match(await admin('backup', join(folder, 'backup')), { stdout: /^wrote / });
   t.match(await admin('stop'), { stdout: /done/ });

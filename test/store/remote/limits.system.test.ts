@@ -1,4 +1,4 @@
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { type StoreOptions, startDurable, startStore } from '../../../src/entry/lazy.js';
 import type { Transport } from '../../../src/runtime/gateway/transport.js';
 import { Durable } from '../../../src/services/durable/api/start-durable.js';
@@ -10,6 +10,7 @@ import { CALL_BYTES_MAX, CALLS_MAX } from '../../../src/store/remote/client-prot
 import { NODE_PORTS } from '../../../src/store/remote/node-ports.js';
 import { type Handshake, ServerConnection } from '../../../src/store/remote/server-connection.js';
 import { ownOrAttach, type SharedContent } from '../../../src/store/remote/shared-store.js';
+import { repeatTest, test } from '../../repeats.js';
 import { until } from '../../until.js';
 import { machines } from './orders.js';
 
@@ -59,14 +60,18 @@ test("limits: a client stays within the server's limits on calls in flight", asy
   }
 });
 
-test('limits: an attached client writes 140 MiB at once, and reads them as one value', async (t) => {
-  const options = optionsOf(t, { replicas: 3, maxRaftState: -1 });
-  closing(t, await startStore(options));
-  const clerk = closing(t, await startStore(options)).clerk();
-  const part = new Uint8Array(MIB);
-  await Promise.all(Array.from({ length: 140 }, () => clerk.append('k', part)));
-  t.equal((await clerk.getBytes('k'))?.length, 140 * MIB);
-});
+// This repeats the test above with a real store.
+repeatTest(
+  'limits: an attached client writes 140 MiB at once, and reads them as one value',
+  async (t) => {
+    const options = optionsOf(t, { replicas: 3, maxRaftState: -1 });
+    closing(t, await startStore(options));
+    const clerk = closing(t, await startStore(options)).clerk();
+    const part = new Uint8Array(MIB);
+    await Promise.all(Array.from({ length: 140 }, () => clerk.append('k', part)));
+    t.equal((await clerk.getBytes('k'))?.length, 140 * MIB);
+  },
+);
 
 for (const layout of [{}, { groups: 1, shards: 2 }]) {
   test(`limits: a full server refuses a clerk's writes, with ${JSON.stringify(layout)}`, async (t) => {

@@ -8,13 +8,14 @@ import { CHARTS } from '../../../machines/charts.js';
 import { drawMachine } from '../../../src/tools/charts/index.js';
 import { writeDrawing } from '../../../src/tools/cli/draw-charts.js';
 import { conclave } from './child.js';
+import { conclaveHere } from './in-process.js';
 
 test('charts: lists the charts, prints one, or writes all to files', async (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'conclave-charts-'));
   t.teardown(() => rmSync(cwd, { recursive: true }));
   const names = CHARTS.map(({ name }) => name);
   const [listed, one, all, json] = await Promise.all([
-    conclave(['charts', '--list'], { cwd }),
+    conclaveHere(['charts', '--list']),
     conclave(['charts', 'task'], { cwd }),
     conclave(['charts', '--format', 'mermaid'], { cwd }),
     conclave(['charts', 'task', 'job', '--format', 'dot', '--out', 'drawn', '--json'], { cwd }),
@@ -59,13 +60,18 @@ test('charts: overwrites earlier drawings, but no other files', async (t) => {
 });
 
 test('charts: reports a directory that cannot be created', async (t) => {
-  const { code, stderr } = await conclave(['charts', 'task', '--out', '/proc/no/such/directory']);
+  const { code, stderr } = await conclaveHere([
+    'charts',
+    'task',
+    '--out',
+    '/proc/no/such/directory',
+  ]);
   t.equal(code, 1);
   t.match(stderr, /cannot write '.*task\.svg': E.*; choose another --out/);
 });
 
 test('charts: an unknown name is a usage error that lists the valid names', async (t) => {
-  const { code, stderr } = await conclave(['charts', 'raf']);
+  const { code, stderr } = await conclaveHere(['charts', 'raf']);
   t.equal(code, 2);
   const names = CHARTS.map(({ name }) => name).join(', ');
   t.match(stderr, `there is no chart 'raf'; the charts are ${names}`);

@@ -1,5 +1,6 @@
 import { test } from 'tap';
 import { conclave, START } from './child.js';
+import { conclaveHere } from './in-process.js';
 
 test('entry: help and version go to standard output and exit 0', async (t) => {
   const [help, version, nothing] = await Promise.all([
@@ -36,10 +37,10 @@ test('entry: a pipe that closes early is not an error', async (t) => {
 test('bench: lists the benchmarks, and rejects unknown names before measuring', async (t) => {
   const [list, json, name, option, value] = await Promise.all([
     conclave(['bench', '--list']),
-    conclave(['bench', '--list', '--json']),
-    conclave(['bench', 'elections']),
-    conclave(['bench', 'step', '--option', 'nope=1']),
-    conclave(['bench', 'reads', '--option', 'clients=7000']),
+    conclaveHere(['bench', '--list', '--json']),
+    conclaveHere(['bench', 'elections']),
+    conclaveHere(['bench', 'step', '--option', 'nope=1']),
+    conclaveHere(['bench', 'reads', '--option', 'clients=7000']),
   ]);
   t.match(list, { code: 0, stderr: '', stdout: /^step +the cost of an event/m });
   t.match(JSON.parse(json.stdout), { benchmarks: { 0: { name: 'step' } } });

@@ -8,10 +8,20 @@ import { Output } from '../../../src/tools/cli/output.js';
 import { parseCommandLine } from '../../../src/tools/cli/program.js';
 import type { Ended } from './child.js';
 
-function prepare(words: readonly string[], stdout: NodeJS.WriteStream, stderr: NodeJS.WriteStream) {
+function parse(words: readonly string[]) {
   const colours = coloursFor({ isTerminal: false, env: {}, isPlain: true });
-  const options = { specs: COMMANDS, version: '0', colours, columns: 80 };
-  const request = parseCommandLine(words, options);
+  return parseCommandLine(words, { specs: COMMANDS, version: '0', colours, columns: 80 });
+}
+
+/** Returns the output of `--help`. Throws if the command does not exist. */
+export function helpOf(...command: readonly string[]): string {
+  const request = parse([...command, '--help']);
+  if (request.kind !== 'text') throw new Error('--help printed no text');
+  return request.text;
+}
+
+function prepare(words: readonly string[], stdout: NodeJS.WriteStream, stderr: NodeJS.WriteStream) {
+  const request = parse(words);
   if (request.kind !== 'run') throw new Error('it is not run');
   const { spec, operands, values, given, settings } = request;
   const streams = { stdout, stderr, env: {} };

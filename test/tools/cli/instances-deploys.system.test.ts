@@ -5,6 +5,7 @@ import { note, untyped } from '../../services/durable/fixtures.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { conclave } from './child.js';
+import { conclaveHere } from './in-process.js';
 
 const { createMachine, raise, sendTo } = untyped;
 const PAY = { type: 'pay' };
@@ -28,9 +29,9 @@ test('instances: deploys --rollback, and then skip --all and retry', async (t) =
   const options = { leaseMs: 2_500, onError: ({ id }: { id?: string }) => void reported.add(id) };
   const local = { join: servers, peerPort, dataDir: t.testdir() };
   await using old = await startDurable({ ...options, ...local, machines: { order: first } });
-  const run = async (line: string) => {
+  const run = async (line: string, start = conclaveHere) => {
     const words = ['instances', ...line.split(' '), '--servers', String(servers), '--json'];
-    const { code, stdout } = await conclave(words);
+    const { code, stdout } = await start(words);
     return { code, ...JSON.parse(stdout) };
   };
   const idsOf = async (status: string): Promise<string[]> => {
@@ -45,7 +46,7 @@ test('instances: deploys --rollback, and then skip --all and retry', async (t) =
     await caller.get('order', id).send({ type: 'plan' }, { create: true });
   }
   await caller.get('order', 'sender').send({ type: 'cancel' }, { create: true });
-  t.match(await run('deploys'), {
+  t.match(await run('deploys', conclave), {
     deploys: [
       { machine: 'order', status: 'replaced', processes: [{ role: 'worker' }] },
       { machine: 'order', status: 'current', processes: [{ role: 'caller' }] },
@@ -53,12 +54,14 @@ test('instances: deploys --rollback, and then skip --all and retry', async (t) =
   });
   t.match(await run('deploys order --rollback'), { code: 1, error: { code: 'REFUSED' } });
   await caller.close();
-  t.match(await run('deploys --rollback'), {
+  t.match(await run('deploys --rollback', conclave), {
     code: 0,
     deploys: [{ status: 'current' }, { status: 'rolled back', processes: [] }],
   });
 
   await until(() => ['dropped', 'kept', 'messages'].every((id) => reported.has(id)));
+  await until(async () => (await idsOf('set-aside')).length >= 2);
+  await until(async () => (await idsOf('retrying')).includes('messages'));
   t.same([await idsOf('set-aside'), await idsOf('retrying')], [['dropped', 'kept'], ['messages']]);
   await t.resolves(old.get('order', 'kept').send(PAY));
   t.match(await run('show order kept'), { timers: [], setAside: [{ type: 'remind' }] });
@@ -71,6 +74,6 @@ test('instances: deploys --rollback, and then skip --all and retry', async (t) =
   t.match(await run('skip order dropped'), { code: 0, status: 'active' });
 
   await using next = await connect(true);
-  t.match(await run('retry order --all'), { code: 0, continued: 1 });
+  t.match(await run('retry order --all', conclave), { code: 0, continued: 1 });
   t.same((await next.get('order', 'kept').getSnapshot()).context.notes, ['pay', 'remind']);
 });

@@ -52,8 +52,7 @@ async function startService(t: Test) {
 }
 
 test('instances: send, show and list work on a shared data directory', async (t) => {
-  const { dataDir } = await startService(t);
-  const run = commandFor(['--data', dataDir], conclave);
+  const { dataDir, run } = await startService(t);
   const send = () => run('send order 1 {"type":"add","n":2} --idempotency-key k');
   t.match(await send().then(send), { code: 0, context: { n: 2 } });
   t.match(await run('show order 1'), {
@@ -105,7 +104,15 @@ test('instances: skip continues an instance, and delete removes it', async (t) =
   await ref.getSnapshot();
   t.match(await run('skip order 1'), { code: 0, status: 'active', value: 'closing' });
   t.match(await run('skip order 1'), { code: 0, ignored: true });
-  const shown = await conclave(['instances', 'show', 'order', '1', '--data', dataDir, '--limit=1']);
+  const shown = await conclaveHere([
+    'instances',
+    'show',
+    'order',
+    '1',
+    '--data',
+    dataDir,
+    '--limit=1',
+  ]);
   t.match(shown.stdout, /\n +(\d+) +\S+ +skip +- +closing\n +incomplete: 1 of \1 steps/);
   t.match(await run('delete order 1'), { code: 0, status: 'deleted' });
   t.match(await run('delete order 1'), { code: 1, error: { message: /not exist; check/ } });
@@ -124,7 +131,7 @@ test('instances: a send has no effect without a worker, and one effect with two'
     return durable;
   };
   const ref = await (await connect(false)).create('order', '1');
-  const run = commandFor(['--servers', fleet.list, '--certs', app], conclave);
+  const run = commandFor(['--servers', fleet.list, '--certs', app]);
   const { error } = await run('send order 1 {"type":"add","n":10} --timeout 3000');
   t.match(error, { code: 'TIMEOUT', message: /no effect.*worker/ });
   await Promise.all([connect(true), connect(true)]);

@@ -6,7 +6,7 @@ import { ask, Fleet, freePorts, ServerProcess } from '../../store/bootstrap/flee
 import { machines } from '../../store/remote/orders.js';
 import { until } from '../../until.js';
 import { conclave } from './child.js';
-import { runHere } from './in-process.js';
+import { conclaveHere, runHere } from './in-process.js';
 
 const NOT_A_PEER_PORT = { code: 'REFUSED', message: /use the --peer-port/ };
 
@@ -29,7 +29,7 @@ test('serve --store: it has admin commands and metrics, and refuses other client
   await t.rejects(connectStore({ servers: [`127.0.0.1:${port}`] }), NOT_A_PEER_PORT);
   t.match(await ask(port, 'GET', 'k'), { message: /accepts no Redis commands/ });
 
-  const admin = (...rest: string[]) => conclave(['admin', '--port', `${port}`, ...rest]);
+  const admin = (...rest: string[]) => conclaveHere(['admin', '--port', `${port}`, ...rest]);
   t.match(JSON.parse((await admin('status', '--json')).stdout), { groups: [{ leader: /^g1n1/ }] });
   t.match(await admin('backup', join(folder, 'backup')), { stdout: /^wrote / });
   await admin('stop');

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { test } from 'tap';
 import { SeedPool } from '../../../src/tools/cli/seed-pool.js';
+import { firstOrRest, HAS_SAMPLE, scaledTest } from '../../repeats.js';
 
 /** A correct machine. Later methods replace earlier ones. */
 const machine = (methods: string, top = ''): string => `${top}
@@ -92,31 +92,43 @@ const INVALID: Readonly<Record<string, readonly [source: string, error: RegExp]>
   'typo.mjs': [machine('', 'export const invariants = () => false;'), /did you mean 'invariant'/],
 };
 
-test('sim MODULE: finds the mistakes of a state machine, and passes correct ones', async (t) => {
-  const files = Object.entries({ ...CASES, ...INVALID }).map(([name, [source]]) => [name, source]);
-  const imports = { '#sum': './sum.mjs', '#initial': './initial.json', '#package': 'dependency' };
-  const directory = t.testdir({
-    ...Object.fromEntries(files),
-    'initial.json': '{ "sum": 0 }',
-    'package.json': JSON.stringify({ imports }),
-    'tsconfig.json': JSON.stringify({ compilerOptions: { paths: { '@/*': ['./*'] } } }),
-    node_modules: { dependency: { 'index.js': '' } },
-  });
-  const worker = new URL('../../../src/tools/cli/sim-module.js', import.meta.url);
-  const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });
-  t.teardown(() => pool.destroy());
-  const run = (name: string, seed: number) => {
-    return pool.run({ scenario: join(directory, name), seed, nodes: 3, durationMicros: 5_000_000 });
-  };
-  for (const [name, [, invariant]] of Object.entries(CASES)) {
-    for (const seed of [1, 2]) {
-      const { failure } = (await run(name, seed)).result;
-      t.equal(
-        failure?.invariant,
-        invariant && `replicated.${invariant}`,
-        `${name}: ${failure?.detail}`,
-      );
+scaledTest(
+  'sim MODULE: finds the mistakes of a state machine, and passes correct ones',
+  async (t) => {
+    const files = Object.entries({ ...CASES, ...INVALID }).map(([name, [source]]) => [
+      name,
+      source,
+    ]);
+    const imports = { '#sum': './sum.mjs', '#initial': './initial.json', '#package': 'dependency' };
+    const directory = t.testdir({
+      ...Object.fromEntries(files),
+      'initial.json': '{ "sum": 0 }',
+      'package.json': JSON.stringify({ imports }),
+      'tsconfig.json': JSON.stringify({ compilerOptions: { paths: { '@/*': ['./*'] } } }),
+      node_modules: { dependency: { 'index.js': '' } },
+    });
+    const worker = new URL('../../../src/tools/cli/sim-module.js', import.meta.url);
+    const pool = new SeedPool({ worker, jobs: 1, signal: new AbortController().signal });
+    t.teardown(() => pool.destroy());
+    const run = (name: string, seed: number) => {
+      return pool.run({
+        scenario: join(directory, name),
+        seed,
+        nodes: 3,
+        durationMicros: 5_000_000,
+      });
+    };
+    for (const [name, [, invariant]] of Object.entries(CASES)) {
+      for (const seed of firstOrRest([1, 2])) {
+        const { failure } = (await run(name, seed)).result;
+        t.equal(
+          failure?.invariant,
+          invariant && `replicated.${invariant}`,
+          `${name}: ${failure?.detail}`,
+        );
+      }
     }
-  }
-  for (const [name, [, error]] of Object.entries(INVALID)) await t.rejects(run(name, 1), error);
-});
+    if (!HAS_SAMPLE) return;
+    for (const [name, [, error]] of Object.entries(INVALID)) await t.rejects(run(name, 1), error);
+  },
+);

@@ -1,14 +1,19 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { findScenario, simulate } from '../../../src/tools/sim/index.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest } from '../../repeats.js';
+import { checkSample } from './seed-batch.js';
 
 file.setTimeout(0);
 
-test('entries: the store and its clients keep every invariant, and reach every rare state', (t) => {
-  checkSeeds(t, {
-    seeds: 14,
-    run: (seed) => simulate({ scenario: 'entries', seed, durationMicros: 10_000_000 }),
-    reached: ['entries.moves', ...(findScenario('entries').rareStates ?? [])],
-  });
-  t.end();
-});
+scaledTest(
+  'entries: the store and its clients keep every invariant, and reach every rare state',
+  (t) => {
+    checkSample(t, {
+      seeds: 14,
+      sample: [2, 10, 11],
+      run: (seed) => simulate({ scenario: 'entries', seed, durationMicros: 10_000_000 }),
+      reached: ['entries.moves', ...(findScenario('entries').rareStates ?? [])],
+    });
+    t.end();
+  },
+);

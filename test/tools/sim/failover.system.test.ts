@@ -1,7 +1,7 @@
-import { test } from 'tap';
 import { findScenario, simulate } from '../../../src/tools/sim/index.js';
 import { invariantIdOf } from '../../../src/tools/sim/invariants.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, checkSeeds } from './seed-batch.js';
 
 const scenario = findScenario('raft-failover');
 const durationMicros = 10_000_000;
@@ -12,12 +12,12 @@ test('raft: true hints replace a dead leader, and false ones leave a healthy lea
   t.end();
 });
 
-test('raft: a silent leader is replaced quickly, and a slow one is kept', (t) => {
+scaledTest('raft: a silent leader is replaced quickly, and a slow one is kept', (t) => {
   const run = (seed: number) => simulate({ scenario: 'raft-silence', seed, durationMicros });
   const reached = ['while sleeping', 'after hiccups'].map(
     (it) => `raft: silent leader replaced ${it}`,
   );
-  checkSeeds(t, { seeds: 4, run, reached });
+  checkSample(t, { seeds: 4, sample: [1], run, reached });
   t.end();
 });
 

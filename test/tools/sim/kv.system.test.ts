@@ -1,6 +1,7 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, recordedFirst } from './seed-batch.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
@@ -33,9 +34,9 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'kv', seed, nodes, durationMicros: DURATION_MICROS, bug });
 }
 
-test('kv: operations are linearizable and take effect once under all faults', (t) => {
+scaledTest('kv: operations are linearizable and take effect once under all faults', (t) => {
   const reached = REACHED.map((what) => `kv: ${what}`);
-  checkSeeds(t, { seeds: SEEDS, run, reached });
+  checkSample(t, { seeds: SEEDS, sample: [1, 2, 4, 6, 7, 21, 27, 29, 42, 47, 48], run, reached });
   t.end();
 });
 
@@ -52,12 +53,13 @@ test('kv: a client that renumbers its retries is caught', (t) => {
 });
 
 test('kv: each injected bug that ends a TTL early is caught (S95)', (t) => {
-  for (const bug of ['I7-wrong-clock-counts', 'lock-ends-early', 'clock-without-majority']) {
+  const seeds = { 'I7-wrong-clock-counts': 2, 'lock-ends-early': 1, 'clock-without-majority': 8 };
+  for (const [bug, recorded] of Object.entries(seeds)) {
     const isCaughtBy = (seed: number): boolean => {
       const { violations } = simulate({ scenario: 'kv', seed, nodes: 3, bug });
       return violations[0]?.invariant === 'time.S95';
     };
-    t.ok(Array.from({ length: 200 }, (_, at) => at + 1).some(isCaughtBy), bug);
+    t.ok(recordedFirst(recorded, 200).some(isCaughtBy), bug);
   }
   t.end();
 });

@@ -1,6 +1,7 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, seedsUpTo } from './seed-batch.js';
 
 /** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
@@ -32,19 +33,25 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'mapreduce', seed, nodes: 3 + (seed % 5), bug });
 }
 
-test('mapreduce: under chaos the output is a sequential run’s, byte for byte (S24, S25)', (t) => {
-  const reached = REACHED.map((what) => `mapreduce: ${what}`);
-  checkSeeds(t, { seeds: SEEDS, run, reached });
-  t.end();
-});
+scaledTest(
+  'mapreduce: under chaos the output is a sequential run’s, byte for byte (S24, S25)',
+  (t) => {
+    const reached = REACHED.map((what) => `mapreduce: ${what}`);
+    checkSample(t, { seeds: SEEDS, sample: seedsUpTo(20), run, reached });
+    t.end();
+  },
+);
 
-test('mapreduce: a replicated coordinator survives replica failures with the same output', (t) => {
-  const replicated = (seed: number) =>
-    simulate({ scenario: 'mapreduce-replicated', seed, nodes: 4 });
-  const reached = ['mapreduce: a replica took the coordinator over', 'mapreduce: repeated call'];
-  checkSeeds(t, { seeds: 6, run: replicated, reached });
-  t.end();
-});
+scaledTest(
+  'mapreduce: a replicated coordinator survives replica failures with the same output',
+  (t) => {
+    const replicated = (seed: number) =>
+      simulate({ scenario: 'mapreduce-replicated', seed, nodes: 4 });
+    const reached = ['mapreduce: a replica took the coordinator over', 'mapreduce: repeated call'];
+    checkSample(t, { seeds: 6, sample: [1, 2], run: replicated, reached });
+    t.end();
+  },
+);
 
 test('mapreduce: regression seeds pass', (t) => {
   // Seed 668: a worker's last call was lost under faults and failed after them, so it never came

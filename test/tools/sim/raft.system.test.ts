@@ -1,4 +1,4 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { withFaultScript } from '../../../src/tools/sim/scenarios/raft/conditions.js';
 import {
   FAULT_SCRIPT_STATES,
@@ -8,7 +8,8 @@ import { drawPlan } from '../../../src/tools/sim/scenarios/raft/plan.js';
 import { raftScenarioWith } from '../../../src/tools/sim/scenarios/raft/raft.js';
 import { TARGETED_FAULTS } from '../../../src/tools/sim/scenarios/raft/targeted-faults.js';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, firstViolation, recordedFirst, seedsUpTo } from './seed-batch.js';
 
 /** Every seed terminates, so a timeout could only fail on a busy machine. */
 file.setTimeout(0);
@@ -40,9 +41,9 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'raft', seed, durationMicros: DURATION_MICROS, bug });
 }
 
-test('raft: the cluster is safe under all faults and recovers after them', (t) => {
+scaledTest('raft: the cluster is safe under all faults and recovers after them', (t) => {
   const reached = REACHED.map((what) => `raft: ${what}`);
-  checkSeeds(t, { seeds: SEEDS, run, reached });
+  checkSample(t, { seeds: SEEDS, sample: [1, 2, 3, 4, 5, 6, 14, 19, 23], run, reached });
   t.end();
 });
 
@@ -75,6 +76,13 @@ test('raft: every targeted fault is triggered', (t) => {
   t.end();
 });
 
+/** The fault scripts that seed 1 does not complete, with a seed that does. */
+const SCRIPT_SEEDS: Readonly<Record<string, number>> = {
+  'timeoutNow arrives late': 2,
+  'a node is lost while members change': 3,
+  'timeoutNow reaches a non-voter': 2,
+};
+
 test('raft: every fault script completes', (t) => {
   const reached = new Set<string>();
   for (const name of FAULT_SCRIPTS) {
@@ -82,7 +90,8 @@ test('raft: every fault script completes', (t) => {
       return withFaultScript({ ...drawPlan(random, nodes), targetedFaults: [] }, name);
     });
     const before = reached.size;
-    for (let seed = 1; reached.size === before && seed <= 40; seed++) {
+    for (const seed of recordedFirst(SCRIPT_SEEDS[name] ?? 1, 40)) {
+      if (reached.size > before) break;
       const { counters, violations } = simulate({ scenario, seed, nodes: 5 });
       t.same(violations, [], `${name}, SEED=${seed}`);
       for (const state of FAULT_SCRIPT_STATES)
@@ -102,9 +111,8 @@ test('raft: a follower catches up through successive snapshots while a backlog c
   t.same(simulate({ scenario: 'raft', seed: 2964, nodes: 6 }).violations, []);
   // A transfer that restarts for each newer snapshot is a violation.
   const bug = 'F11-transfer-starts-over';
-  let seed = 1;
-  while (run(seed, bug).violations.length === 0 && seed < 40) seed++;
-  t.match(run(seed, bug).violations, [{ invariant: 'raft.L5', detail: /instead of finishing/ }]);
+  const { violation } = firstViolation(recordedFirst(5, 40), (it) => run(it, bug));
+  t.match(violation, { invariant: 'raft.L5', detail: /instead of finishing/ });
   t.end();
 });
 
@@ -116,10 +124,8 @@ test('raft: seed 6960, two snapshots finish before the node handles the first', 
 
 test('raft: no old snapshot is kept for a follower that is gone (L12)', (t) => {
   const bug = 'F18-snapshot-kept-for-the-dead';
-  // The state is rare, so the search starts at a seed that reaches it today.
-  let seed = 157;
-  while (run(seed, bug).violations.length === 0 && seed < 300) seed++;
-  t.match(run(seed, bug).violations, [{ invariant: 'raft.L12' }], `SEED=${seed}`);
+  const { seed, violation } = firstViolation(recordedFirst(157, 300), (it) => run(it, bug));
+  t.equal(violation.invariant, 'raft.L12', `SEED=${seed}`);
   t.same(run(seed).violations, [], 'the same seed passes without the bug');
   t.end();
 });
@@ -144,18 +150,15 @@ test('raft: replies from an earlier term do not confirm a re-elected leader (S16
 });
 
 test('raft: a vote that is sent before it is on disk is caught', (t) => {
-  let seed = 1;
-  while (run(seed, 'A3-vote-before-disk').violations.length === 0 && seed < 20) seed++;
-  const [violation] = run(seed, 'A3-vote-before-disk').violations;
-  t.match(violation?.invariant, /^raft\.S(12|30)$/);
+  const { violation } = firstViolation(seedsUpTo(20), (it) => run(it, 'A3-vote-before-disk'));
+  t.match(violation.invariant, /^raft\.S(12|30)$/);
   t.end();
 });
 
 test('raft: the same seed gives the same trace hash after another run', (t) => {
   const first = run(5).traceHash;
-  run(6);
-  t.equal(run(5).traceHash, first);
   t.not(run(6).traceHash, first);
+  t.equal(run(5).traceHash, first);
   t.end();
 });
 

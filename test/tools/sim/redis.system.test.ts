@@ -1,9 +1,10 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { scriptEngine } from '../../../src/services/redis/script-engine.js';
 import type { Violation } from '../../../src/tools/sim/kernel.js';
 import { redisWithScripts } from '../../../src/tools/sim/scenarios/redis/redis.js';
 import { simulate } from '../../../src/tools/sim/simulate.js';
-import { checkSeeds } from './seed-batch.js';
+import { scaledTest, test } from '../../repeats.js';
+import { checkSample, checkSeeds, firstViolation, recordedFirst } from './seed-batch.js';
 
 file.setTimeout(0);
 
@@ -36,8 +37,8 @@ function run(seed: number, bug?: string) {
   return simulate({ scenario: 'redis', seed, nodes, durationMicros: 5_000_000, bug });
 }
 
-test('redis: reads, transactions, expiry and sessions are correct under all faults', (t) => {
-  checkSeeds(t, { seeds: SEEDS, run, reached: REACHED });
+scaledTest('redis: reads, transactions, expiry and sessions are correct under all faults', (t) => {
+  checkSample(t, { seeds: SEEDS, sample: [2, 3, 7, 9], run, reached: REACHED });
   t.end();
 });
 
@@ -48,15 +49,13 @@ test('redis: a message is not written to a subscriber whose connection has ended
 
 test('redis: clients detect duplicated, wrongly refused and unanswered commands', (t) => {
   const canaries = [
-    ['P8-not-numbered', /\.S1[45]$/],
-    ['P5-unknown-is-definite', /\.S1[45]$/],
-    ['P4-all-given-up', /\.L8$/],
+    ['P8-not-numbered', /\.S1[45]$/, 1],
+    ['P5-unknown-is-definite', /\.S1[45]$/, 9],
+    ['P4-all-given-up', /\.L8$/, 9],
   ] as const;
-  for (const [bug, invariant] of canaries) {
-    let seed = 1;
-    let found = run(seed, bug).violations;
-    while (found.length === 0 && seed < 20) found = run(++seed, bug).violations;
-    t.match(found[0], { invariant }, `${bug}, seed ${seed}`);
+  for (const [bug, invariant, recorded] of canaries) {
+    const { seed, violation } = firstViolation(recordedFirst(recorded, 20), (it) => run(it, bug));
+    t.match(violation, { invariant }, `${bug}, seed ${seed}`);
   }
   t.end();
 });

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { t as file } from 'tap';
 import { SCENARIOS, simulate } from '../../../src/tools/sim/index.js';
-import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, scaledTest, seedsFrom, test } from '../../repeats.js';
 
 file.setTimeout(0);
 
@@ -36,9 +36,11 @@ for (const scenario of SCENARIOS) {
       t.match(source, `'${scenario.name}'`);
     });
   } else {
-    test(`${scenario.name}: ${seeds} seeds keep every invariant under all faults`, async (t) => {
+    scaledTest(`${scenario.name}: its seeds keep every invariant under all faults`, async (t) => {
       t.ok(seeds > 0, 'it has a batch');
-      for (let seed = 1; seed <= seeds; seed++) t.same(run(seed).violations, [], `SEED=${seed}`);
+      for (const seed of seedsFrom(1, { system: Math.ceil(seeds / 2), extended: seeds })) {
+        t.same(run(seed).violations, [], `SEED=${seed}`);
+      }
     });
   }
 

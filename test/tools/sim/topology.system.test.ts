@@ -1,15 +1,17 @@
 /** The scenario `servers` catches admin commands that delete data, and wrong backups. */
 import { t as file, test } from 'tap';
 import { simulate } from '../../../src/tools/sim/index.js';
+import { recordedFirst } from './seed-batch.js';
 
 file.setTimeout(0);
 
 const durationMicros = 10_000_000;
 const SEEDS_MAX = 100;
+const RECORDED_SEEDS = { 'join-undone-on-timeout': 1, 'leave-finished-late': 12 };
 
-for (const bug of ['join-undone-on-timeout', 'leave-finished-late']) {
+for (const [bug, recorded] of Object.entries(RECORDED_SEEDS)) {
   test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
-    for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+    for (const seed of recordedFirst(recorded, SEEDS_MAX)) {
       const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
       // The deleted group may own no shard yet. The bug then only stalls the command.
       if (violation === undefined || violation.invariant === 'liveness.L13') continue;

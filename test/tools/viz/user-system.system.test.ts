@@ -2,7 +2,8 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import tap, { type Test } from 'tap';
+import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { conclave } from '../cli/child.js';
 import { projectWith } from '../cli/user-project.js';
 import { AWKWARD_SYSTEM, BROKEN_SYSTEM } from './awkward-system.js';
@@ -90,7 +91,34 @@ async function killAndHeal(page: Page): Promise<void> {
   await shows(page, '.badge[data-in="idle"] text', 'g1n1');
 }
 
-test(
+type Save = (source: string) => void;
+
+/** Waits for a complete search, and then saves three kinds of invalid code. */
+async function checkPassAndErrors(t: Test, page: Page, save: Save): Promise<void> {
+  await shows(page, '#search', /No violation in [\d,]+ runs/);
+  t.notOk(await page.isVisible('#stand-ins'), 'only the stubbed invoke uses node:fs');
+  save(AWKWARD_SYSTEM.replace('number = 2', 'number = = 2'));
+  await shows(page, '.build-error', /previous code.*app\.ts:5/s);
+  save(AWKWARD_SYSTEM.replace('stubs:', '//'));
+  await shows(page, '.build-error', "the invoke 'read' has no stub");
+  save(AWKWARD_SYSTEM.replace('context.answers + 1', 'context.no.field'));
+  await shows(page, '#broken', /Error in the code.*coordinator.*field/);
+}
+
+async function checkStandIn(page: Page, save: Save): Promise<void> {
+  // The browser's stand-in for this import never throws, so only the search sees the failure.
+  const asserting = BROKEN_SYSTEM.replace("'too many answers'", "fail('asserted')");
+  save(`${asserting}import { fail } from 'node:assert';`);
+  await shows(page, '#search', 'asserted');
+  await shows(page, '#stand-ins', 'node:assert');
+  const [recording] = await Promise.all([
+    page.waitForEvent('popup'),
+    click(page, 'Show the failure'),
+  ]);
+  await shows(recording, '#broken', 'asserted');
+}
+
+scaledTest(
   'the playground runs a system, and searches it again after each save',
   inChromium,
   async (t) => {
@@ -107,14 +135,7 @@ test(
     await shows(page, '#status', 'no more events');
     t.notOk(await page.evaluate('conclave.player.isOver'), 'a fault can wake an idle system');
     await killAndHeal(page);
-    await shows(page, '#search', /No violation in [\d,]+ runs/);
-    t.notOk(await page.isVisible('#stand-ins'), 'only the stubbed invoke uses node:fs');
-    save(AWKWARD_SYSTEM.replace('number = 2', 'number = = 2'));
-    await shows(page, '.build-error', /previous code.*app\.ts:5/s);
-    save(AWKWARD_SYSTEM.replace('stubs:', '//'));
-    await shows(page, '.build-error', "the invoke 'read' has no stub");
-    save(AWKWARD_SYSTEM.replace('context.answers + 1', 'context.no.field'));
-    await shows(page, '#broken', /Error in the code.*coordinator.*field/);
+    if (HAS_REPEATS) await checkPassAndErrors(t, page, save);
     save(BROKEN_SYSTEM);
     await shows(page, '#search', 'too many answers');
     await click(page, 'Show the failure');
@@ -122,16 +143,7 @@ test(
     await shows(page, '#broken', 'too many answers');
     await click(page, 'Read its story');
     await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
-    // The browser's stand-in for this import never throws, so only the search sees the failure.
-    const asserting = BROKEN_SYSTEM.replace("'too many answers'", "fail('asserted')");
-    save(`${asserting}import { fail } from 'node:assert';`);
-    await shows(page, '#search', 'asserted');
-    await shows(page, '#stand-ins', 'node:assert');
-    const [recording] = await Promise.all([
-      page.waitForEvent('popup'),
-      click(page, 'Show the failure'),
-    ]);
-    await shows(recording, '#broken', 'asserted');
+    if (HAS_REPEATS) await checkStandIn(page, save);
     await stop();
   },
 );
