@@ -125,8 +125,8 @@ export class BatchPolicy {
     this.#distance.answered(tookMicros, now);
     // The distance makes no difference to a lone caller.
     const isShared = this.#messages + gathered > 0;
-    if (isShared && !this.#isMeasuring && this.#distance.needsMeasurement(now)) {
-      this.#distance.beginMeasurement(now);
+    if (isShared && !this.#isMeasuring && this.#distance.needsMeasurement) {
+      this.#distance.beginMeasurement();
       this.#isMeasuring = true;
       const limitMicros = Math.min(MEASUREMENT_FACTOR * tookMicros, MEASUREMENT_MICROS_MAX);
       this.#host.setTimer(limitMicros, this.#stopMeasuring);

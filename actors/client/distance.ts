@@ -19,10 +19,11 @@ const LATE_WEIGHT = 1 / 16;
 const SLOWER_WEIGHT = 1 / 16;
 const FASTER_WEIGHT = 1 / 4;
 /**
- * The least time before each measurement, in round trips. The last one repeats. A measurement holds
- * requests back for a few round trips, so measurements soon become rare.
+ * The least busy time before each measurement, in round trips. A measurement holds requests back
+ * for a few round trips, so measurements soon become rare.
  */
-const INTERVALS = [4, 16, 64, 128, 256, 512, 1024];
+const FIRST_INTERVALS = [4, 16, 64, 128, 256, 512];
+const LONG_INTERVAL = 1024;
 /** The longest interval for a group that seems near. No pipeline has to drain in that case. */
 const NEAR_INTERVAL_MICROS_MAX: Micros = 2_000_000;
 /** A fast reply counts for this many measurements, because a busy CPU can delay several of them. */
@@ -45,7 +46,12 @@ export class Distance {
   #measurements = 0;
   /** The empty reads that the current measurement has timed. */
   #reads = 0;
-  #periodStart: Micros = 0;
+  /**
+   * The time with a message in flight since the last measurement. If idle time counted, a client
+   * that sends in bursts would measure during each one.
+   */
+  #busyMicros: Micros = 0;
+  #answeredAt: Micros = 0;
 
   /** The time that a message and its reply spend on the network. Infinite before any reply. */
   get networkMicros(): Micros {
@@ -59,10 +65,9 @@ export class Distance {
 
   /** Records the latency of a batch. */
   answered(tookMicros: Micros, now: Micros): void {
-    if (this.#fastest.length === 0) {
-      this.#latencyMicros = tookMicros;
-      this.#periodStart = now;
-    }
+    if (this.#fastest.length === 0) this.#latencyMicros = tookMicros;
+    else this.#busyMicros += Math.min(tookMicros, now - this.#answeredAt);
+    this.#answeredAt = now;
     const change = tookMicros - this.#latencyMicros;
     this.#latencyMicros += change * (change > 0 ? SLOWER_WEIGHT : FASTER_WEIGHT);
     this.#record(tookMicros);
@@ -70,18 +75,20 @@ export class Distance {
     this.#lateShare += (Number(isLate) - this.#lateShare) * LATE_WEIGHT;
   }
 
-  needsMeasurement(now: Micros): boolean {
+  get needsMeasurement(): boolean {
     if (this.#lateShare <= 1 / 2) return false;
-    const interval = INTERVALS[Math.min(this.#measurements, INTERVALS.length - 1)] as number;
+    // Two measurements settle a distance that the CPU cannot explain.
+    const isSettled = this.#fastest.length > 2 && this.#networkMicros >= CPU_MICROS_MAX;
+    const interval = (isSettled ? undefined : FIRST_INTERVALS[this.#measurements]) ?? LONG_INTERVAL;
     const longest = this.isDistant ? Infinity : NEAR_INTERVAL_MICROS_MAX;
-    return now - this.#periodStart >= Math.min(interval * this.#roundTrip(), longest);
+    return this.#busyMicros >= Math.min(interval * this.#roundTrip(), longest);
   }
 
   /** A measurement counts toward the interval even if it never completes. */
-  beginMeasurement(now: Micros): void {
+  beginMeasurement(): void {
     this.#measurements++;
     this.#reads = 0;
-    this.#periodStart = now;
+    this.#busyMicros = 0;
   }
 
   /** Records the latency of an empty read. */

@@ -14,6 +14,7 @@ class Lane {
   leader = 'a';
   isSilent = false;
   losesEmptyReads = false;
+  emptyReads = 0;
   networkMicros: number;
   onReply = (_count: number) => {};
   readonly sent: SentMessage[] = [];
@@ -24,8 +25,10 @@ class Lane {
     now: () => this.now,
     setTimer: (micros, fire) => this.after(micros, fire),
     onReady: () => this.#flush(),
-    sendEmptyRead: (_, done) =>
-      this.losesEmptyReads || this.after(this.networkMicros, () => done(true)),
+    sendEmptyRead: (_, done) => {
+      this.emptyReads++;
+      if (!this.losesEmptyReads) this.after(this.networkMicros, () => done(true));
+    },
   });
 
   constructor(networkMicros: number, syncMicros: number) {
@@ -165,6 +168,20 @@ test('batch policy: a lost measurement holds requests back only briefly', async 
   const gaps = lane.sent.map(({ sentAt }, at) => (lane.sent[at + 1]?.sentAt ?? lane.now) - sentAt);
   t.ok(Math.max(...gaps) > 4 * SLOW, 'it has measured');
   t.ok(Math.max(...gaps) < 17 * SLOW);
+});
+
+test('batch policy: bursts to a distant group do not each wait for a measurement', async (t) => {
+  const lane = new Lane(2 * SLOW, 0);
+  lane.askFor(100_000);
+  lane.networkMicros *= 1.4;
+  lane.askFor(1_000_000);
+  const before = lane.emptyReads;
+  t.ok(before > 0);
+  for (let burst = 0; burst < 20; burst++) {
+    lane.runFor(60_000_000);
+    lane.askFor(400_000);
+  }
+  t.equal(lane.emptyReads, before);
 });
 
 test('batch policy: pipelining follows a new leader, or a new route to the same one', async (t) => {
