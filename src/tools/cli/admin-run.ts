@@ -77,7 +77,7 @@ async function runChange(
   output.report({ ok: true, ...(warnings.length > 0 && { warnings }) });
   // Scripts may compare the output with `done`, and take any text on standard error as a warning.
   const isForPerson = process.stdout.isTTY === true || output.settings.verbose;
-  output.print(isForPerson ? `done: ${describeChange(operands)}` : 'done');
+  output.print(isForPerson ? `done: ${output.pasteable(describeChange(operands))}` : 'done');
   return 0;
 }
 
@@ -194,7 +194,9 @@ function showStatus(output: Output, status: Status): void {
     const aliveCount = replicas.filter(({ isAlive }) => isAlive).length;
     const answering = `${aliveCount} of ${replicas.length} replicas are up`;
     output.print(`no leader of group ${group} is reachable from this server: ${answering}`);
-    if (servers !== undefined && 2 * aliveCount <= replicas.length) output.print(RECOVERY_HINT);
+    if (servers !== undefined && 2 * aliveCount <= replicas.length) {
+      output.print(output.pasteable(RECOVERY_HINT));
+    }
   }
   if (lostShards !== undefined) {
     output.print(
@@ -204,7 +206,9 @@ function showStatus(output: Output, status: Status): void {
   if (disk?.isShort === true) {
     output.print('the disk is nearly full: commands that add data are refused');
   }
-  if (status.unfinishedUpgrade !== undefined) output.print(status.unfinishedUpgrade);
+  if (status.unfinishedUpgrade !== undefined) {
+    output.print(output.pasteable(status.unfinishedUpgrade));
+  }
   if (servers === undefined) return;
   output.print('');
   showServers(output, servers);
@@ -214,7 +218,8 @@ function showStatus(output: Output, status: Status): void {
 function showMembers(output: Output, servers: readonly MeasuredServer[]): void {
   showServers(output, servers);
   if (2 * servers.filter(({ isConnected }) => isConnected).length > servers.length) return;
-  output.print(`no majority of the servers is reachable: start them; ${RECOVERY_HINT}`);
+  const hint = output.pasteable(RECOVERY_HINT);
+  output.print(`no majority of the servers is reachable: start them; ${hint}`);
 }
 
 function showServers(output: Output, servers: readonly MeasuredServer[]): void {

@@ -184,7 +184,7 @@ export function printDeployReport(output: Output, report: DeployReport): void {
       `later deploy has written may reject calls for ${ROLLBACK_LEASES} leases (35 s by ` +
       'default) after its last process stops, or until you run ' +
       `'conclave instances deploys ${machine} --rollback'.`;
-    output.print(escapeControls(notice));
+    output.print(escapeControls(output.pasteable(notice)));
   }
   output.print(`${total} checked: the deploy would upgrade ${upgraded} and break ${broken}`);
 }

@@ -92,7 +92,8 @@ async function planOnly(options: PlanOptions, output: Output): Promise<ExitCode>
   output.report({ jobId, out: job.out, maps, reduces });
   const where = `--out ${job.out}${options.force === true ? ` --job ${jobId}` : ''}`;
   const line = (kind: TaskKind, count: number): string => {
-    return `  conclave mapreduce --task ${kind} ${where} --number 0   # to ${count - 1}`;
+    const command = output.pasteable(`conclave mapreduce --task ${kind}`);
+    return `  ${command} ${where} --number 0   # to ${count - 1}`;
   };
   output.print(
     `${plural(maps, 'map task')} and ${plural(reduces, 'reduce task')} planned. Run each ` +

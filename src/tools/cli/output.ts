@@ -10,6 +10,7 @@ import { type Colours, coloursFor } from './colours.js';
 import { escapeMessage } from './control-characters.js';
 import { describeFailure, stackOf } from './failures.js';
 import { isOpenAs } from './named-files.js';
+import { pasteable } from './pasteable.js';
 import { Progress } from './progress.js';
 
 /** The output options, which every command shares. */
@@ -99,6 +100,11 @@ export class Output {
     }
   }
 
+  /** Spells the `conclave` commands in a text for the user's shell. Do not pass the user's data. */
+  pasteable(text: string): string {
+    return pasteable(text, this.#streams.env);
+  }
+
   /** Prints a result as text. Does nothing with `--json`. */
   print(text: string): void {
     if (!this.settings.json) this.write(`${text}\n`);
@@ -147,7 +153,7 @@ export class Output {
   /** Logs a line to standard error, unless `--quiet` is set. */
   note(text: string): void {
     if (this.#redirection) this.#redirection.message('info', text);
-    else if (!this.settings.quiet) this.log(escapeMessage(text));
+    else if (!this.settings.quiet) this.log(this.#message(text));
   }
 
   /** Reports the first signal, which starts a clean shutdown. */
@@ -167,7 +173,7 @@ export class Output {
 
   warn(text: string): void {
     if (this.#redirection) this.#redirection.message('warn', text);
-    else this.log(`${this.#errorColours.yellow('warning:')} ${escapeMessage(text)}`);
+    else this.log(`${this.#errorColours.yellow('warning:')} ${this.#message(text)}`);
   }
 
   /** Whether the command is a server, whose output is only a log. */
@@ -191,7 +197,7 @@ export class Output {
     this.#reserved.delete(this.#streams.stderr);
     const failure = describeFailure(error);
     if (this.#redirection?.failure(error) !== true) {
-      this.log(`${this.#errorColours.red('error:')} ${escapeMessage(failure.message)}`);
+      this.log(`${this.#errorColours.red('error:')} ${this.#message(failure.message)}`);
       if (this.settings.verbose) this.log(this.#errorColours.dim(escapeMessage(stackOf(error))));
     }
     this.report({ error: failure });
@@ -212,6 +218,10 @@ export class Output {
   /** Erases the progress bar, so that the terminal is left on a clean line. */
   close(): void {
     this.#progress?.stop();
+  }
+
+  #message(text: string): string {
+    return escapeMessage(this.pasteable(text));
   }
 
   #send(stream: NodeJS.WriteStream, text: string | Uint8Array): void {

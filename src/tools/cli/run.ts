@@ -65,7 +65,8 @@ export async function runToExit(words: readonly string[], specs = COMMANDS): Pro
       columns: Math.min(100, process.stdout.columns || 80),
     });
     if (request.kind === 'text') {
-      output.write(`${request.text}\n`);
+      // Only whole commands are respelled, because the help's prose is already wrapped.
+      output.write(`${request.text.replace(/^ {2}conclave .*/gm, (it) => output.pasteable(it))}\n`);
       return 0;
     }
     output = outputFor(request.settings);

@@ -67,7 +67,7 @@ function explainFaults(faults: readonly KnownFault[], output: Output): void {
     output.print(
       fault.bug === undefined
         ? hanging(indent, `prevention: ${fault.prevention}`, output.columns)
-        : `${indent}conclave sim --bug ${fault.bug} --seeds ${seeds} --shrink`,
+        : output.pasteable(`${indent}conclave sim --bug ${fault.bug} --seeds ${seeds} --shrink`),
     );
   }
 }

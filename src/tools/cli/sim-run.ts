@@ -231,7 +231,7 @@ class SimRun {
     const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
-    this.#output.print(`${this.#output.colours.red(line)} ${replay}`);
+    this.#output.print(`${this.#output.colours.red(line)} ${this.#output.pasteable(replay)}`);
     this.#output.note(
       `  ${this.#search && this.#values.shrink ? 'before shrinking: ' : ''}${detail}`,
     );

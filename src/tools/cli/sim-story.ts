@@ -54,7 +54,7 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
     output.print(fitted(summary).join('\n'));
   }
   const replay = replayCommand(task, spelling);
-  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${replay}`);
+  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${output.pasteable(replay)}`);
   const link = linkTo(explanation, output);
   output.print(`Visualizer: ${link}`);
   return {

@@ -80,7 +80,7 @@ export async function runDemo(invocation: Invocation<DemoOptions>): Promise<Exit
 function suggestNextSteps(output: Output): void {
   // The package does not contain the built tests.
   const from = existsSync(new URL('../../../../test/', import.meta.url)) ? 'clone' : 'package';
-  output.narrate(`\n${output.colours.bold('Try next:')}\n${nextSteps(from)}`);
+  output.narrate(`\n${output.colours.bold('Try next:')}\n${output.pasteable(nextSteps(from))}`);
 }
 
 /** Starts the live visualizer. */
