@@ -26,7 +26,7 @@ class TestStore extends BaseClient<Request> {
   blocked: readonly RequestKind[] = [];
   putCount = 0;
 
-  constructor() {
+  constructor(prepareSpare?: () => Promise<void>) {
     super();
     const { loop } = this;
     const runtime = {
@@ -37,7 +37,7 @@ class TestStore extends BaseClient<Request> {
       onResume: () => () => {},
     };
     const router = { shards: 1, shard: () => this, of: () => this, close() {} };
-    this.locks = new LockHub(runtime);
+    this.locks = new LockHub(runtime, undefined, prepareSpare);
     this.clerk = new Clerk(router, {}, { runtime, locks: this.locks });
     loop.every(10, () => {
       this.shard.pass(10_000);
@@ -111,6 +111,16 @@ test('restore: after each outage, the key has a new signal and a new revision', 
   await kept.close();
   t.same([kept.signal.aborted, store.entry, store.putCount], [true, undefined, 3]);
   t.equal(store.loop.timers.length, 1, "only the store's timer is left");
+});
+
+test('keepAlive: an abort during the wait for a spare still returns the held key', async (t) => {
+  const abort = new AbortController();
+  const store = new TestStore(() => new Promise(() => setImmediate(() => abort.abort())));
+  const kept = await store.clerk.keepAlive('k', 'mine', { ttlMs: 1000, signal: abort.signal });
+  store.pass(5000);
+  t.same([abort.signal.aborted, store.entry?.revision], [true, kept.revision]);
+  await kept.close();
+  t.equal(store.entry, undefined);
 });
 
 test('restore: it is off by default, and must be a boolean', async (t) => {
