@@ -50,7 +50,7 @@ function atDistance(name: string, latencyMs: number): Step[] {
   const failover = sized('failover', 480, trials, `${latency} --quick --duration 12s`);
   const setting = `${2 * latencyMs} ms round trip`;
   return [
-    { ...timed(name, load, 50, 14), setting, omitted: /idle|cold start/ },
+    { ...timed(name, load, 50, 14), setting, omitted: /idle/ },
     { ...failover, name: `${name}-failover`, setting, omitted: /^trials$|thread/ },
   ];
 }
