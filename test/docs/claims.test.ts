@@ -42,12 +42,12 @@ test('the list of losses names each program that sorts over 15% faster', async (
   }
 });
 
-test('the index lists each page for users exactly once', async (t) => {
-  const entries = read('docs/README.md').match(/^- \[.*/gm) ?? [];
+test('the index lists each page exactly once', async (t) => {
+  const entries = read('docs/README.md').match(/^[- ] .*/gm) ?? [];
   const listed = linksOf(entries.join('\n'))
     .filter((target) => !target.startsWith('../'))
     .map((target) => `docs/${target}`);
-  const pages = DOCUMENTS.filter((page) => /^docs\/(?!inside\/).+\//.test(page));
+  const pages = DOCUMENTS.filter((page) => /^docs\/.+\//.test(page));
   t.same(listed.toSorted(), pages.toSorted());
 });
 

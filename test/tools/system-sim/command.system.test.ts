@@ -24,6 +24,15 @@ test("sim: it tells the guide's story by default, and the printed command replay
   t.match(await conclave(replay, { cwd }), { code: 1, stdout: story });
 });
 
+test("sim: it tells the README's story, and prints the replay command of a clone", async (t) => {
+  const readme = read('README.md');
+  const cwd = projectWith(t, { 'pay.mjs': `${examplesOf(readme).files.get('pay.js')}` });
+  const env = { npm_package_name: 'conclave', npm_lifecycle_event: 'start' };
+  const found = await conclave(['sim', 'pay.mjs'], { cwd, env });
+  t.match(found, { code: 1, stdout: `${/```text story=pay.js\n(.*?)```/s.exec(readme)?.[1]}` });
+  t.match(found.stdout, /^Replay: npm start -- sim pay.mjs --seed /m);
+});
+
 test('sim: a passing search lists the states that it never reached', async (t) => {
   const source = `${IMPORTS}
     export const machine = createMachine({ initial: 'a', states: { a: { always: 'b' }, b: { always: 'c' }, c: {}, d: {} } });
