@@ -137,6 +137,12 @@ export async function bench(
   print(headerText(document, { columns, verbose, isBrief: isOverview }));
   // The summary alone fills a terminal, so it gets no blank lines.
   const margin = hasTables || earlier !== undefined ? '\n' : '';
+  const printChanges = (reports: readonly BenchmarkReport[]): void => {
+    if (earlier === undefined) return;
+    const changes = comparisonText(earlier, reports, columns);
+    if (json) output.warn?.(changes);
+    else print(`\n${changes}`);
+  };
   try {
     for (const job of isOverview ? withinOverviewTime(jobs, request) : jobs) {
       const report = await runUntilDeadline(job, output);
@@ -145,13 +151,12 @@ export async function bench(
       benchmarks.push({ ...report, ...(ignoredFlags.length > 0 && { ignoredFlags }) });
       if (hasTables)
         print(`\n${textReport(report, { columns, verbose, check, isBrief: isOverview })}`);
-      if (earlier === undefined) continue;
-      const changes = comparisonText(earlier, report, columns);
-      if (json) output.warn?.(changes);
-      else print(`\n${changes}`);
+      if (!isOverview) printChanges([report]);
     }
     if (isOverview && headlinesOf(benchmarks).length > 0)
       print(margin + summaryText(benchmarks, columns));
+    // The comparison comes last, so that it stays on the screen.
+    if (isOverview) printChanges(benchmarks);
   } finally {
     // After a failure, save the earlier results, which may have taken an hour.
     if (benchmarks.length > 0 && json) output.write(`${JSON.stringify(document, null, 2)}\n`);

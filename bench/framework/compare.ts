@@ -15,6 +15,8 @@ const CHANGE_MIN = 0.1;
 export const RUNS_MIN = 3;
 /** A t-test of three noisy runs can miss even this factor. It counts if no runs overlap. */
 const CLEAR_FACTOR = 1.75;
+/** The overview passes unused time on, so equal runs differ in duration by up to this share. */
+const DURATION_SLACK = 0.25;
 export const RESULTS_FILE = 'bench-results.json';
 export const PREVIOUS_FILE = 'bench-results.previous.json';
 
@@ -71,31 +73,52 @@ function verdictOfChange(old: ReportedRow, now: ReportedRow): Change['verdict'] 
   return isClear || differs(old.values, now.values) ? 'changed' : 'noise';
 }
 
-/** Compares each value in the table of `after` with the row of the same name in `before`. */
+/** A headline's row has its settings in its name, so headlines are paired by their titles. */
+function earlierRow(rows: readonly ReportedRow[], row: ReportedRow): ReportedRow | undefined {
+  const headline = row.headline && rows.find((it) => it.headline?.title === row.headline?.title);
+  return headline ?? rows.find(({ name, unit }) => name === row.name && unit === row.unit);
+}
+
+/** Compares each measured value in the table of `after` with its row in `before`. */
 export function changesOf(before: BenchmarkReport | undefined, after: BenchmarkReport): Change[] {
   return after.rows.flatMap((row) => {
-    const old = before?.rows.find(({ name, unit }) => name === row.name && unit === row.unit);
-    if (old === undefined || row.cell === undefined) return [];
+    const old = earlierRow(before?.rows ?? [], row);
+    const isQuoted = row.name.startsWith('paper, ');
+    if (old === undefined || row.cell === undefined || isQuoted) return [];
     const verdict = verdictOfChange(old, row);
     return [{ name: row.name, unit: row.unit, before: old.median, after: row.median, verdict }];
   });
 }
 
-/** Renders the comparison of one benchmark with its earlier results in `file`. */
+function changedSettings(before: BenchmarkReport | undefined, after: BenchmarkReport): string[] {
+  return Object.entries(after.configuration).flatMap(([key, value]) => {
+    const old = before?.configuration?.[key] ?? value;
+    const ratio = Number.parseFloat(`${value}`) / Number.parseFloat(`${old}`);
+    const isClose = key === 'duration' && Math.abs(ratio - 1) < DURATION_SLACK;
+    return old === value || isClose ? [] : key;
+  });
+}
+
+/** Renders one table that compares the reports with their earlier results in `file`. */
 export function comparisonText(
   { file, document }: { readonly file: string; readonly document: BenchmarkDocument },
-  after: BenchmarkReport,
+  reports: readonly BenchmarkReport[],
   columns: number,
 ): string {
-  const before = document.benchmarks.find(({ name }) => name === after.name);
-  const changes = changesOf(before, after);
+  const earlier = (it: BenchmarkReport) => document.benchmarks.find(({ name }) => name === it.name);
+  const changes = reports.flatMap((it) => changesOf(earlier(it), it));
   const wrap = (text: string): string => hanging('', text, columns);
-  if (changes.length === 0) return wrap(`${file} has no results for these cases of ${after.name}.`);
+  const missing = reports
+    .filter((it) => changesOf(earlier(it), it).length === 0)
+    .map(({ name }) => wrap(`${file} has no results for these cases of ${name}.`));
+  if (changes.length === 0) return missing.join('\n');
   const [changed = [], noise = [], unknown = []] = ['changed', 'noise', 'unknown'].map((verdict) =>
     changes.filter((change) => change.verdict === verdict),
   );
   // Without a verdict, only the first value of each case is shown, such as Conclave's rate.
-  const values = after.rows.filter(({ unit }) => unit !== 'trials').reverse();
+  const values = reports
+    .flatMap(({ rows }) => rows.filter(({ unit }) => unit !== 'trials'))
+    .reverse();
   const firsts = [...new Map(values.map(({ cell, name }) => [cell?.case, name])).values()];
   const lines = [...changed, ...unknown.filter(({ name }) => firsts.includes(name))].map(
     ({ name, unit, before: old, after: now, verdict }) => {
@@ -109,9 +132,7 @@ export function comparisonText(
       ];
     },
   );
-  const settings = Object.entries(after.configuration)
-    .filter(([key, value]) => (before?.configuration?.[key] ?? value) !== value)
-    .map(([key]) => key);
+  const settings = [...new Set(reports.flatMap((it) => changedSettings(earlier(it), it)))];
   const counts = `${counted(changed.length, 'change')} beyond noise, ${noise.length} within noise.`;
   return [
     wrap(`Compared with ${file}: ${unknown.length < changes.length ? counts : 'no verdict.'}`),
@@ -123,6 +144,7 @@ export function comparisonText(
           ),
         ]
       : []),
+    ...missing,
     ...(settings.length > 0 ? [wrap(`These settings differ: ${settings.join(', ')}.`)] : []),
   ].join('\n');
 }

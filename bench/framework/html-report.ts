@@ -155,8 +155,9 @@ const QUESTIONS = `<div><h2>Your own questions</h2>
 <p>Did an edit help? A verdict needs ${RUNS_MIN} runs before the edit, and ${RUNS_MIN} after it:</p>
 <pre>npm run bench -- --runs ${RUNS_MIN}
 npm run bench -- --runs ${RUNS_MIN} --compare ${RESULTS_FILE}</pre>
-<p>That file has the latest results of <code>npm run bench</code>, and ${PREVIOUS_FILE} has those
-before them. Outside a clone, use <code>npx conclave bench --overview</code>.</p></div>`;
+<p>Each takes about five minutes. ${RESULTS_FILE} has the latest results of
+<code>npm run bench</code>, and ${PREVIOUS_FILE} has those before them.
+Outside a clone, use <code>npx conclave bench --overview</code>.</p></div>`;
 
 function explorerParagraph(link: string): string {
   const anchor = `<a href="${escapeXml(link)}">Explore simulated elections</a>`;

@@ -20,7 +20,7 @@ export function summaryText(reports: readonly BenchmarkReport[], columns: number
     const rest = losses.length - count;
     const remarks = [
       ...(rest > 0 ? [`The report lists ${rest} more ${rest > 1 ? 'losses' : 'loss'}.`] : []),
-      ...remarksOn(losses),
+      ...remarksOn(losses.slice(0, count)),
     ];
     const lines = [
       ...renderTable(figureTable(figures), columns),

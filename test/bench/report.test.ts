@@ -162,6 +162,14 @@ test('bench --compare: a change must be large and exceed the noise', async (t) =
   t.equal(await verdictOf([75, 100, 130], [150, 200, 260]), 'changed');
 });
 
+test("bench --compare: it pairs headlines across settings, and omits the paper's figures", async (t) => {
+  const headline = { title: 'Election time', setup: '' };
+  const paper = { name: 'paper, median', unit: 'ms', value: 171 };
+  const before = await reportOfRuns([[{ name: 'near', unit: 'ms', value: 1, headline }, paper]]);
+  const after = await reportOfRuns([[{ name: 'far', unit: 'ms', value: 9, headline }, paper]]);
+  t.has(changesOf(before, after), [{ name: 'far', before: 1, after: 9 }]);
+});
+
 test('bench --compare: single runs show both values, and the last two are kept', async (t) => {
   const directory = t.testdir();
   let [value, text] = [100, ''];
@@ -176,6 +184,7 @@ test('bench --compare: single runs show both values, and the last two are kept',
   await bench({ ...request, compare: join(directory, RESULTS_FILE) }, output, all);
   t.match(text, /^x \(ms\) +100 +151 +no verdict$/m);
   t.notMatch(text, 'beyond noise');
+  t.equal(text.match(/^Compared with/gm)?.length, 1, 'the overview has one table of changes');
   const kept = [PREVIOUS_FILE, RESULTS_FILE].map((it) => readResults(join(directory, it)));
   t.same(
     kept.map(({ benchmarks }) => benchmarks[0]?.rows[0]?.median),
