@@ -16,10 +16,11 @@ export function headlineOf({ invariant }: Pick<Failure, 'invariant'>): string {
 
 /** Equal for failures that break the same rule, crash at the same line, or fail the same check. */
 export function failureKind({ invariant, detail }: Failure): string {
-  if (paperRuleOf(invariant) !== undefined) return invariant;
-  const [line] = /\S+\.\w+:\d+/.exec(detail) ?? [];
-  // This removes the event that has caused the step, the numbers, and the advice.
-  return `${invariant} ${line ?? detail.replace(/^s\d, .*?, |\d+|\. .*/gs, '')}`;
+  if (invariant !== 'liveness' && paperRuleOf(invariant) !== undefined) return invariant;
+  // The caller's line distinguishes the panics of a shared helper.
+  const lines = detail.match(/\S+\.\w+:\d+/g)?.slice(0, 2);
+  // This removes the event that has caused the step, further servers, the numbers, and the advice.
+  return `${invariant} ${lines ?? detail.replace(/^s\d, .*?, | and s\d|\d+|\. .*/gs, '')}`;
 }
 
 /** Returns the failures of each kind: errors in the code first, then safety, then the others. */

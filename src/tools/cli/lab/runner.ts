@@ -19,7 +19,7 @@ import type { Jobs } from './lab-worker.js';
 import { type Caller, type Plan, readPlan, type Search } from './plan.js';
 import { writeRaftPage } from './raft-page.js';
 import { Report } from './report.js';
-import { type FailedSeed, runSearch } from './search-seeds.js';
+import { type FailedSeed, runSearch, searchToExplain } from './search-seeds.js';
 import { writeSkeleton } from './skeleton.js';
 import type { Outcome } from './suite.js';
 
@@ -105,7 +105,8 @@ class LabRunner {
       const { courseFailures, failures } = this.#report;
       const first = [...courseFailures, ...failures].find(({ test }) => test.lab === 'raft');
       const failed =
-        (await this.#runSearches()) ?? (first && { test: first.test, seeds: [first.seed] });
+        (await this.#runSearches(first?.outcome)) ??
+        (first && { test: first.test, seeds: [first.seed] });
       if (failed && !threadTests && !showsStatistics) await this.#explain(failed);
     } finally {
       this.#output.close();
@@ -153,8 +154,8 @@ class LabRunner {
     }
   }
 
-  /** Returns the first search that has the most severe failure, and the seeds that show it. */
-  async #runSearches(): Promise<Search | undefined> {
+  /** Returns the search that gets the story, if any. */
+  async #runSearches(failedTest: Outcome | undefined): Promise<Search | undefined> {
     const failed: FailedSeed[] = [];
     for (const search of this.#plan.searches.filter(({ test }) => this.#isWorthSearching(test))) {
       const { test, seeds } = search;
@@ -163,15 +164,11 @@ class LabRunner {
         return this.#call('search', test, [seed]);
       });
       failed.push(...result.failed);
-      if (failed[0]?.busyLoop) throw failed[0].busyLoop;
+      if (failed[0]?.busyLoop && !failedTest) throw failed[0].busyLoop;
       this.#report.addSearch(test, result);
     }
-    const kinds = distinctFailures(failed);
-    this.#report.addDistinctFailures(kinds);
-    const [worst] = kinds;
-    if (worst === undefined) return undefined;
-    const [{ test }] = worst;
-    return { test, seeds: worst.filter((it) => it.test === test).map(({ seed }) => seed) };
+    this.#report.addDistinctFailures(distinctFailures(failed));
+    return searchToExplain(failed, isGoCode(this.#code), failedTest);
   }
 
   /** True if the course's tests of that part have passed, or if the first failure is long. */

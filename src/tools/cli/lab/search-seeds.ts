@@ -1,9 +1,12 @@
 /** Runs a search's seeds in parallel. The result does not depend on the number of threads. */
-import type { Failure } from '../../labs/failure-kinds.js';
+import { distinctFailures, type Failure } from '../../labs/failure-kinds.js';
+import { hasPauses } from '../../labs/go-raft/go-code.js';
 import type { TestName } from '../../labs/lab-test.js';
 import { TOOL_LIMIT } from '../../labs/lab-world.js';
+import { CODE_ERROR } from '../../labs/own/misuse.js';
 import { BusyLoop } from './go/busy-loop.js';
 import type { Search } from './plan.js';
+import type { Outcome } from './suite.js';
 
 export interface FailedSeed extends Failure {
   readonly test: TestName;
@@ -52,4 +55,25 @@ export async function runSearch(
   while (isEnough(failed.slice(0, -1))) failed.pop();
   const last = isEnough(failed) ? failed.at(-1) : undefined;
   return { runs: last ? seeds.indexOf(last.seed) + 1 : seeds.length, failed };
+}
+
+/**
+ * Returns the first search that has the most severe failure, and the seeds that show it. Returns
+ * undefined if the story of the failed test matters more.
+ */
+export function searchToExplain(
+  failed: readonly FailedSeed[],
+  isGo: boolean,
+  failedTest?: Pick<Outcome, 'isCodeError'>,
+): Search | undefined {
+  // Pauses lengthen a story, and suggest a mistake with goroutines even if the bug needs none.
+  const withoutPauses = failed.filter(({ seed, invariant }) => {
+    return isGo && !hasPauses(seed) && (invariant === CODE_ERROR || /^S\d/.test(invariant));
+  });
+  const [worst] = distinctFailures(withoutPauses.length > 0 ? withoutPauses : failed);
+  if (worst === undefined) return undefined;
+  const [{ test, invariant }] = worst;
+  if (failedTest && invariant === TOOL_LIMIT) return undefined;
+  if (failedTest?.isCodeError && invariant !== CODE_ERROR) return undefined;
+  return { test, seeds: worst.filter((it) => it.test === test).map(({ seed }) => seed) };
 }

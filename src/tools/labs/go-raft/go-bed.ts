@@ -22,7 +22,7 @@ import type { RaftLabPlan } from '../raft/raft-plan.js';
 import type { RaftBed, RaftUnderTest, ServerState } from '../raft/raft-test.js';
 import { Pending } from '../script.js';
 import type { SimWorld } from '../sim-world.js';
-import { GO_SEARCH_SHARE, type GoRaftCode } from './go-code.js';
+import { GO_SEARCH_SHARE, type GoRaftCode, hasPauses } from './go-code.js';
 import type { GoDisk } from './go-events.js';
 import { GoPauses } from './go-pauses.js';
 import { GoServer, type GoServerContext } from './go-server.js';
@@ -81,8 +81,7 @@ class GoBed implements RaftBed {
     this.#code = code;
     this.#plan = plan;
     this.#servers = new UserServers(world.sim);
-    // Pauses disturb the exact schedules that other mistakes need, so only even seeds have them.
-    if (plan.isSearch && Number(world.sim.kernel.seed) % 2 === 0)
+    if (plan.isSearch && hasPauses(Number(world.sim.kernel.seed)))
       this.pauses = new GoPauses(world.sim);
     const { lab, checker } = userLab(world, plan, options, {
       traffic: this.#countTraffic(world.traffic),
@@ -116,7 +115,8 @@ class GoBed implements RaftBed {
     const name = this.lab.name(server);
     const state = this.#servers.stateOf(name);
     const program = this.#servers.latest.get(name);
-    if (state === undefined || program?.blockedSince === undefined) return state;
+    if (state === undefined || program === undefined) return state;
+    if (program.blockedSince === undefined && !program.hasPause) return state;
     const isLeader = state.isLeader && blockedText(program, this.#sim.now) === undefined;
     return { term: state.term, isLeader, isStale: true };
   }
@@ -176,13 +176,17 @@ class GoBed implements RaftBed {
   #stepChecker(name: string): GoServerContext['stepped'] {
     let known: OwnState = INITIAL_STATE;
     return (state, started) => {
-      if (state === undefined) return this.#checker?.stateUnknown(name);
+      const hasPause = this.#servers.latest.get(name)?.hasPause;
+      // A leader with atomic fields may pause between storing a newer term and stepping down.
+      const isTorn = hasPause && known.isLeader && state?.isLeader && state.term > known.term;
+      if (state === undefined || isTorn) return this.#checker?.stateUnknown(name);
       this.#checker?.stepped(name, { kind: 'other', text: '' }, known, state);
       known = state;
       for (const result of started) {
         if (state.isLeader && result.isLeader && result.term === state.term)
           this.#checker?.started(name, result, state);
       }
+      if (hasPause) this.#checker?.stateUnknown(name);
     };
   }
 

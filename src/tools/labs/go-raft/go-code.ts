@@ -23,4 +23,9 @@ export interface GoRaftCode {
 }
 
 /** A run in Go costs more than one in JavaScript, so the search has this share of the seeds. */
-export const GO_SEARCH_SHARE = 0.5;
+export const GO_SEARCH_SHARE = 0.4;
+
+/** Pauses disturb the exact schedules that other mistakes need, so only even seeds have them. */
+export function hasPauses(seed: number): boolean {
+  return seed % 2 === 0;
+}

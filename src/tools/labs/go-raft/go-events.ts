@@ -62,6 +62,8 @@ export interface Resume {
   /** Such as `before Lock at raft.go:12 in Start`. */
   readonly site: string;
   readonly pausedAt: Micros;
+  /** True if the goroutine has only yielded to the paused ones. */
+  readonly isYield?: boolean;
 }
 
 export type GoCause =

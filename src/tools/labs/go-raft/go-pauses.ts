@@ -62,12 +62,13 @@ export class GoPauses implements Pauses {
   }
 
   /** Returns true if the goroutine that has reached the site must wait for `resume`. */
-  request(server: string, site: string, resume: () => void): boolean {
+  request(server: string, site: string, ordinal: number, resume: () => void): boolean {
     if (this.#round === undefined) return false;
     const { source, seed, plans } = this.#round;
     const isService = site.endsWith('in the service');
     const { siteOdds, changes } = isService ? POLICIES.service : POLICIES.raft;
-    const key = isService ? `${server} ${site}` : site;
+    // The key has no line number, so that a new comment or log statement keeps a seed's pauses.
+    const key = isService ? `${server} ${site}` : site.replace(/:\d+/, ` ${ordinal}`);
     const plan = getOrAdd(plans, key, () => planOf(stream(seed, key), siteOdds));
     const { random } = plan;
     if (plan.pausesLeft === 0 || !random.bernoulli(1, plan.odds)) return false;

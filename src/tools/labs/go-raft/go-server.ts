@@ -52,6 +52,8 @@ const PROBE = 0;
 const SECOND = 1_000_000;
 /** More calls than this from one server within a second are a flood. */
 const CALLS_MAX = 20_000;
+/** A step that passes this many sites may be spinning until a paused goroutine continues. */
+const SPIN_SITES = 1000;
 
 export class GoServer implements Program {
   state: OwnSnapshot;
@@ -67,6 +69,8 @@ export class GoServer implements Program {
   /** The last answer of `GetState`. Unlike `state`, it never has the log. */
   #probed = INITIAL_STATE;
   #isProbing = false;
+  readonly #paused = new Set<Resume>();
+  #sitesInStep = 0;
   #lastPause = 0;
   #lastCall = PROBE;
   #alarm: Micros | undefined;
@@ -87,7 +91,7 @@ export class GoServer implements Program {
         ...disk,
         me: servers.indexOf(name),
         servers: servers.length,
-        requestPause: context.pauses && ((site: string) => this.#requestPause(site)),
+        requestPause: context.pauses && this.#requestPause.bind(this),
       },
       decoders: DECODERS,
     });
@@ -96,6 +100,11 @@ export class GoServer implements Program {
   /** Whether a goroutine sleeps or waits for a timer. */
   get hasTimer(): boolean {
     return this.#alarm !== undefined;
+  }
+
+  /** A paused goroutine may have changed the state, and not yet have published it to `GetState`. */
+  get hasPause(): boolean {
+    return this.#paused.size > 0;
   }
 
   /** Call this only after the end of a run, because it runs Go code. */
@@ -124,8 +133,9 @@ export class GoServer implements Program {
         this.#step({ kind: 'lost', rpc, to: input.to }, () => go.send(...delivery));
       } else if (input.type === 'completed') {
         const call = input.event as TesterCall | Resume;
-        if (call.kind === 'resume') this.#step(call, () => go.send('resume', call.id));
-        else this.#call(call);
+        if (call.kind !== 'resume') this.#call(call);
+        else if (call.isYield || this.#paused.delete(call))
+          this.#step(call, () => go.send('resume', call.id));
       }
     }
     if ((go.deadline ?? Infinity) <= this.#sim.clock.now())
@@ -143,10 +153,16 @@ export class GoServer implements Program {
   }
 
   /** See `shims/conclave/pause.go`. The probe is not a part of the test, and causes no pause. */
-  #requestPause(site: string): number {
+  #requestPause(site: string, ordinal: number): number {
     const { pauses, name, now } = this.#context;
     const resume: Resume = { kind: 'resume', id: ++this.#lastPause, site, pausedAt: now() };
-    return !this.#isProbing && pauses?.request(name, site, () => this.post(resume)) ? resume.id : 0;
+    if (++this.#sitesInStep > SPIN_SITES && this.hasPause) {
+      for (const it of [...this.#paused, { ...resume, isYield: true }]) this.post(it);
+      return resume.id;
+    }
+    if (this.#isProbing || !pauses?.request(name, site, ordinal, () => this.post(resume))) return 0;
+    this.#paused.add(resume);
+    return resume.id;
   }
 
   #step(cause: GoCause, run: () => void): void {
@@ -155,6 +171,7 @@ export class GoServer implements Program {
     const go = this.#process;
     const before = this.state;
     const countChange = context.pauses?.changeCounter(context.name);
+    this.#sitesInStep = 0;
     run();
     // Most timers only poll, and most lost calls are ignored. A call of `GetState` after each would
     // keep restarting the timers of a Raft that serves it from a `select` with `time.After`.

@@ -18,9 +18,9 @@ const COLOUR = /\x1b\[[\d;]*m/g;
 
 export const GO_DESCRIBER: NodeDescriber = {
   ...OWN_DESCRIBER,
-  legend: (rows) => [
+  legend: (rows, end = []) => [
     ...OWN_DESCRIBER.legend(rows),
-    ...(rows.some(({ text }) => text.includes('log ['))
+    ...([...rows.map(({ text }) => text), ...end].some((it) => /log \[|removes entr/.test(it))
       ? ['Logs are shown as last persisted.']
       : []),
   ],

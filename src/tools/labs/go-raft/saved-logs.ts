@@ -103,6 +103,9 @@ export class SavedLogs {
 
   #logOf(items: readonly Item[], snapshotIndex: number): Log | undefined {
     const all = items.map((it) => this.#entryIn(it, this.#layout as Layout));
+    const hasTerm = Number(items[0]?.[(this.#layout as Layout).term]) > 0;
+    // This is a wrong entry, or the placeholder of a snapshot that has been erased.
+    if (hasTerm && snapshotIndex === 0 && !all.some(Boolean)) return undefined;
     // Many logs start with a placeholder, and some keep entries that the snapshot includes.
     if (all[0] === undefined) all.shift();
     const fits = (entry: StartedEntry | undefined, index: number): boolean =>

@@ -51,23 +51,42 @@ export const OWN_DESCRIBER: NodeDescriber = {
 
 /** Makes a story keep each step that changes the entry, or in which a leader commits it. */
 export function followingEntry(index: number, describer: NodeDescriber): NodeDescriber {
+  /** The last view of each server, which outlives its crash. */
+  const views = new Map<string, OwnState['view']>();
   return {
     ...describer,
     describe: (step, delay) => {
       const row = describer.describe(step, delay);
-      const { view: before } = stateIn(step.before ?? step.after);
+      const { name, servers } = step.after as unknown as OwnSnapshot;
+      const before = step.before === undefined ? views.get(name) : stateIn(step.before).view;
       const { view: after, isLeader, term } = stateIn(step.after);
-      if (before === undefined || after === undefined || index <= after.log.snapshotIndex)
-        return row;
-      const isChanged = entryAt(before.log, index) !== entryAt(after.log, index);
+      views.set(name, after);
+      if (before === undefined || after === undefined) return row;
+      // A snapshot of the server's own service changes no entry.
+      if (index <= Math.min(before.commitIndex, after.log.snapshotIndex)) return row;
+      const [old, now] = [before, after].map(({ log }) => entryAt(log, index));
+      const isChanged = old?.term !== now?.term || old?.command !== now?.command;
       const commits = isLeader && before.commitIndex < index && index <= after.commitIndex;
       if (!isChanged && !commits) return row;
       const last = entryAt(after.log, after.commitIndex)?.term ?? term;
-      const note =
-        commits && last < term ? `; ${after.commitIndex}@${last} is of an older term` : '';
+      const peers = servers.filter((it) => it !== name).map((it) => views.get(it));
+      const isOld =
+        commits &&
+        last < term &&
+        !(after.isInferred && mayBeCommitted(after.commitIndex, term, peers));
+      const note = isOld ? `; ${after.commitIndex}@${last} is of an older term` : '';
       return { text: row.text + note, weight: WEIGHT.essential };
     },
   };
+}
+
+/**
+ * The applied index may lag behind the commit index. A leader rightly applies an older entry if a
+ * peer has done so, or if an entry of the leader's own term has reached a majority.
+ */
+function mayBeCommitted(index: number, term: number, peers: readonly OwnState['view'][]): boolean {
+  const current = peers.filter((it) => (it?.log.entries.at(-1)?.term ?? 0) >= term);
+  return current.length >= peers.length / 2 || peers.some((it) => it && it.commitIndex >= index);
 }
 
 function describe(step: Observation, delay: string): Description {

@@ -33,6 +33,7 @@ export function userLab(
   { indexOf, ...calls }: DirectCalls,
 ): { lab: RaftLab; checker: SafetyChecker | undefined } {
   const { sim, random, network, traffic, isExact } = world;
+  sim.kernel.fingerprint = () => sim.violations.slice(0, 1).map(failureKind).join();
   const direct: LabWorld = {
     random,
     network,
@@ -56,9 +57,7 @@ export function userLab(
 
 /** Only the first failure counts, because the others follow from it. */
 export function failOnce(sim: Simulation, invariant: string, detail: string): void {
-  if (sim.violations.length > 0) return;
-  sim.kernel.fingerprint = () => failureKind({ invariant, detail });
-  sim.violate(invariant, detail);
+  if (sim.violations.length === 0) sim.violate(invariant, detail);
 }
 
 export function accepted(result: StartResult | undefined): ProposeResult | undefined {

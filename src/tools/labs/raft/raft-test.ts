@@ -10,7 +10,7 @@ import type { RaftLabPlan, RaftScript } from './raft-plan.js';
 export interface ServerState {
   readonly term: number;
   readonly isLeader: boolean;
-  /** True while `GetState` waits for a lock. The other fields then have its last answer. */
+  /** True if the other fields may be outdated: `GetState` waits, or a goroutine is paused. */
   readonly isStale?: boolean;
 }
 

@@ -46,7 +46,7 @@ export class FaultInjector {
   /** Every message between two servers so far, including the lost ones. */
   readonly sent: SentMessage[] = [];
   readonly pauses: Pauses | undefined;
-  /** The result of each `submit`. */
+  /** The result of each `submit` since the last restart. A Raft may not replay earlier entries. */
   readonly submitted: ReturnType<LabWorld['propose']>[] = [];
   readonly #bed: RaftBed;
   readonly #sim: Simulation;
@@ -242,6 +242,7 @@ export class FaultInjector {
     for (const server of this.lab.all()) {
       this.crashAfter(server, Infinity);
       if (this.#bed.stateOf(server) !== undefined) continue;
+      this.submitted.length = 0;
       this.lab.began(server);
       yield* awaited(this.lab.world.start(this.lab.name(server)));
     }

@@ -106,7 +106,8 @@ function* search(
       yield* lastCommands(faults, running, stream(seed, 'round'));
     // The time for the recovery starts only now.
     pauses.end();
-    const stall = yield* applyAccepted(faults, running);
+    yield* sleep(EXCHANGE_MILLIS);
+    const stall = yield* (features.hasCommands ? applyAccepted : answerGetState)(faults, running);
     if (stall !== undefined) return sim.violate('liveness', stall);
   }
   const isRepeated =
@@ -134,7 +135,6 @@ function* lastCommands(faults: FaultInjector, servers: Servers, random: Prng): S
  */
 function* applyAccepted(faults: FaultInjector, servers: Servers): Script<string | undefined> {
   const { lab } = faults;
-  yield* sleep(EXCHANGE_MILLIS);
   const leader = faults.leaderOf(servers);
   if (leader === undefined) return undefined;
   const term = faults.termOf(leader);
@@ -151,6 +151,16 @@ function* applyAccepted(faults: FaultInjector, servers: Servers): Script<string 
     `after ${RECOVERY_MILLIS / 1000} s without faults, ${lab.name(leader)} still leads term ` +
     `${term}, but its entry ${index} has not been applied on ${behind().join(' and ')}`
   );
+}
+
+/** Without commands, only this check finds a deadlock of a server that is in the newest term. */
+function* answerGetState(faults: FaultInjector, servers: Servers): Script<string | undefined> {
+  const { lab } = faults;
+  const calls = servers.map((it) => lab.world.status(lab.name(it)));
+  if (yield* faults.until(() => calls.every((it) => it.isSettled), RECOVERY_MILLIS))
+    return undefined;
+  const names = servers.filter((_, at) => !calls[at]?.isSettled).map((it) => lab.name(it));
+  return `after ${RECOVERY_MILLIS / 1000} s, GetState has not returned on ${names.join(' and ')}`;
 }
 
 /** Waits for one leader, and for a new command on all servers. Returns the problem, if any. */

@@ -52,7 +52,8 @@ export interface Story {
 
 /** Describes the nodes of a scenario whose states this folder does not know. */
 export interface NodeDescriber {
-  legend(rows: readonly Row[]): string[];
+  /** `end` has the lines below the rows. */
+  legend(rows: readonly Row[], end?: readonly string[]): string[];
   /** Returns the symbol in the node's column. */
   symbolOf(state: unknown): string;
   stateText(state: unknown): string;
@@ -266,7 +267,7 @@ class StoryRecorder implements Recorder, Narrator {
       );
       const share = `(${rows.length} of ${this.#rows.length + this.#omitted} steps)`;
       const legend =
-        describer?.legend(rows) ?? this.#legend([...rows.map(({ text }) => text), ...end]);
+        describer?.legend(rows, end) ?? this.#legend([...rows.map(({ text }) => text), ...end]);
       return [
         ...fit([...legend, ...symbolLegend(rows)]),
         `${heading}   ${share}`,

@@ -4,10 +4,18 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file } from 'tap';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { buildGoRaft } from '../../../../src/tools/cli/lab/go/build-raft.js';
-import { explain, transcript, violationOf } from '../../../../src/tools/labs/failures.js';
+import {
+  explain,
+  type LabRun,
+  transcript,
+  violationOf,
+} from '../../../../src/tools/labs/failures.js';
 import { goRaft } from '../../../../src/tools/labs/go-raft/go-bed.js';
-import type { GoRaftCode } from '../../../../src/tools/labs/go-raft/go-code.js';
+import { type GoRaftCode, hasPauses } from '../../../../src/tools/labs/go-raft/go-code.js';
+import { GoPauses } from '../../../../src/tools/labs/go-raft/go-pauses.js';
+import type { LabTest } from '../../../../src/tools/labs/lab-test.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { HAS_REPEATS, HAS_SAMPLE, scaledTest, seedCount, test } from '../../../repeats.js';
 import { failuresOf, testOf } from '../own/rafts.js';
@@ -31,22 +39,43 @@ async function build(): Promise<GoRaftCode> {
   }
 }
 
-/** Tries the recorded seed first. `run` is undefined if no default seed catches the mistake. */
-async function catching(MISTAKE: string) {
-  const { caught, fault, tester, settings, searchShare } = GO_MISTAKES[MISTAKE] as GoMistake;
-  const [name, recorded, detail] = caught;
+async function raftWith(MISTAKE: string) {
   built ??= build();
-  const code = await built;
-  const raft = goRaft({
-    program: { ...code.program, environment: { MISTAKE } },
-    tester: { ...code.tester, ...tester },
+  const { program, tester } = await built;
+  return goRaft({
+    program: { ...program, environment: { MISTAKE } },
+    tester: { ...tester, ...GO_MISTAKES[MISTAKE]?.tester },
   });
+}
+
+function passesWithout(sites: RegExp, labTest: LabTest, run: LabRun): boolean {
+  const { request } = GoPauses.prototype;
+  GoPauses.prototype.request = function (server, site, ...rest) {
+    return !sites.test(site) && request.call(this, server, site, ...rest);
+  };
+  try {
+    return violationOf(labTest, run) === undefined;
+  } finally {
+    GoPauses.prototype.request = request;
+  }
+}
+
+const results = new Map<string, ReturnType<typeof findRun>>();
+const catching = (mistake: string) => getOrAdd(results, mistake, () => findRun(mistake));
+
+/** Tries the recorded seed first. `run` is undefined if no default seed catches the mistake. */
+async function findRun(mistake: string) {
+  const { caught, fault, pause, settings, searchShare } = GO_MISTAKES[mistake] as GoMistake;
+  const [name, recorded, detail] = caught;
+  const raft = await raftWith(mistake);
   const labTest = testOf(raft, name);
   const run = (isSearch(labTest) ? searchSeeds(labTest, searchShare ?? raft.searchShare) : [1])
+    .filter((seed) => hasPauses(seed) === hasPauses(recorded))
     .sort((a, b) => Number(b === recorded) - Number(a === recorded))
     .map((seed) => ({ seed, ...(settings && { settings }) }))
     .find((it) => {
       if (!detail.test(violationOf(labTest, it)?.detail ?? '')) return false;
+      if (pause && !passesWithout(pause, labTest, it)) return false;
       return fault?.test(oneLine(transcript(raft, labTest, it))) ?? true;
     });
   return { raft, labTest, run };
@@ -69,6 +98,7 @@ test('a story shows the steps that change or commit the disputed entry', withGo,
     const { raft, labTest, run = { seed: 1 } } = await catching(mistake);
     const { lines, violation } = explain(raft, labTest, run, 80) ?? {};
     t.match(oneLine(lines), cause);
+    t.match(oneLine(lines), 'Logs are shown as last persisted');
     t.same(
       lines?.filter((it) => it.length > 80),
       [],
@@ -78,9 +108,9 @@ test('a story shows the steps that change or commit the disputed entry', withGo,
 });
 
 test("goroutines pause only in the search, and not in the course's tests", withGo, async (t) => {
-  const { raft } = await catching('winner-unlocks');
+  const raft = await raftWith('');
   const stepsOf = (name: string) => oneLine(transcript(raft, testOf(raft, name), { seed: 2 }));
-  t.match(stepsOf('B/Search'), 'pauses a goroutine');
+  t.match(stepsOf('A/Search'), 'pauses a goroutine');
   t.notMatch(stepsOf('B/BasicAgree'), 'pauses a goroutine');
 });
 

@@ -2,7 +2,7 @@
  * Mistakes in Go for each check and each kind of fault, as additions to the test Raft. One build
  * has all of them, and the variable MISTAKE selects one.
  *
- * A change to the schedules, or to the lines of the Raft, needs new seeds. The test prints them.
+ * A change to the schedules, or to the sites of pauses, needs new seeds. The test prints them.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,6 +20,8 @@ export interface GoMistake {
   readonly caught: readonly [test: string, seed: number, detail: RegExp];
   /** The fault that the mistake needs, as the run's steps show it. */
   readonly fault?: RegExp;
+  /** The sites of the pauses without which the run passes. */
+  readonly pause?: RegExp;
   /** Only the extended suite has this mistake. */
   readonly isSlow?: boolean;
   /** The default search misses this mistake, and this longer one catches it. */
@@ -62,13 +64,13 @@ const changesCommand = beforeApply('message.Command = rf.me');
 const GOROUTINE_MISTAKES: Readonly<Record<string, GoMistake>> = {
   'winner-unlocks': {
     adds: [['election', 'rf.becomeLeader()', UNLOCK]],
-    caught: ['A/Search', 16, TWO_LEADERS],
-    fault: /resumes before Lock at election\.go:\d+ in campaign/,
+    caught: ['A/Search', 4, TWO_LEADERS],
+    fault: /resumes (before Lock|after Unlock) at election\.go:\d+ in campaign/,
   },
   'start-unlocks': {
     adds: [['raft', APPEND, UNLOCK]],
-    caught: ['B/Search', 4, LOST_COMMIT],
-    fault: /resumes after Unlock at raft\.go:\d+ in Start/,
+    caught: ['B/Search', 64, LOST_COMMIT],
+    isSlow: true,
   },
   'late-args': {
     adds: [
@@ -83,18 +85,18 @@ const GOROUTINE_MISTAKES: Readonly<Record<string, GoMistake>> = {
         continue`,
       ],
     ],
-    caught: ['B/Search', 46, /panicked|so it lacks the entry|there earlier/],
-    fault: /resumes on entry at replication\.go:\d+ in broadcast/,
+    caught: ['B/Search', 60, /panicked|so it lacks the entry|there earlier/],
+    isSlow: true,
   },
   'goroutine-per-commit': {
     adds: [batch('go deliver()')],
     caught: ['B/Search', 4, /out of order/],
-    fault: /pauses a goroutine before a send/,
+    isSlow: true,
   },
   'rereads-commit': {
     adds: [batch('rf.mu.Unlock()\ndeliver()\nrf.mu.Lock()\nrf.lastApplied = rf.commitIndex')],
-    caught: ['B/Search', 6, /out of order/],
-    fault: /resumes before reading applyCh in the service/,
+    caught: ['B/Search', 20, /out of order/],
+    pause: /before reading applyCh/,
   },
   'lost-wake-up': {
     adds: [batch('rf.mu.Unlock()\ndeliver()\nrf.mu.Lock()\nrf.committed.Wait()')],
@@ -102,16 +104,30 @@ const GOROUTINE_MISTAKES: Readonly<Record<string, GoMistake>> = {
   },
   'snapshot-in-goroutine': {
     adds: [installs(`go func() { service <- ${SNAPSHOT} }()`)],
-    caught: ['D/Search', 16, /out of order/],
+    caught: ['D/Search', 38, /out of order/],
+    isSlow: true,
   },
   'snapshot-under-lock': {
     adds: [installs(`service <- ${SNAPSHOT}`)],
-    caught: ['D/Search', 16, /been applied/],
+    caught: ['D/Search', 46, /been applied/],
+    isSlow: true,
   },
   'stale-snapshot-call': {
     adds: [['raft', 'if index > rf.base {', 'rf.compact(index, rf.termAt(index), snapshot)']],
-    caught: ['D/Search', 16, /in Snapshot, panicked/],
-    fault: /resumes before Snapshot in the service/,
+    caught: ['D/Search', 46, /in Snapshot, panicked/],
+    pause: /before Snapshot/,
+  },
+  'installs-stale-snapshot': {
+    adds: [['raft', 'return index > 0', 'rf.termAt(index)']],
+    caught: ['D/Search', 4, /in CondInstallSnapshot, panicked/],
+    pause: /before CondInstallSnapshot/,
+    tester: { asksBeforeInstall: true },
+  },
+  'deadlocks-after-pause': {
+    adds: [
+      ['election', 'rf.becomeLeader()', `${UNLOCK}\nif rf.role != candidate { rf.mu.Lock() }`],
+    ],
+    caught: ['A/Search', 8, /GetState has not returned on/],
   },
   'skips-pending-snapshot': {
     adds: [
@@ -124,17 +140,57 @@ const GOROUTINE_MISTAKES: Readonly<Record<string, GoMistake>> = {
         continue
       }`),
     ],
-    caught: ['D/Search', 14, /out of order/],
+    caught: ['D/Search', 16, /out of order/],
+    isSlow: true,
   },
   'vote-unlocks': {
     adds: [['election', 'rf.votedFor, reply.VoteGranted =', UNLOCK]],
     caught: ['A/Search', 76, TWO_LEADERS],
     searchShare: 4,
+    isSlow: true,
   },
   'append-unlocks': {
     adds: [['replication', 'rf.log = append(rf.log[:index', UNLOCK]],
-    caught: ['B/Search', 4, /panicked|so it lacks the entry|there earlier/],
+    caught: ['B/Search', 6, /panicked|so it lacks the entry|there earlier/],
+    isSlow: true,
   },
+};
+
+/**
+ * A voter assumes that its term stays the same while it releases the lock. `release` and `acquire`
+ * are not sites, so only the pause of the operation can break that assumption.
+ */
+const unlockedAround = (operation: string, seed: number): GoMistake => ({
+  adds: [
+    [
+      'election',
+      'lastTerm :=',
+      `term, done, release, acquire := rf.term, make(chan bool, 1), rf.mu.Unlock, rf.mu.Lock
+      _ = done
+      release()
+      ${operation}
+      acquire()
+      if rf.term != term { panic("the term has changed") }`,
+    ],
+  ],
+  caught: ['A/Search', seed, /the term has changed/],
+});
+
+const SITE_MISTAKES: Readonly<Record<string, GoMistake>> = {
+  'gap-at-lock': unlockedAround('new(sync.Mutex).Lock()', 6),
+  'gap-at-read-lock': unlockedAround('new(sync.RWMutex).RLock()', 4),
+  'gap-at-unlock': unlockedAround('acquire(); rf.mu.Unlock()', 10),
+  // The call must take no time, so it is not an RPC.
+  'gap-at-call': unlockedAround('Call := func() {}; Call()', 8),
+  'gap-at-wait': unlockedAround('new(sync.WaitGroup).Wait()', 4),
+  'gap-at-gosched': unlockedAround('runtime.Gosched()', 6),
+  'gap-at-store': unlockedAround('atomic.StoreInt32(new(int32), 1)', 4),
+  'gap-at-swap': unlockedAround('atomic.CompareAndSwapInt32(new(int32), 0, 1)', 18),
+  'gap-at-send': unlockedAround('done <- true', 4),
+  'gap-at-receive': unlockedAround('close(done); <-done', 12),
+  'gap-at-select': unlockedAround('select { case <-done: default: }', 4),
+  'gap-at-go-literal': unlockedAround('go func() { close(done) }(); for range done {}', 4),
+  'gap-at-go-function': unlockedAround('go finish(done); for range done {}', 2),
 };
 
 const FAULT_MISTAKES: Readonly<Record<string, GoMistake>> = {
@@ -214,6 +270,22 @@ const CHECK_MISTAKES: Readonly<Record<string, GoMistake>> = {
     adds: [['replication', 'if previous < rf.base', 'previous = 0']],
     caught: ['B/RPCBytes', 1, /bytes/],
   },
+  'pads-replies': {
+    adds: [['replication', 'reply.Term = rf.term', 'reply.Padding = make([]byte, 5000)']],
+    caught: ['B/RPCBytes', 1, /bytes/],
+  },
+  'sends-unregistered-type': {
+    adds: [['replication', 'args := AppendEntriesArgs', 'entries = []Entry{{1, Entry{}}}']],
+    caught: ['A/InitialElection', 1, /labrpc: cannot encode/],
+  },
+  'expects-another-reply': {
+    adds: [['replication', 'var reply Reply', 'rf.peers[peer].Call(method, args, new(string))']],
+    caught: ['A/InitialElection', 1, /labrpc: cannot decode/],
+  },
+  'applies-without-end': {
+    adds: [beforeApply('for n := 0; n < 100000; n++ { applyCh <- message }')],
+    caught: ['B/BasicAgree', 1, /applied too much without waiting/],
+  },
   'floods-network': {
     adds: [
       [
@@ -228,11 +300,34 @@ const CHECK_MISTAKES: Readonly<Record<string, GoMistake>> = {
   },
 };
 
-export const GO_MISTAKES = { ...GOROUTINE_MISTAKES, ...FAULT_MISTAKES, ...CHECK_MISTAKES };
+export const GO_MISTAKES = {
+  ...GOROUTINE_MISTAKES,
+  ...SITE_MISTAKES,
+  ...FAULT_MISTAKES,
+  ...CHECK_MISTAKES,
+};
+
+const DECLARATIONS = `
+var service chan ApplyMsg
+var floods int
+
+func finish(done chan bool) { close(done) }
+
+func (rf *Raft) CondInstallSnapshot(term int, index int, snapshot []byte) bool {
+	return index > 0
+}
+`;
 
 /** Writes the course into `root`, and returns the folder of its Raft. */
 export function courseWithMistakes(root: string): string {
   const folder = courseOf(2024, root);
+  edit(
+    join(folder, 'raft.go'),
+    ['func Make(', `${DECLARATIONS}$&`],
+    ['rf.committed = ', 'service = applyCh\n$&'],
+  );
+  edit(join(folder, 'election.go'), ['"time"', '("runtime"; "sync"; "sync/atomic"; "time")']);
+  edit(join(folder, 'replication.go'), ['NextIndex int', '$&\nPadding []byte']);
   for (const name of ['raft', 'election', 'replication']) {
     const path = join(folder, `${name}.go`);
     const blocks: string[] = [];
@@ -249,10 +344,5 @@ export function courseWithMistakes(root: string): string {
       text.replace(/@(\d+)@/g, (_, at) => blocks[at] ?? ''),
     );
   }
-  edit(
-    join(folder, 'raft.go'),
-    ['func Make(', 'var service chan ApplyMsg\nvar floods int\n$&'],
-    ['rf.committed = ', 'service = applyCh\n$&'],
-  );
   return folder;
 }

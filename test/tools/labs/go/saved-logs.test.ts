@@ -37,6 +37,9 @@ test('a log that is uncertain is not shown', async (t) => {
   t.equal(commandsIn({ A: [entry(1)], B: [entry(1)] }, 0), undefined, 'two lists');
   t.equal(commandsIn([{ Epoch: 2, Data: 1 }], 0), undefined, 'no term');
   t.equal(commandsIn([{ ...entry(1), Index: 2 }], 0), undefined, 'another numbering');
+  const known = afterFourCommands();
+  t.same(commandsIn([entry(1)], 0, known), [1]);
+  t.equal(commandsIn([PLACEHOLDER], 0, known), undefined, 'an erased snapshot');
   const logs = afterFourCommands();
   logs.started(4, { index: 5, term: 2, isLeader: true });
   t.equal(commandsIn([entry(4)], 4, logs), undefined, 'two possible first indexes');

@@ -1,4 +1,4 @@
-/** The test Raft, rewritten in the three usual styles of concurrency. All of them are correct. */
+/** The test Raft, rewritten in other styles of concurrency. All of them are correct. */
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Edit } from '../own/mistakes.js';
@@ -51,6 +51,25 @@ func (rf *Raft) loop(applyCh chan ApplyMsg) {
 }
 `;
 
+const ATOMICS = `
+var spinLock, sharedTerm, sharedRole int32
+
+func (rf *Raft) publish() {
+	atomic.StoreInt32(&sharedTerm, int32(rf.term))
+	atomic.StoreInt32(&sharedRole, int32(rf.role))
+}
+
+func passSpinLock() {
+	for !atomic.CompareAndSwapInt32(&spinLock, 0, 1) {
+	}
+	atomic.StoreInt32(&spinLock, 0)
+}
+
+func (rf *Raft) GetState() (int, bool) {
+	return int(atomic.LoadInt32(&sharedTerm)), role(atomic.LoadInt32(&sharedRole)) == leader
+}
+`;
+
 /** Matches the rest of a function from its `Lock` on. */
 const CRITICAL_SECTION = /^(\t*)\trf\.mu\.Lock\(\)\n\t+defer rf\.mu\.Unlock\(\)\n(.*?)^\1\}/gms;
 
@@ -89,6 +108,19 @@ const REWRITES = {
     for (const name of ['raft.go', 'election.go', 'replication.go'])
       edit(join(folder, name), [CRITICAL_SECTION, 'inLoop(func() {\n$2})\nreturn\n}']);
     appendFileSync(raft, LOOP);
+  },
+  'atomics and a spin lock': (folder: string) => {
+    const raft = join(folder, 'raft.go');
+    rewrite(
+      raft,
+      ['"sync"', '$&\n"sync/atomic"'],
+      ['GetState()', 'lockedState()'],
+      ['go rf.ticker()', 'rf.publish()\n$&'],
+    );
+    rewrite(join(folder, 'replication.go'), ['var reply Reply', 'passSpinLock()\n$&']);
+    for (const name of ['raft.go', 'election.go', 'replication.go'])
+      edit(join(folder, name), ['defer rf.mu.Unlock()', '$&\ndefer rf.publish()']);
+    appendFileSync(raft, ATOMICS);
   },
 };
 

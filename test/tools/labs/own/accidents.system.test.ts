@@ -34,6 +34,10 @@ const ACCIDENTS: Readonly<Record<string, string>> = {
   'receive(from, message);': 'threw RangeError: Maximum call stack',
   'for (;;) host.send(from, message);': 'floods the network',
   'for (;;) host.persist([]);': 'is in an endless loop, which was stopped after 3,000',
+  'for (;;) host.apply({ index: 1, command: 1 });':
+    'is in an endless loop, which was stopped after 30,000',
+  'host.persist({}, 7);': 'persisted 7 as its snapshot',
+  'host.setTimeout(5, 5);': 'set a timer with (5, 5)',
   'for (;;) host.setTimeout(() => {}, 5);': 'has 2000 pending timers',
   'host.send(from, message); message.term = 2;': 'changed its Ping after sending it',
   "const log = [1]; host.send(from, { type: 'A', log }); log.pop();": 'changed its A after',
@@ -79,6 +83,12 @@ test('a wrong export or result says what the interface expects', async (t) => {
     await failureOf({ 'raft.ts': pinged('', 'getState: () => [0, false]') }),
     /returned \[0, false\] from getState/,
   );
+  for (const [method, problem] of [
+    ['view: () => ({})', /returned no log from view/],
+    ['view: () => ({ log: [], commitIndex: -1 })', /Both must be whole numbers/],
+    ['start: () => ({ index: 0, term: 1, isLeader: true })', /from start.* the first index is 1/],
+  ] as const)
+    t.match(await failureOf({ 'raft.ts': pinged('', method) }, 'B/BasicAgree'), problem);
   const view = 'view: () => ({ log: [{ term: 0 }], commitIndex: 0 })';
   t.match(await failureOf({ 'raft.ts': pinged('', view) }), /return log\.slice\(1\)/);
   t.match(

@@ -75,6 +75,19 @@ export const CHECK_MISTAKES: readonly CheckMistake[] = [
     1,
     ['isMajority(server, 1 +', 'isMajority(server,'],
   ],
+  [/the term after two calm seconds/, 'A/InitialElection', 1, ['heartbeat: 100', 'heartbeat: 700']],
+  [
+    /still leads term \d+, although/,
+    'A/ReElection',
+    1,
+    ['const { term } = message;', '$& if (getState().isLeader) return;'],
+  ],
+  [
+    /no client saw anything committed/,
+    'C/ReliableChurn',
+    1,
+    ['start(command) {', '$& if (host.now() < 15_000) return { isLeader: false };'],
+  ],
   // This one needs four servers.
   [/both became leader/, 'A/Search', 11, [MAJORITY, MAJORITY.replace('>', '>=')]],
   [
@@ -92,3 +105,34 @@ export const CHECK_MISTAKES: readonly CheckMistake[] = [
     ["newerTerm: { actions: ['adoptTerm', 'persist'] },", '$& stale: resetTimeout,'],
   ],
 ];
+
+const TERM = 'term: server().currentTerm,';
+const LEADS = "actor.getSnapshot().matches('leader')";
+const STARTS = "actor.send({ type: 'start', command });";
+const REFUSES: Edit = [STARTS, 'return { isLeader: false };'];
+
+/** The checks of the course's own scripts. These run without the invariants, which fail earlier. */
+export const COURSE_MISTAKES: readonly CheckMistake[] = [
+  [/term 0 is not at least 1/, 'A/InitialElection', 1, [TERM, 'term: 0,']],
+  [/both lead term/, 'A/InitialElection', 1, [LEADS, 'true']],
+  [/the term of s\d: /, 'A/InitialElection', 1, [TERM, `term: Number(${LEADS}),`]],
+  [/the term changed too often/, 'B/ConcurrentStarts', 1, REFUSES],
+  [/the term changed too often/, 'B/Count', 1, REFUSES],
+  [/no connected server accepted it/, 'B/BasicAgree', 1, REFUSES],
+  [/index that the leader gives/, 'B/FollowerFailure', 1, refuses(104)],
+  [/index that the leader without a majority gives/, 'B/FailNoAgree', 1, refuses(20)],
+  [/is neither 2 nor 3/, 'B/FailNoAgree', 1, refuses(30)],
+  [/the commands of one term/, 'B/ConcurrentStarts', 1, refuses(102)],
+  [/requests to elect the first leader/, 'B/Count', 1, ['heartbeat: 100', 'heartbeat: 3']],
+  [
+    /requests for 12 commands/,
+    'B/Count',
+    1,
+    ["'persist', 'replicateToAll'", "$&, 'replicateToAll'"],
+  ],
+  [/requests in an idle second/, 'B/Count', 1, ['heartbeat: 100', 'heartbeat: 30']],
+];
+
+function refuses(command: number): Edit {
+  return [STARTS, `if (command === ${command}) return { isLeader: false }; $&`];
+}

@@ -6,7 +6,7 @@ import { BUILT_IN_RAFT } from '../../../../src/tools/labs/raft/sim-bed.js';
 import { isSearch, searchSeeds } from '../../../../src/tools/labs/search/search-test.js';
 import { ROOT } from '../../../docs/documents.js';
 import { HAS_REPEATS, scaledTest, seedCount, test } from '../../../repeats.js';
-import { CHECK_MISTAKES } from './check-mistakes.js';
+import { CHECK_MISTAKES, COURSE_MISTAKES } from './check-mistakes.js';
 import { type Edit, MISTAKES } from './mistakes.js';
 import { EXAMPLE, edited, failuresOf, guidedRaft, load, testOf, unusualRaft } from './rafts.js';
 
@@ -24,10 +24,12 @@ for (const [mistake, { edits, caught }] of Object.entries(MISTAKES)) {
   });
 }
 
-for (const [detail, name, seed, ...edits] of CHECK_MISTAKES) {
+for (const mistake of [...CHECK_MISTAKES, ...COURSE_MISTAKES]) {
+  const [detail, name, seed, ...edits] = mistake;
+  const settings = { invariants: CHECK_MISTAKES.includes(mistake) };
   test(`${name} with seed ${seed} can fail with "${detail.source}"`, async (t) => {
     const raft = await load({ 'raft.ts': edited(EXAMPLE, edits) });
-    t.match(violationOf(testOf(raft, name), { seed })?.detail, detail);
+    t.match(violationOf(testOf(raft, name), { seed, settings })?.detail, detail);
   });
 }
 

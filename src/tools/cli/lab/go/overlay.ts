@@ -25,7 +25,7 @@ interface PreparedBuild {
 /** The output of `pause-sites` for one file. Offsets count bytes. */
 interface FileSites {
   readonly packageEnd: number;
-  readonly sites: readonly { readonly offset: number; readonly text: string }[];
+  readonly sites: readonly Readonly<{ offset: number; text: string; ordinal: number }>[];
 }
 
 export async function prepareBuild(
@@ -79,15 +79,19 @@ export async function addPauses(
   { go, mainFile, bridge }: PreparedBuild,
   files: readonly string[],
 ): Promise<void> {
+  const root = join(mainFile, '../..');
   const found = await go.runNatively(join(LABS, 'go/pause-sites/main.go'), files);
   for (const [file, { packageEnd, sites }] of Object.entries<FileSites>(JSON.parse(found))) {
-    const fromFile = relative(dirname(file), join(mainFile, '../..', BRIDGE)).replaceAll(sep, '/');
+    // A library in GOPATH cannot have a relative import.
+    if (bridge.startsWith('.') && relative(root, file).startsWith('..')) continue;
+    const fromFile = relative(dirname(file), join(root, BRIDGE)).replaceAll(sep, '/');
     const path = bridge.startsWith('.') ? fromFile : bridge;
     const bytes = readFileSync(file);
     let copy = `${bytes.subarray(0, packageEnd)}; import ${BRIDGE} "${path}"`;
     let copied = packageEnd;
-    for (const { offset, text } of sites.toSorted((a, b) => a.offset - b.offset)) {
-      copy += `${bytes.subarray(copied, offset)};${BRIDGE}.Pause(${JSON.stringify(text)});`;
+    for (const { offset, text, ordinal } of sites.toSorted((a, b) => a.offset - b.offset)) {
+      const call = `${BRIDGE}.Pause(${JSON.stringify(text)}, ${ordinal})`;
+      copy += `${bytes.subarray(copied, offset)};${call};`;
       copied = offset;
     }
     go.overlay.set(file, copy + bytes.subarray(copied));

@@ -20,6 +20,8 @@ import (
 type site struct {
 	Offset int    `json:"offset"`
 	Text   string `json:"text"`
+	// Counts the earlier sites of the same kind in the function.
+	Ordinal int `json:"ordinal"`
 }
 
 type fileSites struct {
@@ -30,7 +32,7 @@ type fileSites struct {
 var (
 	positions = token.NewFileSet()
 	// These also match a user's wrappers, such as rf.lock().
-	synchronizes = regexp.MustCompile(`^((?i:[rw]?lock)|Call|Wait|(Store|CompareAndSwap)\w*)$`)
+	synchronizes = regexp.MustCompile(`^((?i:(try)?[rw]?lock)|Call|Wait|Gosched|(Store|CompareAndSwap)\w*)$`)
 	unlocks      = regexp.MustCompile(`(?i)^[rw]?unlock$`)
 )
 
@@ -66,11 +68,13 @@ func main() {
 }
 
 func sitesIn(function *ast.FuncDecl, started map[string]bool) (sites []site) {
+	counts := map[string]int{}
 	add := func(at token.Pos, when string) {
 		place := positions.Position(at)
 		file := filepath.Base(place.Filename)
 		text := fmt.Sprintf("%s at %s:%d in %s", when, file, place.Line, function.Name)
-		sites = append(sites, site{place.Offset, text})
+		sites = append(sites, site{place.Offset, text, counts[when]})
+		counts[when]++
 	}
 	if started[function.Name.Name] {
 		add(function.Body.Lbrace+1, "on entry")
@@ -81,6 +85,11 @@ func sitesIn(function *ast.FuncDecl, started map[string]bool) (sites []site) {
 		case *ast.GoStmt:
 			if literal, ok := node.Call.Fun.(*ast.FuncLit); ok {
 				add(literal.Body.Lbrace+1, "on entry")
+			}
+		case *ast.ForStmt:
+			// The simulator can interrupt a spin lock only at a site inside its loop.
+			if node.Cond != nil && operationIn(node.Cond) != "" {
+				add(node.Body.Lbrace+1, "in a loop")
 			}
 		case *ast.BlockStmt:
 			statements = node.List
@@ -102,7 +111,7 @@ func sitesIn(function *ast.FuncDecl, started map[string]bool) (sites []site) {
 }
 
 // operationIn names the statement's own synchronization, if any. Nested blocks get their own sites.
-func operationIn(statement ast.Stmt) (operation string) {
+func operationIn(statement ast.Node) (operation string) {
 	ast.Inspect(statement, func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.BlockStmt, *ast.CaseClause, *ast.CommClause, *ast.GoStmt, *ast.DeferStmt:

@@ -73,7 +73,7 @@ func runService(applyCh chan raftapi.ApplyMsg) {
 	snapshotEvery := conclave.Setting("snapshotEvery").Int()
 	lastApplied := 0
 	for {
-		conclave.Pause("before reading applyCh in the service")
+		conclave.Pause("before reading applyCh in the service", 0)
 		message, isOpen := <-applyCh
 		if !isOpen {
 			return
@@ -104,7 +104,7 @@ func install(message reflect.Value) (int, bool) {
 	snapshot := message.FieldByName("Snapshot").Bytes()
 	if conclave.Setting("asksBeforeInstall").Bool() {
 		<-isMade
-		conclave.Pause("before CondInstallSnapshot in the service")
+		conclave.Pause("before CondInstallSnapshot in the service", 0)
 		term := int(message.FieldByName("SnapshotTerm").Int())
 		if !rf.(conditionalInstaller).CondInstallSnapshot(term, index, snapshot) {
 			return 0, false
@@ -124,7 +124,7 @@ func takeSnapshot(index int) {
 	if conclave.Setting("checksOrder").Bool() {
 		snapshot.Write(make([]byte, index*commandBytes))
 	}
-	conclave.Pause("before Snapshot in the service")
+	conclave.Pause("before Snapshot in the service", 0)
 	conclave.Emit("snapshotDue", index, snapshot.Len())
 	<-maySnapshot
 	<-isMade

@@ -22,11 +22,11 @@ func AllowPauses() {
 }
 
 // Pause lets the simulator suspend this goroutine, as Go's scheduler could.
-func Pause(site string) {
+func Pause(site string, ordinal int) {
 	if requestPause.IsUndefined() {
 		return
 	}
-	if number := requestPause.Invoke(site).Int(); number != 0 {
+	if number := requestPause.Invoke(site, ordinal).Int(); number != 0 {
 		resumed := make(chan struct{})
 		paused.Store(number, resumed)
 		Emit("paused", site)
