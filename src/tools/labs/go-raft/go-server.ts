@@ -25,7 +25,7 @@ import {
   type TesterCall,
 } from './go-events.js';
 import type { GoPauses } from './go-pauses.js';
-import { causeText, observationOf, withLog } from './go-story.js';
+import { causeText, observationOf, siteText, withLog } from './go-story.js';
 import type { SavedLogs } from './saved-logs.js';
 
 export type ServiceEffect = Extract<GoEffect, { type: 'apply' | 'install' | 'snapshotDue' }>;
@@ -300,7 +300,8 @@ export class GoServer implements Program {
         this.#calls.get(effect.id)?.call.answer(effect.result);
         this.#calls.delete(effect.id);
       } else if (effect.type === 'print') context.printed(effect.text);
-      else if (effect.type === 'paused') context.narrate(`pauses a goroutine ${effect.site}`);
+      else if (effect.type === 'paused')
+        context.narrate(`pauses a goroutine ${siteText(effect.site)}`);
       else context.serve(effect);
     } catch (crash) {
       const action = effect.type === 'send' ? `sends to ${effect.message.to}` : 'persists';

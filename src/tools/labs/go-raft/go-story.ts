@@ -1,11 +1,12 @@
 /** Presents the steps of a Raft in Go in the same form as those of a Raft in JavaScript. */
+import type { Observation } from '../../../../actors/actor.js';
 import { millis } from '../../sim/choices.js';
 import { WEIGHT } from '../../sim/story/diagram.js';
 import type { NodeDescriber } from '../../sim/story/story.js';
 import { decodeRpc } from '../go/go-rpc.js';
 import { KINDS } from '../lab-network.js';
 import type { Cause, StartResult } from '../own/own-server.js';
-import type { Log, OwnSnapshot } from '../own/own-state.js';
+import { type Entry, entryAt, firstChange, type Log, type OwnSnapshot } from '../own/own-state.js';
 import { OWN_DESCRIBER } from '../own/own-story.js';
 import { brief } from '../own/plain-data.js';
 import type { Effect } from '../own/server-host.js';
@@ -32,10 +33,35 @@ export const GO_STORY_DESCRIBER: NodeDescriber = {
   describe: (step, delay) => {
     const effects = step.effects.filter(({ type }) => type !== 'log');
     const row = OWN_DESCRIBER.describe({ ...step, effects }, delay);
+    const lost = lostCommit(step);
+    if (lost) return { text: `${row.text}; entry ${lost} was committed`, weight: WEIGHT.essential };
     if (step.event.type !== 'resume') return row;
     return { text: row.text, weight: row.isIdle ? WEIGHT.major : WEIGHT.fault };
   },
 };
+
+/** The index at which any server has applied an entry. The logs of one run share their entries. */
+const appliedAt = new WeakMap<Entry, number>();
+
+/** Records the step's applied entries. Returns the index of an applied entry that it removes. */
+function lostCommit(step: Observation): number | undefined {
+  const [before, after] = [step.before, step.after].map((it) => {
+    return (it as unknown as OwnSnapshot | undefined)?.ownRaft.view;
+  });
+  if (before === undefined || after === undefined) return undefined;
+  for (let index = before.commitIndex + 1; index <= after.commitIndex; index++) {
+    const entry = entryAt(after.log, index);
+    if (entry !== undefined) appliedAt.set(entry, index);
+  }
+  const index = firstChange(before.log, after.log);
+  const removed = entryAt(before.log, index);
+  return removed && appliedAt.get(removed) === index ? index : undefined;
+}
+
+/** In a story, "entry" must only mean an entry of the log. */
+export function siteText(site: string): string {
+  return site.replace(/^on entry/, 'before its first statement');
+}
 
 export function withLog(state: OwnSnapshot, log: Log | undefined, applied: number): OwnSnapshot {
   const unknown = { votedFor: undefined, nextIndex: {}, matchIndex: {} };
@@ -106,7 +132,7 @@ function eventOf(cause: GoCause, result: StartResult | undefined): Cause & { typ
         text: `gets no reply to ${cause.rpc} from ${cause.to}`,
       };
     case 'resume': {
-      const text = `resumes ${cause.site}, paused since ${millis(cause.pausedAt)}`;
+      const text = `resumes ${siteText(cause.site)}, paused since ${millis(cause.pausedAt)}`;
       return { kind: 'other', type: 'resume', text };
     }
     case 'getState':
@@ -128,7 +154,7 @@ export function causeText(cause: GoCause): string {
     case 'lost':
       return `after a lost ${cause.rpc} to ${cause.to}`;
     case 'resume':
-      return 'after a pause';
+      return 'while running again';
     case 'wake':
       return 'after a timer';
     case 'getState':

@@ -92,7 +92,10 @@ for (const [mistake, { caught, isSlow }] of Object.entries(GO_MISTAKES)) {
 
 test('a story shows the steps that change or commit the disputed entry', withGo, async (t) => {
   for (const [mistake, cause] of [
-    ['always-truncates', /gets AppendEntries\([^)]*\), sent at \d+ ms: removes entr/],
+    [
+      'always-truncates',
+      /gets AppendEntries\([^)]*\), sent at \d+ ms: removes entr[^:]* was committed/,
+    ],
     ['commits-old-terms', /applies [\d-]+; \d+@\d+ is of an older term/],
   ] as const) {
     const { raft, labTest, run = { seed: 1 } } = await catching(mistake);
