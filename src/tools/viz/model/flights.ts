@@ -290,9 +290,9 @@ function bytesOf(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** True for the messages of elections and snapshots, which are drawn even under load. */
+/** True for the messages of elections, which are drawn even under load. */
 export function isRare({ kind, isProbe }: Flight): boolean {
-  return isProbe !== true && /Vote|TimeoutNow|Snapshot/.test(kind);
+  return isProbe !== true && /Vote|TimeoutNow/.test(kind);
 }
 
 /** True if the message was dropped. */

@@ -45,6 +45,8 @@ interface NoticeOptions {
 }
 
 const THROTTLE_MS = 90;
+/** A live system's states are sampled about this often. */
+const LIVE_THROTTLE_MS = 250;
 /** The time budget per frame for `drawThrottled` calls. */
 const THROTTLED_BUDGET_MS = 4;
 /** If a frame has already taken this long, `drawThrottled` calls wait for the next frame. */
@@ -170,6 +172,7 @@ export class App {
 
   select(selection: Selection): void {
     this.selection = selection;
+    this.#lastThrottledMs = 0;
     if (selection.type === 'shard') this.liveChoice = { ...this.liveChoice, tab: 'store' };
     if (selection.type === 'actor' && !isJobActor(selection.actor)) {
       const tab = this.liveChoice.tab === 'store' ? 'store' : 'raft';
@@ -324,17 +327,22 @@ export class App {
     if (this.#isLooping) requestAnimationFrame((next) => this.#frame(next));
   }
 
-  /** Spreads `drawThrottled` calls over frames: at least one per frame, and more if time allows. */
+  /**
+   * Spreads `drawThrottled` calls over frames: at least one per frame, and more if time allows. A
+   * live system changes so fast that its panes agree only if they are drawn in the same frame.
+   */
   #drawThrottled(now: number): void {
-    const isDue = this.#waiting.length === 0 && now - this.#lastThrottledMs >= THROTTLE_MS;
+    const isLive = this.simulated === undefined && this.isPlaying && !this.player.isPaced;
+    const intervalMs = isLive ? LIVE_THROTTLE_MS : THROTTLE_MS;
+    const isDue = this.#waiting.length === 0 && now - this.#lastThrottledMs >= intervalMs;
     if (this.#isThrottledDirty && isDue) {
       this.#isThrottledDirty = false;
       this.#lastThrottledMs = now;
       this.#waiting = this.#views.filter((view) => view.drawThrottled !== undefined);
     }
-    const startedMs = performance.now();
+    const deadlineMs = isLive ? Infinity : performance.now() + THROTTLED_BUDGET_MS;
     do this.#waiting.shift()?.drawThrottled?.(this);
-    while (this.#waiting.length > 0 && performance.now() - startedMs < THROTTLED_BUDGET_MS);
+    while (this.#waiting.length > 0 && performance.now() < deadlineMs);
   }
 
   #advance(now: number): void {

@@ -12,6 +12,8 @@ export interface Place {
   readonly radius: number;
   /** The number of label lines below the node. */
   readonly lines: 0 | 1 | 2;
+  /** Puts the label to the right of the node instead. */
+  readonly hasSideLabel?: boolean;
 }
 
 export interface Island extends Rect {
@@ -101,8 +103,12 @@ export function layoutLiveGroup(
   clients: string,
   size: Size,
 ): ClusterLayout {
-  const layout = layoutCluster(actors, [clients], size, new Map([['', actors]]));
-  return { ...layout, places: new Map(layout.places).set(clients, LIVE_CLIENTS) };
+  // A triangle has free upper corners: for the clients, and for a label that bands would cross.
+  const top = actors.length === 3 ? actors[0] : undefined;
+  const layout = layoutCluster(actors, top ? [] : [clients], size, new Map([['', actors]]));
+  const places = new Map(layout.places).set(clients, LIVE_CLIENTS);
+  if (top) places.set(top, { ...(places.get(top) as Place), hasSideLabel: true });
+  return { ...layout, places };
 }
 
 /** A node style together with an arrangement (ring or row). */

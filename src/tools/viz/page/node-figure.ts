@@ -43,10 +43,12 @@ export class NodeFigure {
   constructor(app: App, actor: string, digit: number, place: Place) {
     this.#actor = actor;
     this.#place = place;
-    const { x, y, radius, lines } = place;
-    const below = radius + GAP.halo + 14;
-    this.#role = s('text', { y: below, class: 'role' });
-    this.#log = s('text', { y: lines === 2 ? below + 14 : below, class: 'log' });
+    const { x, y, radius, lines, hasSideLabel } = place;
+    const label = hasSideLabel
+      ? { x: radius + GAP.halo + 4, y: -6, style: 'text-anchor: start' }
+      : { y: radius + GAP.halo + 14 };
+    this.#role = s('text', { ...label, class: 'role' });
+    this.#log = s('text', { ...label, dy: lines === 2 ? 14 : 0, class: 'log' });
     this.#badge = s('text', { x: radius - 6, y: -radius + 12, class: 'badge' });
     const name = nameOn(actor, radius);
     const isLarge = app.isLesson || (radius >= TERM_RADIUS && lines > 0);
@@ -60,6 +62,8 @@ export class NodeFigure {
         'aria-keyshortcuts': digit <= 9 ? digit : undefined,
       },
       s('circle', { r: radius + GAP.halo, class: 'halo' }),
+      // A click on a side label also selects the node.
+      hasSideLabel === true && s('rect', { y: -20, width: radius + 110, height: 40, opacity: 0 }),
       this.#arc,
       s('circle', { r: radius, class: 'disk' }),
       s('text', { y: isLarge ? 0 : 5, class: `name${name.length > 4 ? ' long' : ''}` }, name),
