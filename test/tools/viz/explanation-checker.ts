@@ -5,7 +5,7 @@ import { termAt } from '../../../machines/raft/log-metadata.js';
 import { messageOf } from '../../../src/tools/viz/model/ballots.js';
 import type { Flight } from '../../../src/tools/viz/model/flights.js';
 import type { Player } from '../../../src/tools/viz/model/player.js';
-import { logAt } from '../../../src/tools/viz/model/reach.js';
+import { canCommit, logAt } from '../../../src/tools/viz/model/reach.js';
 import { whyEntry } from '../../../src/tools/viz/model/why-entry.js';
 import { whyMessage } from '../../../src/tools/viz/model/why-message.js';
 import { whyNode } from '../../../src/tools/viz/model/why-node.js';
@@ -48,6 +48,7 @@ export class ExplanationChecker {
       if (recording.events[at] !== event) this.#facts.delete(fact);
     }
     for (const { id, currentTerm, votedFor, leader, commitIndex, log } of contexts) {
+      this.#note(`${id} is in ${currentTerm}`);
       if (leader) this.#note(`${id} leads ${currentTerm}`);
       this.#note(`${id} votes for ${votedFor} in ${currentTerm}`);
       for (let index = log.firstIndex; index <= commitIndex; index++) {
@@ -76,6 +77,9 @@ export class ExplanationChecker {
       const isLost = !isCommitted && this.#facts.has(`commit ${index}`);
       assert.equal(text.includes(' is committed'), isCommitted, text);
       assert.equal(text.includes('committed a different entry'), isLost, text);
+      if (/on its way|should commit/.test(text)) {
+        assert.ok(canCommit(this.#player, this.#player.recording.actors), text);
+      }
     }
   }
 
@@ -85,6 +89,8 @@ export class ExplanationChecker {
     const { isAlive, isPaused } = session.sim.actor(name);
     assert.equal(text.startsWith(`${name} is down`), !isAlive, text);
     assert.equal(text.startsWith(`${name} is paused`), isAlive && isPaused, text);
+    const [, sender, newTerm] = /(\S+) told it of term (\d+)/.exec(text) ?? [];
+    if (sender) assert.ok(this.#facts.has(`${sender} is in ${newTerm}`), text);
     const [, term, list] = /leads term (\d+): (.*) voted for it/.exec(text) ?? [];
     if (list === undefined) return;
     const voters = list.split(/, | and /);

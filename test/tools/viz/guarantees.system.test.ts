@@ -13,6 +13,7 @@ import { chartModel } from '../../../src/runtime/chart-model/extract.js';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
 import { defineSystem } from '../../../src/services/system/define.js';
 import { overviewOf } from '../../../src/tools/charts/overview.js';
+import type { SimAction } from '../../../src/tools/sim/index.js';
 import type { JobPicture, StorePicture } from '../../../src/tools/sim/pictures.js';
 import { ShardsChecker } from '../../../src/tools/sim/scenarios/shards/checker.js';
 import { Attempts } from '../../../src/tools/viz/model/attempts.js';
@@ -24,6 +25,7 @@ import {
   attemptText,
   coordinatorText,
   faultOf,
+  taskText,
   troubleText,
   workerText,
 } from '../../../src/tools/viz/model/picture-text.js';
@@ -125,6 +127,11 @@ function checkJob(player: Player, gantt: Attempts): void {
   }
   const job = sim.state<JobSnapshot>('coordinator')?.context;
   const real = job === undefined ? [] : [...job.maps, ...job.reduces];
+  const states = tasks.map((it) => taskText(player, it)).filter((it) => !it.startsWith('was '));
+  assert.deepEqual(
+    states,
+    real.map(({ value }) => value),
+  );
   const bars = gantt.at(recording, 'coordinator', position).filter(({ end }) => end === null);
   const assigned = real.flatMap(({ context }) => context.live.map(({ worker }) => worker));
   assert.deepEqual(bars.map(({ worker }) => worker).sort(), assigned.sort());
@@ -144,6 +151,11 @@ function checkJob(player: Player, gantt: Attempts): void {
     const progress =
       job.mapsDone < 3 ? `${job.mapsDone} of 3 map` : `${job.reducesDone} of 2 reduce`;
     assert.match(nowText(player), RegExp(progress));
+    const hasWorker = recording.actors.filter(isWorker).some((name) => {
+      const { isAlive, isPaused } = sim.actor(name);
+      return isAlive && !isPaused && sim.state<AnyMachineSnapshot>(name)?.status !== 'done';
+    });
+    assert.equal(nowText(player).includes('no worker is running'), !hasWorker);
     assert.match(coordinatorText(player, 'coordinator'), RegExp(progress));
   }
 }
@@ -375,6 +387,25 @@ test('explanations stay true after a snapshot, a lost voter and a restart of all
   t.same(player.session.violations, []);
 });
 
+test('an entry is not promised a commit while its leader is paused or deposed', async (t) => {
+  const player = new Player(lab(3, PLAIN));
+  const explanations = new ExplanationChecker(player);
+  const steps: SimAction[][] = [
+    [timeOut('n1')],
+    [alone(['n1'], 3), propose('n1', 'x=1')],
+    [{ type: 'pause', actor: 'n1' }, HEAL],
+    [timeOut('n2')],
+    [propose('n1', 'x=2')],
+    [{ type: 'resume', actor: 'n1' }],
+  ];
+  for (const actions of steps) {
+    for (const action of actions) player.act(action);
+    player.advance(0.2 * SECOND);
+    explanations.check('action');
+  }
+  t.same(player.session.violations, []);
+});
+
 test('the newest data outlives the replicas that had it', async (t) => {
   const player = new Player({ scenario: 'kv-lab', seed: 1, nodes: 3, isCalm: true });
   const { recording } = player;
@@ -443,6 +474,16 @@ scaledTest('no playback control changes the run of a lesson or a story', async (
       t.same(run.player.session.driven, plain.player.session.driven, name);
     }
   }
+});
+
+test('a jump stops at the end of a story’s last part', async (t) => {
+  const plain = new StoryRun(workerDies);
+  plain.playTo(workerDies.parts.length);
+  const run = new StoryRun(workerDies);
+  run.playTo(workerDies.parts.length - 2);
+  run.next();
+  run.player.jumpForward('violation');
+  t.equal(run.player.endTime, plain.player.endTime);
 });
 
 test('a story withdraws its claims when an action in the past discards their events', async (t) => {

@@ -66,6 +66,7 @@ test('a write to a moving shard is served, waits, and is redirected', inChromium
   await advance(page, 150);
   await shows(page, 'you', 'add egg to ann: waitinggroup 1: redirected');
   await shows(page, 'group 2 head', 'no leader');
+  await shows(page, 'shard 2 in 2', 'offline');
   await advance(page, 4_000);
   await shows(page, 'you', /learned: shard 0 in group 2.*done.*group 2: served/);
   await shows(page, 'shard 0 in 2', 'ann tea jam eggbob rice');

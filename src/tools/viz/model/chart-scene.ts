@@ -11,7 +11,7 @@ import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import type { Moment } from './reach.js';
 import type { ChartSource, Recording } from './recording.js';
 import type { Move } from './step-moves.js';
-import { isCoordinator, shortTaskName, tasksOf } from './tasks.js';
+import { coordinatorAt, shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
 export type Subject =
@@ -76,9 +76,10 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
     const colour = raftNodeOf(snapshot)?.term ?? 0;
     return { name, label, value, colour, isSelected: isSelected && name === actor };
   });
-  const { status, value, snapshot } = recording.stateOf(actor, position);
+  const { status, hasStopped, value, snapshot } = recording.stateOf(actor, position);
   const role = isRaftValue(value) ? roleOf(value) : raftNodeOf(snapshot)?.own?.role;
-  const state = status === 'down' ? 'down' : (role ?? stateText(value ?? 'starting'));
+  const ended = hasStopped ? 'stopped' : 'down';
+  const state = status === 'down' ? ended : (role ?? stateText(value ?? 'starting'));
   const own = `${shortName(actor)}: ${state}`;
   const all = isGrouped
     ? `Raft in ${groupTitle(prefix)}`
@@ -104,7 +105,7 @@ function machineScene({ recording, position }: Moment, actor: Address, isSelecte
 }
 
 function taskScene({ recording, position }: Moment, selected: readonly string[]): Scene {
-  const { snapshot } = recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
+  const { snapshot } = coordinatorAt({ recording, position });
   const instances = tasksOf(snapshot).map(({ name, value }): Instance => {
     const colour = name.startsWith('map') ? TASK_COLOURS.map : TASK_COLOURS.reduce;
     return { name, label: shortTaskName(name), value, colour, isSelected: selected.includes(name) };

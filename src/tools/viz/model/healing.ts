@@ -2,11 +2,11 @@
 import type { SimAction } from '../../sim/index.js';
 import { hasCrashed } from './actor-state.js';
 import type { Moment } from './reach.js';
-import { isCoordinator, isWorker, outcomeOf } from './tasks.js';
+import { coordinatorAt, isCoordinator, isWorker, outcomeOf } from './tasks.js';
 
 /** Restores all links, resumes the paused actors, and restarts the crashed ones. */
 export function healingActions({ recording, position }: Moment): SimAction[] {
-  const job = recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
+  const job = coordinatorAt({ recording, position });
   const hasEnded = !recording.isUserSystem && outcomeOf(job) !== undefined;
   const needsWorkers = recording.isSimulated && !recording.isUserSystem && !hasEnded;
   const actions = recording.actors.flatMap((actor): SimAction[] => {

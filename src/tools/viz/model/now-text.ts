@@ -17,7 +17,7 @@ import {
   quorumText,
 } from './reach.js';
 import { transitionText } from './system-text.js';
-import { isCoordinator, outcomeOf, tasksOf } from './tasks.js';
+import { isCoordinator, isWorker, outcomeOf, tasksOf } from './tasks.js';
 import { brokenAt } from './violation.js';
 import { countText, listText, sentence } from './words.js';
 
@@ -127,11 +127,16 @@ function jobText({ recording, position }: Moment, actors: readonly Address[]): s
   if (ended) return `the job ${ended === 'cancelled' ? 'was' : 'has'} ${ended}`;
   if (hasCrashed(state)) return 'the coordinator stores nothing, so a restart begins the job again';
   if (state.snapshot === undefined) return 'the job starts';
+  const isWorking = (name: Address) => {
+    const { status, value } = recording.stateOf(name, position);
+    return isWorker(name) && status === 'up' && value !== 'orphaned' && value !== 'dismissed';
+  };
+  const stall = actors.some(isWorking) ? '' : ', and no worker is running';
   for (const kind of ['map', 'reduce']) {
     const all = tasks.filter(({ name }) => name.startsWith(kind));
     const done = all.filter(({ value }) => value === 'done').length;
     if (done < all.length)
-      return `the workers have finished ${done} of ${countText(all.length, `${kind} task`)}`;
+      return `the workers have finished ${done} of ${countText(all.length, `${kind} task`)}${stall}`;
   }
   return 'all tasks are done, and the job commits its output';
 }

@@ -6,10 +6,10 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { MrWorkerContext } from '../../../../machines/mapreduce/mr-worker.js';
 import type { GroupOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
-import type { AttemptPicture } from '../../sim/pictures.js';
+import type { AttemptPicture, TaskPicture } from '../../sim/pictures.js';
 import { hasCrashed } from './actor-state.js';
 import { canCommit, isIsolated, latestLeader, type Moment } from './reach.js';
-import { isWorker, tasksOf } from './tasks.js';
+import { coordinatorAt, isWorker, tasksOf } from './tasks.js';
 
 type Fault = 'down' | 'paused' | 'stalled' | 'cut off' | 'unreachable';
 
@@ -44,6 +44,12 @@ export function workerText(moment: Moment, worker: Address): string {
   // On threads, a worker can finish many tasks between two samples.
   const task = workerAt(moment, worker)?.assignment?.task;
   return task && moment.recording.isSimulated ? `runs ${task.kind} ${task.index}` : 'runs a task';
+}
+
+/** A task's state exists only in the coordinator's memory, which a crash loses. */
+export function taskText(moment: Moment, { value }: TaskPicture): string {
+  const { snapshot, remains } = coordinatorAt(moment);
+  return remains && !snapshot ? `was ${value}` : value;
 }
 
 /** An attempt stays `live` until the coordinator learns that it has ended. */

@@ -129,10 +129,16 @@ function whyOpen(moment: Moment, entry: Entry, log: RaftNode): string[] {
         '(Raft §5.4.2)',
     ];
   }
-  if (isEnough) return [`${name} is ${has}: ${id} should commit it when their replies arrive`];
-  const obstacles = obstaclesText(moment, id, no);
-  const rest = obstacles === '' ? `it is on its way to ${listText(no)}` : obstacles;
-  const lines = [`${name} is not committed: it is ${has} and needs ${needs}; ${rest}`];
+  const awaited = isEnough ? yes : no;
+  const ahead = awaited.find((peer) => (nodeAt(moment, peer)?.term ?? 0) > leader.term);
+  const obstacles =
+    obstaclesText(moment, id, [...new Set([id, ...awaited])]) ||
+    (ahead && `${ahead} is already in a later term`);
+  if (isEnough && !obstacles)
+    return [`${name} is ${has}: ${id} should commit it when their replies arrive`];
+  const lack = isEnough ? `, but ${id} has not counted their replies` : ` and needs ${needs}`;
+  const rest = obstacles || `it is on its way to ${listText(no)}`;
+  const lines = [`${name} is not committed: it is ${has}${lack}; ${rest}`];
   if (latest !== undefined && latest.term > leader.term && !hasEntry(latest, index, term)) {
     lines.push(`${latest.context.id} now leads term ${latest.term} and does not have it`);
   }

@@ -158,6 +158,9 @@ function followerText(moment: Moment, { context, builtIn, leaderId, term }: Raft
   if (leader?.role !== 'leader') {
     return `${leaderId} is no longer the leader: ${id} should campaign when its timer expires`;
   }
+  if (!leader.progress.some(([name]) => name === id)) {
+    return `${id} was removed from the group, but does not know this`;
+  }
   // A trace from an earlier release has no silence detector.
   if (builtIn?.silence?.probed === leaderId) {
     return `${id} follows ${leaderId}, has probed it, and waits for the answer`;
@@ -192,7 +195,11 @@ function stepDownReason(
   if (after.node.term > term) {
     for (let at = after.position - 1; at >= Math.max(0, after.position - 20); at--) {
       const event = recording.events[at];
-      if (event?.type === 'deliver' && event.to === context.id) {
+      if (event?.type !== 'deliver' || event.to !== context.id) continue;
+      // A resumed node handles many messages at once, and some of them are from its old term.
+      const flight = recording.flights.find(event.message, at);
+      const sender = flight && nodeAt({ recording, position: flight.sentPosition }, event.from);
+      if (sender?.term === after.node.term) {
         return `${event.from} told it of term ${after.node.term} (Raft §5.1)`;
       }
     }

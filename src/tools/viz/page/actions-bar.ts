@@ -5,14 +5,14 @@ import { type ActorState, hasCrashed } from '../model/actor-state.js';
 import { groupTitle } from '../model/groups.js';
 import { healingActions } from '../model/healing.js';
 import { LivePlayer } from '../model/live-player.js';
-import { configurationAround, isIsolated, latestLeader, nodeAt } from '../model/reach.js';
+import { configurationAround, isIsolated, nodeAt } from '../model/reach.js';
 import { isOwnScenario } from '../model/scenarios.js';
-import { outcomeOf } from '../model/tasks.js';
+import { coordinatorAt, outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App, Selection, View } from './app.js';
 import { button, h, set } from './dom.js';
-import { focusedGroup, isAboutJob, isKeyValueLab, liveTabOf } from './focus.js';
-import { coordinatorState, isJobRunning, jobActions } from './job-actions.js';
+import { focusedGroup, isAboutJob, isKeyValueLab, leaderOf, liveTabOf } from './focus.js';
+import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
 import {
@@ -149,7 +149,7 @@ function keyOf(app: App): string {
     isAboutJob(app),
     liveTabOf(app),
     isJobRunning(app),
-    outcomeOf(coordinatorState(app)),
+    outcomeOf(coordinatorAt(app.player)),
     JSON.stringify([groups, shards?.map(({ owner }) => owner)]),
   ].join();
 }
@@ -302,12 +302,6 @@ function hasRaftNodes({ player }: App): boolean {
   return player.recording.actors.some((name) => nodeAt(player, name) !== undefined);
 }
 
-/** Returns the live leader with the highest term. */
-export function leaderOf({ player }: App, names = player.recording.actors): string | undefined {
-  const leader = latestLeader(player, names);
-  return leader && names.find((name) => nodeAt(player, name)?.context === leader.context);
-}
-
 function canAsk({ player }: App): boolean {
   return !player.recording.isUserSystem && player.refusalOf('ask') === undefined;
 }
@@ -338,7 +332,7 @@ export function healAll(app: App): void {
   // Servers refuse the action for links. Report a refusal only if there is nothing else to do.
   const allowed = actions.filter(({ type }) => player.refusalOf(type) === undefined);
   for (const action of allowed.length > 0 ? allowed : actions) app.act(action);
-  const job = coordinatorState(app);
+  const job = coordinatorAt(app.player);
   if (hasCrashed(job) && outcomeOf(job) !== undefined) {
     app.notify('The job has ended, so its coordinator stays down. A restart would repeat the job.');
   }

@@ -3,9 +3,8 @@ import type { Subject } from '../model/chart-scene.js';
 import { actorsByChart } from '../model/chart-source.js';
 import { isJobActor } from '../model/groups.js';
 import { copyName } from '../model/moves.js';
-import { nodeAt } from '../model/reach.js';
 import type { App } from './app.js';
-import { focusedGroup, isAboutJob, liveTabOf } from './focus.js';
+import { focusedGroup, isAboutJob, leaderOf, liveTabOf } from './focus.js';
 
 /**
  * Returns the subject for the selection. Without a selection, a MapReduce job shows its tasks, a
@@ -40,10 +39,10 @@ export function subjectsOf(app: App): Subject[] {
 
 /** Returns the selected actor, or else the focused group's leader, or else its first actor. */
 export function chosenActor(app: App): string {
-  const { selection, player } = app;
+  const { selection } = app;
   if (selection.type === 'actor') return selection.actor;
   const { names } = focusedGroup(app);
-  return names.find((name) => nodeAt(player, name)?.role === 'leader') ?? names[0] ?? '';
+  return leaderOf(app, names) ?? names[0] ?? '';
 }
 
 /** Returns the shard whose migration started last, or shard 0 if none has migrated. */

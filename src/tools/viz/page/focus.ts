@@ -2,6 +2,7 @@
 import { chartOfActor } from '../model/chart-source.js';
 import { groupPrefix, groupsOf, isJobActor, isReplicaOfStore } from '../model/groups.js';
 import { LivePlayer } from '../model/live-player.js';
+import { latestLeader, nodeAt } from '../model/reach.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App, LiveTab } from './app.js';
 
@@ -66,6 +67,12 @@ export function isAboutJob(app: App): boolean {
   if (selection.type === 'actor') return isJobActor(selection.actor);
   const hasLogs = recording.actors.some(isReplicaOfStore);
   return !hasLogs || recording.stateOf(coordinator, position).status === 'up';
+}
+
+/** Returns the live leader with the highest term. */
+export function leaderOf({ player }: App, names = player.recording.actors): string | undefined {
+  const leader = latestLeader(player, names);
+  return leader && names.find((name) => nodeAt(player, name)?.context === leader.context);
 }
 
 function chosenPrefix({ selection, player }: App): string {

@@ -18,6 +18,7 @@ const TICKS = 8;
 /** The right margin, which leaves space for half of the last axis label. */
 const MARGIN = 24;
 const SPAN_MIN = 1_000_000;
+const FORGOTTEN = 'The coordinator lost its record of the attempts when it went down.';
 
 export class GanttView implements View {
   readonly #attempts = new Attempts();
@@ -55,7 +56,7 @@ export class GanttView implements View {
     const workers = recording.actors.filter(isWorker);
     const selected = app.selection.type === 'task' ? app.selection.task : '';
     const width = Math.max(300, this.#box.clientWidth - 16);
-    const { snapshot, sampledAt = time } = recording.stateOf(coordinator, position);
+    const { snapshot, remains, sampledAt = time } = recording.stateOf(coordinator, position);
     const span = spanOf(attempts, sampledAt);
     const scale = (width - NAMES - MARGIN) / Math.max(1, span.to - span.from);
     const parts = [
@@ -67,7 +68,7 @@ export class GanttView implements View {
       ...attempts.map((it) => bar(it, workers.indexOf(it.worker) * ROW, span, scale, selected)),
     ];
     const text = parts.join('');
-    const words = summary(attempts, tasksOf(snapshot));
+    const words = remains && !snapshot ? FORGOTTEN : summary(attempts, tasksOf(snapshot));
     if (text + words === this.#drawn) return;
     this.#drawn = text + words;
     this.#drawing.innerHTML = text;
@@ -118,7 +119,8 @@ function bar(
   const mood = `${kind} ${end ?? 'live'}${marks}`;
   const label = escapeXml(`${isBackup ? '↻ ' : ''}${shortTaskName(task)}`);
   const middle = (x + width / 2).toFixed(1);
-  const text = width > 24 ? `<text x="${middle}" y="${y + 17}">${label}</text>` : '';
+  const text =
+    width > 8 * label.length + 6 ? `<text x="${middle}" y="${y + 17}">${label}</text>` : '';
   const words = `${task}, attempt ${number}${isBackup ? ' (backup)' : ''}: ${end ?? 'running'}`;
   return (
     `<g class="attempt ${escapeXml(mood)}" data-task="${escapeXml(task)}">` +

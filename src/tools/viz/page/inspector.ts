@@ -42,7 +42,8 @@ export class Inspector implements View {
   }
 
   #drawMessage(app: App, flight: Flight): void {
-    const key = `message ${flight.message} ${flight.end} ${flight.arrivesAt}`;
+    const end = flight.endPosition <= app.player.position ? flight.end : undefined;
+    const key = `message ${flight.message} ${end} ${flight.endPosition} ${flight.arrivesAt}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
     const { title, fields } = textOf(flight);
@@ -52,10 +53,10 @@ export class Inspector implements View {
       ['kind', flight.isOwn || flight.eventType ? title : flight.kind],
       ['sent', timeText(flight.firstSentAt ?? flight.sentAt, 6)],
       [
-        flight.end === undefined ? 'arrives' : 'ended',
+        end === undefined ? 'arrives' : 'ended',
         flight.arrivesAt === undefined ? 'unknown' : timeText(flight.arrivesAt, 6),
       ],
-      ['outcome', flight.end ?? 'in flight'],
+      ['outcome', end ?? 'in flight'],
       ['size', `${flight.sizeBytes} bytes`],
       ...fields,
     ];

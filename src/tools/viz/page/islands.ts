@@ -97,7 +97,7 @@ export class Islands {
 
   #drawController({ prefix, width }: Island, { newest, complete }: ShardsOverview): void {
     const note = this.#frames.get(prefix)?.note;
-    const state = complete === newest ? ' is in effect' : ': shards are moving';
+    const state = complete === newest ? ' is in effect' : ' is pending';
     const more = width < ISLAND_FOR_WORDS ? '' : state;
     if (note !== undefined) setText(note, `configuration ${newest}${more}`);
   }

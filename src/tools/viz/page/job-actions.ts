@@ -1,9 +1,8 @@
 /** Toolbar actions for a MapReduce job: kill or stall a worker that is running a task. */
 
-import type { ActorState } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
-import { isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
+import { coordinatorAt, isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
@@ -21,7 +20,7 @@ export function jobActions(app: App): HTMLElement[] {
   }
   if (simulated === undefined) return [];
   if (app.level !== undefined) {
-    const remedy = outcomeOf(coordinatorState(app)) === undefined ? 'heal all' : 'Start over';
+    const remedy = outcomeOf(coordinatorAt(app.player)) === undefined ? 'heal all' : 'Start over';
     return [h('span', {}, `The job is not running. Press “${remedy}”.`)];
   }
   const again = (): void => {
@@ -33,12 +32,8 @@ export function jobActions(app: App): HTMLElement[] {
 
 /** False once the coordinator has ended the job, or if there is no job. */
 export function isJobRunning(app: App): boolean {
-  const state = coordinatorState(app);
+  const state = coordinatorAt(app.player);
   return state.status !== 'down' && outcomeOf(state) === undefined;
-}
-
-export function coordinatorState({ player: { recording, position } }: App): ActorState {
-  return recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
 }
 
 /** Deletes the files of the selected map task, or else those of the first one that is done. */

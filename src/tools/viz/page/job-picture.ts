@@ -2,7 +2,13 @@
 
 import type { AttemptPicture, JobPicture, KeyValues, TaskPicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
-import { attemptText, coordinatorText, faultOf, workerText } from '../model/picture-text.js';
+import {
+  attemptText,
+  coordinatorText,
+  faultOf,
+  taskText,
+  workerText,
+} from '../model/picture-text.js';
 import { isCoordinator, isWorker } from '../model/tasks.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
@@ -103,7 +109,7 @@ function taskPart(app: App, task: TaskPicture, ...content: readonly HTMLElement[
   return h(
     'button',
     { class: `task ${value}`, ...links, ...selects(app, { type: 'task', task: name }) },
-    h('span', { class: 'head' }, h('b', {}, name), h('small', {}, value)),
+    h('span', { class: 'head' }, h('b', {}, name), h('small', {}, taskText(app.player, task))),
     h('span', { class: 'attempts' }, ...attempts.map((it) => attemptPart(app, it))),
     ...content,
   );

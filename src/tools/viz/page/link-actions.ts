@@ -3,6 +3,7 @@ import type { SimAction } from '../../sim/index.js';
 import { actionButton } from './action-button.js';
 import type { App, Selection } from './app.js';
 import { h } from './dom.js';
+import { actorsShown } from './focus.js';
 
 type LinkSelection = Extract<Selection, { type: 'link' }>;
 
@@ -36,8 +37,10 @@ export function actBothWays(app: App, action: Extract<SimAction, { from: string 
 /** Creates the control that sets packet loss on every link. */
 export function lossOfAll(app: App): HTMLElement {
   const { recording, position } = app.player;
-  const losses = new Set(recording.linksAt(position).map(({ dropPpm }) => dropPpm));
-  const [one = 0] = losses.size === 1 ? losses : [];
+  const links = recording.linksAt(position);
+  const { length } = actorsShown(app);
+  const losses = new Set(links.map(({ dropPpm }) => dropPpm));
+  const [one = 0] = losses.size === 1 && links.length >= length * (length - 1) ? losses : [];
   return lossChoice(one, (ppm) => app.act({ type: 'lose', from: '*', to: '*', ppm }));
 }
 

@@ -64,7 +64,7 @@ function contentOf(
   loads: readonly number[],
   selected: number,
 ): HTMLElement[] {
-  const state = complete === newest ? ' is in effect' : ': shards are moving';
+  const state = complete === newest ? ' is in effect' : ' is pending';
   const max = Math.max(1, ...loads);
   const heads = groups.map(({ gid, isMember }) =>
     h('th', { scope: 'col', class: isMember ? '' : 'outside' }, `group ${gid}`),

@@ -150,8 +150,7 @@ export class SpaceTimeView implements View {
     for (const [at, name] of this.#rows.entries())
       drawStates(pen, this.#axis, player, name, this.#y(at));
     const rowPixels = this.#y(1) - this.#y(0);
-    for (const it of this.#arrows)
-      drawEventType(pen, it.flight, this.#ends(it, player.time), rowPixels);
+    for (const it of this.#arrows) drawEventType(pen, it.flight, this.#ends(it, player), rowPixels);
   }
 
   #pen(): Pen | undefined {
@@ -270,9 +269,10 @@ export class SpaceTimeView implements View {
     return chosen.slice(-ARROWS_MAX);
   }
 
-  #ends({ flight, from, to }: Arrow, time: number): Ends {
+  #ends({ flight, from, to }: Arrow, { time, position }: App['player']): Ends {
     const { arrivesAt = time } = flight;
-    const end = flight.end === undefined ? Math.min(arrivesAt, time) : arrivesAt;
+    const hasEnded = flight.endPosition <= position;
+    const end = hasEnded ? arrivesAt : Math.min(arrivesAt, time);
     const takes = arrivesAt - flight.sentAt;
     const share = Math.min(1, (end - flight.sentAt) / takes);
     const rows = takes <= 0 ? lostAfter(to - from) : share * (to - from);
@@ -281,12 +281,12 @@ export class SpaceTimeView implements View {
       y1: this.#y(from),
       x2: takes <= 0 ? this.#axis.x(flight.sentAt) + 6 : this.#axis.x(end),
       y2: this.#y(from + rows),
-      isLost: isLost(flight),
+      isLost: hasEnded && isLost(flight),
     };
   }
 
   #drawArrow(pen: Pen, app: App, arrow: Arrow): void {
-    const ends = this.#ends(arrow, app.player.time);
+    const ends = this.#ends(arrow, app.player);
     const { selection } = app;
     const isSelected = selection.type === 'message' && selection.flight === arrow.flight;
     const isOther =
@@ -396,7 +396,7 @@ export class SpaceTimeView implements View {
     let best: Arrow | undefined;
     let nearest = NEAR;
     for (const arrow of this.#arrows) {
-      const distance = distanceTo(this.#ends(arrow, app.player.time), x, y);
+      const distance = distanceTo(this.#ends(arrow, app.player), x, y);
       if (distance >= nearest) continue;
       nearest = distance;
       best = arrow;

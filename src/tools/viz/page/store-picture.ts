@@ -10,9 +10,9 @@ import type { Hop, StorePicture } from '../../sim/pictures.js';
 import { shortName } from '../model/groups.js';
 import { faultOf, membershipText, troubleText } from '../model/picture-text.js';
 import { canCommit, nodeAt } from '../model/reach.js';
-import { leaderOf } from './actions-bar.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
+import { leaderOf } from './focus.js';
 import { selects } from './picture-parts.js';
 import { shardsOf } from './shard-actions.js';
 
@@ -43,7 +43,7 @@ export function storePicture(app: App, picture: StorePicture): HTMLElement {
   const overview = shardsOf(app);
   if (overview === undefined) return h('div');
   const groups = overview.groups.map((group) => {
-    const copies = overview.shards.map((shard) => shardPart(app, picture, shard, group.gid));
+    const copies = overview.shards.map((shard) => shardPart(app, picture, shard, group));
     return groupPart(app, overview, group, copies);
   });
   return h(
@@ -180,7 +180,7 @@ function shardPart(
   app: App,
   picture: StorePicture,
   { shard, holders }: ShardOverview,
-  gid: number,
+  { gid, servers }: GroupOverview,
 ) {
   const holder = holders.find((it) => it.gid === gid);
   if (holder === undefined) return h('span');
@@ -207,7 +207,8 @@ function shardPart(
     'data-arrow': 'move flowing',
   };
   // A copy stays in the state `deleting` long after its data is gone.
-  const state = app.story?.hides('chart') || value === 'deleting' ? MEANINGS[value] : value;
+  const word = app.story?.hides('chart') || value === 'deleting' ? MEANINGS[value] : value;
+  const state = word === 'serving' && !canCommit(app.player, servers) ? 'offline' : word;
   return h(
     'button',
     { class: `copy ${value}`, ...links, ...selects(app, { type: 'shard', shard }) },

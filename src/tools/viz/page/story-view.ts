@@ -14,6 +14,7 @@ import { remember, remembered } from './preferences.js';
 
 const VISITED = 'conclave-visited';
 const DIVERGED = 'Your actions or edits changed the run, so it no longer matches the story.';
+const MODIFIED = 'You have changed the run. The text describes the original run.';
 
 export class StoryView implements View {
   readonly #pane: HTMLElement;
@@ -137,7 +138,7 @@ export class StoryView implements View {
     const { story: run } = app;
     if (run === undefined) return;
     const claims = run.claims();
-    const state = [run.isGoing, run.hasDiverged, run.isContradicted];
+    const state = [run.isGoing, run.hasDiverged, run.isContradicted, run.isUnmodified];
     const key = JSON.stringify([run.story.id, run.at, state, claims]);
     if (key === this.#drawn) return;
     const isNew = !this.#drawn.startsWith(JSON.stringify([run.story.id, run.at]).slice(0, -1));
@@ -191,6 +192,7 @@ export class StoryView implements View {
       h('p', { class: 'source' }, place, hasMorePanes(app) && morePanesButton(app)),
       h('ol', { class: 'beats', tabindex: 0, 'aria-live': 'polite' }, ...parts),
       ...(run.isContradicted ? [h('p', { class: 'diverged', role: 'alert' }, DIVERGED)] : []),
+      ...(run.isContradicted || run.isUnmodified ? [] : [h('p', { class: 'source' }, MODIFIED)]),
       h('div', { class: 'story-buttons' }, back, ...this.#forwardButtons(app, run)),
     ];
   }

@@ -47,7 +47,8 @@ class ScriptedPlayer extends Player {
     this.toEnd();
     this.#run.advance(Math.max(1, (this.nextAt ?? this.time + STEP_MICROS_MAX) - this.time));
     this.seekMoment(position, time);
-    return true;
+    // A jump must also stop at the end of the last part, where the script gives up control.
+    return this.#run.isGoing;
   }
 }
 
