@@ -34,13 +34,14 @@ export function coordinatorText(moment: Moment, actor: Address): string {
   return faultOf(moment, actor) ?? progress;
 }
 
-export function workerText(moment: Moment, worker: Address): string {
+/** `isBusy` overrides the worker's own state, unless the worker has a fault or has exited. */
+export function workerText(moment: Moment, worker: Address, isBusy?: boolean): string {
   const { value, hasStopped } = moment.recording.stateOf(worker, moment.position);
   const fault = faultOf(moment, worker);
   if (fault !== undefined) return fault;
   if (value === 'orphaned') return 'gave up';
   if (value === 'dismissed' || hasStopped) return 'exited';
-  if (value !== 'running') return 'waits';
+  if (!(isBusy ?? value === 'running')) return 'waits';
   // On threads, a worker can finish many tasks between two samples.
   const task = workerAt(moment, worker)?.assignment?.task;
   return task && moment.recording.isSimulated ? `runs ${task.kind} ${task.index}` : 'runs a task';

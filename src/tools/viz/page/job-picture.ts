@@ -64,8 +64,9 @@ export function stage(
 
 /** The coordinator has an arrow to each worker that it has `assigned` a task. */
 export function actorParts(app: App, assigned: readonly string[]): HTMLElement[] {
-  const workers = app.player.recording.actors.filter(isWorker).map((it) => workerPart(app, it));
-  return [coordinatorPart(app, assigned), ...stage('maps', 'workers', workers)];
+  const workers = app.player.recording.actors.filter(isWorker);
+  const parts = workers.map((it) => workerPart(app, it, assigned));
+  return [coordinatorPart(app, assigned), ...stage('maps', 'workers', parts)];
 }
 
 function coordinatorPart(app: App, assigned: readonly string[]): HTMLElement {
@@ -85,16 +86,18 @@ function coordinatorPart(app: App, assigned: readonly string[]): HTMLElement {
   );
 }
 
-function workerPart(app: App, actor: string): HTMLElement {
+function workerPart(app: App, actor: string, assigned: readonly string[]): HTMLElement {
   const { player } = app;
   const { value } = player.recording.stateOf(actor, player.position);
+  // Threads are sampled at different times, so the whole picture uses the coordinator's sample.
+  const isBusy = app.simulated ? value === 'running' : assigned.includes(actor);
   const isFaulty = faultOf(player, actor) !== undefined || value === 'orphaned';
   const attributes = { 'data-id': actor, ...selects(app, { type: 'actor', actor }) };
   return h(
     'button',
-    { class: `worker ${isFaulty ? 'faulty' : value === 'running' ? 'busy' : ''}`, ...attributes },
+    { class: `worker ${isFaulty ? 'faulty' : isBusy ? 'busy' : ''}`, ...attributes },
     h('b', {}, shortName(actor)),
-    ` ${workerText(player, actor)}`,
+    ` ${workerText(player, actor, isBusy)}`,
   );
 }
 

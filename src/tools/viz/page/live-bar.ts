@@ -12,6 +12,9 @@ import type { App, View } from './app.js';
 import { button, h, set, setText } from './dom.js';
 import { actorsShown, focusedGroup, liveTabOf } from './focus.js';
 
+/** The store's tab shows an election time for this long. */
+const FAILOVER_MICROS = 10_000_000;
+
 export class LiveBar implements View {
   readonly #groups = h('nav', { class: 'topics', 'aria-label': 'Raft groups' });
   readonly #servers = h('p', { class: 'servers' });
@@ -55,7 +58,9 @@ export class LiveBar implements View {
     const failovers = [...groupsOf(actorsShown(app)).values()].flatMap(
       (it) => failoverOf(player, it) ?? [],
     );
-    setText(this.#failover, failovers.sort((a, b) => b.position - a.position)[0]?.text ?? '');
+    const { position = 0, text = '' } = failovers.sort((a, b) => b.position - a.position)[0] ?? {};
+    const isRecent = player.time < player.recording.timeOf(position) + FAILOVER_MICROS;
+    setText(this.#failover, tab === 'raft' || isRecent ? text : '');
   }
 }
 

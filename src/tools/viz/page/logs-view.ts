@@ -1,6 +1,6 @@
 /** Shows each replica's log: entries by term, commit index, what is on disk, and snapshots. */
 import { groupTitle, shortName } from '../model/groups.js';
-import { keptLogOf, showsLog } from '../model/raft-node.js';
+import { keptLogOf, raftNodeOf, showsLog } from '../model/raft-node.js';
 import { latestLeader } from '../model/reach.js';
 import { loadedRaft } from '../model/scenarios.js';
 import { countText } from '../model/words.js';
@@ -77,7 +77,10 @@ export class LogsView implements View {
     setText(this.#title, prefix === '' ? 'Logs' : `Logs of ${groupTitle(prefix)}`);
     const rows = names.flatMap((actor): LogRow[] => {
       const state = recording.stateOf(actor, position);
-      const node = keptLogOf(state);
+      const kept = keptLogOf(state);
+      // A crash loses the commit index, but the entries stay committed.
+      const { commitIndex = 0 } = raftNodeOf(state.snapshot ?? state.remains) ?? {};
+      const node = kept && { ...kept, commitIndex };
       const wasRaft = node !== undefined || /n\d+(@|$)/.test(actor);
       return wasRaft ? [{ actor, node, isDown: state.snapshot === undefined }] : [];
     });
