@@ -135,8 +135,8 @@ function jobText({ recording, position }: Moment, actors: readonly Address[]): s
   for (const kind of ['map', 'reduce']) {
     const all = tasks.filter(({ name }) => name.startsWith(kind));
     const done = all.filter(({ value }) => value === 'done').length;
-    if (done < all.length)
-      return `the workers have finished ${done} of ${countText(all.length, `${kind} task`)}${stall}`;
+    const total = countText(all.length, `${kind} task`);
+    if (done < all.length) return `the workers have finished ${done} of ${total}${stall}`;
   }
   return 'all tasks are done, and the job commits its output';
 }
