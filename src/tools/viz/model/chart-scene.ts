@@ -8,10 +8,10 @@ import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
 import { copyName } from './moves.js';
 import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
-import type { Moment } from './reach.js';
+import { coordinatorAt, type Moment } from './reach.js';
 import type { ChartSource, Recording } from './recording.js';
 import type { Move } from './step-moves.js';
-import { coordinatorAt, shortTaskName, tasksOf } from './tasks.js';
+import { shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
 export type Subject =

@@ -1,8 +1,8 @@
 /** Finds the actions that undo all faults of a run. */
 import type { SimAction } from '../../sim/index.js';
 import { hasCrashed } from './actor-state.js';
-import type { Moment } from './reach.js';
-import { coordinatorAt, isCoordinator, isWorker, outcomeOf } from './tasks.js';
+import { coordinatorAt, type Moment } from './reach.js';
+import { isCoordinator, isWorker, outcomeOf } from './tasks.js';
 
 /** Restores all links, resumes the paused actors, and restarts the crashed ones. */
 export function healingActions({ recording, position }: Moment): SimAction[] {

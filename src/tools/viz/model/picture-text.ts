@@ -8,8 +8,8 @@ import type { MrWorkerContext } from '../../../../machines/mapreduce/mr-worker.j
 import type { GroupOverview, ShardsOverview } from '../../../../machines/shards/overview.js';
 import type { AttemptPicture, TaskPicture } from '../../sim/pictures.js';
 import { hasCrashed } from './actor-state.js';
-import { canCommit, isIsolated, latestLeader, type Moment } from './reach.js';
-import { coordinatorAt, isWorker, tasksOf } from './tasks.js';
+import { canCommit, coordinatorAt, isIsolated, latestLeader, type Moment } from './reach.js';
+import { isWorker, tasksOf } from './tasks.js';
 
 type Fault = 'down' | 'paused' | 'stalled' | 'cut off' | 'unreachable';
 

@@ -5,15 +5,21 @@
 import type { Address } from '../../../../actors/ports.js';
 import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
+import type { ActorState } from './actor-state.js';
 import { groupPrefix, isJobActor } from './groups.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
+import { isCoordinator } from './tasks.js';
 import { listText, sentence } from './words.js';
 
 /** A position in a recording. */
 export interface Moment {
   readonly recording: Recording;
   readonly position: number;
+}
+
+export function coordinatorAt({ recording, position }: Moment): ActorState {
+  return recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
 }
 
 export function nodeAt({ recording, position }: Moment, name: Address): RaftNode | undefined {

@@ -4,7 +4,6 @@ import type { Address } from '../../../../actors/ports.js';
 import type { JobContext } from '../../../../machines/mapreduce/job-state.js';
 import type { TaskValue } from '../../../../machines/mapreduce/task.js';
 import type { ActorState } from './actor-state.js';
-import type { Moment } from './reach.js';
 
 export interface Task {
   /** For example `map 3`, as in `Attempt.task`. */
@@ -20,10 +19,6 @@ interface Snapshot {
 /** True for the coordinator's name in the simulator and on threads. */
 export function isCoordinator(name: Address): boolean {
   return /^(mr-)?coordinator$/.test(name);
-}
-
-export function coordinatorAt({ recording, position }: Moment): ActorState {
-  return recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
 }
 
 export function isWorker(name: Address): boolean {

@@ -2,7 +2,8 @@
 
 import { Attempts } from '../model/attempts.js';
 import { shortName } from '../model/groups.js';
-import { coordinatorAt, isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
+import { coordinatorAt } from '../model/reach.js';
+import { isCoordinator, isWorker, outcomeOf } from '../model/tasks.js';
 import { actionButton, mainButton } from './action-button.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
