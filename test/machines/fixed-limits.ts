@@ -65,6 +65,7 @@ const ENDS_OF_GUARANTEES = `
 
 /** They bound waits, retries or endless loops, and not a size. */
 const LOOP_BOUNDS = `
+  actors/client/distance.ts LONG_INTERVAL
   machines/mapreduce/mr-worker.ts TRIES_MAX
   machines/reducer.ts maxIterations
   src/runtime/storage/log/log-identity.ts BACKOFF_BATCHES_MAX

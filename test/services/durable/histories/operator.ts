@@ -82,6 +82,6 @@ function outputOf(print: (output: Output) => void): { json: Untyped; text: strin
   };
   const colours = coloursFor({ isTerminal: false, env: {}, isPlain: true });
   const report = (json: unknown): unknown => Object.assign(printed, { json });
-  print({ colours, report, print: add, note: add } as Untyped);
+  print({ colours, report, print: add, note: add, pasteable: String } as Untyped);
   return printed;
 }
