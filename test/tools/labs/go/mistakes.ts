@@ -232,6 +232,26 @@ const CHECK_MISTAKES: Readonly<Record<string, GoMistake>> = {
     caught: ['B/BasicAgree', 1, /applied \d at index 1, after \d/],
     settings: { invariants: false },
   },
+  'repeats-an-index-in-course': {
+    adds: [['raft', 'return index, term, true', 'index = 1']],
+    caught: ['B/Count', 1, /the index of the next command/],
+    settings: { invariants: false },
+  },
+  'applies-a-constant': {
+    adds: [beforeApply('message.Command = 7')],
+    caught: ['B/Count', 1, /the commands agreed on/],
+    settings: { invariants: false },
+  },
+  'applies-a-string': {
+    adds: [beforeApply('if message.CommandIndex == 1 { message.Command = "x" }')],
+    caught: ['C/ReliableChurn', 1, /instead of an int/],
+    isSlow: true,
+    settings: { invariants: false },
+  },
+  'start-never-returns': {
+    adds: [['raft', APPEND, 'rf.mu.Unlock()\nselect {}']],
+    caught: ['B/BasicAgree', 1, /has not finished after 120 s/],
+  },
   'skips-entry': {
     adds: [beforeApply('message.CommandIndex++')],
     caught: ['B/BasicAgree', 1, /applied index 2 out of order/],

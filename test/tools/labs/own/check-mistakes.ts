@@ -123,6 +123,12 @@ export const COURSE_MISTAKES: readonly CheckMistake[] = [
   [/index that the leader without a majority gives/, 'B/FailNoAgree', 1, refuses(20)],
   [/is neither 2 nor 3/, 'B/FailNoAgree', 1, refuses(30)],
   [/the commands of one term/, 'B/ConcurrentStarts', 1, refuses(102)],
+  [
+    /has \d commands at 2, not \d/,
+    'B/ConcurrentStarts',
+    1,
+    ['log[offset(context, index)].command', "host.me === 's0' && index === 1 ? null : $&"],
+  ],
   [/requests to elect the first leader/, 'B/Count', 1, ['heartbeat: 100', 'heartbeat: 3']],
   [
     /requests for 12 commands/,
