@@ -14,9 +14,21 @@ import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import { idempotencyKeyOf } from '../../src/entry/durable.js';
 import { startDurable, startReplicated, startStore } from '../../src/index.js';
 import { packageVersion } from '../../src/runtime/platform/package-version.js';
+import { startSystem } from '../../src/services/system/index.js';
 import { run } from '../installation/forms.js';
-import { LONG, order, range, TEN_YEARS_MS } from '../runtime/storage/released-contents.js';
+import {
+  LONG,
+  order,
+  PENDING_MS,
+  range,
+  TEN_YEARS_MS,
+  TICKER_BYTES_MAX,
+  TICKS,
+  ticker,
+} from '../runtime/storage/released-contents.js';
 import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
+import type recorded from '../runtime/storage/released-system.js';
+import { RECORDING, SYSTEM_MODULE, VALUES } from '../runtime/storage/released-system.js';
 import { WireClient } from '../services/redis/wire-client.js';
 import { ServerProcess } from '../store/bootstrap/fleet.js';
 import { MAIN } from '../tools/cli/child.js';
@@ -27,9 +39,6 @@ import { recordSharedDurable } from './record-shared-durable.js';
 
 /** With this small log limit, a store has both a snapshot and a log tail. */
 const maxRaftState = 8192;
-
-/** The length of a TTL or backoff that outlasts its recording, and ends before or during a test. */
-const PENDING_MS = 5000;
 
 const LIBRARY = `#!lua name=recorded
 redis.register_function('twice', function(keys, args) return args[1] .. args[1] end)`;
@@ -144,6 +153,30 @@ async function recordRetry(): Promise<void> {
   await until(async () => (await ref.timers()).length === 1);
 }
 
+/** Leaves delayed events that share their handlers, in both encodings of a record. */
+async function recordSharedHandlers(): Promise<void> {
+  const options = { machines: { ticker }, maxRecordBytes: TICKER_BYTES_MAX };
+  await using durable = await startDurable({ ...options, dataDir: 'ticker-data' });
+  const first = await durable.create('ticker', 'plain', { input: 1 });
+  await durable.create('ticker', 'structured', { input: new Date(1) });
+  await durable.backup('ticker.backup');
+  assert.equal((await first.timers()).length, TICKS, 'a timer has fired: record again');
+}
+
+/** Leaves a finished actor, and one with a history, pending timers and a running promise. */
+async function recordActors(): Promise<void> {
+  process.env[RECORDING] = '1';
+  const options = { module: SYSTEM_MODULE, dataDir: 'actors-data' };
+  await using system = await startSystem<typeof recorded>(options);
+  const { inbox, pending, finished } = system.actors;
+  await inbox.send({ type: 'recorded' });
+  await finished.send({ type: 'finish' });
+  await pending.send({ type: 'fill' });
+  await pending.send({ type: 'send', values: VALUES });
+  const { received } = (await inbox.getSnapshot()).context;
+  assert.deepEqual(received, ['recorded'], 'a timer has fired: record again');
+}
+
 const release = packageVersion();
 if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
   console.error(`${release} is not a new release: set the version in package.json first.`);
@@ -163,6 +196,8 @@ try {
   await recordDurable();
   await recordRetry();
   await recordSharedDurable();
+  await recordSharedHandlers();
+  await recordActors();
   packReleased(root, `released-${release}`);
   writeFileSync(apiFixture(release), formatApi(currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);

@@ -8,6 +8,9 @@ export const LONG = `${'0123456789abcdef'.repeat(200_000)}end`;
 
 export const TEN_YEARS_MS = 10 * 365 * 86_400_000;
 
+/** The length of a TTL or delay that outlasts its recording, and ends before or during a test. */
+export const PENDING_MS = 5000;
+
 export const order = setup({
   types: { input: {} as Date, context: {} as { notes: number; at: Date } },
   actors: {
@@ -68,3 +71,21 @@ export const reminder = createMachine({
 
 /** Its creation runs a plain action, and therefore takes a lock. */
 export const signupWith = (action: () => void) => createMachine({ entry: action });
+
+export const TICKS = 100;
+/** Each delayed event carries this name in its handlers. */
+const LONG_STATE = 'counting'.repeat(40);
+/** A record of `ticker` has at most this size only if its delayed events share their handlers. */
+export const TICKER_BYTES_MAX = (TICKS * LONG_STATE.length) / 2;
+
+/** A `Date` as the input selects the structured encoding of the record. */
+export const ticker = createMachine({
+  context: ({ input }) => ({ ticks: 0, input }),
+  entry: range(TICKS).map(() => raise({ type: 'tick' }, { delay: PENDING_MS })),
+  initial: LONG_STATE,
+  states: {
+    [LONG_STATE]: {
+      on: { tick: { actions: assign({ ticks: ({ context }) => context['ticks'] + 1 }) } },
+    },
+  },
+});

@@ -15,6 +15,7 @@ import {
 } from '../../../src/entry/lazy.js';
 import { askAllShards, shardReaderOf } from '../../../src/services/durable/api/shard-reader.js';
 import { startServer } from '../../../src/services/redis/index.js';
+import { startSystem } from '../../../src/services/system/index.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
 import { pathsBelow } from '../../paths-below.js';
 import { isSelected, scaledTest, test } from '../../repeats.js';
@@ -30,10 +31,14 @@ import {
   reminder,
   SHARED_VALUE,
   signupWith,
+  TICKS,
+  ticker,
   video,
   videoIdsOf,
 } from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';
+import type recorded from './released-system.js';
+import { SYSTEM_MODULE, VALUES } from './released-system.js';
 
 file.setTimeout(0);
 
@@ -317,6 +322,35 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
       for (const place of PLACES) t.ok((await clerk.get(`{a}unwatched/${place}`)) === SHARED_VALUE);
     },
   );
+}
+
+for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 6)) {
+  const pathOf = (name: string): string => join(root, release, name);
+
+  scaledTest(`${release}: events with shared handlers arrive, also from a backup`, async (t) => {
+    await restore({ from: pathOf('ticker.backup'), dataDir: pathOf('ticker-restored') });
+    for (const name of ['ticker-data', 'ticker-restored']) {
+      await using durable = await startDurable({ machines: { ticker }, dataDir: pathOf(name) });
+      for (const [id, input] of Object.entries({ plain: 1, structured: new Date(1) })) {
+        const ref = durable.get('ticker', id);
+        await until(async () => (await ref.timers()).length === 0);
+        t.same((await ref.getSnapshot()).context, { ticks: TICKS, input });
+      }
+    }
+  });
+
+  scaledTest(`${release}: persistent actors continue with their timers and invokes`, async (t) => {
+    const options = { module: SYSTEM_MODULE, dataDir: pathOf('actors-data') };
+    await using system = await startSystem<typeof recorded>(options);
+    const { inbox, pending, finished } = system.actors;
+    const { context } = await pending.waitFor((it) => it.context.receipt !== undefined);
+    t.strictSame([context.values, context.receipt], [VALUES, 'sent report']);
+    const { received } = (await inbox.waitFor((it) => it.context.received.length === 4)).context;
+    t.same(received.toSorted(), ['after', 'delayed', 'raised', 'recorded']);
+    await pending.send({ type: 'edit' });
+    t.same((await pending.getSnapshot()).value, { editing: 'filled' });
+    t.match(await finished.getSnapshot(), { status: 'done', output: { isFinished: true } });
+  });
 }
 
 // A rebuild from the other replicas would hide a misread log id or checksum from the tests above.
