@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { t as file } from 'tap';
 import * as current from '../../src/entry/durable.js';
 import { shapeOf, stampOf } from '../../src/services/durable/xstate/shape.js';
-import { firstOrRest, repeatTest, scaledTest, test } from '../repeats.js';
+import { firstOrRest, repeatTest, scaledTest } from '../repeats.js';
 import { note, outcomeOf, untyped } from '../services/durable/fixtures.js';
 import { definitionOf } from '../services/durable/xstate/trees.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
@@ -130,29 +130,33 @@ for (const { release, older } of OLDER) {
   );
 }
 
-test('upgrade: 0.5.0 continues new instances, but refuses their directory', { skip }, async (t) => {
-  const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
-  const released: typeof current = await import(url.href);
-  const remind = { actions: raise({ type: 'remind' }, { delay: 86_400_000 }) };
-  const machines = { order: order({ remind }) };
-  const [peerPort = 0] = await freePorts(1);
-  const servers = [`127.0.0.1:${peerPort}`];
-  const local = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1 };
-  const options = { servers, machines, onError: t.error };
-  const ids = Array.from({ length: 20 }, (_, at) => `${at}`);
-  {
-    await using _server = await current.startDurable({
-      ...local,
-      machines: { other: createMachine({}) },
-    });
-    await using newer = await current.connectDurable({ ...options, worker: false });
-    for (const id of ids) await (await newer.create('order', id)).send({ type: 'remind' });
-    await using older = await released.connectDurable({ ...options, worker: true });
-    for (const ref of ids.map((id) => older.get('order', id))) {
-      await ref.send(PAY);
-      await ref.result();
-      t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+repeatTest(
+  'upgrade: 0.5.0 continues new instances, but refuses their directory',
+  { skip },
+  async (t) => {
+    const url = pathToFileURL(previousRelease('src/entry/durable.js', '0.5.0'));
+    const released: typeof current = await import(url.href);
+    const remind = { actions: raise({ type: 'remind' }, { delay: 86_400_000 }) };
+    const machines = { order: order({ remind }) };
+    const [peerPort = 0] = await freePorts(1);
+    const servers = [`127.0.0.1:${peerPort}`];
+    const local = { join: servers, peerPort, dataDir: t.testdir(), replicas: 1 };
+    const options = { servers, machines, onError: t.error };
+    const ids = Array.from({ length: 20 }, (_, at) => `${at}`);
+    {
+      await using _server = await current.startDurable({
+        ...local,
+        machines: { other: createMachine({}) },
+      });
+      await using newer = await current.connectDurable({ ...options, worker: false });
+      for (const id of ids) await (await newer.create('order', id)).send({ type: 'remind' });
+      await using older = await released.connectDurable({ ...options, worker: true });
+      for (const ref of ids.map((id) => older.get('order', id))) {
+        await ref.send(PAY);
+        await ref.result();
+        t.same((await ref.getSnapshot()).context, { count: 1, notes: ['charged'] });
+      }
     }
-  }
-  await t.rejects(released.startDurable({ ...local, machines }), { code: 'DATA_VERSION' });
-});
+    await t.rejects(released.startDurable({ ...local, machines }), { code: 'DATA_VERSION' });
+  },
+);

@@ -45,8 +45,8 @@ file.setTimeout(0);
 const root = file.testdir();
 const RELEASES = ['0.1.1', '0.2.0', ...RECORDED];
 for (const release of RELEASES) unpackReleased(join(root, release), `released-${release}`);
-/** The system suite opens the first two releases and the last, and the extended suite the rest. */
-const SAMPLE = [...RELEASES.slice(0, 2), ...RELEASES.slice(-1)];
+/** The system suite opens one server of each release, and all data of the first and the last. */
+const SAMPLE = [...RELEASES.slice(0, 1), ...RELEASES.slice(-1)];
 const selected = (releases: readonly string[]) => releases.filter((it) => isSelected(it, SAMPLE));
 const clusterVersionOf = (release: string): number =>
   Number(readFileSync(join(root, release, 'cluster-version'), 'utf8'));

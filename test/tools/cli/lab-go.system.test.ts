@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file } from 'tap';
-import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
+import { HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
 import { courseOf, edit, withGo } from '../labs/go/course.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -28,7 +28,7 @@ test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
   });
 });
 
-test('endless recursion is reported as a limit, with its line', withGo, async (t) => {
+repeatTest('endless recursion is reported as a limit, with its line', withGo, async (t) => {
   const folder = courseOf(2024, t.testdir());
   t.match(await conclave(['lab', 'InitialElection', folder], { env: { MISTAKE: 'recurses' } }), {
     code: 1,
@@ -50,7 +50,7 @@ test("a limit after a stricter check is not the course's failure", withGo, async
   t.match(stdout, /FAILED +InitialElection.*stricter.*The course's tests: +cannot run/s);
 });
 
-test('a busy loop in later seeds does not hide the first failure', withGo, async (t) => {
+repeatTest('a busy loop in later seeds does not hide the first failure', withGo, async (t) => {
   const folder = courseOf(2024, t.testdir());
   const words = ['lab', '3A/Search', folder, '--seeds', '2..12', '--jobs', '1'];
   t.match(await conclave(words, { env: { MISTAKE: 'panics-or-spins' } }), {

@@ -15,7 +15,7 @@ import { ROOT } from '../../../suites.js';
 
 export const COURSE = join(ROOT, 'test/tools/labs/go/course');
 
-/** The folder of each different `go` on the PATH. `.ci/run` has Debian's and the newest. */
+/** The folder of each `go` on the PATH. `.ci/run extended` has Debian's and the newest. */
 export const GO_FOLDERS: readonly string[] = [
   ...new Set(
     (process.env['PATH'] ?? '')

@@ -15,7 +15,7 @@ import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
 import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
 import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
-import { HAS_REPEATS, HAS_SAMPLE, scaledTest, test } from '../../../repeats.js';
+import { firstOrAll, HAS_REPEATS, isSelected, scaledTest, test } from '../../../repeats.js';
 import { ROOT } from '../../../suites.js';
 import { failuresOf, testOf } from '../own/rafts.js';
 import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
@@ -76,7 +76,7 @@ const ACCIDENTS: Readonly<Record<string, RegExp>> = {
   leaks: /^limit: .* more than 10,000\. Most were started at mistakes\.go:\d+/,
 };
 
-for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
+for (const [at, folder] of firstOrAll(GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS).entries()) {
   scaledTest(`the test Raft works with the Go in ${folder}`, withGo, async (t) => {
     setVariable(t, 'PATH', folder + delimiter + process.env['PATH']);
     const code = await build(join(COURSE, 'raft'));
@@ -89,7 +89,7 @@ for (const folder of GO_FOLDERS.length === 0 ? [''] : GO_FOLDERS) {
       });
       t.match(found?.detail, /flood of goroutines: .* Most were started at mistakes\.go:\d+/);
     }
-    if (!HAS_SAMPLE) return;
+    if (!isSelected(at, [0])) return;
 
     const { scenario } = testOf(raft, 'D/SnapshotInitUnreliable');
     const hashOf = (seed: number) => simulate({ scenario, seed }).traceHash;

@@ -5,9 +5,8 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { t as file } from 'tap';
+import { t as file, test } from 'tap';
 import { envWithCertificates } from '../extra-certificates.js';
-import { HAS_REPEATS, repeatTest, scaledTest, test } from '../repeats.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { inChromium, openBrowser } from '../tools/viz/chromium.js';
 import { until } from '../until.js';
@@ -60,34 +59,27 @@ charges: [{"order":"42","cents":1999}]
   );
 });
 
-// Each example installs the package. The others start in the same way as the one above.
-if (HAS_REPEATS) {
-  scaledTest(
-    'leader-election elects another process, with a higher token',
-    { timeout: 0 },
-    async (t) => {
-      const output = await example('leader-election');
-      const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
-      const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
-      t.not(second, first, output);
-      t.ok(Number(secondToken) > Number(firstToken));
-    },
-  );
+test('leader-election elects another process, with a higher token', { timeout: 0 }, async (t) => {
+  const output = await example('leader-election');
+  const terms = /(\d) leads with token (\d+)\n.*kill -9.*(\d) leads with token (\d+)\n$/s;
+  const [, first, firstToken, second, secondToken] = terms.exec(output) ?? [];
+  t.not(second, first, output);
+  t.ok(Number(secondToken) > Number(firstToken));
+});
 
-  scaledTest('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
-    const output = await example('service-discovery');
-    t.same(output.match(/\w+ from web-\d/g), [
-      'Hello from web-1',
-      'Hello from web-2',
-      'Hola from web-1',
-      'Hola from web-2',
-      'Hola from web-2',
-    ]);
-    t.match(output, / pass 3\b/, 'its own tests pass');
-  });
-}
+test('service-discovery follows a change and a crash', { timeout: 0 }, async (t) => {
+  const output = await example('service-discovery');
+  t.same(output.match(/\w+ from web-\d/g), [
+    'Hello from web-1',
+    'Hello from web-2',
+    'Hola from web-1',
+    'Hola from web-2',
+    'Hola from web-2',
+  ]);
+  t.match(output, / pass 3\b/, 'its own tests pass');
+});
 
-repeatTest('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
+test('mapreduce summarizes the logs', { timeout: 0 }, async (t) => {
   const summary = `GET /orders/:id requests=5 median=3ms max=11ms
 POST /orders/:id/pay requests=3 median=310ms max=1200ms
 PUT /orders/:id requests=3 median=9ms max=14ms
@@ -95,7 +87,7 @@ PUT /orders/:id requests=3 median=9ms max=14ms
   t.equal(await example('mapreduce'), summary);
 });
 
-repeatTest('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
+test('bank passes its simulation, and a copy with a bug fails', { timeout: 0 }, async (t) => {
   t.match(
     await example('bank'),
     /ann has 700, bob has 300\n.*less than 301 cents\n.*3 seeds, 0 failures/s,
@@ -108,56 +100,44 @@ repeatTest('bank passes its simulation, and a copy with a bug fails', { timeout:
   await t.rejects(run(copy, 'npm', 'test'), { code: 1, stdout: /is overdrawn/ });
 });
 
-// Installing and building Next.js takes over a minute.
-if (HAS_REPEATS) {
-  scaledTest(
-    'nextjs shares orders between its page and its route',
-    {
-      ...inChromium,
-      timeout: 0,
-    },
-    async (t) => {
-      const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
-      const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
-      const closed = once(child, 'close');
-      t.teardown(async () => {
-        // Like Ctrl-C, this signals the whole process group.
-        if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGINT');
-        await closed;
-      });
-      let output = '';
-      for (const stream of [child.stdout, child.stderr]) {
-        stream.on('data', (text) => {
-          output += text;
-        });
-      }
-      await until(async () => output.includes('Ready') || child.exitCode !== null);
-      t.equal(child.exitCode, null, output);
+test('nextjs shares orders between its page and its route', {
+  ...inChromium,
+  timeout: 0,
+}, async (t) => {
+  const env = { ...envWithCertificates(), NODE_OPTIONS: '' };
+  const child = spawn('npm', [...COMMAND, 'nextjs'], { cwd: clone, env, detached: true });
+  const closed = once(child, 'close');
+  t.teardown(async () => {
+    // Like Ctrl-C, this signals the whole process group.
+    if (child.exitCode === null) process.kill(-(child.pid as number), 'SIGINT');
+    await closed;
+  });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (text) => {
+      output += text;
+    });
+  }
+  await until(async () => output.includes('Ready') || child.exitCode !== null);
+  t.equal(child.exitCode, null, output);
 
-      const origin = `http://127.0.0.1:${port}`;
-      const put = async () => (await fetch(`${origin}/orders/42`, { method: 'PUT' })).json();
-      const page = await (await openBrowser(t)).newPage();
-      page.setDefaultTimeout(200_000);
-      t.same(await put(), { id: '42', state: 'unpaid' });
-      await page.goto(origin);
-      await page.getByRole('button', { name: 'Pay' }).click();
-      await page.getByText('42 paid').waitFor();
-      t.same(await put(), { id: '42', state: 'paid' });
-      await page.getByRole('button', { name: 'New order' }).click();
-      await page.getByText('unpaid', { exact: true }).waitFor();
-    },
-  );
-}
+  const origin = `http://127.0.0.1:${port}`;
+  const put = async () => (await fetch(`${origin}/orders/42`, { method: 'PUT' })).json();
+  const page = await (await openBrowser(t)).newPage();
+  page.setDefaultTimeout(200_000);
+  t.same(await put(), { id: '42', state: 'unpaid' });
+  await page.goto(origin);
+  await page.getByRole('button', { name: 'Pay' }).click();
+  await page.getByText('42 paid').waitFor();
+  t.same(await put(), { id: '42', state: 'paid' });
+  await page.getByRole('button', { name: 'New order' }).click();
+  await page.getByText('unpaid', { exact: true }).waitFor();
+});
 
-scaledTest(
-  'the files that the examples write are neither tracked nor packed',
-  {
-    timeout: 0,
-  },
-  async (t) => {
-    t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
-    const latest = HAS_REPEATS ? 'examples/nextjs' : 'examples/order-service';
-    const packed = await run(clone, 'tar', 'tzf', `${latest}/conclave.tgz`, 'package/examples');
-    t.notMatch(packed, /node_modules|\.tgz|\/out\//);
-  },
-);
+test('the files that the examples write are neither tracked nor packed', {
+  timeout: 0,
+}, async (t) => {
+  t.equal(await run(clone, 'git', 'ls-files', '--others', '--exclude-standard'), '');
+  const packed = await run(clone, 'tar', 'tzf', 'examples/nextjs/conclave.tgz', 'package/examples');
+  t.notMatch(packed, /node_modules|\.tgz|\/out\//);
+});
