@@ -35,6 +35,8 @@ const LONG_RECOVERY_MILLIS = 60_000;
 /** One in this many seeds has a long log. Such a run costs as much as several others. */
 const LONG_LOG_ODDS = 12;
 const RETRY_MILLIS = 2000;
+const NO_LEADER = 'the newest term has no leader, although a majority is connected';
+const TIMER_HINT = 'A request of an older term must not restart the election timer';
 
 export function isSearch({ name }: TestName): boolean {
   return name === SEARCH;
@@ -116,7 +118,7 @@ function* search(
   if (isRepeated) lab.go(faults.repeatOutdated(running));
   const millis = isLong ? LONG_RECOVERY_MILLIS : RECOVERY_MILLIS;
   const problem = yield* recover(faults, running, features, millis);
-  const hint = isRepeated ? '. A request of an older term must not restart the election timer' : '';
+  const hint = isRepeated && problem === NO_LEADER ? `. ${TIMER_HINT}` : '';
   if (problem !== undefined) sim.violate('liveness', `after ${millis / 1000} s, ${problem}${hint}`);
 }
 
@@ -180,7 +182,7 @@ function* recover(
   while (lab.world.nowMillis() < end) {
     yield* faults.until(() => faults.leaderOf(servers) !== undefined, RETRY_MILLIS);
     const leader = faults.leaderOf(servers);
-    problem = 'the newest term has no leader, although a majority is connected';
+    problem = NO_LEADER;
     if (leader === undefined) continue;
     const term = faults.termOf(leader);
     if (hasCommands) faults.submit(leader);

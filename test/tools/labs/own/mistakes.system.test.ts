@@ -33,6 +33,13 @@ for (const mistake of [...CHECK_MISTAKES, ...COURSE_MISTAKES]) {
   });
 }
 
+test('a stall under a leader is not blamed on the election timer', async (t) => {
+  const stalls = edited(EXAMPLE, [['isMajority(server, 1 +', 'isMajority(server, -9 +']]);
+  const failures = failuresOf(await load({ 'raft.ts': stalls }), /B\/Search/, 4).join();
+  t.match(failures, 'no new command has been applied');
+  t.notMatch(failures, 'election timer');
+});
+
 test('the README quotes the story of a vote that is not persisted', async (t) => {
   const { edits = [], caught = ['', 0] } = MISTAKES['the vote is not persisted'] ?? {};
   const raft = await load({ 'raft.ts': edited(EXAMPLE, edits) });
