@@ -81,7 +81,8 @@ export class GoServer implements Program {
     this.#sim = sim;
     this.#context = context;
     this.ignoresLoss = context.ignoresLoss;
-    this.state = { ownRaft: INITIAL_STATE, name, servers, value: 'starting' };
+    const ownRaft = { ...INITIAL_STATE, isUnknown: true };
+    this.state = { ownRaft, name, servers, value: 'starting' };
     this.#rpc = new RpcEndpoint(context);
     this.#process = new GoProcess<GoEvent>(module, {
       now: () => sim.clock.now(),

@@ -35,6 +35,8 @@ export interface OwnState extends ServerState {
   /** Undefined if nothing shows whether the server is a follower or a candidate. */
   readonly role: 'follower' | 'candidate' | 'leader' | undefined;
   readonly view: Variables | undefined;
+  /** True for Go until the first `GetState` after a start has returned. `term` is then 0. */
+  readonly isUnknown?: boolean;
 }
 
 /** The immutable state that the simulator and the visualizer keep for each step. */

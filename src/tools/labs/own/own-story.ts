@@ -40,8 +40,8 @@ export const OWN_DESCRIBER: NodeDescriber = {
     ];
   },
   symbolOf: (snapshot) => {
-    const { role = 'not leader', term } = stateIn(snapshot);
-    return role.charAt(0).toUpperCase() + term;
+    const { role = 'not leader', term, isUnknown } = stateIn(snapshot);
+    return role.charAt(0).toUpperCase() + (isUnknown ? '?' : term);
   },
   stateText: (snapshot) => ownStateText(stateIn(snapshot)),
   faultText: (text) =>
@@ -132,11 +132,12 @@ export function messageText(message: unknown): string {
 }
 
 function* stateFacts(before: OwnState, after: OwnState): Facts {
+  const enters = before.isUnknown ? 'is in' : 'enters';
   const isCampaign = after.role === 'candidate' && after.term > before.term;
   if (after.isLeader && !before.isLeader) yield [WEIGHT.fault, 'becomes leader'];
   else if (before.isLeader && !after.isLeader) yield [WEIGHT.normal, 'steps down'];
   else if (isCampaign) yield [WEIGHT.normal, 'campaigns'];
-  else if (after.term !== before.term) yield [WEIGHT.normal, `enters term ${after.term}`];
+  else if (after.term !== before.term) yield [WEIGHT.normal, `${enters} term ${after.term}`];
   else if (after.role !== before.role) yield [WEIGHT.normal, `becomes ${after.role}`];
   if (before.view === undefined || after.view === undefined) return;
   const { votedFor, log, commitIndex, matchIndex } = after.view;
@@ -218,8 +219,8 @@ function logText(log: Log): string {
   return `log [${`${snapshot} ${entriesText(index + 1, termRuns(log))}`.trim()}]`;
 }
 
-export function ownStateText({ role, term, view }: OwnState): string {
-  const parts = [`${role ?? 'non-leader'} in term ${term}`];
+export function ownStateText({ role, term, view, isUnknown }: OwnState): string {
+  const parts = [`${role ?? 'non-leader'} in ${isUnknown ? 'an unknown term' : `term ${term}`}`];
   if (view?.votedFor !== undefined) parts.push(`votedFor ${view.votedFor ?? 'none'}`);
   const progress = view?.isInferred ? 'applied' : 'commitIndex';
   if (view !== undefined) parts.push(logText(view.log), `${progress} ${view.commitIndex}`);

@@ -227,6 +227,14 @@ test('the service rejects what the tester of its year rejects', withGo, async (t
   }
 });
 
+test('a story gives no term for a server whose GetState has never returned', withGo, async (t) => {
+  const code = await testRaft();
+  const tester = { ...code.tester, readsDuringMake: false };
+  const story = storyOf(withMistake({ ...code, tester }, 'applies-in-make'), 'B/BasicAgree');
+  t.match(story, 'ends as non-leader in an unknown term');
+  t.notMatch(story, 'term 0');
+});
+
 scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async (t) => {
   const slow = withMistake(await testRaft(), 'slow');
   const names = HAS_REPEATS ? /^[ABD]\/(?!Count)|Persist|Search/ : /ConcurrentStarts|[BD]\/Search/;
