@@ -30,6 +30,7 @@ import {
   isSettled as isShardSettled,
   type ShardEffect,
   type ShardEvent,
+  serves,
 } from '../../../../../machines/shards/shard.js';
 import type { SimPortContext, SimPorts } from '../../sim-ports.js';
 import type { Simulation } from '../../simulation.js';
@@ -247,8 +248,9 @@ export class ShardsRsm extends CheckedRsm {
   protected override times(): ReturnType<CheckedRsm['times']> {
     const { machine, lastApplied: index, timeMicros, offsetMicros } = this.replicated;
     const slots = machine instanceof GroupMachine ? machine.slots : [];
-    const shards = slots.flatMap(({ serving }, shard) => {
-      if (serving === undefined || serving.timeMicros === 0) return [];
+    const shards = slots.flatMap(({ serving, state }, shard) => {
+      // Only the owner has the shard's time. Other checks report a frozen copy that serves.
+      if (!serves(state) || serving === undefined || serving.timeMicros === 0) return [];
       const seen = timeIn(serving, { index, timeMicros, offsetMicros }).timeMicros;
       return [[`shard ${shard}`, Math.max(seen, serving.timeMicros)] as const];
     });
