@@ -73,6 +73,8 @@ const PARALLEL_MS_MIN = 100;
 /** A trial that is in flight at the end of its time budget gets this many timeouts to finish. */
 const GRACE_TIMEOUTS = 4;
 const GRACE_MS_MIN = 1000;
+/** A headline needs one result, so its first trial may outlast several split votes. */
+const FIRST_TRIAL_MS = 10_000;
 const WARM_UP_MS_MAX = 8000;
 /** Without a time budget, a trial is given up after this long. The paper's longest took 528 s. */
 const TRIAL_MS_MAX = 900_000;
@@ -296,7 +298,8 @@ async function runExperiment(
     ) {
       const active = lane.slice(0, wanted - started);
       started += active.length;
-      const limitMs = Math.min(TRIAL_MS_MAX, budget.remainingMs + graceMs);
+      const leastMs = isFirst && experiment.headline ? FIRST_TRIAL_MS : 0;
+      const limitMs = Math.min(TRIAL_MS_MAX, Math.max(leastMs, budget.remainingMs + graceMs));
       const trials = await Promise.all(active.map((cluster) => cluster.crashWithin(limitMs)));
       outcome.trials.push(...trials.filter((trial) => trial !== undefined));
       outcome.unfinished += trials.filter((trial) => trial === undefined).length;
