@@ -13,7 +13,10 @@ test('bundlers: each entry point works in a bundle, or says what to set', async 
   for (const name of subpaths.map((it) => `conclave${it.slice(1)}`)) {
     for (const format of ['esm', 'cjs'] as const) {
       const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs');
-      const stdin = { contents: `export * from '${name}';`, resolveDir: ROOT };
+      // A bundle may define a system, and is refused only when it starts one.
+      const start = `import { startSystem } from '${name}'; startSystem({ module: 'system.js' });`;
+      const contents = name === 'conclave/system' ? start : `export * from '${name}';`;
+      const stdin = { contents, resolveDir: ROOT };
       await build({ stdin, outfile, format, bundle: true, platform: 'node', logLevel: 'silent' });
       const ran = run(folder, process.execPath, outfile);
       if (/actors|charts|checker|lab|machines|sim/.test(name)) await t.resolves(ran, name);
