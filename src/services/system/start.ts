@@ -1,4 +1,5 @@
 /** Starts a system on worker threads, and builds the application's references to its actors. */
+import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
 import type { AnyEventObject } from 'xstate';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
