@@ -163,14 +163,18 @@ async function recordSharedHandlers(): Promise<void> {
   assert.equal((await first.timers()).length, TICKS, 'a timer has fired: record again');
 }
 
-/** Leaves a finished actor, and one with a history, pending timers and a running promise. */
+/**
+ * Leaves a finished actor, one in parallel states, and one with a history, pending timers and a
+ * running promise.
+ */
 async function recordActors(): Promise<void> {
   process.env[RECORDING] = '1';
   const options = { module: SYSTEM_MODULE, dataDir: 'actors-data' };
   await using system = await startSystem<typeof recorded>(options);
-  const { inbox, pending, finished } = system.actors;
+  const { inbox, pending, finished, parallel } = system.actors;
   await inbox.send({ type: 'recorded' });
   await finished.send({ type: 'finish' });
+  await parallel.send({ type: 'pay' });
   await pending.send({ type: 'fill' });
   await pending.send({ type: 'send', values: VALUES });
   const { received } = (await inbox.getSnapshot()).context;

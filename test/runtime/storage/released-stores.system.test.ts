@@ -339,10 +339,10 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     }
   });
 
-  scaledTest(`${release}: persistent actors continue with their timers and invokes`, async (t) => {
+  scaledTest(`${release}: persistent actors keep their states, timers and invokes`, async (t) => {
     const options = { module: SYSTEM_MODULE, dataDir: pathOf('actors-data') };
     await using system = await startSystem<typeof recorded>(options);
-    const { inbox, pending, finished } = system.actors;
+    const { inbox, pending, finished, parallel } = system.actors;
     const { context } = await pending.waitFor((it) => it.context.receipt !== undefined);
     t.strictSame([context.values, context.receipt], [VALUES, 'sent report']);
     const { received } = (await inbox.waitFor((it) => it.context.received.length === 4)).context;
@@ -350,6 +350,9 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     await pending.send({ type: 'edit' });
     t.same((await pending.getSnapshot()).value, { editing: 'filled' });
     t.match(await finished.getSnapshot(), { status: 'done', output: { isFinished: true } });
+    t.same([...(await parallel.getSnapshot()).tags], ['unpacked', 'paid']);
+    await parallel.send({ type: 'pack' });
+    t.same((await parallel.getSnapshot()).value, { payment: 'paid', packing: 'packed' });
   });
 }
 

@@ -1,5 +1,5 @@
 /** The persistent actors of the recorded releases. Their state uses every field of a record. */
-import { assign, fromPromise, raise, sendTo, setup } from 'xstate';
+import { assign, createMachine, fromPromise, raise, sendTo, setup } from 'xstate';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
 
 /** While this variable is set, the invoked promise does not settle. */
@@ -73,11 +73,28 @@ const upload = setup({
   output: { isFinished: true },
 });
 
+/** After `pay`, XState lists `paid` after `unpacked`. The order of the tags shows that order. */
+const checkout = createMachine({
+  id: 'checkout',
+  type: 'parallel',
+  states: {
+    payment: {
+      initial: 'unpaid',
+      states: { unpaid: { on: { pay: 'paid' } }, paid: { tags: 'paid' } },
+    },
+    packing: {
+      initial: 'unpacked',
+      states: { unpacked: { tags: 'unpacked', on: { pack: 'packed' } }, packed: {} },
+    },
+  },
+});
+
 export default defineSystem({
   actors: {
     inbox: { machine: inbox, persist: true },
     pending: { machine: upload, persist: true },
     finished: { machine: upload, persist: true },
+    parallel: { machine: checkout, persist: true },
   },
 });
 
