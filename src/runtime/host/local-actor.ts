@@ -262,9 +262,9 @@ export class LocalActor implements Mailbox, Resident {
     return this.#options.setup.name;
   }
 
-  /** Whether the machine has reached a final state, and that ends the actor. */
+  /** Whether a final state ends the actor. Its last messages must not still wait for the disk. */
   get isFinished(): boolean {
-    if (this.#options.binding.outlivesMachine) return false;
+    if (this.#options.binding.outlivesMachine || this.#actor.heldCount > 0) return false;
     return (this.#actor.state as { status?: string } | undefined)?.status === 'done';
   }
 

@@ -1,6 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { ActorSystem } from '../../../src/runtime/system/actor-system.js';
+import { projectWith } from '../../tools/cli/user-project.js';
 import { until } from '../../until.js';
 import { rejection, scene, UNRULY } from './host-actors.js';
 
@@ -191,6 +193,16 @@ test('host: an actor pauses between turns; messages queue, and a timer fires lat
   });
   watcher.close();
   t.match(await unanswered, { code: 'CLOSED' });
+});
+
+test('host: a finished actor first sends the messages that wait for a slow disk', async (t) => {
+  const { system, event, ask } = await scene(t, { dataDir: join(projectWith(t, {}), 'data') });
+  const module = new URL('../../fixtures/slow-finisher.js', import.meta.url);
+  await system.spawn({ name: 'a', module });
+  // After one slow sync, the next one runs in the background.
+  t.same(await ask('a', 'first'), ['first']);
+  t.same(await ask('a', 'last'), ['last']);
+  t.match(await event('exited'), { death: { cause: 'finished' } });
 });
 
 test('host: an actor that does not stop is killed, and close() works in any state', async (t) => {
