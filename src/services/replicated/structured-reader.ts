@@ -56,7 +56,9 @@ class StructuredReader {
       case KIND.sparse:
         return this.#sparse();
       case KIND.object:
-        return this.#fields();
+        return this.#fields({});
+      case KIND.dictionary:
+        return this.#fields(Object.create(null));
       case KIND.map:
         return this.#map();
       case KIND.set:
@@ -117,8 +119,8 @@ class StructuredReader {
     return value;
   }
 
-  #fields(): object {
-    const value = this.#begin<Record<string, unknown>>({});
+  #fields(empty: Record<string, unknown>): object {
+    const value = this.#begin(empty);
     for (let left = this.#bytes.u32(); left > 0; left--) {
       const key = this.value() as string;
       const it = this.value();

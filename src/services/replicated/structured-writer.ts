@@ -21,8 +21,13 @@ export interface StructuredOptions {
    * methods.
    */
   readonly isStrict: boolean;
-  /** Keeps all fields of an error, and refuses any other instance whose class would be lost. */
+  /**
+   * Keeps all fields of an error and the null prototype of an object, and refuses any other
+   * instance whose class would be lost.
+   */
   readonly refusesClasses?: boolean;
+  /** Refuses objects that are nested more deeply. By default, only the stack limits the depth. */
+  readonly depthMax?: number;
 }
 
 /** Throws `NotCloneable`, or a `RangeError` if the value is nested too deeply. */
@@ -37,8 +42,23 @@ const THREAD_BOUND = new Set([
   ...['Blob', 'File', 'MessagePort', 'ReadableStream', 'WritableStream'],
 ]);
 
-/** The classes that decoding restores. `Object` stands for a plain object of another realm. */
-const KEPT_CLASSES = ['Object', 'Date', 'Map', 'Set', 'RegExp', 'ArrayBuffer'];
+/** The classes that decoding restores, apart from errors. */
+const KEPT_CLASSES = new Set([
+  ...['Object', 'Array', 'Date', 'Map', 'Set', 'RegExp', 'ArrayBuffer'],
+  ...VIEWS.keys(),
+]);
+
+/**
+ * The name of the value's class, if decoding restores that class. A `Buffer` counts as a
+ * `Uint8Array`. It compares names, because a value of another realm has other prototypes.
+ */
+export function builtInClassOf(value: object): string | undefined {
+  const kind = kindOf(value);
+  const { constructor: owner } = value;
+  if (owner?.prototype !== Object.getPrototypeOf(value)) return undefined;
+  const name = owner.name === 'Buffer' ? 'Uint8Array' : owner.name;
+  return name === kind && KEPT_CLASSES.has(kind) ? kind : undefined;
+}
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -46,11 +66,14 @@ class StructuredWriter {
   readonly #bytes = new ByteWriter();
   readonly #isStrict: boolean;
   readonly #refusesClasses: boolean;
+  readonly #depthMax: number;
   readonly #known = new Map<object, number>();
   /** The most recent key or index, for error messages. */
   #place: string | number | undefined;
+  #depth = 0;
 
-  constructor({ isStrict, refusesClasses = false }: StructuredOptions) {
+  constructor({ isStrict, refusesClasses = false, depthMax = Infinity }: StructuredOptions) {
+    this.#depthMax = depthMax;
     this.#refusesClasses = refusesClasses;
     this.#isStrict = isStrict;
   }
@@ -111,11 +134,23 @@ class StructuredWriter {
       this.#bytes.u8(KIND.known).u32(number);
       return;
     }
+    if (++this.#depth > this.#depthMax) {
+      const what = `a value that is nested over ${this.#depthMax} levels deep`;
+      throw new NotCloneable(what, this.#place);
+    }
     const prototype = Object.getPrototypeOf(value);
-    if (prototype === Object.prototype || prototype === null) this.#fields(value as Plain);
-    else if (Array.isArray(value)) this.#array(value);
+    if (prototype === Object.prototype) this.#fields(value as Plain);
+    else if (prototype === null) {
+      this.#fields(value as Plain, this.#refusesClasses ? KIND.dictionary : KIND.object);
+    } else if (this.#refusesClasses && value instanceof Error) {
+      this.#error(value, Object.keys(value));
+    } else if (this.#refusesClasses && builtInClassOf(value) === undefined) {
+      const name = Object.hasOwn(prototype, 'constructor') && prototype.constructor.name;
+      throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
+    } else if (Array.isArray(value)) this.#array(value);
     else if (ArrayBuffer.isView(value)) this.#view(value);
     else this.#instance(value);
+    this.#depth--;
   }
 
   /** Assigns the object its number and writes its kind. */
@@ -125,15 +160,8 @@ class StructuredWriter {
   }
 
   #instance(value: object): void {
-    const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
-    if (this.#refusesClasses && value instanceof Error) {
-      this.#error(value, Object.keys(value));
-      return;
-    }
-    const name = value.constructor?.name;
-    if (this.#refusesClasses && !KEPT_CLASSES.includes(name)) {
-      throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
-    }
+    const kind = kindOf(value);
+    const builtIn = builtInClassOf(value);
     if (kind === 'Date') {
       this.#begin(value, KIND.date).number((value as Date).getTime());
       return;
@@ -141,13 +169,14 @@ class StructuredWriter {
     const { toJSON } = value as { readonly toJSON?: unknown };
     const json: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
     if (json !== value) this.#value(json);
-    else if (value instanceof Map) this.#map(value);
-    else if (value instanceof Set) this.#set(value);
+    else if (value instanceof Map || builtIn === 'Map') this.#map(value as Map<unknown, unknown>);
+    else if (value instanceof Set || builtIn === 'Set') this.#set(value as Set<unknown>);
     else if (kind === 'Error' || value instanceof Error) this.#error(value as Error);
     else if (kind === 'ArrayBuffer') {
       this.#begin(value, KIND.buffer).bytes(new Uint8Array(value as ArrayBuffer));
-    } else if (value instanceof RegExp) {
-      this.#begin(value, KIND.regExp).text(value.source).text(value.flags);
+    } else if (value instanceof RegExp || builtIn === 'RegExp') {
+      const { source, flags } = value as RegExp;
+      this.#begin(value, KIND.regExp).text(source).text(flags);
     } else if (isBox(value)) {
       this.#begin(value, KIND.boxed);
       this.#value(value.valueOf());
@@ -156,9 +185,9 @@ class StructuredWriter {
     } else this.#fields(value as Plain);
   }
 
-  #fields(value: Plain): void {
+  #fields(value: Plain, kind: number = KIND.object): void {
     const keys = Object.keys(value);
-    this.#begin(value, KIND.object).u32(keys.length);
+    this.#begin(value, kind).u32(keys.length);
     for (const key of keys) {
       this.#text(key);
       this.#place = key;
@@ -227,7 +256,11 @@ class StructuredWriter {
 /** The name of the built-in view class that `value` is an instance of. */
 function nameOfView(value: ArrayBufferView): string {
   const found = [...VIEWS].find(([, view]) => value instanceof view);
-  return found?.[0] ?? Object.prototype.toString.call(value).slice('[object '.length, -1);
+  return found?.[0] ?? kindOf(value);
+}
+
+function kindOf(value: object): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
 function isBox(value: object): boolean {

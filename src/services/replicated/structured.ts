@@ -4,7 +4,12 @@
  * format in `structured-format.ts`.
  */
 import { type Encodable, encode } from '../../../actors/codec/positional.js';
-import { NotCloneable, type StructuredOptions, writeStructured } from './structured-writer.js';
+import {
+  builtInClassOf,
+  NotCloneable,
+  type StructuredOptions,
+  writeStructured,
+} from './structured-writer.js';
 
 export { decodeStructured } from './structured-reader.js';
 export { NotCloneable } from './structured-writer.js';
@@ -16,7 +21,8 @@ export function encodeStructured(
   encodePlain: (value: Encodable) => Uint8Array = encode,
 ): Uint8Array {
   try {
-    return isPlain(value) ? encodePlain(value as Encodable) : writeStructured(value, options);
+    if (isPlain(value, options.depthMax)) return encodePlain(value as Encodable);
+    return writeStructured(value, options);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
@@ -27,6 +33,7 @@ export function encodeStructured(
 const SET_SIZE_MAX = 2 ** 24;
 /** Searching a list of this length is faster than hashing new objects. */
 const LIST_LENGTH_MAX = 24;
+const BYTE_ORDER_MARK = 0xfeff;
 
 /** A set of any size that is fast while it is small. */
 class SeenObjects {
@@ -49,31 +56,49 @@ class SeenObjects {
  * Whether the value survives a MessagePack round trip. A shared reference does not, because it
  * would be duplicated. The check is iterative, so it handles any depth that the encoder does.
  */
-function isPlain(root: unknown): boolean {
+function isPlain(root: unknown, depthMax = Infinity): boolean {
   if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
   const seen = new SeenObjects();
-  const left: object[] = [root];
+  const queue: object[] = [root];
   const isPlainPart = (value: unknown): boolean => {
     if (typeof value !== 'object' || value === null) return isPlainLeaf(value);
-    left.push(value);
+    queue.push(value);
     return true;
   };
-  for (let value = left.pop(); value !== undefined; value = left.pop()) {
+  let depth = 0;
+  /** The position in the queue at which the next level starts. */
+  let nextLevel = 0;
+  for (let at = 0; at < queue.length; at++) {
+    if (at === nextLevel) {
+      if (++depth > depthMax) return false;
+      nextLevel = queue.length;
+    }
+    const value = queue[at] as object;
     if (!seen.add(value)) return false;
     const prototype = Object.getPrototypeOf(value);
     if (prototype === Object.prototype) {
       if (!hasPlainFields(value, isPlainPart)) return false;
     } else if (prototype === Array.prototype) {
       if (!hasPlainItems(value as readonly unknown[], isPlainPart)) return false;
-    } else if (!(value instanceof Uint8Array)) return false;
+    } else if (prototype !== Uint8Array.prototype && !isBuffer(value)) return false;
   }
   return true;
 }
 
+/** Unlike other subclasses of `Uint8Array`, a `Buffer` may lose its class. */
+function isBuffer(value: object): boolean {
+  return value instanceof Uint8Array && builtInClassOf(value) !== undefined;
+}
+
 function isPlainLeaf(value: unknown): boolean {
-  if (typeof value === 'string') return value.isWellFormed();
+  if (typeof value === 'string') return isPlainText(value);
   if (typeof value === 'number') return value !== 0 || !Object.is(value, -0);
   return value === null || value === undefined || typeof value === 'boolean';
+}
+
+/** UTF-8 has no lone surrogates, and msgpackr's decoder removes a leading byte order mark. */
+function isPlainText(text: string): boolean {
+  return text.isWellFormed() && (text === '' || text.charCodeAt(0) !== BYTE_ORDER_MARK);
 }
 
 function hasPlainItems(
@@ -93,7 +118,7 @@ function hasPlainFields(value: object, isPlainPart: (value: unknown) => boolean)
   if (value.constructor !== Object || Object.hasOwn(value, '__proto__')) return false;
   for (const key of Object.keys(value)) {
     const field = (value as Readonly<Record<string, unknown>>)[key];
-    if (!(key.isWellFormed() && isPlainPart(field))) return false;
+    if (!(isPlainText(key) && isPlainPart(field))) return false;
   }
   return true;
 }

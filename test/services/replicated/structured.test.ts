@@ -73,6 +73,16 @@ test('codec: random values survive a round trip', (t) => {
   t.end();
 });
 
+test('codec: a string keeps its byte order mark, at any length and in any place', (t) => {
+  for (const length of [0, 10, 60, 70, 5000]) {
+    const text = `\ufeff${'x'.repeat(length)}`;
+    for (const value of [text, [text], { text }, { [text]: 1 }, new Map([[text, text]])]) {
+      t.ok(isDeepStrictEqual(copy(value), value), `${length} characters`);
+    }
+  }
+  t.end();
+});
+
 test('codec: a decoded view has its own buffer, with only the viewed bytes', (t) => {
   const pooled = Buffer.from('pooled');
   for (const view of [pooled, new Float32Array(new ArrayBuffer(64), 8, 2), { in: pooled }]) {
