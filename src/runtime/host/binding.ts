@@ -122,6 +122,13 @@ export interface ActorBinding {
   readonly outlivesMachine?: boolean;
   /** @internal Lowers the number of inputs that a thread handles in one turn. */
   readonly turnInputsMax?: number;
+  /**
+   * Runs on a thread after the log has opened. The actor boots when the promise resolves, and gets
+   * the records in the result. A rejection fails the start.
+   *
+   * @internal
+   */
+  readonly beforeBoot?: (records: Iterable<Uint8Array>) => Promise<Iterable<Uint8Array>>;
 }
 
 /**

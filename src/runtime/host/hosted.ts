@@ -88,7 +88,11 @@ export class Hosted {
     const binding = await bindingOf(this.setup, module);
     if (this.isMuted) return;
     if ('serve' in binding) this.#startEndpoint(binding);
-    else this.#startActor(binding);
+    else {
+      const log = this.#openLog(binding);
+      const records = binding.beforeBoot && (await binding.beforeBoot(log.records()));
+      if (!this.isMuted) this.#startActor(binding, log, records);
+    }
     this.#hasStarted = true;
     if (!this.isMuted) for (const port of this.#channels) this.#handOver(port);
   }
@@ -220,14 +224,13 @@ export class Hosted {
     else port.close();
   }
 
-  #startActor(binding: ActorBinding): void {
+  #startActor(binding: ActorBinding, log: ActorLog, records?: Iterable<Uint8Array>): void {
     const { host, router } = this.#parts;
     const { setup } = this;
-    const log = this.#openLog(binding);
     const actor = new LocalActor({ ...this.#parts, setup, binding, log, owner: this });
     this.actor = actor;
     router.attach(this.setup.id, actor);
-    host.add(actor, () => actor.start());
+    host.add(actor, () => actor.start(records));
   }
 
   #startEndpoint(binding: EndpointBinding): void {

@@ -292,12 +292,11 @@ export class LocalActor implements Mailbox, Resident {
     return this.#alarm === undefined ? request : Math.min(this.#alarm, request);
   }
 
-  /** Boots the machine from its log. The actor's exceptions propagate. */
-  start(): void {
-    const { setup, log } = this.#options;
-    const { name, incarnation, input } = setup;
+  /** Boots the machine from the records of its log. The actor's exceptions propagate. */
+  start(stored = this.#options.log.records()): void {
+    const { name, incarnation, input } = this.#options.setup;
     // A recording keeps the records, which are otherwise read lazily.
-    const records = this.#recorder === undefined ? withProgress(log.records()) : [...log.records()];
+    const records = this.#recorder === undefined ? withProgress(stored) : [...stored];
     this.#recorder?.booted({ name, incarnation, input, records });
     this.#hasStarted = true;
     this.#actor.start({ name, incarnation, input, records });

@@ -188,7 +188,7 @@ function checkActor(name: string, actor: SystemActor): void {
   if (!isMachine(actor.machine)) {
     throw usage(`the actor '${name}' needs an XState 5 machine, as in ${name}: { machine }`);
   }
-  assertRunnable(name, actor.machine);
+  assertRunnable(name, actor);
 }
 
 function checkFaults(faults: SystemFaults, actors: readonly string[]): void {

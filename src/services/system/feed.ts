@@ -14,7 +14,7 @@ export interface ThreadInput {
   readonly name: string;
   /** See `StepperOptions.server`. */
   readonly server: string;
-  /** A counter that all threads share: how many of them have yet to load the module. */
+  /** A counter that all threads share: how many of them have yet to load the module and state. */
   readonly loading: Int32Array;
   /** A shared counter of the subscriptions. Without one, the thread reports no snapshots. */
   readonly subscribers: Int32Array;

@@ -74,6 +74,17 @@ export function machineBinding(
   };
 }
 
+/** The record from which the actor continues. Undefined if it starts afresh. */
+export function lastRecordOf(
+  { persist }: SystemActor,
+  records: Iterable<Uint8Array>,
+): Uint8Array | undefined {
+  let last: Uint8Array | undefined;
+  // The log may reuse the memory of a record.
+  if (persist) for (const record of records) last = new Uint8Array(record);
+  return last;
+}
+
 class MachineActor {
   readonly #spec: SystemActor;
   readonly #context: PortContext;
@@ -111,8 +122,7 @@ class MachineActor {
 
   boot(records: Iterable<Uint8Array>, ports: ActorPorts): void {
     this.#ports = ports;
-    // The log may reuse the memory of a record.
-    if (this.#spec.persist) for (const record of records) this.#stored = new Uint8Array(record);
+    this.#stored = lastRecordOf(this.#spec, records);
   }
 
   start(): Step {

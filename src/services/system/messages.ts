@@ -34,8 +34,11 @@ export interface SystemMessage {
   readonly event: AnyEventObject;
 }
 
-/** A value must come back as it was, so functions and instances of classes are refused. */
-export const LOSSLESS = { isStrict: true, refusesClasses: true } as const;
+/**
+ * A value must come back as it was, so functions and instances of classes are refused. The depth
+ * has a fixed limit, because the decoder of a value may have less stack than its encoder had.
+ */
+export const LOSSLESS = { isStrict: true, refusesClasses: true, depthMax: 1000 } as const;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -5,8 +5,10 @@
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { encodeInPool } from '../../../actors/codec/positional.js';
 import type { Address, Micros } from '../../../actors/ports.js';
+import { RECORD_BYTES_MAX } from '../../runtime/storage/log/actor-log.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { leavesOf } from '../durable/definition.js';
+import { nodesOf } from '../durable/xstate/internals.js';
 import {
   historyOf,
   isSameState,
@@ -53,14 +55,19 @@ interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, '
   readonly declared: string;
 }
 
-/** Throws `USAGE` if the state has a value that a restart would lose. */
+/** Throws `USAGE` if the state is too large, or has a value that a restart would lose. */
 export function encodeRecord(state: ActorState): Uint8Array {
+  const problem = 'cannot store the state of a persistent actor';
+  let record: Uint8Array;
   try {
-    return withVersion(encodeStructured(recordOf(state), LOSSLESS, encodeInPool));
+    record = withVersion(encodeStructured(recordOf(state), LOSSLESS, encodeInPool));
   } catch (error) {
     const rule = 'its context, output, delayed events and invoke inputs must be plain data';
-    throw usage(`cannot store the state of a persistent actor: ${messageOf(error)}; ${rule}`);
+    throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
   }
+  if (record.length <= RECORD_BYTES_MAX) return record;
+  const limit = `${RECORD_BYTES_MAX / 2 ** 20} MiB`;
+  throw usage(`${problem}: it exceeds ${limit}; keep large data in files or in a store`);
 }
 
 /** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
@@ -105,14 +112,15 @@ function withVersion(body: Uint8Array): Uint8Array {
 }
 
 /**
- * Lists the delays and invokes of the active states. They start only when their state is entered,
- * so after an edit of one of them, a restored actor could wait forever.
+ * Lists the delays and invokes of the active states, and the states that are final. These take
+ * effect only when a state is entered, so after an edit, a restored actor could wait forever.
  */
 function declaredWork({ _nodes: states }: AnyMachineSnapshot): string {
   const work = new Set<string>();
   for (const state of states) {
     for (const { delay } of state.after) work.add(`after ${delay} in ${state.id}`);
     for (const { id, src } of state.invoke) work.add(`invoke ${src} as ${id}`);
+    if (state.type === 'final') work.add(`final ${state.id}`);
   }
   return [...work].sort().join(', ');
 }
@@ -129,11 +137,14 @@ function mismatchOf(
   if (snapshot?.status !== record.status || !isSameState(snapshot.value, record.value)) {
     return `${state} was removed or restructured`;
   }
-  const [history] = record.history.find(([id]) => !(id in snapshot.historyValue)) ?? [];
-  if (history !== undefined) return `the history '${history}' has a state that was removed`;
+  for (const [id] of record.history) {
+    if (nodesOf(machine).get(id)?.type !== 'history') return `the history '${id}' was removed`;
+    if (!(id in snapshot.historyValue)) return `the history '${id}' has a state that was removed`;
+  }
   const declared = declaredWork(snapshot);
   if (declared === record.declared || record.status === 'done') return undefined;
-  return `the timers and invokes of ${state} changed from [${record.declared}] to [${declared}]`;
+  const change = `changed from [${record.declared}] to [${declared}]`;
+  return `the timers, invokes or final states of ${state} ${change}`;
 }
 
 function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): ConclaveError {

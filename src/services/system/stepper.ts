@@ -222,8 +222,12 @@ export class MachineStepper {
 
   /** Sets a timer for the event. Returns false if the event has no delay. */
   #delay({ event, id, delay }: SendParams, to: Address | undefined): boolean {
-    if (typeof delay !== 'number') return false;
-    if (Number.isNaN(delay)) throw usage(`the delay of '${event.type}' is NaN; use milliseconds`);
+    if (delay === undefined && !event.type.startsWith('xstate.after.')) return false;
+    // XState would deliver the event at once, as if a timeout had already expired.
+    if (typeof delay !== 'number' || Number.isNaN(delay)) {
+      const given = typeof delay === 'string' ? JSON.stringify(delay) : String(delay);
+      throw usage(`the delay of '${event.type}' is ${given}; use a number of milliseconds`);
+    }
     const delayMicros = Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
     this.#releaseId(id);
     this.#setTimer({ event, delayMicros, id, to, isCancellable: id !== undefined });

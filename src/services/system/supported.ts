@@ -30,12 +30,16 @@ export function unsupported(feature: keyof typeof ALTERNATIVES, where: string): 
 }
 
 /** Throws `USAGE`, with the actor's name and the state. */
-export function assertRunnable(actor: string, machine: AnyStateMachine): void {
+export function assertRunnable(
+  actor: string,
+  { machine, persist }: { readonly machine: AnyStateMachine; readonly persist?: boolean },
+): void {
   for (const state of nodesOf(machine).values()) {
     const place = state.parent ? `the state '${state.path.join('.')}'` : 'the machine';
     const where = `${place} of the actor '${actor}'`;
     for (const action of actionsOf(state)) checkAction(action, machine, where);
     checkInvokes(state, where);
+    if (persist) checkInvokeIds(state, where);
   }
 }
 
@@ -69,6 +73,18 @@ function checkInvokes(state: AnyStateNode, where: string): void {
     if (onSnapshot !== undefined) throw unsupported('onSnapshot', where);
     if (systemId !== undefined) throw unsupported('systemId', where);
   }
+}
+
+/**
+ * XState names an invoke without an `id` by its position. If two of them also have no distinct
+ * names of logic, a restart after swapping them would give each the stored input of the other.
+ */
+function checkInvokeIds(state: AnyStateNode, where: string): void {
+  const unnamed = [state.config.invoke ?? []].flat().filter(({ id }) => id === undefined);
+  const logics = new Set(unnamed.map(({ src }) => (typeof src === 'string' ? src : undefined)));
+  if (logics.size === unnamed.length) return;
+  const problem = 'has invokes that a restart could not tell apart';
+  throw usage(`${where} ${problem}; give each of them an 'id'`);
 }
 
 /** XState does not mark its kinds of logic, but only a promise finishes on this event. */

@@ -16,8 +16,8 @@ import { queueMicrotask, sleep } from '../../runtime/support/timers.js';
 import { catalogOf } from '../durable/xstate/internals.js';
 import { BACKLOG_MAX, type Report, sharedCounter, type ThreadInput } from './feed.js';
 import { requireSystem } from './load.js';
-import { machineBinding, type Outcome } from './machine-actor.js';
-import { encodeSnapshot, type Invoke } from './records.js';
+import { lastRecordOf, machineBinding, type Outcome } from './machine-actor.js';
+import { decodeRecord, encodeSnapshot, type Invoke } from './records.js';
 
 const LOADING_POLL_MS = 2;
 
@@ -30,11 +30,7 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   if (spec === undefined) {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
   }
-  // The actors start together. Otherwise timeouts would expire while other threads still compile.
-  Atomics.sub(loading, 0, 1);
-  do await sleep(LOADING_POLL_MS);
-  while (Atomics.load(loading, 0) > 0);
-  return machineBinding(spec, ({ thread }) => {
+  const binding = machineBinding(spec, ({ thread }) => {
     const reporter = new Reporter(thread as ThreadContext, input);
     // The visualizer recognizes a user's system by this mark.
     thread?.onShow(() => ({ type: 'system' }));
@@ -49,6 +45,26 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
       emit: (payload) => reporter.post({ type: 'emitted', payload }),
     };
   });
+  return {
+    ...binding,
+    beforeBoot: async (records) => {
+      const last = lastRecordOf(spec, records);
+      if (last !== undefined) decodeRecord(last, spec.machine);
+      await waitForOthers(loading);
+      return last === undefined ? [] : [last];
+    },
+  };
+}
+
+/**
+ * The actors start together, once each has accepted its stored state. Otherwise timeouts would
+ * expire while other threads still compile. Also, a refused start could store new states, which the
+ * earlier code would then refuse too.
+ */
+async function waitForOthers(loading: Int32Array): Promise<void> {
+  Atomics.sub(loading, 0, 1);
+  do await sleep(LOADING_POLL_MS);
+  while (Atomics.load(loading, 0) > 0);
 }
 
 function startPromise(

@@ -1,4 +1,5 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the tests pass what the types would refuse.
+import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, peer, sender, senderOf } from '../../../src/services/system/index.js';
@@ -60,13 +61,45 @@ test('system: events and stored state keep their fields and their types', async 
 
 test('system: a value that would be lost is an error at its step', async (t) => {
   class Money {}
-  for (const value of [() => 1, Symbol(), new Money(), new URL('file:///'), Promise.resolve()]) {
+  const subclasses = [Array, Uint8Array, Float64Array, Map, Set, Date].map(
+    (Base: any) => new (class Mine extends Base {})(),
+  );
+  // These have the name of a built-in class as their `constructor.name`.
+  const namesakes = [runInNewContext('new (class Set {})()'), Object.create({ limit: 5 })];
+  const others = [() => 1, Symbol(), new Money(), new URL('file:///'), Promise.resolve()];
+  for (const value of [...others, ...subclasses, ...namesakes]) {
     const event = { ...go, value };
     const sends = [x.sendTo(sender, event), x.emit(event), x.raise(event, { delay: 5 })];
     for (const action of [x.assign(() => event), ...sends]) {
       t.throws(() => new TestHost(onGo(action)).turn(go), /cannot be encoded \(at 'value'\)/);
     }
   }
+});
+
+/** Returns the value as an actor sees it after a restart. */
+function restored(value: unknown): any {
+  const spec = persistent({ context: () => ({ value }) });
+  return new TestHost(spec, new TestHost(spec).records).snapshot.context.value;
+}
+
+test('system: a restart keeps dictionaries, buffers and values of another realm', async (t) => {
+  const counts = restored(Object.assign(Object.create(null), { word: 1 }));
+  t.same([counts.word, counts.constructor], [1, undefined]);
+  t.strictSame(restored(Buffer.of(1)), Uint8Array.of(1));
+  const source = '({ list: [new Map([[1, 2]]), new Set([3]), /a/g, new Date(4)] })';
+  const list = [new Map([[1, 2]]), new Set([3]), /a/g, new Date(4)];
+  t.strictSame(restored(runInNewContext(source)), { list });
+  t.strictSame(restored(runInNewContext('Uint8Array.of(5)')), Uint8Array.of(5));
+});
+
+test('system: a state that is too deep or too large is an error at its step', async (t) => {
+  for (const leaf of [0, 0n]) {
+    const nested = (depth: number): unknown => (depth === 0 ? leaf : [nested(depth - 1)]);
+    t.equal(restored(nested(990)).flat(Infinity)[0], leaf);
+    t.throws(() => restored(nested(1000)), /nested over 1000 levels deep/);
+  }
+  t.equal(restored(new Uint8Array(2 ** 24 - 1000)).length, 2 ** 24 - 1000);
+  t.throws(() => restored(new Uint8Array(2 ** 24)), /exceeds 16 MiB; keep large data/);
 });
 
 test('system: stored state that does not fit the machine is refused', async (t) => {
@@ -78,13 +111,51 @@ test('system: stored state that does not fit the machine is refused', async (t) 
     [{ states: { a: { initial: 'b', states: { b: {} } } } }, /restructured/],
     [{ states: { a: { type: 'final' } } }, /restructured/],
     [{ states: { a: { after: { 6: {} } } } }, /from \[after 5 in m.a\] to \[after 6 in m.a\]/],
-    [{ invoke: { src: promise } }, /timers and invokes/],
+    [{ invoke: { src: promise } }, /timers, invokes or final states/],
   ];
   for (const [edit, error] of edits) {
     t.throws(() => new TestHost(persistent({ ...config, ...edit }), records), error);
   }
   t.throws(() => new TestHost(persistent(config), [Uint8Array.of(2)]), { code: 'DATA_VERSION' });
   t.doesNotThrow(() => new TestHost(persistent({ ...config, on: { go: {} } }), records));
+});
+
+test('system: an edit that would lose a history or an onDone is refused', async (t) => {
+  const withStates = (inside: object, outside: object = {}) => {
+    const first = { initial: 'a', on: { go: 'second' }, states: { a: {}, ...inside } };
+    const second = { initial: 'b', states: { b: outside } };
+    return persistent({ initial: 'first', states: { first, second } });
+  };
+  const last = { type: 'history' };
+  const { records } = new TestHost(withStates({ last })).turn(go);
+  for (const inside of [{ renamed: last }, { last: { ...last, id: 'new' } }, { last: {} }]) {
+    t.throws(() => new TestHost(withStates(inside), records), /history '.*first.last' was removed/);
+  }
+  const final = withStates({ last }, { type: 'final' });
+  t.throws(() => new TestHost(final, records), /from \[\] to \[final .*second.b\]/);
+  t.doesNotThrow(() => new TestHost(withStates({ last, added: last }), records));
+});
+
+test('system: a persistent actor needs ids for invokes that differ only by position', async (t) => {
+  const define = (invoke: object[], persist = true) => {
+    const machine = x.setup({ actors: { a: promise, b: promise } }).createMachine({ invoke });
+    return () => defineSystem({ actors: { me: { machine, persist } } });
+  };
+  const inline = { src: promise };
+  t.throws(define([inline, inline]), /give each of them an 'id'/);
+  t.throws(define([{ src: 'a' }, { src: 'a' }]), /give each of them an 'id'/);
+  t.doesNotThrow(define([inline, { ...inline, id: 'c' }, { src: 'a' }, { src: 'b' }]));
+  t.doesNotThrow(define([inline, inline], false));
+});
+
+test('system: a delay that is not a number does not fire at once', async (t) => {
+  for (const value of [undefined, null, '5000']) {
+    const delays = { timeout: () => value };
+    const machine = x.setup({ delays }).createMachine({ after: { timeout: {} } });
+    t.throws(() => new TestHost({ machine }), /the delay of .* use a number of milliseconds/);
+  }
+  const send = x.sendTo(sender, go, { delay: () => '5000' });
+  t.throws(() => new TestHost(onGo(send)).turn(go), /the delay of 'go' is "5000"/);
 });
 
 test('system: an unsupported feature that a machine declares is refused at load', async (t) => {

@@ -163,3 +163,25 @@ test('startSystem: it refuses what it cannot run, and keeps the stored state', a
   await t.rejects(startSystem({ module: './missing.ts' }), /there is no file/);
   await t.rejects(startSystem({ module, datadir: '' } as never), /did you mean 'dataDir'/);
 });
+
+test('startSystem: no actor runs if the stored state of another is refused', async (t) => {
+  const folder = projectWith(t, {});
+  const dataDir = join(folder, 'data');
+  const marker = join(folder, 'ran');
+  const startWith = (id: string) => {
+    const file = join(folder, `${id}.js`);
+    writeFileSync(
+      file,
+      `import { writeFileSync } from 'node:fs';
+      import { defineSystem } from 'conclave/system';
+      import { createMachine } from 'xstate';
+      const entry = () => writeFileSync(${JSON.stringify(marker)}, '${id}');
+      const edited = { machine: createMachine({ id: '${id}' }), persist: true };
+      export default defineSystem({ actors: { edited, b: { machine: createMachine({ entry }) } } });`,
+    );
+    return start(t, { module: file, dataDir });
+  };
+  await (await startWith('old')).close();
+  await t.rejects(startWith('new'), /'edited'.*It is kept/);
+  t.equal(readFileSync(marker, 'utf8'), 'old');
+});
