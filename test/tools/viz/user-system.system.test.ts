@@ -169,6 +169,7 @@ test('the page of a shrunk failure has the charts and the messages', inChromium,
   const { stdout } = await conclave(['sim', 'app.ts', '--json'], project(t, BROKEN_SYSTEM));
   const page = await openPage(t, await openBrowser(t), JSON.parse(stdout).shrunk.link);
   await shows(page, '#broken', 'too many answers');
+  t.equal(await page.locator('.run .host').textContent(), 'simulation');
   await checkViews(t, page);
   await page.setViewportSize({ width: 390, height: 800 });
   t.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);

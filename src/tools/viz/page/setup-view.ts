@@ -49,9 +49,11 @@ export class SetupView implements View {
 
   reset(app: App): void {
     setText(this.#title, app.player.title);
+    // A recording of a simulation has the format of threads, but it names its scenario.
+    const { host, scenario } = app.player.header;
+    const isReal = host !== 'sim' && scenario === null;
     // A narrow window has this label next to the clock instead of in the header.
     for (const label of document.querySelectorAll('.host')) {
-      const isReal = app.player.header.host !== 'sim';
       setText(label, isReal ? 'real threads' : 'simulation');
       label.classList.toggle('real', isReal);
     }
