@@ -100,7 +100,7 @@ export class PageServer {
     const content = this.#options.contents.get(request.url ?? '');
     if (!this.#isOwnName(request.headers.host)) end(response, 403);
     else if (!isRead) end(response, 405);
-    else if (content === undefined) end(response, 404);
+    else if (content === undefined) end(response, 404, NOT_FOUND);
     else {
       response.writeHead(200, { ...HEADERS, 'Content-Type': content.type });
       response.end(request.method === 'HEAD' ? undefined : content.body);
@@ -170,8 +170,11 @@ const HEADERS = {
   'X-Frame-Options': 'DENY',
 } as const;
 
+/** Each command has its own link, so a tab from an earlier command finds nothing on this port. */
+const NOT_FOUND = 'Conclave has no page at this address. Open the link that the terminal shows.\n';
+
 /** Responds with an error and closes the connection without reading the rest of the request. */
-function end(response: ServerResponse, status: number): void {
-  response.writeHead(status, { ...HEADERS, Connection: 'close' });
-  response.end(() => response.socket?.destroy());
+function end(response: ServerResponse, status: number, text = ''): void {
+  response.writeHead(status, { ...HEADERS, 'Content-Type': 'text/plain', Connection: 'close' });
+  response.end(text, () => response.socket?.destroy());
 }

@@ -49,7 +49,11 @@ test('viz: serves the page only locally, and only under its own host name', asyn
   const rebound = await ask(address, '/', { headers: { host: `evil.example:${address.port}` } });
   t.match(rebound, { status: 403, text: '' });
   for (const path of ['/../package.json', '/%2e%2e/package.json', '/index.html', '/trace.jsonl']) {
-    t.match(await ask(address, path), { status: 404, text: '' }, path);
+    t.match(
+      await ask(address, path),
+      { status: 404, text: /^Conclave has no page at this address[\w .]*\n$/ },
+      path,
+    );
   }
   t.match(await ask(address, '/', { method: 'POST' }), { status: 405 });
   const taken = await conclave(['viz', '--no-open', '--port', address.port]);

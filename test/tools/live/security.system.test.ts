@@ -101,7 +101,12 @@ test('live page: HTTP addresses, host names, origins, methods and paths are chec
     '/?t=x',
     `http://${host}/`,
   ];
-  for (const path of paths) t.match(await ask(address, path), { status: 404, text: '' }, path);
+  for (const path of paths)
+    t.match(
+      await ask(address, path),
+      { status: 404, text: /^Conclave has no page at this address[\w .]*\n$/ },
+      path,
+    );
   // Check which headers and contents the response has.
   const page = await ask(address, '/', { headers: { host, origin } });
   t.match(page.text, /Content-Security-Policy" content="default-src 'none'; script-src 'sha256-/);

@@ -102,7 +102,7 @@ async function stayUp(port: number, http: string, { output, signal }: StageConte
   output.print(
     '\nThe store holds the index and keeps running until you press Ctrl-C:\n' +
       `  redis-cli -p ${port} get worker\n` +
-      `  ${http}   watch the store and inject faults`,
+      `Watch the store and inject faults:\n  ${http}`,
   );
   await untilAborted(signal);
 }
