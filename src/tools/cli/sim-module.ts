@@ -87,8 +87,8 @@ function workflowOrScenario(module: UserModule): Scenario {
   }
   if (scenario !== undefined) return checkedScenario(scenario);
   throw new Error(
-    'it exports no XState machine, and no state machine with apply(), snapshot() and restore(); ' +
-      'for actors, export the result of defineSystem() or a Scenario',
+    "it exports no system; add 'export default defineSystem({ actors })'. It also exports no " +
+      'XState machine, Scenario, or state machine with apply(), snapshot() and restore()',
   );
 }
 

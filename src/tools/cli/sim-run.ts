@@ -25,7 +25,7 @@ import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
-import { printStory, replayCommand, type Spelling } from './sim-story.js';
+import { printStory, replayCommand, type Spelling, storyWidth } from './sim-story.js';
 import {
   caveatOf,
   NOT_DETERMINISTIC,
@@ -206,7 +206,8 @@ class SimRun {
     if (explain === 'shrunk') this.#output.note(`shrinking seed ${seed}…`);
     // As in the replay command, the module's variables must not remember earlier seeds.
     if (this.#search !== undefined) await pool.renew();
-    const { explanation } = await pool.run({ ...this.task, seed, explain });
+    const lineChars = storyWidth(this.#output);
+    const { explanation } = await pool.run({ ...this.task, seed, explain, lineChars });
     if (explanation === undefined) {
       const problem = `seed ${seed} has no story, because its failure cannot be repeated exactly`;
       this.#output.warn(this.#search ? `${problem}. ${NOT_DETERMINISTIC}` : problem);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { PAGE, pageWithTrace } from '../live/page-file.js';
 import type { RunSize } from '../sim/shrink.js';
-import { fitted } from '../sim/story/diagram.js';
+import { fitted, LINE_CHARS } from '../sim/story/diagram.js';
 import { toHash } from '../viz/model/share.js';
 import type { Output } from './output.js';
 import { formatDuration, plural } from './quantities.js';
@@ -44,6 +44,10 @@ export function sizeText({ faults, operations, nodes }: RunSize): string {
   return `${steps} and ${plural(nodes, 'node')}`;
 }
 
+export function storyWidth(output: Output): number {
+  return Math.min(LINE_CHARS, output.columns);
+}
+
 /** Returns the same information for `--json`. */
 export function printStory(explanation: Explanation, spelling: Spelling, output: Output): object {
   const { task, shrunk, story, threadMs } = explanation;
@@ -51,7 +55,7 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
     const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
     const text = spelling.isSystem ? ({ faults }: RunSize) => plural(faults, 'fault') : sizeText;
     const summary = `Shrunk from ${text(shrunk.from)} to ${text(shrunk.to)} (${effort}).`;
-    output.print(fitted(summary).join('\n'));
+    output.print(fitted(summary, 0, storyWidth(output)).join('\n'));
   }
   const replay = replayCommand(task, spelling);
   output.print(`\n${story.lines.join('\n')}\n\nReplay: ${output.pasteable(replay)}`);

@@ -34,6 +34,8 @@ export interface SeedTask {
   readonly variant?: number | undefined;
   /** Adds an explanation of a failure, either of the shrunk run or of the run as it is. */
   readonly explain?: 'shrunk' | 'unchanged';
+  /** The width of the explanation's story. */
+  readonly lineChars?: number;
 }
 
 export interface Explanation {
@@ -61,7 +63,7 @@ export interface SeedOutcome {
 }
 
 export default function runSeed(
-  { explain, ...task }: SeedTask,
+  { explain, lineChars, ...task }: SeedTask,
   watch?: (simulation: Simulation) => void,
   loaded?: Scenario & Partial<SearchScenario>,
 ): SeedOutcome {
@@ -73,7 +75,7 @@ export default function runSeed(
   const original = { ...task, scenario: loaded ?? scenario, nodes, crc: crc32 };
   const shrunk = explain === 'shrunk' ? shrink(original, loaded?.shrinkEventsMax) : undefined;
   const options = { ...original, ...shrunk?.options };
-  const story = storyOf(options, loaded?.storyStyle);
+  const story = storyOf(options, { ...loaded?.storyStyle, lineChars });
   const explanation = story && {
     task: { ...task, scenario, nodes, ...shrunk?.options },
     shrunk,

@@ -111,9 +111,13 @@ export class SimulatedSystem {
     if (check === undefined) return undefined;
     const actors = Object.fromEntries(this.#snapshots);
     return runCheck(name, () => {
-      const result = this.#withGlobals(() => check(actors, this.#tools));
-      if (name === 'eventually' && !result && result !== false) this.#sim.sometimes(FALSY_PASS);
-      return result;
+      try {
+        const result = this.#withGlobals(() => check(actors, this.#tools));
+        if (name === 'eventually' && !result && result !== false) this.#sim.sometimes(FALSY_PASS);
+        return result;
+      } catch (error) {
+        return `${name} threw: ${this.#errorText(error)}`;
+      }
     });
   }
 

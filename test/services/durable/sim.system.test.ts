@@ -385,5 +385,5 @@ test('conclave sim MODULE: a failure prints the command that replays it', async 
   const [line = '', replay = ''] = /SEED=.* conclave sim (.*)/.exec(failed.stdout) ?? [];
   t.match(sim(...replay.split(' ')), { status: 1, stdout: line });
   t.match(sim('./typo.mjs').stderr, /exports 'invariants'; did you mean 'invariant'/);
-  t.match(sim('./empty.mjs').stderr, /exports no XState machine/);
+  t.match(sim('./empty.mjs').stderr, /exports no system.*no XState machine/);
 });

@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { type Test, test } from 'tap';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';
 import { conclave } from '../cli/child.js';
-import { conclaveHere } from '../cli/in-process.js';
+import { conclaveHere, runHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
 
 const IMPORTS = `import { defineSystem } from 'conclave/system'; import { createMachine } from 'xstate';`;
@@ -17,6 +19,7 @@ function sim(t: Test, source: string, ...words: string[]) {
 test("sim: it tells the guide's story by default, and the printed command replays it", async (t) => {
   const guide = read('docs/guides/actors.md');
   const cwd = projectWith(t, { 'commit.mjs': `${examplesOf(guide).files.get('commit.js')}` });
+  t.same([...new Set(guide.match(/(?<=npx conclave \w+ )\S+/g))], ['./commit.js']);
   const story = `${/```text story=commit.js\n(.*?)```/s.exec(guide)?.[1]}`;
   const found = await conclave(['sim', 'commit.mjs'], { cwd });
   t.match(found, { code: 1, stdout: story });
@@ -31,6 +34,28 @@ test("sim: it tells the README's story, and prints the replay command of a clone
   const found = await conclave(['sim', 'pay.mjs'], { cwd, env });
   t.match(found, { code: 1, stdout: `${/```text story=pay.js\n(.*?)```/s.exec(readme)?.[1]}` });
   t.match(found.stdout, /^Replay: npm start -- sim pay.mjs --seed /m);
+});
+
+test('sim: a story fits a narrow terminal', async (t) => {
+  const source = `${examplesOf(read('docs/guides/actors.md')).files.get('commit.js')}`;
+  const file = join(projectWith(t, { 'a.mjs': source }), 'a.mjs');
+  const terminal = Object.assign(new PassThrough(), { columns: 72 });
+  await runHere(['sim', file], terminal as never);
+  const stdout = await text(terminal.end());
+  const story = `${/^Shrunk.*^Violation.*?\n\n/ms.exec(stdout)?.[0]}`.split('\n');
+  t.ok(story.length > 10);
+  t.same(
+    story.filter((line) => line.length > 72),
+    [],
+  );
+});
+
+test('sim: a check that throws has its line, and a missing export has a remedy', async (t) => {
+  const system = `${IMPORTS}
+    const system = defineSystem({ actors: { a: { machine: createMachine({}) } }, invariant: ({ b }) => b.value });`;
+  const stdout = /invariant threw: Cannot read .*\(.*a\.mjs:2\)/s;
+  t.match(await sim(t, `${system} export default system;`), { code: 1, stdout });
+  t.match(await sim(t, system), { code: 1, stderr: /add 'export default defineSystem/ });
 });
 
 test('sim: a passing search lists the states that it never reached', async (t) => {
