@@ -187,6 +187,16 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   }
 
   /**
+   * Sends the messages that are waiting for the disk, and takes no step. The host calls this last,
+   * once all writes are durable.
+   *
+   * @internal
+   */
+  sendHeld(): void {
+    for (const { message } of this.#held.splice(0)) this.#host.ports.router.send(message);
+  }
+
+  /**
    * Saves the actor's state again; see `ActorBehaviour.save`. Unlike the other methods, this one
    * may be called after a crash.
    *

@@ -262,9 +262,9 @@ export class LocalActor implements Mailbox, Resident {
     return this.#options.setup.name;
   }
 
-  /** Whether a final state ends the actor. Its last messages must not still wait for the disk. */
+  /** Whether the machine has reached a final state, and that ends the actor. */
   get isFinished(): boolean {
-    if (this.#options.binding.outlivesMachine || this.#actor.heldCount > 0) return false;
+    if (this.#options.binding.outlivesMachine) return false;
     return (this.#actor.state as { status?: string } | undefined)?.status === 'done';
   }
 
@@ -355,7 +355,14 @@ export class LocalActor implements Mailbox, Resident {
     await this.#commits.idle();
     if (this.#options.owner.isMuted) return;
     this.checkFiles();
-    this.#options.log.close();
+    const { log, router } = this.#options;
+    // On a slow disk, the messages of the final step are still waiting for their sync.
+    if (this.isFinished && this.#actor.heldCount > 0) {
+      log.sync();
+      this.#actor.sendHeld();
+      router.flush();
+    }
+    log.close();
   }
 
   /** Throws if a replica's files have gone bad; see `SegmentedLog.checkFiles`. */

@@ -196,13 +196,18 @@ test('host: an actor pauses between turns; messages queue, and a timer fires lat
 });
 
 test('host: a finished actor first sends the messages that wait for a slow disk', async (t) => {
-  const { system, event, ask } = await scene(t, { dataDir: join(projectWith(t, {}), 'data') });
+  const dataDir = join(projectWith(t, {}), 'data');
+  const { system, event, events, ask, tell } = await scene(t, { dataDir });
   const module = new URL('../../fixtures/slow-finisher.js', import.meta.url);
   await system.spawn({ name: 'a', module });
   // After one slow sync, the next one runs in the background.
   t.same(await ask('a', 'first'), ['first']);
-  t.same(await ask('a', 'last'), ['last']);
+  const last = ask('a', 'last');
+  await event('log', ({ message }) => message === 'stored 2');
+  tell('a', 'late');
+  t.same(await last, ['last']);
   t.match(await event('exited'), { death: { cause: 'finished' } });
+  t.notMatch(JSON.stringify(events), /stored 3/, 'it takes no step while it waits');
 });
 
 test('host: an actor that does not stop is killed, and close() works in any state', async (t) => {
