@@ -34,6 +34,11 @@ const SET_SIZE_MAX = 2 ** 24;
 /** Searching a list of this length is faster than hashing new objects. */
 const LIST_LENGTH_MAX = 24;
 const BYTE_ORDER_MARK = 0xfeff;
+/**
+ * msgpackr decodes longer strings with a `TextDecoder` that removes the mark. Shorter ones
+ * stay plain: the other format is larger, so an upgrade could push a value over its size limit.
+ */
+const MARKED_BYTES_MAX = 64;
 
 /** A set of any size that is fast while it is small. */
 class SeenObjects {
@@ -96,9 +101,11 @@ function isPlainLeaf(value: unknown): boolean {
   return value === null || value === undefined || typeof value === 'boolean';
 }
 
-/** UTF-8 has no lone surrogates, and msgpackr's decoder removes a leading byte order mark. */
+/** UTF-8 has no lone surrogates, and a long string would lose a leading byte order mark. */
 function isPlainText(text: string): boolean {
-  return text.isWellFormed() && (text === '' || text.charCodeAt(0) !== BYTE_ORDER_MARK);
+  if (!text.isWellFormed()) return false;
+  const hasMark = text !== '' && text.charCodeAt(0) === BYTE_ORDER_MARK;
+  return !hasMark || new TextEncoder().encode(text).length <= MARKED_BYTES_MAX;
 }
 
 function hasPlainItems(

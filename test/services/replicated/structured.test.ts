@@ -74,7 +74,7 @@ test('codec: random values survive a round trip', (t) => {
 });
 
 test('codec: a string keeps its byte order mark, at any length and in any place', (t) => {
-  for (const length of [0, 10, 60, 70, 5000]) {
+  for (const length of [0, 10, 61, 62, 5000]) {
     const text = `\ufeff${'x'.repeat(length)}`;
     for (const value of [text, [text], { text }, { [text]: 1 }, new Map([[text, text]])]) {
       t.ok(isDeepStrictEqual(copy(value), value), `${length} characters`);
@@ -144,7 +144,7 @@ test('codec: an unserializable value is omitted, or refused with its name and pa
 
 test('codec: plain data encodes to the same bytes as in every release', (t) => {
   const bytes = Uint8Array.of(1, 2);
-  const plain = { text: 'é', list: [1, -2.5, null, true, undefined], bytes };
+  const plain = { text: 'é', '\ufeffid': 1, list: [1, -2.5, null, true, undefined], bytes };
   t.same(encodeStructured(plain, { isStrict: true }), encode(plain as never));
   // As older versions wrote them.
   const old = { at: new Date(1_700_000_000_123), big: 2n ** 62n };
