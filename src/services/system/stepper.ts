@@ -222,7 +222,8 @@ export class MachineStepper {
 
   /** Sets a timer for the event. Returns false if the event has no delay. */
   #delay({ event, id, delay }: SendParams, to: Address | undefined): boolean {
-    if (delay === undefined && !event.type.startsWith('xstate.after.')) return false;
+    const isAfter = id === event.type && id.startsWith('xstate.after.');
+    if (delay === undefined && !isAfter) return false;
     // XState would deliver the event at once, as if a timeout had already expired.
     if (typeof delay !== 'number' || Number.isNaN(delay)) {
       const given = typeof delay === 'string' ? JSON.stringify(delay) : String(delay);

@@ -156,6 +156,8 @@ test('system: a delay that is not a number does not fire at once', async (t) => 
   }
   const send = x.sendTo(sender, go, { delay: () => '5000' });
   t.throws(() => new TestHost(onGo(send)).turn(go), /the delay of 'go' is "5000"/);
+  const again = x.raise({ type: 'xstate.after.5.m' });
+  t.doesNotThrow(() => new TestHost(onGo(again)).turn(go), "an after's event may be raised again");
 });
 
 test('system: an unsupported feature that a machine declares is refused at load', async (t) => {
