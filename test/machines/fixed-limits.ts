@@ -155,6 +155,7 @@ const NOT_LIMITS = `
   src/services/redis/store/keyspace/item.ts WORD
   src/services/redis/store/strings/long-double.ts DECIMAL_EXPONENT_MAX EXPONENT_MAX TEXT_LENGTH_MAX
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
+  src/services/replicated/structured.ts MARKED_BYTES_MAX
 `;
 
 /** Returns one item for each name, with its file. */
