@@ -30,6 +30,7 @@ export const COMMITS = {
   '0.4.0': '97d1adbc',
   '0.5.0': '47c69311',
   '0.6.0': '047f2a96',
+  '0.7.0': '2ecb715a',
 } as const;
 export type Release = keyof typeof COMMITS;
 
