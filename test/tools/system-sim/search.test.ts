@@ -3,6 +3,7 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { defineSystem, peer, type SystemConfig } from '../../../src/services/system/index.js';
 import { simulate, simulateVerified } from '../../../src/tools/sim/index.js';
+import type { Simulation } from '../../../src/tools/sim/simulation.js';
 import { storyOf } from '../../../src/tools/sim/story/story.js';
 import { calmScenario, searchScenario } from '../../../src/tools/system-sim/scenario.js';
 
@@ -67,6 +68,27 @@ test('search: each kind of fault has its effect, and no other', async (t) => {
     };
     t.same(failuresOf({ actors, eventually, faults: { ...NONE, ...faults } }), []);
     t.same([...seen].sort(), effects, JSON.stringify(faults));
+  }
+});
+
+test('search: a name in a list allows faults in the messages from and to that actor', async (t) => {
+  const all = { ...actors, idle: { machine: x.createMachine({}) } };
+  const faultOfField = { loss: 'loss', duplicate: 'duplicate', reorder: 'reorder', delay: 'stall' };
+  for (const [field, fault] of Object.entries(faultOfField)) {
+    const affectsLink = (name: string): boolean => {
+      const faults = { ...NONE, [field]: [name] };
+      const scenario = searchScenario(defineSystem({ actors: all, faults }));
+      const sources = new Set<string>();
+      const watch = ({ kernel }: Simulation): void => {
+        kernel.choices.watcher = ({ source }) => sources.add(source);
+      };
+      for (let seed = 0; seed < 30; seed++) {
+        simulate({ scenario, seed, watch });
+        if (sources.has(`${fault}.source.sink.n`)) return true;
+      }
+      return false;
+    };
+    t.same(Object.keys(all).filter(affectsLink), ['source', 'sink'], field);
   }
 });
 
