@@ -88,6 +88,13 @@ export const CHECK_MISTAKES: readonly CheckMistake[] = [
     1,
     ['start(command) {', '$& if (host.now() < 15_000) return { isLeader: false };'],
   ],
+  // The leader adopts a higher term, but does not step down.
+  [
+    /both became leader of term/,
+    'A/ReElection',
+    1,
+    [`'retry'] },\n        newerTerm: { target: 'follower',`, `'retry'] }, newerTerm: {`],
+  ],
   // This one needs four servers.
   [/both became leader/, 'A/Search', 11, [MAJORITY, MAJORITY.replace('>', '>=')]],
   [
