@@ -1,9 +1,9 @@
 /** Compares the engine's output with a sequential run's on edge-case inputs. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { t as file, test } from 'tap';
+import { makeCorpus } from '../../../bench/mapreduce-corpus.js';
 import type { AppReference } from '../../../machines/mapreduce/job-spec.js';
 import type { App } from '../../../src/services/mapreduce/app.js';
 import { loadApp } from '../../../src/services/mapreduce/app-loader.js';
@@ -24,7 +24,6 @@ import {
 file.setTimeout(0);
 
 const OPTIONS = { pattern: 'a.c|[xyé]|b$' };
-const CORPUS = new URL('../../../../../shared/corpus', import.meta.url).pathname;
 
 const AWKWARD: readonly (readonly [string, readonly (string | Uint8Array)[]])[] = [
   ['plain text', ['the cat\nthe dog\n', 'a cat a dog the end']],
@@ -163,17 +162,14 @@ test('engine: keys are spread by FNV-1a 32 and sorted by their UTF-8 bytes', asy
   t.equal(one.outputs[0], 'a 1\nof 1\nthe 1\nz 1\né 1\nｚ 1\n𝒳 1\n');
 });
 
-// Not part of the repository, so it may not be here.
-if (existsSync(CORPUS)) {
-  test('engine: the texts of the labs', async (t) => {
-    const directory = scratchDirectory(t);
-    t.equal(readdirSync(CORPUS).length, 8);
-    for (const name of ['wc', 'indexer', 'grep', 'sort']) {
-      const job = { reduces: 10 };
-      await compare(t, name, { inputs: CORPUS, directory, job, splitSizeBytes: 200_000 });
-    }
-  });
-}
+test('engine: eight long texts, each in several splits', async (t) => {
+  const directory = scratchDirectory(t);
+  const inputs = join(directory, 'texts');
+  makeCorpus({ directory: inputs, totalBytes: 800_000, files: 8 });
+  for (const name of ['wc', 'indexer', 'grep', 'sort']) {
+    await compare(t, name, { inputs, directory, job: { reduces: 10 }, splitSizeBytes: 40_000 });
+  }
+});
 
 test('engine: values come in the order of (input, position), through spills and passes', async (t) => {
   const directory = scratchDirectory(t);
