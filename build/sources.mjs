@@ -10,7 +10,7 @@ export const PRODUCT = ['machines', 'actors', 'src'];
 export const COMPILED = [...PRODUCT, 'test', 'bench'];
 
 /** Editors' backup files have other extensions. */
-const SOURCE = /\.([cm]?ts|css|html)$|^src\/.*\.go$|^build\/.*\.(mjs|txt)$/;
+const SOURCE = /\.([cm]?ts|css|html)$|^src\/.*\.go$|^build\/.*\.(mjs|txt)$|^test\/tsconfig\.json$/;
 const RELATIVE_IMPORT = /(?:from |import\(|import )['"](\.[^'"]+)['"]/g;
 
 /** Returns `fallback` if the path is missing, as it briefly is while some editors save. */

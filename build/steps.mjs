@@ -12,29 +12,36 @@ import { COMPILED, contentOf, hashOf, ROOT, sourcesIn, versionOf } from './sourc
 import { outputsOf, removeOrphans } from './tidy.mjs';
 
 const STAMPS = 'dist/stamps/';
-/** Like `tsconfig.json`, but without the tests. */
-const PRODUCT_PROJECT = 'build/tsconfig.product.json';
-/** Both projects write the same output files, so they must share the state that describes them. */
-const INCREMENTAL_STATE = 'dist/tsconfig.tsbuildinfo';
-/** This file exists while the compiler runs. */
-const COMPILING = `${ROOT}${STAMPS}compiling`;
 /** Every step depends on these files and on `build/`. */
-const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json', PRODUCT_PROJECT];
+const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
 /** npm's list of the installed packages. After a pull, it is older than `package-lock.json`. */
 const INSTALLED = 'node_modules/.package-lock.json';
-const ERROR_OUTSIDE_TESTS = /^(?!test\/)\S/m;
 const NO_COMPILER =
   'The build is out of date, and the compiler is not installed.\n' +
   "Run 'npm ci --include=dev' in Conclave's folder.\n" +
   "To use an existing build as it is, run 'node dist/src/cli/main.js'.";
 
+/**
+ * Each compiler step builds one TypeScript project, and has its own incremental `state`. `sources`
+ * matches the files that the step compiles.
+ */
 const COMPILER = {
   name: 'compiler',
+  project: 'tsconfig.json',
+  state: 'dist/tsconfig.tsbuildinfo',
+  sources: /^(?!test\/)/,
   inputs: /^(?!test\/).*(ts|\.go)$/,
   outputs: ['dist/actors/codec/msgpackr.cjs', 'dist/.npmignore'],
 };
-/** The same run of the compiler, if it includes the tests. */
-const TEST_COMPILER = { name: 'test-compiler', inputs: /ts$/, outputs: [] };
+/** The tests are checked against the declarations that `COMPILER` writes, so they come second. */
+const TEST_COMPILER = {
+  name: 'test-compiler',
+  project: 'test/tsconfig.json',
+  state: 'dist/test/tsconfig.tsbuildinfo',
+  sources: /^test\//,
+  inputs: /ts$|^test\/tsconfig\.json$/,
+  outputs: [],
+};
 const COMPILERS = [COMPILER, TEST_COMPILER];
 /** These scripts of `build/` run in parallel, after the compiler. */
 const SCRIPTS = [
@@ -79,26 +86,24 @@ class Snapshot {
     this.#lines = this.paths.map((path) => `${path} ${hashOf(contentOf(path))}`);
   }
 
-  get isCompiled() {
-    return outputsOf(this.paths).every(exists);
+  isCompiled({ sources }) {
+    return outputsOf(this.paths.filter((it) => sources.test(it))).every(exists);
   }
 
   stampOf(step) {
     const isInput = (it) => SETTINGS.includes(it) || /^build\//.test(it) || step.inputs?.test(it);
     const lines = this.#lines.filter((_, at) => isInput(this.paths[at]));
     // The compiler may have run alone, on sources that have since been restored.
-    if (COMPILERS.includes(step)) lines.push(hashOf(contentOf(INCREMENTAL_STATE)));
+    if (COMPILERS.includes(step)) lines.push(hashOf(contentOf(step.state)));
     return `${hashOf(lines.join())} ${this.#packages}`;
   }
 
   staleSteps() {
-    const stale = this.#steps.filter((step) => {
-      if (step.outputs.some(isMissing) || (step === COMPILER && !this.isCompiled)) return true;
+    return this.#steps.filter((step) => {
+      if (step.outputs.some(isMissing)) return true;
+      if (COMPILERS.includes(step) && !this.isCompiled(step)) return true;
       return !String(contentOf(STAMPS + step.name)).startsWith(this.stampOf(step));
     });
-    // A run of the compiler changes its incremental state, which is part of both of its stamps.
-    if (stale.some((it) => COMPILERS.includes(it))) stale.push(...COMPILERS);
-    return this.#steps.filter((it) => stale.includes(it));
   }
 }
 
@@ -110,32 +115,13 @@ async function runScripts(names) {
   if (failed >= 0) throw new Error(`build/${names[failed]}.mjs failed.`);
 }
 
-/**
- * Resolves with the errors. A switch between the two projects compiles every file again, so tests
- * that were compiled once stay in the build, unless only they have errors.
- */
-async function compileFor(target) {
-  const hasTests = contentOf(INCREMENTAL_STATE).includes('"../test/');
-  if (target === WITH_TESTS) {
-    // Starting again is faster than updating the other project's state.
-    if (!hasTests) remove(INCREMENTAL_STATE);
-    return compile('tsconfig.json');
-  }
-  if (hasTests) {
-    const errors = await compile('tsconfig.json');
-    if (errors === '' || ERROR_OUTSIDE_TESTS.test(errors)) return errors;
-    remove(INCREMENTAL_STATE);
-  }
-  return compile(PRODUCT_PROJECT);
-}
-
-async function runCompiler(target) {
+async function runCompiler({ name, project, state }) {
   // An interrupted compiler may have written output that its incremental state does not describe.
-  if (existsSync(COMPILING)) remove(INCREMENTAL_STATE);
-  writeFileSync(COMPILING, '');
-  removeOrphans();
-  const errors = await compileFor(target);
-  rmSync(COMPILING);
+  const running = `${STAMPS}${name}-running`;
+  if (exists(running)) remove(state);
+  writeFileSync(ROOT + running, '');
+  const errors = await compile(project);
+  remove(running);
   if (errors !== '') throw new Error(errors);
 }
 
@@ -144,12 +130,15 @@ async function runStaleSteps(target) {
   const before = new Snapshot(target);
   const steps = before.staleSteps();
   for (const { name } of steps) remove(STAMPS + name);
-  if (steps.includes(COMPILER)) {
-    await runCompiler(target);
-    if (!before.isCompiled) {
+  const compilers = steps.filter((it) => COMPILERS.includes(it));
+  if (compilers.length > 0) {
+    removeOrphans();
+    for (const compiler of compilers) {
+      await runCompiler(compiler);
+      if (before.isCompiled(compiler)) continue;
       // The compiler replaces deleted output only if it has no incremental state.
-      remove(INCREMENTAL_STATE);
-      await runCompiler(target);
+      remove(compiler.state);
+      await runCompiler(compiler);
     }
     await runScripts(['msgpackr', 'thread-modules', 'go-shims', 'package-files']);
   }

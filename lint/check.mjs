@@ -4,6 +4,7 @@ import { TSC } from '../build/compiler.mjs';
 
 const CHECKS = {
   'types and unused variables': `node ${TSC} -p tsconfig.json`,
+  'types and unused variables of the tests': `node ${TSC} -p test`,
   'formatting and lint rules': 'biome ci --error-on-warnings .',
   'line length': 'node lint/lines.mjs',
   'import cycles between folders': 'node lint/folders.mjs',

@@ -30,7 +30,7 @@ const OUTPUTS = {
   lua: 'dist/lua/lua5.1.wasm',
   tap: 'dist/test/node_modules/tap/package.json',
 };
-for (const path of ['build', 'lint/check.mjs', 'package.json']) {
+for (const path of ['build', 'lint/check.mjs', 'package.json', 'test/tsconfig.json']) {
   fs.cpSync(join(ROOT, path), at(path), { recursive: true });
 }
 fs.mkdirSync(at('node_modules'));
@@ -144,6 +144,25 @@ test('only the scripts that need the tests build them', UNTIMED, async (t) => {
   for (const script of Object.values<string>(scripts)) t.notMatch(script, /mjs dist\/test/);
 });
 
+test('the first build of the tests does not compile the product again', UNTIMED, async (t) => {
+  fs.rmSync(at('dist'), { recursive: true });
+  write('test/a.ts', "export { value } from '../machines/value.js';");
+  await start();
+  fs.utimesSync(at('dist/machines/value.js'), 1, 1);
+  await shell(scripts.build);
+  t.ok(fs.existsSync(at('dist/test/a.js')));
+  t.equal(fs.statSync(at('dist/machines/value.js')).mtimeMs, 1000);
+});
+
+test("an unchanged test is checked against the product's new types", UNTIMED, async (t) => {
+  save('2', 'export type Old = 1;');
+  write('test/a.ts', "export type { Old } from '../machines/value.js';");
+  await shell(scripts.build);
+  save('2');
+  await start();
+  await t.rejects(shell(scripts.build), { code: 1, stderr: /test\/a\.ts.*TS2305/ });
+});
+
 test('builds with and without the tests can alternate', UNTIMED, async (t) => {
   write('test/a.ts', 'export {};');
   await shell(scripts.prepare, { CONCLAVE_BUILD_TESTS: '1' });
@@ -250,6 +269,13 @@ test('two scripts at once share one build', UNTIMED, async (t) => {
   const [first, second] = await Promise.all([start(), start()]);
   t.equal(first.stdout + second.stdout, '4\n4\n');
   t.same((first.stderr + second.stderr).match(/step page/g), ['step page']);
+});
+
+test('unused code in a test fails the check, but not the build', UNTIMED, async (t) => {
+  write('test/a.ts', 'const unused = 1; export {};');
+  await shell(scripts.build);
+  t.match(await shell(scripts.check).catch(({ stdout }) => stdout), /'unused' is declared but/);
+  fs.rmSync(at('test/a.ts'));
 });
 
 test('unused code fails the check, but not the build', UNTIMED, async (t) => {
