@@ -8,8 +8,8 @@
  * queue, `UNSHARDED`, with a fixed route. In a sharded store, that route leads to the controller.
  *
  * A command keeps its sequence number in the shard's session, which moves with the shard. Any group
- * can therefore deduplicate a retry, and the command executes once (J15). Requests that are in
- * flight at the same time may execute in any order.
+ * can therefore deduplicate a retry, and the command executes once (J15). A shard's `once`
+ * commands execute in the order of their calls, with the exceptions in `write-pipeline.ts`.
  *
  * One flush sends about 8 MiB of a backlog. Renewals of locks and keys need no session, and
  * overtake the rest.
@@ -175,7 +175,6 @@ export class Client {
 
   #settle(batch: Batch, answer: BatchAnswer | undefined): void {
     const { queue, requests } = batch;
-    queue.returned(batch, answer?.status);
     if (answer?.status === 'done') {
       // A reply that has reached `REPLY_BYTES_FULL` has only the leading results.
       const omitted = requests.splice(Math.max(1, answer.results.length));

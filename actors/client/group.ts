@@ -20,6 +20,7 @@ import type { Call, ClientHost, ClientSettings } from './host.js';
 import { encodeMessage, takeMessage } from './message.js';
 import { UNSHARDED } from './request.js';
 import type { Batch, ShardQueue } from './shard-queue.js';
+import type { Route } from './write-pipeline.js';
 import type { WriteRounds } from './write-rounds.js';
 
 /** The part of the client that its groups use. */
@@ -68,6 +69,8 @@ export class Group {
   readonly #reads: Lane;
   readonly #writes: Lane;
   #state: SnapshotFrom<typeof rsmClientMachine>;
+  /** Replaced whenever the target changes. */
+  #route: Route;
   #inFlight: readonly Message[] = [];
   /** The replicas that have not replied to their last probe yet. */
   readonly #probed = new Set<Address>();
@@ -85,6 +88,7 @@ export class Group {
     this.#reads = this.#createLane('rsmRead');
     this.#writes = this.#createLane('rsmSubmit');
     [this.#state] = STEPPER.initial({ ...owner.settings, nodes });
+    this.#route = { to: this.target };
   }
 
   /** The replica that receives the requests, which is the presumed leader. */
@@ -103,6 +107,7 @@ export class Group {
   dispatch(event: RsmClientEvent): void {
     const [state, effects] = STEPPER.step(this.#state, event);
     this.#state = state;
+    if (this.#route.to !== this.target) this.#route = { to: this.target };
     for (const effect of effects) this.#perform(effect);
   }
 
@@ -123,7 +128,7 @@ export class Group {
         break;
       case 'probe':
         for (const node of effect.nodes) this.#probe(node);
-        if (this.#silent.has(this.target)) this.#probe(this.target);
+        if (this.#needsProbe(this.target)) this.#probe(this.target);
         break;
       case 'unreachable':
         this.#owner.unreachable(this);
@@ -158,7 +163,7 @@ export class Group {
     const budgetBytes = FLUSH_BYTES() / this.queues.size;
     for (const queue of this.queues) {
       if (isRead) queue.takeReads(batches);
-      else queue.takeWrites(batches, now - settings.sessionTtlMicros / 2, budgetBytes);
+      else queue.takeWrites(batches, this.#route, now - settings.sessionTtlMicros / 2, budgetBytes);
     }
     while (batches.length > 0) {
       const message = this.#createMessage(lane, to, takeMessage(batches), now);
@@ -208,6 +213,15 @@ export class Group {
       }
     }
     return message;
+  }
+
+  /**
+   * Requests usually show whether the target is the leader. A silent target may have lost them, and
+   * a new target gets no writes while earlier ones are in flight to another replica.
+   */
+  #needsProbe(target: Address): boolean {
+    if (this.#silent.has(target)) return true;
+    return this.#inFlight.some(({ lane, to }) => lane === this.#writes && to !== target);
   }
 
   /**
@@ -275,13 +289,18 @@ export class Group {
   }
 
   #settleBatches({ batches }: Message, answer: BatchAnswer): void {
-    let at = 0;
-    for (const batch of batches) {
+    const answers = batches.map(({ queue }, at) => {
       // The reply of a sharded group has one result per batch, which is that shard's answer.
-      const result = answer.status === 'done' ? answer.results[at++] : undefined;
-      const isNested = batch.queue.shard !== UNSHARDED;
-      this.#owner.settle(batch, isNested ? result && answerIn(result) : answer);
-    }
+      const result = answer.status === 'done' ? answer.results[at] : undefined;
+      return queue.shard === UNSHARDED ? answer : result && answerIn(result);
+    });
+    this.#handBack(batches, answers);
+  }
+
+  /** Updates every queue first, so that a callback that throws blocks no shard's later writes. */
+  #handBack(batches: readonly Batch[], answers: readonly (BatchAnswer | undefined)[] = []): void {
+    for (const [at, batch] of batches.entries()) batch.queue.returned(batch, answers[at]?.status);
+    for (const [at, batch] of batches.entries()) this.#owner.settle(batch, answers[at]);
   }
 
   /**
@@ -289,11 +308,11 @@ export class Group {
    * client whose callers all use short timeouts would keep sending to a dead replica.
    */
   #failed(message: Message, reason: 'refused' | 'busy' | 'noReply', leader: Address | null): void {
-    // A replica that is not the leader will refuse the later messages too. New writes would
-    // overtake those messages if each came back only with its own refusal.
+    // A replica that is not the leader will refuse the later messages too. After any failure, the
+    // retry of a write would wait for the later writes, which may be lost too (`WritePipeline`).
     const { lane, to } = message;
     const line = this.#inFlight.filter((it) => it.lane === lane && it.to === to);
-    const at = reason === 'refused' ? line.indexOf(message) : -1;
+    const at = reason === 'refused' || lane === this.#writes ? line.indexOf(message) : -1;
     for (const failed of at < 0 ? [message] : line.slice(at)) this.#takeBack(failed);
     this.dispatch({ type: 'failed', node: message.to, reason, leader });
   }
@@ -303,7 +322,7 @@ export class Group {
     if (!this.#remove(message)) return;
     message.lane.policy.unanswered(message);
     this.#owner.rounds.ended(message);
-    for (const batch of message.batches) this.#owner.settle(batch, undefined);
+    this.#handBack(message.batches);
     this.scheduleQueues();
   }
 

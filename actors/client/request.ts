@@ -30,6 +30,8 @@ export class Request {
   /** The request times out `limit` after `askedAt`. Without a limit, it waits indefinitely. */
   limit: TimeLimit | undefined;
   askedAt: Micros = 0;
+  /** The request's place in the order of the calls to its shard. */
+  position = 0;
   /** A `once` request gets these when it is first sent, and keeps them for all retries (I3). */
   session: Session | undefined;
   sequence = 0;

@@ -10,6 +10,7 @@ import type { RequestKind } from '../rsm/requests.js';
 import { SECRET_SESSIONS } from '../rsm/sessions.js';
 import { type BatchStatus, type CommandResult, decodeSession } from '../rsm/wire.js';
 import { Request, Session } from './request.js';
+import { type Route, WritePipeline } from './write-pipeline.js';
 
 /** Requests of one shard, kind and session, which the shard executes as one batch. */
 export interface Batch {
@@ -46,17 +47,13 @@ export class ShardQueue {
   hasBacklog = false;
   #session: Session | undefined;
   #isOpeningSession = false;
-  /** In each list, retries come before the requests that were never sent. */
+  /** Each list is in the order of the calls, so retries come first. */
   readonly #queued: Record<RequestKind, Request[]> = { once: [], plain: [], read: [] };
+  #callCount = 0;
   /** An upper bound on the abandoned requests that are still queued. */
   #abandonedCount = 0;
-  /** The batches of commands that are in flight, to any group. */
-  readonly #writesInFlight = new Set<Batch>();
-  /**
-   * A group has rejected a write, because the shard is moving. Until a write succeeds, writes are
-   * not pipelined, so that new ones do not overtake those whose rejection is still on its way.
-   */
-  #isMoving = false;
+  /** The `plain` commands have their own pipeline, so that a renewal waits for no other write. */
+  readonly #pipelines = { once: new WritePipeline(), plain: new WritePipeline() };
 
   constructor(shard: Shard) {
     this.shard = shard;
@@ -78,6 +75,7 @@ export class ShardQueue {
   }
 
   add(kind: RequestKind, request: Request): void {
+    request.position = this.#callCount++;
     this.#queued[kind].push(request);
   }
 
@@ -87,10 +85,9 @@ export class ShardQueue {
       this.#isOpeningSession = false;
       return;
     }
-    const queued = this.#queued[kind];
-    const retries = [...queued.filter((it) => it.sendCount > 0), ...requests];
-    const fresh = queued.filter((it) => it.sendCount === 0);
-    this.#queued[kind] = [...retries, ...fresh].filter((it) => !it.isOver);
+    // Batches can fail in any order. Both lists are sorted, so the sort only merges them.
+    const pending = [...requests, ...this.#queued[kind]].filter((it) => !it.isOver);
+    this.#queued[kind] = pending.sort((a, b) => a.position - b.position);
   }
 
   /** Counts an abandoned request. They are purged at half of the queue, which bounds its memory. */
@@ -104,27 +101,28 @@ export class ShardQueue {
 
   /** Moves the queued queries into `batches`. */
   takeReads(batches: Batch[]): void {
-    this.#take('read', batches);
+    this.#take('read', batches, () => true);
   }
 
   /**
    * Moves the queued commands into `batches`, and requests a session if one is needed. A session
    * last used before `usedSince` is replaced, because it could expire before a command arrives.
-   * The `once` commands beyond `budgetBytes` stay queued.
+   * The `once` commands beyond `budgetBytes` stay queued. So do the commands that could overtake
+   * an earlier one (see `WritePipeline`).
    */
-  takeWrites(batches: Batch[], usedSince: Micros, budgetBytes = Infinity): void {
-    if (this.#isMoving && this.#writesInFlight.size > 0) return;
+  takeWrites(batches: Batch[], route: Route, usedSince: Micros, budgetBytes = Infinity): void {
+    const { once, plain } = this.#pipelines;
     if (this.#session !== undefined && this.#session.usedAt < usedSince) this.#session = undefined;
-    this.#take('plain', batches);
-    this.hasBacklog = this.#take('once', batches, budgetBytes) >= budgetBytes;
+    this.#take('plain', batches, () => plain.admit(route));
+    const usedBytes = this.#take('once', batches, () => once.admit(route), budgetBytes);
+    this.hasBacklog = usedBytes >= budgetBytes;
     if (this.#queued.once.length === 0 || this.#session !== undefined) return;
-    if (!this.#isOpeningSession) batches.push(this.#openSession());
+    if (!this.#isOpeningSession && once.admit(route)) batches.push(this.#openSession());
   }
 
   /** Records that a batch is no longer in flight. Without a `status`, its message has failed. */
-  returned(batch: Batch, status: BatchStatus | undefined): void {
-    if (!this.#writesInFlight.delete(batch) || status === undefined) return;
-    this.#isMoving = status === 'misrouted';
+  returned({ kind }: Batch, status: BatchStatus | undefined): void {
+    if (kind !== 'read') this.#pipelines[kind === 'open' ? 'once' : kind].returned(status);
   }
 
   /**
@@ -149,8 +147,8 @@ export class ShardQueue {
     for (const request of requests) request.fail('expired');
   }
 
-  /** Returns the part of the budget that it has used. */
-  #take(kind: RequestKind, batches: Batch[], budgetBytes = Infinity): number {
+  /** Calls `admit` before it starts a batch. Returns the part of the budget that it has used. */
+  #take(kind: RequestKind, batches: Batch[], admit: () => boolean, budgetBytes = Infinity): number {
     const queued = this.#queued[kind];
     if (queued.length === 0) return 0;
     let usedBytes = 0;
@@ -163,9 +161,9 @@ export class ShardQueue {
       const needsSession = kind === 'once' && request.session === undefined;
       if (needsSession && this.#session?.add(request) !== true) break;
       if (batch === undefined || !fits(request, batch)) {
+        if (!admit()) break;
         batch = { queue: this, kind, session: request.session, requests: [], sizeBytes: 0 };
         batches.push(batch);
-        if (kind !== 'read') this.#writesInFlight.add(batch);
       }
       batch.requests.push(request);
       batch.sizeBytes += request.bytes.length;

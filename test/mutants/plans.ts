@@ -29,7 +29,7 @@ const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] 
   [/\/mr-worker|^machines\/mapreduce\//, ['mapreduce']],
   [/^machines\/pipeline\//, ['pipeline']],
   [/^machines\/(topology|store)\//, ['servers']],
-  [/^actors\/client\/|\/rsm\/client/, ['kv', 'shards-distant', ...SHARDS]],
+  [/^actors\/client\/|\/rsm\/client/, ['kv', 'shards-distant', 'write-order', ...SHARDS]],
   [/\/(mover|shards)\/|\/adaptive-timeout/, SHARDS],
   [/\/kv\/(change-log|entry-|key-order|prefix-cover|watch-)/, ['entries']],
   [/\/kv\//, ['entries', ...RSM]],

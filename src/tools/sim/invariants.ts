@@ -106,6 +106,10 @@ const REGISTER: Readonly<Record<string, readonly [name: string, says: string]>> 
     'fenced writes',
     'A transaction that checks a lock commits only while its token holds it.',
   ],
+  S129: [
+    'write order',
+    "A client's writes to a key keep the order of their calls through a change of leader.",
+  ],
   L22: ['watchers catch up', "Every watcher's copy comes to equal the store."],
   L23: ['keys expire', 'Every key with a TTL is deleted, even in an idle store.'],
 

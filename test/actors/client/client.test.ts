@@ -429,3 +429,85 @@ test("rsm client: one caller's timeout does not discard the reply for the others
   t.match(table.outcomes[1], ['y', { ok: true }]);
   t.same(table.sent, []);
 });
+
+/** Returns a client that has sent the writes x, y and z to `a`, each in its own message. */
+function tableWithThreeInFlight(): Table {
+  const table = new Table();
+  for (const name of ['x', 'y', 'z']) table.ask('once', name);
+  table.open();
+  return table;
+}
+
+/** The receiver and the commands of each message that the test has not taken yet. */
+const sentWrites = ({ sent }: Table): string[] =>
+  sent.map(({ to, payload }) => `${to}:${commandsOf(payload).map((it) => it[2])}`);
+const withOneWritePerBatch = (run: () => void) =>
+  withLimitValues({ 'client.batchRequests': 1 }, run);
+
+test('write order: retries leave oldest first, and alone until one succeeds', async (t) => {
+  withOneWritePerBatch(() => {
+    const table = tableWithThreeInFlight();
+    const [x, y] = table.sent.splice(0);
+    y?.answered('a', encodeRefused('busy', 'a'));
+    table.ask('once', 'new');
+    table.client.flush();
+    t.same(sentWrites(table), [], 'x is neither overtaken nor sent twice');
+    x?.answered('a', encodeRefused('lost', null));
+    table.client.flush();
+    t.same(sentWrites(table), ['b:x']);
+    table.answer(ok('rx'));
+    t.same(sentWrites(table), ['b:y', 'b:z', 'b:new']);
+  });
+});
+
+test('write order: a failed read does not let a write overtake those in flight', async (t) => {
+  withOneWritePerBatch(() => {
+    const table = tableWithThreeInFlight();
+    table.answer(ok('rx'));
+    table.answer(ok('ry'));
+    const z = table.take();
+    table.ask('read', 'q');
+    table.client.flush();
+    table.answer(encodeRefused('notLeader', 'b'));
+    t.match(table.take(), { to: 'b', kind: 'rsmRead' });
+    table.ask('once', 'new');
+    table.client.flush();
+    t.same(sentWrites(table), []);
+    z.noReply();
+    table.client.flush();
+    t.same(sentWrites(table), ['b:z']);
+  });
+});
+
+test('write order: writes that wait for a dead replica find the new leader', async (t) => {
+  withOneWritePerBatch(() => {
+    const table = tableWithThreeInFlight();
+    table.sent.splice(0)[1]?.answered('a', encodeRefused('busy', 'a'));
+    table.client.flush();
+    table.fireTimer();
+    table.fireTimer();
+    const probes = table.sent.splice(0);
+    probes.find(({ to }) => to === table.client.target)?.answered('b', ok());
+    table.client.flush();
+    t.same(sentWrites(table), ['b:x']);
+  });
+});
+
+test('write order: a retry does not wait for the timeouts of later writes', async (t) => {
+  withOneWritePerBatch(() => {
+    const table = tableWithThreeInFlight();
+    table.sent.splice(0)[0]?.noReply();
+    table.client.flush();
+    t.same(sentWrites(table), ['b:x']);
+  });
+});
+
+test('write order: a renewal does not wait for the writes that are held back', async (t) => {
+  withOneWritePerBatch(() => {
+    const table = tableWithThreeInFlight();
+    table.sent.splice(0)[1]?.answered('a', encodeRefused('busy', 'a'));
+    table.ask('plain', 'renewal');
+    table.client.flush();
+    t.same(sentWrites(table), ['b:renewal']);
+  });
+});

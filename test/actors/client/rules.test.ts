@@ -12,6 +12,7 @@ import { withLimitValues } from '../../limit-values.js';
 
 const stepper = createStepper(rsmClientMachine);
 const STALLED = { type: 'stalled' } as const;
+const ROUTE = { to: 'a' };
 const RESUME = { type: 'backoffTimer' } as const;
 const failed = (
   node: string,
@@ -96,12 +97,15 @@ function add(queue: ShardQueue, kind: RequestKind, sizeBytes = 1, done: Done = (
 
 function writesOf(queue: ShardQueue, usedSince = 0): [Batch, ...Batch[]] {
   const batches: Batch[] = [];
-  queue.takeWrites(batches, usedSince);
+  queue.takeWrites(batches, ROUTE, usedSince);
   return batches as [Batch];
 }
 
 test('shard queue: batches and messages stay within their limits', async (t) => {
   const queue = new ShardQueue(0);
+  // The first batch travels alone.
+  add(queue, 'plain');
+  queue.returned(writesOf(queue)[0], 'done');
   add(queue, 'plain', 9).fail('timeout');
   for (const bytes of [1, 1, 1, 1, 2, 998, 3, 2000, 600, 600]) add(queue, 'plain', bytes);
   const messages = withLimitValues({ 'client.batchRequests': 2, 'client.batchBytes': 1000 }, () => {
@@ -120,6 +124,7 @@ test('shard queue: a session is opened once, and replaced only when idle or expi
   };
   const opening = write(0);
   t.strictSame(writesOf(queue), []);
+  queue.returned(opening, 'done');
   queue.complete(opening, [encodeSession(SECRET_SESSIONS)]);
   const [first] = writesOf(queue);
   for (const request of first.requests) request.sentAt = 50;

@@ -346,3 +346,20 @@ function queriesIn(payload: Uint8Array): number {
     return sum + (query.type === 'ask' ? decodeQueries(query.queries).length : 0);
   }, 0);
 }
+
+test('shards: a callback that throws blocks no later write to another shard', async (t) => {
+  const world = new World();
+  world.ask('read');
+  world.answerAll();
+  world.answerAll();
+  const fail = (): void => {
+    throw new Error('a mistake of the caller');
+  };
+  world.client.ask('plain', new Uint8Array(1), fail, 0);
+  world.ask('plain');
+  t.throws(() => world.answerAll());
+  world.outcomes.length = 0;
+  world.ask('plain');
+  world.answerAll();
+  t.equal(world.outcomes.length, SHARDS);
+});

@@ -25,6 +25,7 @@ import { distantShards } from './shards/distant.js';
 import { shardsLab } from './shards/lab.js';
 import { shardsScenario } from './shards/shards.js';
 import { kvOnSlowDisks, raftOnSlowDisks } from './slow-disks.js';
+import { writeOrder } from './write-order.js';
 
 export const SCENARIOS: readonly Scenario[] = [
   exactlyOnce,
@@ -56,6 +57,7 @@ export const LABS: readonly Scenario[] = [
   remoteFailover,
   raftWithBadFiles,
   distantShards,
+  writeOrder,
 ];
 
 /** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */
