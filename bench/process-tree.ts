@@ -8,7 +8,7 @@ const SAMPLE_MILLIS = 20;
 /** The process tree is rebuilt once per this many samples, because that scans all processes. */
 const SAMPLES_PER_SEARCH = 8;
 /** Linux reports CPU time in hundredths of a second. */
-const TICKS_PER_SECOND = 100;
+const TICK_MS = 10;
 
 export interface ProcessUsage {
   readonly seconds: number;
@@ -46,27 +46,51 @@ export function measureProcess(
     child.once('exit', (code) => {
       clearInterval(timer);
       const seconds = (performance.now() - started) / 1000;
-      const cpuSeconds = ticks / TICKS_PER_SECOND;
+      const cpuSeconds = (ticks * TICK_MS) / 1000;
       if (code === 0) resolve({ seconds, cpuSeconds, peakMB: (peakKB * 1024) / 1e6 });
       else reject(new Error(`${command} ${args.join(' ')} exited with code ${code}`));
     });
   });
 }
 
-/**
- * Returns the total resident memory of running processes, and the CPU time of their live threads.
- * That time has a resolution of nanoseconds. Both values are 0 on other systems than Linux.
- */
-export function usageOf(pids: readonly number[]): { residentMB: number; cpuMs: number } {
+/** One reading of running processes. All values are 0 on other systems than Linux. */
+export interface UsageReading {
+  readonly processCount: number;
+  readonly residentMB: number;
+  /** The CPU time in steps of 10 ms. It includes the threads that have ended. */
+  readonly cpuMs: number;
+  /** The CPU time of each live thread by its path, with a resolution of nanoseconds. */
+  readonly threadMs: ReadonlyMap<string, number>;
+}
+
+export function usageOf(pids: readonly number[]): UsageReading {
   const folders = pids.map((pid) => `/proc/${pid}/task`).filter((it) => existsSync(it));
-  const threads = folders.flatMap((it) => readdirSync(it).map((id) => `${it}/${id}/schedstat`));
-  const cpuNs = threads.reduce((sum, file) => sum + Number(read(file).split(' ')[0]), 0);
-  return { residentMB: (sampleOf(pids).residentKB * 1024) / 1e6, cpuMs: cpuNs / 1e6 };
+  const threadMs = new Map<string, number>();
+  for (const path of folders.flatMap((it) => readdirSync(it).map((id) => `${it}/${id}`))) {
+    const [nanos] = read(`${path}/schedstat`).split(' ');
+    // The thread may have ended since the folder was listed.
+    if (nanos !== '') threadMs.set(path, Number(nanos) / 1e6);
+  }
+  const { residentKB, ticks } = sampleOf(pids);
+  const residentMB = (residentKB * 1024) / 1e6;
+  return { processCount: folders.length, residentMB, cpuMs: ticks * TICK_MS, threadMs };
+}
+
+/**
+ * Returns the CPU time between two readings of the same processes. The live threads give the exact
+ * time, unless a thread has ended. The coarse total then shows the time that they lack.
+ */
+export function cpuMsBetween(before: UsageReading, after: UsageReading): number {
+  let liveMs = 0;
+  for (const [path, ms] of after.threadMs) liveMs += ms - (before.threadMs.get(path) ?? 0);
+  // The kernel rounds the user time and the system time of each process down to a tick.
+  const roundingMs = 2 * TICK_MS * after.processCount;
+  return Math.max(liveMs, after.cpuMs - before.cpuMs - roundingMs);
 }
 
 /** Returns the CPU time of a process in steps of 10 ms, including that of its exited threads. */
 export function processCpuMs(pid: number): number {
-  return (1000 * sampleOf([pid]).ticks) / TICKS_PER_SECOND;
+  return sampleOf([pid]).ticks * TICK_MS;
 }
 
 /** Returns the ids of a process and all its descendants. */

@@ -24,7 +24,7 @@ import { TRIALS_MIN } from './framework/verdict.js';
 import { type Load, LoadGenerator, Measurement } from './load/generator.js';
 import { type Case, interleave, rowsOf } from './load/interleave.js';
 import { CLIENTS_OPTION, FSYNC_OPTION, REPLICAS_OPTION } from './peers/measure-loads.js';
-import { usageOf } from './process-tree.js';
+import { cpuMsBetween, usageOf } from './process-tree.js';
 import {
   type Deployment,
   startBaseline,
@@ -210,9 +210,10 @@ async function idleCpu(targets: readonly Target[], ms: number, context: RunConte
   const measure = async (target: Target): Promise<Row> => {
     const samples: number[] = [];
     while (samples.length < IDLE_SAMPLES) {
-      const [before, startMs] = [usageOf(target.pids).cpuMs, performance.now()];
+      const [before, startMs] = [usageOf(target.pids), performance.now()];
       await sleep(sampleMs, undefined, { signal: context.signal });
-      samples.push((100 * (usageOf(target.pids).cpuMs - before)) / (performance.now() - startMs));
+      const cpuMs = cpuMsBetween(before, usageOf(target.pids));
+      samples.push((100 * cpuMs) / (performance.now() - startMs));
     }
     const value = summarise(samples).median;
     return { ...idleRow(target, targets, 'CPU'), unit: '%', value, samples };
