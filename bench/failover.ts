@@ -326,6 +326,13 @@ export const failover: Benchmark = {
   runs: { full: 1, quick: 1 },
   warmUp: false,
   seconds: secondsOf,
+  rivalries: [
+    {
+      ours: 'Conclave',
+      rivals: ['etcd', 'tuned etcd'],
+      better: { ms: 'lower', elections: 'lower' },
+    },
+  ],
   plots: [TRIALS_PLOT],
   comparisons: [
     goal('etcd', CASES.killed, 1 / 20),

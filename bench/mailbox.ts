@@ -249,6 +249,10 @@ export const mailbox: Benchmark = {
     },
   ],
   runs: { full: 5, quick: 2 },
+  rivalries: [
+    { ours: 'router', rivals: ['postMessage'], better: { 'messages/s': 'higher', µs: 'lower' } },
+    { ours: 'startSystem', rivals: ['createActor'], better: { 'events/s': 'higher', µs: 'lower' } },
+  ],
   plots: (context) => (context.option('messages') > 0 ? [ONE_PAIR_PLOT] : []),
   comparisons: (context) => chosenParts(context).flatMap(({ comparisons }) => comparisons),
   configuration: () => ({ window: '2048 messages a receiver, acknowledged every 256' }),

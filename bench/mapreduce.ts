@@ -35,6 +35,7 @@ const SCRIPT = 'Node script with a Map';
 const SORT = 'conclave mapreduce sort';
 const GNU_SORT = 'GNU sort';
 const DUCKDB_SORT = 'DuckDB, ORDER BY';
+const COSTS = { s: 'lower', MB: 'lower' } as const;
 
 const LOG_SIZE_OPTION: BenchmarkOption = {
   ...CORPUS_SIZE_OPTION,
@@ -150,6 +151,11 @@ export const mapReduceBenchmark: Benchmark = {
   description: 'word count and sort, compared with shell tools, a plain script and DuckDB',
   options: [CORPUS_SIZE_OPTION, LOG_SIZE_OPTION],
   runs: { full: 3, quick: 1 },
+  rivalries: [
+    { ours: ENGINE, rivals: [SHELL, SCRIPT], better: COSTS },
+    { ours: TEXT, rivals: [SHELL, SCRIPT], better: COSTS },
+    { ours: SORT, rivals: [GNU_SORT, DUCKDB_SORT], better: COSTS },
+  ],
   comparisons: [
     { of: SHELL, to: ENGINE, atLeast: 3 },
     { of: SCRIPT, to: ENGINE, atLeast: 2.5 },

@@ -90,6 +90,7 @@ export const memory: Benchmark = {
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
+  rivalries: [{ ours: 'conclave', rivals: ['redis alone'], better: { MB: 'lower' } }],
   comparisons: () =>
     isInstalled('redis-server') ? [{ of: 'conclave: all keys', to: 'redis alone: all keys' }] : [],
   run: measure,

@@ -95,6 +95,7 @@ export const restart: Benchmark = {
   ],
   runs: { full: 3, quick: 1 },
   warmUp: false,
+  rivalries: [{ ours: CONCLAVE.name, rivals: [REDIS.name], better: { s: 'lower' } }],
   comparisons: (context) => {
     if (!isInstalled('redis-server')) return [];
     return sizesOf(context).map((keys): Comparison => {

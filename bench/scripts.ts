@@ -88,5 +88,6 @@ export const scriptsBenchmark: Benchmark = {
     const hasRedis = context.against.includes('redis') && isInstalled('redis-server');
     return hasRedis ? [...rows, ...(await measure('redis alone', startRedis, context))] : rows;
   },
+  rivalries: [{ ours: 'conclave', rivals: ['redis alone'], better: { 'operations/s': 'higher' } }],
   comparisons: [{ of: `conclave: ${SCRIPT}`, to: `conclave: ${COMMAND}`, atLeast: 0.5 }],
 };

@@ -194,6 +194,9 @@ export const storeBenchmark: Benchmark = {
   ],
   runs: { full: 1, quick: 1 },
   warmUp: false,
+  rivalries: [
+    { ours: 'Conclave', rivals: ['etcd'], better: { 'operations/s': 'higher', ms: 'lower' } },
+  ],
   comparisons: (context) =>
     (context.against.includes('etcd') ? casesOf(context) : []).map(({ name, unit }) => ({
       of: `Conclave: ${name}`,

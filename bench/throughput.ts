@@ -530,6 +530,13 @@ export const throughput: Benchmark = {
     const replicas = context.option('replicas') !== servers && { replicas: servers };
     return { servers: `${servers} processes`, ...replicas };
   },
+  rivalries: [
+    {
+      ours: 'Conclave',
+      rivals: ['etcd', 'Redis'],
+      better: { 'operations/s': 'higher', ms: 'lower', MB: 'lower', '%': 'lower' },
+    },
+  ],
   plots: (context) => [...barPlots(context), LATENCY_PLOT, COMMITS_PLOT],
   comparisons: (context) => [...layerComparisons(context), ...serverComparisons(context)],
   async run(context) {

@@ -14,6 +14,9 @@
  *         const cell = { case: '256 bytes', column: 'router' };
  *         return [{ name: 'router, 256 bytes', unit: 'messages/s', value: await measure(), cell }];
  *       },
+ *       rivalries: [
+ *         { ours: 'router', rivals: ['postMessage'], better: { 'messages/s': 'higher' } },
+ *       ],
  *       comparisons: [{ of: 'router, 256 bytes', to: 'postMessage, 256 bytes', atLeast: 3 }],
  *     };
  *
@@ -148,6 +151,17 @@ export interface Comparison {
   readonly isOptional?: boolean;
 }
 
+/**
+ * Systems that a benchmark's tables compare. Each name is the `group`, the `column` or the `case`
+ * of a system's cells, without a version. Two cells are compared if only that name differs.
+ */
+export interface Rivalry {
+  readonly ours: string;
+  readonly rivals: readonly string[];
+  /** The better direction for each unit of the compared rows. */
+  readonly better: Readonly<Record<string, 'higher' | 'lower'>>;
+}
+
 export interface Benchmark {
   readonly name: string;
   /** One line for `--list` and the report's heading. */
@@ -159,6 +173,8 @@ export interface Benchmark {
   /** Like `comparisons`, this can be a function if it depends on the options. */
   readonly plots?: readonly PlotSpec[] | ((context: RunContext) => readonly PlotSpec[]);
   readonly comparisons?: readonly Comparison[] | ((context: RunContext) => readonly Comparison[]);
+  /** The lists of losses come from these. Every comparison with another system needs one. */
+  readonly rivalries?: readonly Rivalry[];
   /** Details of the setup to show in the report, such as sizes, flags and versions. */
   configuration?(context: RunContext): Readonly<Record<string, string | number | boolean>>;
   /** Throws `USAGE` if the options contradict each other. It is called before anything runs. */

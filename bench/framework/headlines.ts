@@ -52,13 +52,13 @@ export function quantity(label: string, summary: Summary, unit: string): Quantit
 }
 
 /** Returns another system's row as a rival. Only the first row of its case has the rating. */
-export function rivalOf(row: ReportedRow, rows: readonly ReportedRow[]): Rival {
+export function rivalOf(row: ReportedRow, rows: readonly ReportedRow[], name: string): Rival {
   const system = systemOf(row);
   const line = rows.filter(({ cell }) => cell?.case === row.cell?.case);
   const ratio = line.find(({ cell }) => cell?.ratio && cell.column.toLowerCase() === system);
   const isRated = ratio !== undefined && line.find((it) => systemOf(it) === system) === row;
   const rating = isRated ? ratingOf(ratio, line, (it) => quantity('', it, '').text) : undefined;
-  const label = system?.replace('redis', 'Redis') ?? row.name.replace(/,.*/, '');
+  const label = system?.replace('redis', 'Redis') ?? name.replace(/,.*/, '');
   return { ...quantity(label, row, row.unit), rowName: row.name, rating };
 }
 
@@ -66,9 +66,10 @@ export function rivalOf(row: ReportedRow, rows: readonly ReportedRow[]): Rival {
 export function figureOf(report: BenchmarkReport, title: string, name: string): Figure[] {
   const own = rowOf(report, `conclave: ${name}`) ?? rowOf(report, `Conclave: ${name}`);
   if (own === undefined) return [];
-  const rivals = ['etcd', 'tuned etcd']
-    .flatMap((peer) => rowOf(report, `${peer}: ${name}`) ?? [])
-    .map((row) => rivalOf(row, report.rows));
+  const rivals = ['etcd', 'tuned etcd'].flatMap((peer) => {
+    const row = rowOf(report, `${peer}: ${name}`);
+    return row === undefined ? [] : rivalOf(row, report.rows, peer);
+  });
   return [{ title, ours: quantity('Conclave', own, own.unit), rivals }];
 }
 
@@ -117,7 +118,7 @@ function electionHeadlines(report: BenchmarkReport): Unlabelled[] {
   return report.rows.flatMap((row) => {
     if (row.headline === undefined) return [];
     const paper = rowOf(report, `paper, ${row.name}`);
-    const rivals = paper ? [{ ...rivalOf(paper, []), label: 'Raft paper' }] : [];
+    const rivals = paper ? [rivalOf(paper, [], 'Raft paper')] : [];
     const ours = quantity('Conclave', row, row.unit);
     return { ...row.headline, ours, rivals, details: rangeOf(row) };
   });

@@ -41,7 +41,7 @@ export interface ReportedPlot extends PlotSpec {
   readonly series: readonly { readonly name: string; readonly points: readonly PlotPoint[] }[];
 }
 
-export interface BenchmarkReport {
+export interface BenchmarkReport extends Pick<Benchmark, 'rivalries'> {
   readonly name: string;
   readonly description: string;
   readonly title: string;
@@ -77,7 +77,7 @@ export async function runBenchmark(
     settings.signal.throwIfAborted();
     if (run > 0) measured.push(rows);
   }
-  const { name, description } = benchmark;
+  const { name, description, rivalries } = benchmark;
   const { quick, seed } = settings;
   const context = contextFor(benchmark, settings, 0);
   const rows = gatherRows(measured);
@@ -93,6 +93,7 @@ export async function runBenchmark(
     runs,
     ...configurationOf(benchmark, context, rows),
     rows,
+    ...(rivalries !== undefined && { rivalries }),
     comparisons: resolved(benchmark.comparisons).flatMap((each) => compare(each, measured)),
     plots: resolved(benchmark.plots).flatMap((plot) => gatherPlot(plot, measured)),
   };

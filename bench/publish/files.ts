@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { plotFile } from '../framework/svg-plot.js';
+import { BENCHMARKS } from '../registry.js';
 import { chartsOf, type Results, type StepResult, withResults } from './documents.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -11,15 +12,25 @@ export const CHARTS_FOLDER = 'docs/benchmarks';
 const RESULTS_FILE = join(ROOT, 'bench/publish/results.jsonl');
 const DOCUMENTS = ['README.md', 'docs/start/benchmarks.md'];
 
+/** Saved results get the current rivalries, so that a new declaration needs no new measurement. */
+function withRivalries(result: StepResult): StepResult {
+  const benchmarks = result.benchmarks.map((report) => {
+    const { rivalries = [] } = BENCHMARKS.find(({ name }) => name === report.name) ?? {};
+    return { ...report, rivalries };
+  });
+  return { ...result, benchmarks };
+}
+
 export function loadResults(): Map<string, StepResult> {
   const lines = existsSync(RESULTS_FILE) ? readFileSync(RESULTS_FILE, 'utf8').split('\n') : [];
   const steps = lines.filter((line) => line !== '').map((line) => JSON.parse(line) as StepResult);
-  return new Map(steps.map((result) => [result.step, result]));
+  return new Map(steps.map((result) => [result.step, withRivalries(result)]));
 }
 
 /** Saves the results with five significant digits, and without the plots that no document shows. */
 export function saveResults(results: Results): void {
   const shorten = (key: string, value: unknown): unknown => {
+    if (key === 'rivalries') return undefined;
     if (key === 'plots') return (value as { isDetail?: boolean }[]).filter((it) => !it.isDetail);
     return typeof value === 'number' ? Number(value.toPrecision(5)) : value;
   };

@@ -206,14 +206,34 @@ test('bench summary: each way to be behind is a loss', async (t) => {
   const [ours, ...others] = compared('SIGKILL', 'times', 105, 100) as [Row, Row, Row];
   const surely = { ...ours, samples: [111, 112, 113, 114, 115] };
   const byMedians = [...compared('SIGKILL', 'times', 160, 130).slice(0, 2), others[1]];
-  const row = (name: string, unit: string, value: number, column = ''): Row => {
-    return { name, unit, value, cell: { case: column === '' ? name : 'script', column } };
-  };
   const cases: readonly (readonly [readonly Row[], RegExp])[] = [
     [[surely, ...others], /after a kill . 105 ms . etcd: 100 ms/],
     [byMedians, /after a kill . 160 ms . etcd: 130 ms/],
-    [[row('a', 'calls/s', 10, 'conclave'), row('b', 'calls/s', 20, 'redis')], /10\/s . Redis/],
-    [[row('conclave mapreduce sort', 's', 5), row('GNU sort', 's', 3)], /Sorting.*GNU sort/],
   ];
   for (const [rows, loss] of cases) t.match(lossLines([await reportOfRuns([rows])]), [loss]);
+});
+
+test('bench summary: a declaration gives the rivals, and the better direction', async (t) => {
+  const row = (label: string, column: string, unit: string, value: number): Row => {
+    return { name: `${label}, ${column}`, unit, value, cell: { case: label, column } };
+  };
+  const rows = [
+    row('ping', 'a', 'µs', 20),
+    row('ping', 'b', 'µs', 10),
+    row('ping', 'other', 'µs', 1),
+    row('quiz', 'a', 'points', 20),
+    row('quiz', 'b', 'points', 10),
+    row('a', 'memory', 'MB', 30),
+    row('b', 'memory', 'MB', 10),
+  ];
+  const lossesIf = async (direction: 'higher' | 'lower') => {
+    const better = { µs: 'lower', MB: 'lower', points: direction } as const;
+    const rivalries = [{ ours: 'a', rivals: ['b'], better }];
+    return lossLines([await reportOfRuns([rows], { rivalries })]);
+  };
+  t.same(await lossesIf('higher'), [
+    'Fixed "a" | 30 MB | b: 10 MB | 3× as much',
+    'Fixed "ping" | 20 µs | b: 10 µs | 2× as long',
+  ]);
+  t.match((await lossesIf('lower')).at(-1), 'Fixed "quiz" | 20 points | b: 10 points');
 });

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import type { Row } from '../../bench/framework/benchmark.js';
 import { headlinesOf } from '../../bench/framework/headlines.js';
+import { pairsOf } from '../../bench/framework/losses.js';
 import { formatMedian, summarise } from '../../bench/framework/statistics.js';
 import { withResults } from '../../bench/publish/documents.js';
 import { generatedFiles, loadResults, ROOT } from '../../bench/publish/files.js';
@@ -34,6 +35,31 @@ test('bench:publish: the saved results have all seven headline figures', async (
   const reports = loadResults().get('overview')?.benchmarks ?? [];
   const ratings = headlinesOf(reports).map(({ rivals }) => rivals.filter((it) => it.rating).length);
   t.same(ratings, [1, 1, 2, 2, 0, 0, 0]);
+});
+
+/** The names of the published rows that are compared with no other system, by benchmark. */
+const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
+  amplification: /^(filling|overwriting), /,
+  capacity: /^\d+ servers, /,
+  durable: /^(put|send|send with history|(no|idle) instances), /,
+  // The paper's times are quoted from other hardware, so they are neither wins nor losses.
+  election: /^(serve, |(paper, )?\d+–\d+ ms, )/,
+  failover: /^conclave: (thread|SIGSTOP (after a slow sync|of a clerk's server)), |trials$|load$/,
+  mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
+};
+
+test('bench:publish: each compared row has a declared rival and a better direction', async (t) => {
+  for (const { step, benchmarks } of loadResults().values()) {
+    for (const report of benchmarks) {
+      const pairs = pairsOf(report).filter(({ better }) => better !== undefined);
+      const declared = new Set(pairs.flatMap(({ ours, theirs }) => [ours, theirs]));
+      const undeclared = report.rows
+        .filter((row) => row.cell !== undefined && !row.cell.ratio && !declared.has(row))
+        .map(({ name }) => name)
+        .filter((name) => !WITHOUT_RIVAL[report.name]?.test(name));
+      t.same(undeclared, [], `${step}: add these to the rivalries of ${report.name}`);
+    }
+  }
 });
 
 test('bench:publish: a figure or a chart with fewer than three runs is left out', async (t) => {

@@ -1,5 +1,5 @@
 /** Builds benchmark reports from given rows, without measuring. */
-import type { Benchmark, Row } from '../../bench/framework/benchmark.js';
+import type { Benchmark, Rivalry, Row } from '../../bench/framework/benchmark.js';
 import {
   type BenchmarkReport,
   type RunSettings,
@@ -7,6 +7,12 @@ import {
 } from '../../bench/framework/runner.js';
 
 export const MACHINE = { cpu: 'a CPU', cores: 2, memoryGB: 4, system: 'linux' };
+
+const RIVALRY: Rivalry = {
+  ours: 'Conclave',
+  rivals: ['etcd', 'tuned etcd'],
+  better: { 'operations/s': 'higher', ms: 'lower' },
+};
 
 export function reportOfRuns(
   runs: readonly (readonly Row[])[],
@@ -17,6 +23,7 @@ export function reportOfRuns(
     name: 'fixed',
     description: 'd',
     options: [],
+    rivalries: [RIVALRY],
     ...benchmark,
     runs: { full: runs.length, quick: 1 },
     run: ({ run }) => runs[run - 1] ?? [],
