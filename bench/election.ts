@@ -9,6 +9,7 @@
  * If a flag such as `--loss` changes the setup, each experiment runs with and without the change.
  */
 import { join } from 'node:path';
+import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 import { stream } from '../src/runtime/random/prng.js';
 import { usage } from '../src/runtime/support/errors.js';
 import { ELECTION_MS } from '../src/store/replicas/options.js';
@@ -45,6 +46,8 @@ interface Experiment extends Omit<ElectionSetup, 'dataDir' | 'seed' | 'signal'> 
   readonly headline?: Row['headline'] | undefined;
   /** The fraction of `trials` to run. */
   readonly share: number;
+  /** The experiment gets only `BRIEF_TRIALS`, because the overview shows it only in a table. */
+  readonly isBrief?: boolean;
   /** The paper's results, if the paper has the same setup. */
   readonly paper?: PaperResults | undefined;
 }
@@ -64,8 +67,10 @@ const QUICK_RANGES = [24, 300, 155];
 const TRIALS_MIN = 100;
 /** Without loss, the overview is about medians, which need fewer trials. */
 const MEDIAN_TRIALS_MIN = 30;
+const BRIEF_TRIALS = 6;
 const CDF_POINTS = 40;
 const DETECTION = 'A killed thread is detected at once, and a frozen one after the timeout.';
+const BRIEF_NOTE = "The overview gives serve only a few trials. 'bench election' has more.";
 const PAPER_SERIES = 'Raft paper, as published';
 
 /** Clusters with shorter timeouts run alone, because a 1 ms delay would distort the result. */
@@ -116,7 +121,7 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
   };
   const headlineOf = (title: string, nodes: string, timeouts: TimeoutRange) => {
     const setup = [nodes, `timeouts ${rangeName(timeouts)}`, ...describeFaults(faults)].join(', ');
-    return { title: `Election time ${title}`, setup };
+    return { title: `Election time ${title}`, setup, trialsMin: trialsMinOf(context) };
   };
   const serve = (event: string, kills: boolean): Experiment => {
     const { changes, ...setup } = setupOf(SERVE.nodes);
@@ -129,16 +134,16 @@ function variantsOf(context: RunContext, range: TimeoutRange | undefined, isChan
     ];
     // The label says that only a thread fails. `bench failover` kills or freezes a whole server.
     const label = name.join(', ').replace('leader', 'thread');
+    const threads = `serve on ${setup.nodes} threads`;
     const mode = { isServe: true, isProtected: true, kills };
     return {
       name: name.join(', '),
       label,
       series: label,
-      headline: headlineOf(
-        kills ? 'after a kill' : 'after a freeze',
-        `serve on ${setup.nodes} threads`,
-        { minMs, maxMs },
-      ),
+      headline: {
+        ...headlineOf(kills ? 'after a kill' : 'after a freeze', threads, { minMs, maxMs }),
+        substituteFor: kills ? 'SIGKILL' : 'SIGSTOP',
+      },
       share: 1,
       minMs,
       maxMs,
@@ -178,7 +183,12 @@ function experimentsOf(context: RunContext): Experiment[] {
   const defaults = variantsOf(context, undefined, false);
   const changed = variantsOf(context, range, true);
   const isChanged = range !== undefined || changed.some((it, at) => it.name !== defaults[at]?.name);
-  if (isChanged || isOverview) {
+  if (isOverview && !isChanged) {
+    // The failover trials give the overview's election times, but Windows cannot freeze a process.
+    const [killed, frozen, paper] = defaults;
+    return [{ ...killed, isBrief: true }, { ...frozen, isBrief: SENDS_SIGNALS }, paper];
+  }
+  if (isChanged) {
     return changed.flatMap((it, at) => {
       const usual = defaults[at] as Experiment;
       return usual.name === it.name ? [it] : [{ ...usual, headline: undefined }, it];
@@ -202,9 +212,15 @@ function secondsOf({ option, isSet }: RunContext): number {
   return isSet('trials') && !isSet('duration') ? Infinity : option('duration');
 }
 
-/** The overview needs 100 trials for a p99, and has no time for more. */
-function trialsOf({ option, isSet, isOverview }: RunContext): number {
-  return isOverview && !isSet('trials') ? TRIALS_MIN : option('trials');
+function trialsMinOf({ isOverview, option }: RunContext): number {
+  return isOverview && option('loss') === 0 ? MEDIAN_TRIALS_MIN : TRIALS_MIN;
+}
+
+/** The overview runs only the trials that it needs, and leaves the remaining time to `failover`. */
+function trialsOf({ isBrief, share }: Experiment, context: RunContext): number {
+  const { option, isSet, isOverview } = context;
+  if (isOverview && !isSet('trials')) return isBrief ? BRIEF_TRIALS : trialsMinOf(context);
+  return Math.max(1, Math.round(option('trials') * share));
 }
 
 /** Experiments that run at the same time, each on `clusters` clusters. */
@@ -287,7 +303,7 @@ async function runExperiment(
   context: RunContext,
 ): Promise<Outcome> {
   const outcome: Outcome = { trials: [], unfinished: 0 };
-  const wanted = Math.max(1, Math.round(trialsOf(context) * experiment.share));
+  const wanted = trialsOf(experiment, context);
   const graceMs = Math.max(GRACE_MS_MIN, GRACE_TIMEOUTS * experiment.maxMs);
   let started = 0;
   const runLane = async (lane: readonly ElectionTrials[]): Promise<void> => {
@@ -489,9 +505,9 @@ function plotsOf(context: RunContext): PlotSpec[] {
 function sampleSizeNotes(
   experiments: readonly Experiment[],
   rows: readonly Pick<Row, 'name' | 'samples'>[],
-  { isOverview, option }: RunContext,
+  context: RunContext,
 ): string[] {
-  const needed = isOverview && option('loss') === 0 ? MEDIAN_TRIALS_MIN : TRIALS_MIN;
+  const needed = trialsMinOf(context);
   const small = experiments
     .map(({ name }) => rows.find((row) => row.name === `${name}, median`)?.samples?.length ?? 0)
     .filter((count) => count < needed);
@@ -511,7 +527,12 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name' | 'samples
   return [
     `${serve} ${DETECTION}`,
     `paper setup: ${PAPER_NODES} nodes, ${variant}, on threads. The paper's broadcasts took 15 ms.`,
-    ...sampleSizeNotes(experiments, rows, context),
+    ...(experiments.some(({ isBrief }) => isBrief) ? [BRIEF_NOTE] : []),
+    ...sampleSizeNotes(
+      experiments.filter(({ isBrief }) => !isBrief),
+      rows,
+      context,
+    ),
     ...(unfinished.length === 0
       ? []
       : [

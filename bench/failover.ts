@@ -1,8 +1,9 @@
 /**
  * Measures failover as a client sees it: the longest gap in acknowledged writes after the leader
- * fails. Conclave has its default options. If etcd is installed, it gets the same faults, once with
- * its defaults and once with a short timeout. Each system's needless elections show the price of
- * its speed.
+ * fails. The same trials give the election time, which ends when the winner logs its victory.
+ * Conclave has its default options. If etcd is installed, it gets the same faults, once with its
+ * defaults and once with a short timeout. Each system's needless elections show the price of its
+ * speed.
  */
 import { SENDS_SIGNALS } from '../src/runtime/platform/system.js';
 import { ELECTION_BETWEEN_MS, SILENCE_MICROS } from '../src/store/replicas/options.js';
@@ -77,23 +78,30 @@ function settingsOf({ option }: RunContext, system: System): DeploymentSettings 
   return { replicas: option('nodes'), electionMs, latencyMs: option('latency') };
 }
 
-function start(system: System, sandbox: Sandbox, context: RunContext): Promise<Deployment> {
-  return (system === 'conclave' ? startCluster : startEtcd)(sandbox, settingsOf(context, system));
+function start(
+  system: System,
+  sandbox: Sandbox,
+  context: RunContext,
+  more: Pick<DeploymentSettings, 'logsElections'> = {},
+): Promise<Deployment> {
+  const settings = { ...settingsOf(context, system), ...more };
+  return (system === 'conclave' ? startCluster : startEtcd)(sandbox, settings);
 }
 
 /** Starts each system once, and returns a subject for each case on each system. */
 async function startAll(cases: readonly FailoverCase[], sandbox: Sandbox, context: RunContext) {
+  const logsElections = cases.some(({ timesElection }) => timesElection);
   const started = await Promise.all(
     systemsOf(context).map(async (system) => {
-      return { system, deployment: await start(system, sandbox, context) };
+      return { system, deployment: await start(system, sandbox, context, { logsElections }) };
     }),
   );
-  return cases.flatMap((it) => started.map((on): Subject => ({ ...on, case: it, gapsMs: [] })));
+  return cases.flatMap((it) => started.map((on) => subjectOf(it, on.deployment, on.system)));
 }
 
-const onConclave = (it: FailoverCase, deployment: Deployment): Subject => {
-  return { system: 'conclave', case: it, deployment, gapsMs: [] };
-};
+function subjectOf(it: FailoverCase, deployment: Deployment, system: System = 'conclave'): Subject {
+  return { system, case: it, deployment, gapsMs: [], electionsMs: [] };
+}
 
 function trialPhase(
   schedule: Schedule,
@@ -102,7 +110,12 @@ function trialPhase(
   return async (sandbox, budget, context) => {
     const subjects = await startSubjects(sandbox, context);
     await schedule(subjects, { budget, context, sandbox });
-    return subjects.flatMap((subject) => gapRows(subject, subjects));
+    const timed = subjects.filter((subject) => subject.case.timesElection);
+    return [
+      ...timeRows(subjects.map(gapsOf)),
+      ...timeRows(timed.map(electionsOf)),
+      ...subjects.flatMap(trialPoints),
+    ];
   };
 }
 
@@ -126,7 +139,7 @@ const CALM: Phase = {
       startControlled(sandbox, settingsOf(context, 'conclave'), faultsOf(context)),
       startAll(possible([CASES.killed, CASES.stopped, CASES.frozen]), sandbox, context),
     ]);
-    return [onConclave(CASES.thread, single), ...subjects];
+    return [subjectOf(CASES.thread, single), ...subjects];
   }),
 };
 
@@ -138,7 +151,7 @@ const AFTER_HICCUPS: Phase = {
     // The stall is injected into Node.js, so etcd cannot have it.
     Object.assign(sandbox.environment, stallableIn(sandbox));
     // Its hiccup is the shortest, so it starts first. Otherwise two trials would overlap.
-    return [onConclave(CASES.afterSlowSync, await start('conclave', sandbox, context)), ...paused];
+    return [subjectOf(CASES.afterSlowSync, await start('conclave', sandbox, context)), ...paused];
   }),
 };
 
@@ -153,7 +166,7 @@ const OWN_SERVER: Phase = {
   msMin: 6000,
   run: trialPhase(inTurn, async (sandbox, context) => {
     const store = await startStoreCluster(sandbox, settingsOf(context, 'conclave'));
-    return [onConclave(CASES.ownServer, store)];
+    return [subjectOf(CASES.ownServer, store)];
   }),
 };
 
@@ -215,33 +228,53 @@ function titleOf(system: System): string {
   return system === 'conclave' ? 'Conclave' : system === 'etcd' ? titleOfPeer(system) : system;
 }
 
-function gapRows(subject: Subject, subjects: readonly Subject[]): Row[] {
-  const { system, gapsMs } = subject;
-  const { name, label } = subject.case;
+/** One system's times in one line of the table. */
+interface Times extends Pick<FailoverCase, 'name' | 'label'> {
+  readonly system: System;
+  readonly samples: readonly number[];
+}
+
+function gapsOf({ system, case: { name, label }, gapsMs }: Subject): Times {
+  return { system, name, label, samples: gapsMs };
+}
+
+function electionsOf({ system, case: { name, label }, electionsMs }: Subject): Times {
+  return { system, name: `${name} election`, label: `election, ${label}`, samples: electionsMs };
+}
+
+function timeRows(all: readonly Times[]): Row[] {
+  return all.flatMap((times) =>
+    systemRows(
+      times,
+      all.filter(({ name }) => name === times.name),
+    ),
+  );
+}
+
+/** `line` has the times of all systems in the same case, with Conclave's first. */
+function systemRows({ system, name, label, samples }: Times, line: readonly Times[]): Row[] {
   const row = (statistic: string, unit: string, value: number, column = statistic): Row => {
     const cell = { case: label, group: titleOf(system), column };
     return { name: `${system}: ${name}, ${statistic}`, unit, value, cell };
   };
-  const rivals = subjects.filter((it) => it.case === subject.case);
   const isOurs = system === 'conclave';
   // The table has one column of trials, with the smallest sample of any system.
-  const fewest = Math.min(...rivals.map((it) => it.gapsMs.length));
+  const fewest = Math.min(...line.map((it) => it.samples.length));
   const column = { case: label, column: 'trials' };
   const trials: Row[] = [
     ...(isOurs ? [{ name: `${name}, trials`, unit: 'trials', value: fewest, cell: column }] : []),
-    { ...row('trials', 'trials', gapsMs.length), isDetail: true },
+    { ...row('trials', 'trials', samples.length), isDetail: true },
   ];
-  if (gapsMs.length === 0) return trials;
-  const { median, max } = summarise(gapsMs);
-  const oursMs = (rivals[0] as Subject).gapsMs;
+  if (samples.length === 0) return trials;
+  const { median, max } = summarise(samples);
+  const oursMs = (line[0] as Times).samples;
   const cell = { case: label, column: system, ratio: 'times' } as const;
   const hasRatio = !isOurs && oursMs.length > 0;
   return [
     ...trials,
-    { ...row('median', 'ms', median), samples: gapsMs, pooled: 'median' },
+    { ...row('median', 'ms', median), samples, pooled: 'median' },
     { ...row('max', 'ms', max, 'worst'), pooled: 'max' },
     ...(hasRatio ? [{ ...row('ratio', '×', median / summarise(oursMs).median), cell }] : []),
-    ...trialPoints(subject),
   ];
 }
 
@@ -292,6 +325,7 @@ function notesOf(context: RunContext, rows: readonly Pick<Row, 'name'>[]): strin
   const isShared = context.isOverview && systemsOf(context).length > 1;
   return [
     `Election timeouts: ${timeoutsOf(context)}.`,
+    'The election rows have the same trials, from the signal until the winner logs its victory.',
     ...(has('full load, elections')
       ? [`Full load is ${FULL_LOAD_CLIENTS} clients that write. No server fails during it.`]
       : []),

@@ -48,7 +48,7 @@ const OVERVIEW: Readonly<Record<string, number>> = {
   election: 18,
   failover: 29,
 };
-/** With etcd, failover needs five trials of three systems. */
+/** With etcd, failover needs five trials of three systems. It also gets what `election` leaves. */
 const OVERVIEW_WITH_ETCD: typeof OVERVIEW = { throughput: 30, election: 18, failover: 67 };
 /**
  * One run of the overview plans to end `seconds` after the process started, which includes any

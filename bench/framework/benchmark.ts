@@ -109,8 +109,16 @@ export interface Row {
    * the median of the runs' values.
    */
   readonly pooled?: 'median' | 'max' | 'sum';
-  /** Marks an election time for the headlines. `setup` names its nodes, timeouts and faults. */
-  readonly headline?: { readonly title: string; readonly setup: string };
+  /** Marks an election time on threads for the headlines. */
+  readonly headline?: {
+    readonly title: string;
+    /** Names the nodes, the timeouts and the faults. */
+    readonly setup: string;
+    /** A smaller sample is inconclusive. */
+    readonly trialsMin?: number;
+    /** The headlines prefer the election time that `failover` has measured with this signal. */
+    readonly substituteFor?: 'SIGKILL' | 'SIGSTOP';
+  };
   /** True if a histogram of `samples` is printed below the table. */
   readonly hasHistogram?: boolean;
   /** Adds the value to a plot. The rows of one `series` form a line over `x`. */

@@ -26,6 +26,10 @@ export interface Figure {
   readonly ours: Quantity;
   /** The strongest comes last. Only failover has a tuned etcd. */
   readonly rivals: readonly Rival[];
+  /** True if the figure comes from threads, so it must not be compared with the others. */
+  readonly isOnThreads?: boolean;
+  /** Why a figure without a rating is inconclusive. */
+  readonly shortfall?: string | undefined;
 }
 
 export interface Headline extends Figure {
@@ -36,6 +40,7 @@ export interface Headline extends Figure {
   readonly details: readonly Quantity[];
 }
 
+export const THREADS_TITLE = 'Separately, on threads';
 export const HEADLINE_CLIENTS = 50;
 const FAULTS = { SIGKILL: 'a kill', SIGSTOP: 'a freeze' };
 
@@ -101,51 +106,79 @@ function throughputHeadlines(report: BenchmarkReport): Unlabelled[] {
   });
 }
 
-function failoverHeadlines(report: BenchmarkReport): Unlabelled[] {
+/** A flag that only `election` could apply, such as `--loss`, changes only the threads' times. */
+function hasElectionTime(signal: string, reports: readonly BenchmarkReport[]): boolean {
+  const failover = reports.find(({ name }) => name === 'failover');
+  const election = reports.find(({ name }) => name === 'election');
+  if (!failover || !rowOf(failover, `conclave: ${signal} election, median`)) return false;
+  const ignored = failover.ignoredFlags ?? [];
+  return !election || ignored.every((flag) => election.ignoredFlags?.includes(flag));
+}
+
+function failoverHeadlines(
+  report: BenchmarkReport,
+  reports: readonly BenchmarkReport[],
+): Unlabelled[] {
   const { servers = 'servers', timeouts = 'as shipped' } = report.configuration;
-  return Object.entries(FAULTS).flatMap(([fault, words]) => {
-    const rows = report.rows.filter(({ name }) => name.endsWith(`: ${fault}, median`));
-    const trials = counted(Math.min(...rows.map(({ samples = [] }) => samples.length)), 'trial');
-    return figureOf(report, `Failover after ${words}, ${trials}`, `${fault}, median`).map((it) => {
-      const setup = `${servers}, timeouts: ${timeouts}`;
-      return { ...it, setup, details: rangeOf(rows[0] as ReportedRow) };
+  const setup = `${servers}, timeouts: ${timeouts}`;
+  const headlineOf = (title: string, name: string): Unlabelled[] =>
+    figureOf(report, title, name).map((figure) => {
+      const own = rowOf(report, `conclave: ${name}`) as ReportedRow;
+      return { ...figure, setup, details: rangeOf(own) };
     });
+  return Object.entries(FAULTS).flatMap(([signal, words]) => {
+    const rows = report.rows.filter(({ name }) => name.endsWith(`: ${signal}, median`));
+    const trials = counted(Math.min(...rows.map(({ samples = [] }) => samples.length)), 'trial');
+    const election = headlineOf(`Election time after ${words}`, `${signal} election, median`);
+    return [
+      ...(hasElectionTime(signal, reports) ? election : []),
+      ...headlineOf(`Failover after ${words}, ${trials}`, `${signal}, median`),
+    ];
   });
 }
 
+function shortfallOf(row: ReportedRow, report: BenchmarkReport): string | undefined {
+  if ((row.samples?.length ?? 0) < (row.headline?.trialsMin ?? 0)) return 'too few trials';
+  return rowOf(report, row.name.replace(/median$/, 'unfinished')) && 'time ran out';
+}
+
 /** The report has a row of the paper only for plain Raft in the paper's setup. */
-function electionHeadlines(report: BenchmarkReport): Unlabelled[] {
+function threadHeadlines(
+  report: BenchmarkReport,
+  reports: readonly BenchmarkReport[],
+): Unlabelled[] {
   return report.rows.flatMap((row) => {
     if (row.headline === undefined) return [];
+    const { title, setup, substituteFor } = row.headline;
+    if (substituteFor !== undefined && hasElectionTime(substituteFor, reports)) return [];
     const paper = rowOf(report, `paper, ${row.name}`);
     const rivals = paper ? [rivalOf(paper, [], 'Raft paper')] : [];
     const ours = quantity('Conclave', row, row.unit);
-    return { ...row.headline, ours, rivals, details: rangeOf(row) };
+    const shortfall = shortfallOf(row, report);
+    return { title, setup, ours, rivals, details: rangeOf(row), shortfall, isOnThreads: true };
   });
 }
 
 const SOURCES = [
   { benchmark: 'throughput', subject: 'Writes and reads', pick: throughputHeadlines },
-  { benchmark: 'failover', subject: 'Failover', pick: failoverHeadlines },
-  { benchmark: 'election', subject: 'Election time', pick: electionHeadlines },
+  { benchmark: 'failover', subject: 'Failover trials', pick: failoverHeadlines },
+  { benchmark: 'election', subject: 'Separately', pick: threadHeadlines },
 ];
 
-/** Adds the limits of a report: its notes on small samples, and the flags that it ignored. */
-function withLimits(setup: string, { notes, ignoredFlags = [] }: BenchmarkReport): string {
-  const shortfalls = notes.flatMap(
-    (note) => /^(Too few trials|Time ran out)/.exec(note)?.[0] ?? [],
-  );
+/** Adds the flags that the benchmark ignored. */
+function withLimits(setup: string, { ignoredFlags = [] }: BenchmarkReport): string {
   const ignored = ignoredFlags.length > 0 ? [`cannot apply ${listOf(ignoredFlags)}`] : [];
-  const some = shortfalls.length > 0 ? [`${listOf(shortfalls).toLowerCase()} in some cases`] : [];
-  return `${[setup, ...some, ...ignored].join('; ')}.`;
+  return `${[setup, ...ignored].join('; ')}.`;
 }
 
-/** Returns those of the seven headline figures that were measured. */
+/** Returns those of the headline figures that were measured. */
 export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
   return SOURCES.flatMap(({ benchmark, pick }) => {
     const report = reports.find(({ name }) => name === benchmark);
     if (report === undefined) return [];
-    return pick(report).map((it) => ({ ...it, benchmark, setup: withLimits(it.setup, report) }));
+    return pick(report, reports).map((headline) => {
+      return { ...headline, benchmark, setup: withLimits(headline.setup, report) };
+    });
   });
 }
 
@@ -153,40 +186,57 @@ export function headlinesOf(reports: readonly BenchmarkReport[]): Headline[] {
 export function setupsOf(reports: readonly BenchmarkReport[]): string[] {
   return SOURCES.flatMap(({ benchmark, subject, pick }) => {
     const report = reports.find(({ name }) => name === benchmark);
-    const setups = [...new Set(report && pick(report).map(({ setup }) => setup))].join('; ');
+    const headlines = report ? pick(report, reports) : [];
+    const setups = [...new Set(headlines.map(({ setup }) => setup))].join('; ');
     return report && setups !== '' ? `${subject}: ${withLimits(setups, report)}` : [];
   });
 }
 
-export function figureTable(figures: readonly Figure[]): Table {
-  const lines = figures.flatMap(({ title, ours, rivals }) => {
-    if (rivals.length === 0) return [[title, ours.text, MISSING, MISSING]];
-    return rivals.map(({ label, text, rating }, at) => {
-      const own = at === 0 ? [title, ours.text] : ['', ''];
-      return [...own, `${label}: ${text}`, rating?.text ?? MISSING];
-    });
+function linesOf({ title, ours, rivals, shortfall = MISSING }: Figure): string[][] {
+  if (rivals.length === 0) return [[title, ours.text, MISSING, shortfall]];
+  return rivals.map(({ label, text, rating }, at) => {
+    const own = at === 0 ? [title, ours.text] : ['', ''];
+    return [...own, `${label}: ${text}`, rating?.text ?? shortfall];
   });
+}
+
+/** The figures of threads come last, under a heading of their own. */
+export function figureTable(figures: readonly Figure[]): Table {
+  const main = figures.filter(({ isOnThreads }) => !isOnThreads).flatMap(linesOf);
+  const apart = figures.filter(({ isOnThreads }) => isOnThreads).flatMap(linesOf);
+  const lines = [
+    ...main,
+    ...(apart.length > 0 ? [[`${THREADS_TITLE}:`, '', '', '']] : []),
+    ...apart,
+  ];
   // Without other systems, the last columns are empty.
-  const titles = ['Conclave', 'rival', RATIO_TITLE].filter((_, at) => {
-    return lines.some((line) => line[at + 1] !== MISSING);
+  const titles = ['Conclave', 'rival', RATIO_TITLE];
+  const last = titles.findLastIndex((_, at) => {
+    return [...main, ...apart].some((line) => line[at + 1] !== MISSING);
   });
   return plainTable(
-    titles,
-    lines.map((line) => line.slice(0, titles.length + 1)),
+    titles.slice(0, last + 1),
+    lines.map((line) => line.slice(0, last + 2)),
   );
 }
 
 const ELECTION_AND_FAILOVER =
-  'Election time ends when every node knows the new leader, while failover is the longest gap ' +
-  "in a client's writes when a whole server fails.";
+  'Election time lasts from the signal until the new leader logs its victory. Failover is the ' +
+  "longest gap in a client's writes in the same trials.";
 
 const FAILOVER_RATIO =
   "Conclave's failover is CPU-bound, while etcd waits for its timer, so their ratio " +
   'depends on the machine.';
 
+const ON_THREADS = 'On threads, election time ends when every node knows the new leader.';
+
 /** Returns the sentences that explain the figures of failover. */
 export function definitionsOf(headlines: readonly Headline[]): string[] {
   const failover = headlines.find(({ benchmark }) => benchmark === 'failover');
   if (failover === undefined) return [];
-  return [ELECTION_AND_FAILOVER, ...(failover.rivals.length > 0 ? [FAILOVER_RATIO] : [])];
+  return [
+    ELECTION_AND_FAILOVER,
+    ...(failover.rivals.length > 0 ? [FAILOVER_RATIO] : []),
+    ...(headlines.some(({ isOnThreads }) => isOnThreads) ? [ON_THREADS] : []),
+  ];
 }

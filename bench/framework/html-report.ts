@@ -8,6 +8,7 @@ import {
   type Headline,
   headlinesOf,
   type Quantity,
+  THREADS_TITLE,
 } from './headlines.js';
 import { costsOf, lossesOf, remarksOn } from './losses.js';
 import { machineLine } from './machine.js';
@@ -15,6 +16,7 @@ import type { BenchmarkReport, ReportedPlot } from './runner.js';
 import { PLOT_STYLE, svgPlot } from './svg-plot.js';
 import { spansOf, type Table, tablesOf } from './table.js';
 import { detailTables, factsOf } from './text-report.js';
+import { type Span, TIMELINE_TITLE, typicalTrial } from './timeline.js';
 
 const STYLE = `
 :root { color-scheme: light dark; --page: #f6f7f9; --warning: #9a4a00; }
@@ -44,6 +46,10 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
 .bars span { color: var(--faint); } .bars data { text-align: right; }
 .bars i { height: 0.5rem; min-width: 2px; border-radius: 2px; background: var(--c0); }
 .bars i ~ i { background: var(--peer); }
+.timeline { align-content: center; display: grid; gap: 0.3rem; grid-column: span 2; }
+.timeline div { display: flex; align-items: center; gap: 0.5rem; font-size: 0.8rem; }
+.timeline b { box-sizing: border-box; padding: 0.2rem 0.5rem; border-radius: 2px; flex: none;
+  min-width: min-content; color: var(--paper); background: var(--c0); }
 .pair { display: flex; flex-wrap: wrap; column-gap: 2.5rem; margin-bottom: 1.5rem; }
 .pair > div { flex: 1 1 30rem; min-width: 0; } .pair p { font-size: 0.88rem; }
 pre { margin: 0 0 0.8rem; padding: 0.5rem 0.7rem; overflow-x: auto; font-size: 0.8rem;
@@ -111,20 +117,40 @@ function barList(quantities: readonly Quantity[]): string {
  * A card compares a figure with its rivals', and its badge rates it against the strongest one.
  * Without a rival, the card shows the figure's details instead.
  */
-function card({ title, setup, ours, rivals, details }: Headline): string {
+function card({ title, setup, ours, rivals, details, shortfall }: Headline): string {
   const figure = escapeXml(ours.text).replace(/^[\d.,]+/, '<b>$&</b>');
   const { label = '', rating } = rivals.at(-1) ?? {};
   const badgeClass = { faster: ' ahead', slower: ' behind' }[rating?.verdict as string] ?? '';
   const words = rating?.text
     .replace(/(faster|slower)$/, `$1 than ${label}`)
     .replace(/(winner|trials)$/, `$1 against ${label}`);
-  const badge = words && `<span class="ratio${badgeClass}">${escapeXml(words)}</span>`;
+  const remark = words ?? shortfall;
+  const badge = remark && `<span class="ratio${badgeClass}">${escapeXml(remark)}</span>`;
   const others = rivals.toReversed();
   return [
     `<div class="card">${tag('h2', title)}`,
     `<div class="result"><span>${figure}</span>${badge ?? ''}</div>`,
     `${barList(others.length === 0 ? details : [ours, ...others])}${tag('p', setup)}</div>`,
   ].join('');
+}
+
+function timeline(spans: readonly Span[]): string {
+  const longestMs = Math.max(...spans.map(({ ms }) => ms));
+  const bars = spans.map(({ title, ms, end }) => {
+    const width = `calc((100% - 7rem) * ${(ms / longestMs).toFixed(2)})`;
+    return `<div>kill<b style="width:${width}">${title}</b>${end}</div>`;
+  });
+  const caption = tag('p', "Conclave's kill that is closest to both medians, drawn to scale.");
+  const picture = [tag('h2', TIMELINE_TITLE), ...bars, caption].join('');
+  return spans.length === 0 ? '' : `<div class="card timeline">${picture}</div>`;
+}
+
+/** Returns a row with the cards of one benchmark, followed by `more`. */
+function cardRow(headlines: readonly Headline[], name: string, more = ''): string {
+  const cards = headlines.filter(({ benchmark }) => benchmark === name).map(card);
+  return cards.length === 0 && more === ''
+    ? ''
+    : `<div class="cards">${cards.join('')}${more}</div>`;
 }
 
 function section(report: BenchmarkReport): string {
@@ -175,8 +201,7 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
   const reports = [...benchmarks].sort((a, b) => rank(a) - rank(b));
   const plots = reports.flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
   const headlines = headlinesOf(benchmarks);
-  const elections = headlines.filter(({ benchmark }) => benchmark === 'election');
-  const cardRows = [headlines.filter((it) => !elections.includes(it)), elections];
+  const isMixed = new Set(headlines.map(({ isOnThreads }) => isOnThreads)).size > 1;
   const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
   const busy = `The machine was busy (${load?.cpuPercent}% CPU), so these results are noisy.`;
   return [
@@ -185,9 +210,12 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     `<title>Conclave benchmarks</title><style>${STYLE}${PLOT_STYLE}</style></head><body>`,
     `<header><h1>Conclave benchmarks</h1>${tag('p', origin.join(' · '))}</header>`,
     load?.isBusy ? `<p class="warning">${busy}</p>` : '',
-    ...cardRows.map((row) => `<div class="cards">${row.map(card).join('')}</div>`),
+    cardRow(headlines, 'throughput', timeline(typicalTrial(benchmarks))),
+    cardRow(headlines, 'failover'),
     `<p class="conditions">${escapeXml(definitionsOf(headlines).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
+    isMixed ? tag('h2', THREADS_TITLE) : '',
+    cardRow(headlines, 'election'),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     `<div class="pair">${lossSection(benchmarks)}${headlines.length > 0 ? QUESTIONS : ''}</div>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),

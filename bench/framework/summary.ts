@@ -4,17 +4,20 @@ import { figureTable, headlinesOf, setupsOf } from './headlines.js';
 import { costsOf, lossesOf, remarksOn } from './losses.js';
 import type { BenchmarkReport } from './runner.js';
 import { renderTable } from './table.js';
+import { timelineLines, typicalTrial } from './timeline.js';
 
 export const SUMMARY_COLUMNS = 80;
 /** The header and the name of the report take the other two lines. */
 const LINES_MAX = 22;
 
-/** Renders the headline figures, and as many losses as fit. */
+/** Renders the headline figures, then a typical trial and as many losses as fit. */
 export function summaryText(reports: readonly BenchmarkReport[], columns: number): string {
   const headlines = headlinesOf(reports);
   const shown = headlines.flatMap(({ rivals }) => rivals.map(({ rowName }) => rowName));
   const losses = lossesOf(reports).filter(({ rivals }) => !shown.includes(rivals[0].rowName));
   const wrap = (text: string): string[] => hanging('', text, columns).split('\n');
+  const picture = timelineLines(typicalTrial(reports), columns);
+  const setups = setupsOf(reports).flatMap(wrap);
   for (let count = losses.length; ; count--) {
     const figures = [...headlines, ...costsOf(reports), ...losses.slice(0, count)];
     const rest = losses.length - count;
@@ -22,11 +25,12 @@ export function summaryText(reports: readonly BenchmarkReport[], columns: number
       ...(rest > 0 ? [`The report lists ${rest} more ${rest > 1 ? 'losses' : 'loss'}.`] : []),
       ...remarksOn(losses.slice(0, count)),
     ];
-    const lines = [
+    const table = [
       ...renderTable(figureTable(figures), columns),
       ...(remarks.length > 0 ? wrap(remarks.join(' ')) : []),
-      ...setupsOf(reports).flatMap(wrap),
     ];
-    if (lines.length <= LINES_MAX || count === 0) return lines.join('\n');
+    const lines = [...table, ...picture, ...setups];
+    if (lines.length <= LINES_MAX) return lines.join('\n');
+    if (count === 0) return [...table, ...setups].join('\n');
   }
 }

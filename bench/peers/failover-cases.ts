@@ -17,6 +17,8 @@ export interface FailoverCase {
   /** The case in the table. */
   readonly label: string;
   readonly fault: Fault;
+  /** The trials also measure the election time. */
+  readonly timesElection?: boolean;
   /** Runs before each trial, and leaves the cluster idle. The client then starts with the fault. */
   readonly hiccup?: (deployment: Deployment, sandbox: Sandbox) => Promise<void>;
   /** The leader thaws as soon as writes have resumed, so its followers learn the delay. */
@@ -71,9 +73,9 @@ async function stallOneSync(deployment: Deployment, sandbox: Sandbox): Promise<v
 
 export const CASES = {
   thread: { name: 'thread', label: 'thread dies (one process)', fault: 'thread' },
-  killed: { name: 'SIGKILL', label: 'killed (SIGKILL)', fault: 'SIGKILL' },
+  killed: { name: 'SIGKILL', label: 'killed (SIGKILL)', fault: 'SIGKILL', timesElection: true },
   stopped: { name: 'SIGTERM', label: 'stopped (SIGTERM)', fault: 'SIGTERM' },
-  frozen: { name: 'SIGSTOP', label: 'frozen (SIGSTOP)', fault: 'SIGSTOP' },
+  frozen: { name: 'SIGSTOP', label: 'frozen (SIGSTOP)', fault: 'SIGSTOP', timesElection: true },
   afterPause: {
     name: 'SIGSTOP after a pause',
     label: `frozen, ${PAUSE.idleMs / 1000} s after a pause of ${PAUSE.ms} ms`,

@@ -69,7 +69,7 @@ export const recoveringTogether: Schedule = async (subjects, { budget, context }
   // The default etcd waits for a timer of a second, so it need not wait for the others' recovery.
   const isEarly = ({ system }: Subject): boolean => system === 'etcd' && !context.option('from');
   // A kill needs a restart, so its rounds are longer.
-  for (const [each, ms] of budget.divide(cases, (it) => (it === CASES.killed ? 3 : 2))) {
+  for (const [each, ms] of budget.divide(cases, (it) => (it === CASES.killed ? 5 : 4))) {
     const endMs = performance.now() + ms;
     const rivals = subjects.filter((it) => it.case === each).reverse();
     const trials = (): number => Math.min(...rivals.map((it) => it.gapsMs.length));

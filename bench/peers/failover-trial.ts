@@ -1,4 +1,4 @@
-/** One trial of `bench failover`: fails the leader, and measures the gap in a client's writes. */
+/** One trial of `bench failover`: fails the leader, and times the election and the write gap. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +8,7 @@ import type { RunContext } from '../framework/benchmark.js';
 import { connectClerk } from '../store/client.js';
 import type { Deployment } from '../systems/deployments.js';
 import { stop } from '../systems/sandbox.js';
+import { electionMsIn, recordLogs } from './election-log.js';
 import { type FailoverCase, type Fault, WARM_UP_MS } from './failover-cases.js';
 import { longestGap, type SteadyWriter, startWriter, WRITE_EVERY_MS } from './steady-writer.js';
 
@@ -34,6 +35,8 @@ export interface Subject {
   readonly case: FailoverCase;
   readonly deployment: Deployment;
   readonly gapsMs: number[];
+  /** The election times of the same trials. A trial has none if its winner logged nothing. */
+  readonly electionsMs: number[];
 }
 
 /** Brings the failed leader back. */
@@ -99,7 +102,7 @@ async function measureGap(
   throw new ConclaveError('TIMEOUT', `${failure}: ${subject.case.label}. ${advice}`);
 }
 
-/** Fails the leader, and adds the gap to the subject's results. */
+/** Fails the leader, and adds the trial's times to the subject's results. */
 export async function runTrial(subject: Subject, context: RunContext): Promise<Recover> {
   const { deployment, gapsMs } = subject;
   const { name, fault, hiccup, isShortFreeze } = subject.case;
@@ -116,7 +119,12 @@ export async function runTrial(subject: Subject, context: RunContext): Promise<R
     }
     // A restarted server can take over the leadership. The fault would then hit a follower.
     if (hiccup === undefined && (await deployment.leader()) !== leader) return async () => {};
+    const stopRecording = recordLogs(subject.case.timesElection ? deployment.processes : []);
+    // The logs have the time of the system clock. `measureGap` sends the signal synchronously.
+    const signalUnixMs = Date.now();
     gapsMs.push(await measureGap(subject, child, writer, context));
+    const electionMs = electionMsIn(stopRecording(), signalUnixMs);
+    if (electionMs !== undefined) subject.electionsMs.push(electionMs);
   } finally {
     writer.close();
   }

@@ -16,6 +16,7 @@ import { lossesOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
 import { type Table, tablesOf } from '../framework/table.js';
+import { timelineLines, typicalTrial } from '../framework/timeline.js';
 import { formatPublished, publishable } from './publishable.js';
 import { OVERVIEW, STEPS } from './steps.js';
 
@@ -157,23 +158,23 @@ function summary(results: Results): string {
     return reportsOf(results, step).flatMap((report) => figureOf(report, title, name));
   });
   const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
-  const sentences = [
-    `These are the medians of \`npm run bench -- --runs ${reports[0]?.runs}\`.`,
-    `Servers and clients share ${machine.cores} cores (${machine.cpu}).`,
-    ...setupsOf(reports),
-  ];
-  const sources = [
-    "¹ Conclave's own protocol, from",
-    `${link('`bench store --against etcd`', 'the-stores-own-client')}.`,
-    `² From ${link('`bench throughput --latency 10ms --against etcd`', 'servers-at-a-distance')}.`,
-    `See ${link('all losses', 'where-conclave-loses')} and the ${link('method', 'method')}.`,
-  ];
   const warning = warningOf(
     results,
     FURTHER_ROWS.map(([step]) => step),
   );
+  const conditions = [
+    `${warning}Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
+      `their clients share ${machine.cores} cores.`,
+    'Writes have 256 bytes, and are synced to disk. The tuned etcd has short election timeouts.',
+    `¹ From ${link('`bench store`', 'the-stores-own-client')}. ` +
+      `² From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}.`,
+    `See ${link('all losses', 'where-conclave-loses')}, the ${link('settings', 'overview')} and ` +
+      `the ${link('method', 'method')}.`,
+  ];
   const table = markdownTable(figureTable([...headlinesOf(reports), ...further]));
-  return [table, wrap(warning + sentences.join(' ')), sources.join('\n')].join('\n\n');
+  const picture = timelineLines(typicalTrial(reports), 100);
+  const block = picture.length > 0 ? [['```text', ...picture, '```'].join('\n')] : [];
+  return [table, ...block, conditions.join('\n')].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {

@@ -29,6 +29,8 @@ export interface DeploymentSettings {
   readonly electionMs?: number | undefined;
   /** The one-way delay between the processes of a cluster. Clients have none. Default 0. */
   readonly latencyMs?: number;
+  /** The servers log their elections to standard error, as JSON. Default false. */
+  readonly logsElections?: boolean;
 }
 
 export interface Deployment {
@@ -98,6 +100,7 @@ function serveCommand(sandbox: Sandbox, port: number, settings: DeploymentSettin
     ...['--fsync', fsync ? 'always' : 'never'],
     ...(shards === undefined ? [] : ['--shards', shards]),
     ...(electionMs === undefined ? [] : ['--election', electionMs]),
+    ...(settings.logsElections ? ['--log-format', 'json'] : []),
   ];
 }
 
@@ -190,13 +193,14 @@ export async function startEtcd(sandbox: Sandbox, settings: DeploymentSettings) 
   const url = (port: number | undefined): string => `http://127.0.0.1:${port}`;
   const linked = await linkPorts(sandbox, peerPorts, settings);
   const members = linked.map((port, index) => `m${index}=${url(port)}`).join();
+  const logLevel = settings.logsElections ? 'info' : 'error';
   const heartbeatMs = Math.ceil((electionMs ?? 0) / 10);
   const commands = ports.map((port, index) => [
     ...['etcd', '--name', `m${index}`, '--data-dir', sandbox.directory()],
     ...['--listen-client-urls', url(port), '--advertise-client-urls', url(port)],
     ...['--listen-peer-urls', url(peerPorts[index]), '--initial-cluster', members],
     ...['--initial-advertise-peer-urls', url(linked[index])],
-    ...['--logger', 'zap', '--log-level', 'error', ...(fsync ? [] : ['--unsafe-no-fsync'])],
+    ...['--logger', 'zap', '--log-level', logLevel, ...(fsync ? [] : ['--unsafe-no-fsync'])],
     ...(electionMs ? ['--election-timeout', electionMs, '--heartbeat-interval', heartbeatMs] : []),
   ]);
   const statusOf = async (port: number): Promise<EtcdStatus> => {

@@ -17,6 +17,9 @@ test('bench failover: writes resume in every case, on real servers', withEtcd, a
     t.ok(medianOf(`conclave: ${name}, median`) > 0, name);
   t.ok(medianOf('tuned etcd: SIGSTOP after a pause, median') > 0);
   for (const system of ['conclave', 'etcd', 'tuned etcd']) {
+    for (const signal of ['SIGKILL', 'SIGSTOP']) {
+      t.ok(medianOf(`${system}: ${signal} election, median`) > 0, `${system}, ${signal}`);
+    }
     t.ok(medianOf(`${system}: full load, writes`) > 0, system);
     t.ok(medianOf(`${system}: full load, elections`) >= 0, system);
   }

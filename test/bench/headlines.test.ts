@@ -106,7 +106,7 @@ test('bench: a card and the summary name the flags that a benchmark cannot apply
   const benchmarks = (await reportsOf(/SIG/)).map((it) => ({ ...it, ignoredFlags: ['--loss'] }));
   const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks });
   t.equal(page.match(/cannot apply --loss/g)?.length, 2);
-  t.match(summaryText(benchmarks, 200), /Failover: .*cannot apply --loss/);
+  t.match(summaryText(benchmarks, 200), /Failover trials: .*cannot apply --loss/);
 });
 
 test('bench report: without etcd it has four full cards, and compares with nothing', async (t) => {
@@ -163,22 +163,62 @@ test('bench: every output gives the same verdict, and keeps a loss without one',
   }
 });
 
+/** The saved overview, with changes to some of its reports. */
+function overviewWith(changes: Record<string, (report: BenchmarkReport) => object> = {}) {
+  const reports = loadResults().get('overview')?.benchmarks ?? [];
+  return reports.map(
+    (report): BenchmarkReport => ({ ...report, ...changes[report.name]?.(report) }),
+  );
+}
+
 test('bench report: only plain Raft stands beside the paper, without a verdict', async (t) => {
-  const all = loadResults().get('overview')?.benchmarks ?? [];
-  const benchmarks = all.filter(({ name }) => name === 'election');
+  const benchmarks = overviewWith().filter(({ name }) => name === 'election');
   t.same(
-    headlinesOf(benchmarks).map(({ title, setup, rivals }) => [
-      title,
-      setup.replace(/;.*/, '.'),
-      rivals[0]?.text,
-    ]),
-    [
-      ['Election time after a kill', 'serve on 3 threads, timeouts 300–600 ms.', undefined],
-      ['Election time after a freeze', 'serve on 3 threads, timeouts 300–600 ms.', undefined],
-      ['Election time of plain Raft', 'plain Raft on 5 threads, timeouts 150–300 ms.', '171 ms'],
-    ],
+    headlinesOf(benchmarks).map(({ rivals }) => rivals[0]?.text),
+    [undefined, undefined, '171 ms'],
   );
   t.notMatch(htmlReport({ machine: MACHINE, versions: {}, benchmarks }), /× (faster|slower)/);
+});
+
+test('bench report: a shortfall appears only on its own card', async (t) => {
+  const row = (title: string, trials: number): Row => {
+    const headline = { title, setup: 'threads', trialsMin: 30 };
+    return {
+      name: `${title}, median`,
+      unit: 'ms',
+      value: 1,
+      samples: Array(trials).fill(1),
+      headline,
+    };
+  };
+  const rows = [
+    row('a', 29),
+    row('b', 30),
+    row('c', 30),
+    { name: 'c, unfinished', unit: 'trials', value: 1 },
+  ];
+  const notes = () => ['Too few trials for a conclusion in 1 of 3 cases.'];
+  const report = await reportOfRuns([rows], { name: 'election', notes });
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks: [report] });
+  t.same(
+    page.match(/"card">.*?<\/p>/g)?.map((card) => /too few trials|time ran out/i.exec(card)?.[0]),
+    ['too few trials', undefined, 'time ran out'],
+  );
+  t.match(summaryText([report], 80), /^a +1 ms +– +too few trials\nb +1 ms +– +–$/m);
+});
+
+test('bench summary: the picture shows one real trial to scale, and clamps nothing', async (t) => {
+  const pictureOf = async (elections: number[], gaps: number[]) => {
+    const row = (name: string, samples: number[]): Row => {
+      return { name: `conclave: ${name}, median`, unit: 'ms', value: 0, samples, pooled: 'median' };
+    };
+    const rows = [row('SIGKILL election', elections), row('SIGKILL', gaps)];
+    const text = summaryText([await reportOfRuns([rows], { name: 'failover' })], 80);
+    return (text.match(/━+/g) ?? []).map(({ length }) => length);
+  };
+  t.same(await pictureOf([10, 50, 60], [160, 150, 20]), [10, 30]);
+  t.same(await pictureOf([30], [20]), [30, 20]);
+  t.same(await pictureOf([50], [20, 150]), [], 'these samples do not pair up');
 });
 
 test('bench summary: losses come from every table, also from a case without a phrase', async (t) => {

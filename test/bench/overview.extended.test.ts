@@ -23,16 +23,20 @@ test('bench --overview: prints one table in 24 lines, and writes a report', {
   t.equal(code, 0, stderr);
   t.match(stdout, /^(.{0,80}\n){1,24}$/);
   t.match(stdout, /^Writes, 50 clients.*× etcd\nReads, 50 clients.*× etcd$/m);
-  t.match(stdout, /^Election time after a kill.*\n.*freeze.*\n.*plain Raft.* Raft paper: 171 ms/m);
-  for (const fault of ['kill', 'freeze']) {
-    t.match(stdout, new RegExp(`^Failover after a ${fault}.* ms .* ms +too few trials$`, 'm'));
+  t.match(stdout, /on threads:\nElection time of plain Raft.* Raft paper: 171 ms/);
+  for (const time of ['Election time', 'Failover']) {
+    for (const fault of ['kill', 'freeze']) {
+      const line = `^${time} after a ${fault}.* ms .* ms +too few trials\\n +tuned etcd`;
+      t.match(stdout, new RegExp(line, 'm'));
+    }
   }
   t.match(stdout, /^The report lists \d+ more losses/m);
   t.notMatch(stdout, /MISSED|NaN|undefined/);
   t.match(stdout, /bench-report\.html\n$/);
   const report = readFileSync(join(directory, 'bench-report.html'), 'utf8');
   for (const title of [
-    'Election time',
+    'Election time after a freeze',
+    'A typical trial',
     'Conclave, killed',
     'tuned etcd, frozen',
     'timeouts: Conclave 600–1,200 ms',
@@ -53,6 +57,7 @@ test('bench --overview: prints one table in 24 lines, and writes a report', {
   t.match(tables, /etcd \d+\.\d+\.\d+ .*Redis \d+\.\d+\.\d+/, 'the versions are named');
   t.match(tables, /^write, first ≤\d.*× etcd .*× Redis/m);
   t.match(tables, /^idle, all processes( +\d[\d.,]*){6}/m);
+  t.match(tables, /^serve, thread killed +\d.*\nserve, thread frozen +\d/m);
   t.match(tables, /^paper setup, 150–300 ms +\d.* 171 +181 +415 +603/m);
   t.match(tables, /Where Conclave loses.*--latency.*--nodes.*--timeout.*--runs 3 --compare/s);
   t.notMatch(report, 'Write latency against throughput', 'a short run has too few samples');

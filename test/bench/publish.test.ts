@@ -37,6 +37,12 @@ test('bench:publish: the saved results have all seven headline figures', async (
   t.same(ratings, [1, 1, 2, 2, 0, 0, 0]);
 });
 
+test('bench:publish: the README has at most four lines of conditions', async (t) => {
+  const passage = withResults('<!-- results: summary -->\n<!-- end -->', loadResults());
+  const prose = passage.replace(/```.*```/s, '').match(/^[^|<\n].*/gm) ?? [];
+  t.ok(prose.length <= 4, prose.join('\n'));
+});
+
 /** The names of the published rows that are compared with no other system, by benchmark. */
 const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   amplification: /^(filling|overwriting), /,
