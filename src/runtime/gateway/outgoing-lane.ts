@@ -13,7 +13,7 @@ import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js
 import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
 import { type Connection, type Place, REFUSED, type Transport } from './transport.js';
-import { SenderWatch, TICK_MS } from './watch.js';
+import { SenderWatch } from './watch.js';
 
 /** New messages are dropped while more than this is queued. */
 const QUEUE_BYTES_MAX: Readonly<Record<Lane, number>> = {
@@ -23,8 +23,6 @@ const QUEUE_BYTES_MAX: Readonly<Record<Lane, number>> = {
 };
 /** The most data passed to the socket at once. The rest stays queued, where it can be dropped. */
 const AHEAD_BYTES = 256 * 1024;
-/** The bulk lane's rate limit: two thirds of 100 Mbit/s, leaving the rest for the other lanes. */
-const BULK_BYTES_PER_TICK = Math.floor((8 * 1024 * 1024 * TICK_MS) / 1000);
 /** The reconnect backoff in ticks, indexed by the number of attempts. The last value repeats. */
 const BACKOFF_TICKS = [0, 0, 1, 2, 3];
 /**
@@ -105,7 +103,6 @@ export class OutgoingLane {
   /** The most accurate recent sample of the other server's clock, on this connection. */
   #sample: (ClockSample & { readonly at: number }) | undefined;
   #isPumpScheduled = false;
-  #allowanceBytes: number;
   #attempts = 0;
   /** The number of quick redials since the connection was lost; undefined once they are over. */
   #probeCount: number | undefined;
@@ -120,7 +117,6 @@ export class OutgoingLane {
 
   constructor(options: OutgoingLaneOptions) {
     this.#options = options;
-    this.#allowanceBytes = options.lane === 'bulk' ? BULK_BYTES_PER_TICK : Number.POSITIVE_INFINITY;
     this.#dial();
   }
 
@@ -194,7 +190,6 @@ export class OutgoingLane {
   /** `isCovered`: the control lane shows that the peer is alive, so this lane rarely pings. */
   tick(isCovered = false): void {
     this.#ticksInState++;
-    if (this.#options.lane === 'bulk') this.#allowanceBytes = BULK_BYTES_PER_TICK;
     if (this.#isUp) {
       this.#checkLiveness(!isCovered || this.#ticksInState % COVERED_PING_TICKS === 1);
       return;
@@ -324,14 +319,13 @@ export class OutgoingLane {
     this.#pump();
   }
 
-  /** Moves queued data to the socket, up to `AHEAD_BYTES` and the rate limit. */
+  /** Moves queued data to the socket, up to `AHEAD_BYTES`. */
   readonly #pump = (): void => {
     this.#isPumpScheduled = false;
     const connection = this.#connection;
     if (!this.#isUp || connection === undefined || this.#writer.sizeBytes === 0) return;
-    const budget = Math.min(AHEAD_BYTES - connection.waitingBytes, this.#allowanceBytes);
+    const budget = AHEAD_BYTES - connection.waitingBytes;
     if (budget <= 0) return;
-    this.#allowanceBytes -= Math.min(budget, this.#writer.sizeBytes);
     this.#write(this.#writer.take(budget));
     if (this.#writer.sizeBytes > 0) return;
     this.#sentCount += this.#waitingCount;

@@ -95,6 +95,7 @@ export class Peer {
   flush(): void {
     this.#lanes.control.flush();
     this.#lanes.log.flush();
+    this.#lanes.bulk.flush();
   }
 
   keepAlive(): void {
@@ -177,6 +178,7 @@ export class Peer {
     const isCovered = isCurrent && this.#isConnected && control.silentTicks === 0;
     log.tick(isCovered);
     bulk.tick(isCovered);
+    this.#backpressure.tick();
     const isOneWay = control.isUp && this.#incoming.size === 0;
     this.#oneWayTicks = isOneWay ? this.#oneWayTicks + 1 : 0;
     const adviceTicks = this.#wasEverConnected ? ONE_WAY_TICKS : DNS_TICKS;

@@ -4,6 +4,7 @@
  * an election timeout. Messages on one lane arrive in order. There is no order between lanes.
  */
 import type { MessageKind } from '../../../actors/message-kinds.js';
+import { limit } from '../../../machines/limits.js';
 
 export const LANES = ['control', 'log', 'bulk'] as const;
 export type Lane = (typeof LANES)[number];
@@ -25,6 +26,14 @@ const LANE_OF_KIND: Readonly<Partial<Record<MessageKind, Lane>>> = {
   raftSnapshot: 'bulk',
 };
 
-export function laneOf(kind: MessageKind): Lane {
+/**
+ * A replica's reply of more than this size uses `bulk`. A client cannot know the size of a reply in
+ * advance, so its pipelined requests can cause many large ones. On `log`, they would delay the
+ * heartbeats and the other clients' renewals. A server of any release accepts them on any lane.
+ */
+const LOG_REPLY_BYTES_MAX = limit('gateway.logReplyBytes', 64 * 1024, [1, 64]);
+
+export function laneOf(kind: MessageKind, sizeBytes: number): Lane {
+  if (kind === 'rsmResult' && sizeBytes > LOG_REPLY_BYTES_MAX()) return 'bulk';
   return LANE_OF_KIND[kind] ?? 'log';
 }

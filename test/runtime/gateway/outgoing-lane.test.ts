@@ -174,17 +174,13 @@ test('lane: a full lane drops and counts messages, and uses no more memory', (t)
   t.end();
 });
 
-test('lane: a rate-limited lane sends chunks, with nothing between them', (t) => {
+test('lane: the bulk lane sends large messages in pieces, without a rate limit', (t) => {
   const far = new FarEnd('bulk');
   far.open();
   far.take();
   for (let n = 0; n < 4; n++) far.lane.send(message(n, 10 * MIB), 'me', 'you');
   far.tick();
-  t.same(numbers(far), []);
-  let ticks = 1;
-  for (; far.got.length < 4 && ticks < 100; ticks++) far.tick();
   t.same(numbers(far), [0, 1, 2, 3]);
-  t.ok(ticks >= 13, `8 MiB a second: 40 MiB in ${ticks} ticks`);
   far.tick(5);
   t.ok(far.pings >= 4, 'when all has arrived it pings');
   t.end();

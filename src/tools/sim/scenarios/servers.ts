@@ -136,9 +136,9 @@ class ServersRun {
       this.#known[server] = nextIncarnation({ id: `disk ${server}`, life: 0 }, 'first');
       this.#onDisk[server] = this.#known[server];
     }
-    sim.splitLinks((from, to, kind) => {
+    sim.splitLinks((from, to, kind, sizeBytes) => {
       const isLocal = this.#serverOf.get(from) === this.#serverOf.get(to);
-      return isLocal ? 0 : 1 + LANES.indexOf(laneOf(kind));
+      return isLocal ? 0 : 1 + LANES.indexOf(laneOf(kind, sizeBytes));
     });
     sim.invariant('S44', () => this.#forgottenVote());
     this.#planGatewayDeaths();
