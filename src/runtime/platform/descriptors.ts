@@ -3,7 +3,7 @@
  * that cannot open a file crashes, so the ports turn new clients away before that happens. Only
  * Linux reports the numbers; on other systems no client is refused.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { HAS_PROC } from './system.js';
 
 const RESERVE = { share: 1 / 8, min: 64, max: 512 };
@@ -11,7 +11,7 @@ const RESERVE = { share: 1 / 8, min: 64, max: 512 };
 const HANDSHAKE_SHARE = 1 / 4;
 /** A port always accepts this many clients, even if the process's own files reach the reserve. */
 const CLIENTS_MIN = 8;
-/** Counting takes about 1 µs per descriptor, so a count is reused for 20 times as long. */
+/** Listing takes about 1 µs per descriptor, so a count is reused for 20 times as long. */
 const REUSE_MS_PER_DESCRIPTOR = 0.02;
 
 let usage = { open: 0, limit: Infinity, validUntilMs: 0 };
@@ -39,7 +39,8 @@ function usedShareOfReserve(): number {
     try {
       const limits = readFileSync('/proc/self/limits', 'utf8');
       const limit = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity);
-      const open = readdirSync('/proc/self/fd').length;
+      // Since Linux 6.2, the folder's size is the count. Older kernels report 0.
+      const open = statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length;
       usage = { open, limit, validUntilMs: nowMs + open * REUSE_MS_PER_DESCRIPTOR };
     } catch (error) {
       return (error as NodeJS.ErrnoException).code === 'EMFILE' ? 1 : 0;
