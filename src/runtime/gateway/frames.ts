@@ -10,6 +10,7 @@
  *     message   Kind, sender's incarnation, sender, receiver, correlation and payload.
  *     question  JSON (`questions.ts`), sent instead of a hello. The answer has the same type.
  *     client    Every frame on the connection of a remote client (`client-protocol.ts`).
+ *     version   The cluster version that the accepting server has stored since the hello (1 byte).
  *
  * After the hello, frames of an unknown type are skipped, because a later version may send them.
  */
@@ -24,6 +25,7 @@ export const MESSAGE = 4;
 /** The first type after the three message types. */
 export const QUESTION = 7;
 export const CLIENT = 8;
+export const VERSION = 9;
 
 export const LENGTH_BYTES = 4;
 /** A frame that declares a greater length closes the connection. */

@@ -50,10 +50,8 @@ export const actor: EndpointBinding = {
         } else if (message.type === 'add') gateway?.add(message.server, message.place);
         else if (message.type === 'remove') gateway?.remove(message.server);
         else if (message.type === 'know') gateway?.know(message.server, message.disk);
-        else if (message.type === 'useVersion') {
-          gateway?.useVersion(message.version);
-          post({ type: 'usingVersion', version: message.version });
-        } else if (gateway !== undefined) post({ type: 'stats', stats: gateway.stats() });
+        else if (message.type === 'useVersion') gateway?.useVersion(message.version);
+        else if (gateway !== undefined) post({ type: 'stats', stats: gateway.stats() });
       });
     });
   },

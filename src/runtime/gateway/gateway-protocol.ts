@@ -33,8 +33,6 @@ export type GatewayMessage =
   | GatewayEvent
   | { readonly type: 'listening'; readonly port: number }
   | { readonly type: 'failed'; readonly code: ErrorCode; readonly message: string }
-  /** No connection with an older cluster version is left. */
-  | { readonly type: 'usingVersion'; readonly version: number }
   /** A question from a caller that need not be a member. The `answer` must carry the same id. */
   | {
       readonly type: 'asked';

@@ -32,6 +32,8 @@ import { TICK_MS } from './watch.js';
 
 /** At shutdown, queued messages that a peer has not accepted within this time are dropped. */
 const CLOSE_MS = 1_000;
+/** A peer that has not announced a new cluster version after 3.5 s is disconnected. */
+const SWITCH_TICKS_MAX = 10;
 
 /** The events that the gateway reports to the main thread. */
 export type GatewayEvent =
@@ -44,8 +46,10 @@ export type GatewayEvent =
     }
   /** A peer has presented a new disk identity or incarnation, which must be stored. */
   | { readonly type: 'met'; readonly server: string; readonly disk: ServerIdentity }
-  /** A member uses a newer cluster version. It is refused until `useVersion`. */
+  /** A member uses a newer cluster version. Its hellos are refused until `useVersion`. */
   | { readonly type: 'newerVersion'; readonly version: number }
+  /** Every connection now leads to a peer that has stored this version; see `useVersion`. */
+  | { readonly type: 'usingVersion'; readonly version: number }
   /** The time that a majority of servers agree on may have changed. */
   | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
   /** A warning for the operator. */
@@ -87,6 +91,8 @@ export class Gateway implements KnownPeers {
   readonly #timer: NodeJS.Timeout;
   readonly #clock = new MajorityClock();
   #self: Identity;
+  /** The ticks since `useVersion`. Undefined once `usingVersion` has been reported. */
+  #switchTicks: number | undefined;
   #listener: Listener | undefined;
   #isClosed = false;
   #keptAliveAt = 0;
@@ -130,31 +136,43 @@ export class Gateway implements KnownPeers {
     const address = serverAddress(server);
     void this.#peers.get(address)?.close();
     const { transport, now, report, onNotice } = this.#options;
-    const self = this.#self;
+    const self = () => this.#self;
     const peer = new Peer({
       self,
       transport,
       now,
       server,
       place,
-      authenticate: (other) => answerMismatch(other, self, server) ?? this.#checkDisk(other),
+      authenticate: (other) => answerMismatch(other, self(), server) ?? this.#checkDisk(other),
       onChange: (isConnected, reason) => report({ type: 'changed', server, isConnected, reason }),
       onDown: () => onNotice({ type: 'down', node: address, at: now(), isCertain: false }),
       onOverflow: this.#options.relay.onOverflow,
       onClockSample: () => this.#compareClocks(),
+      onVersion: (version) => {
+        if (version > this.#version) report({ type: 'newerVersion', version });
+        else this.#finishSwitch();
+      },
     });
     this.#peers.set(address, peer);
   }
 
   /**
-   * Switches to a newer cluster version. All connections are opened again, so that every later
-   * message goes only to a peer that has switched too.
+   * Switches to a cluster version that this server has stored. The connections stay open, because
+   * new handshakes and lost messages would stall writes. The gateway announces the version to its
+   * peers, and reports `usingVersion` when each has announced it too or has been disconnected.
    */
   useVersion(protocol: number): void {
-    if (protocol === this.#self.protocol) return;
-    this.#self = { ...this.#self, protocol };
-    for (const { options } of [...this.#peers.values()]) this.add(options.server, options.place);
-    for (const incoming of [...this.#incoming]) incoming.destroy();
+    if (protocol !== this.#self.protocol) {
+      this.#self = { ...this.#self, protocol };
+      this.#reconnect([...this.#peers.values()].filter((peer) => !peer.isConnected));
+      for (const incoming of this.#incoming) {
+        // A newer version can have stricter rules for the handshake.
+        const hello = incoming.hello && { ...incoming.hello, protocol };
+        if (hello && !refusalOf(hello, this.#self, this)) incoming.announceVersion(protocol);
+      }
+    }
+    this.#switchTicks ??= 0;
+    this.#finishSwitch();
   }
 
   /** Closes a peer's connections and refuses new ones. */
@@ -224,16 +242,35 @@ export class Gateway implements KnownPeers {
     for (const incoming of this.#incoming) incoming.destroy();
   }
 
+  get #version(): number {
+    return this.#self.protocol ?? CLUSTER_VERSION;
+  }
+
+  /** A peer announces no version if it cannot store it, or if it runs release 0.7.0 or earlier. */
+  #finishSwitch(): void {
+    if (this.#switchTicks === undefined) return;
+    const outdated = [...this.#peers.values()].filter((peer) => peer.version < this.#version);
+    if (outdated.length > 0 && this.#switchTicks < SWITCH_TICKS_MAX) return;
+    this.#switchTicks = undefined;
+    this.#reconnect(outdated);
+    this.#options.report({ type: 'usingVersion', version: this.#version });
+  }
+
+  /** Closes the peers' connections in both directions, and dials with the current version. */
+  #reconnect(peers: readonly Peer[]): void {
+    for (const { options } of peers) this.add(options.server, options.place);
+  }
+
   #accept(accepted: Accepted): IncomingConnection {
     const { relay } = this.#options;
-    const self = this.#self;
+    const self = () => this.#self;
     const { connection } = accepted;
     const incoming: IncomingConnection = new IncomingConnection({
       connection,
       self,
       authenticate: (hello) =>
         accepted.refusal ??
-        refusalOf(hello, self, this) ??
+        refusalOf(hello, self(), this) ??
         this.#checkCaller(hello, accepted) ??
         this.#checkDisk(hello) ??
         this.#checkVersion(hello),
@@ -281,7 +318,7 @@ export class Gateway implements KnownPeers {
   }
 
   #checkVersion({ protocol }: Hello): string | undefined {
-    if (protocol === (this.#self.protocol ?? CLUSTER_VERSION)) return undefined;
+    if (protocol === this.#version) return undefined;
     this.#options.report({ type: 'newerVersion', version: protocol });
     return SWITCHING;
   }
@@ -325,6 +362,8 @@ export class Gateway implements KnownPeers {
       this.#options.onNotice({ type: 'suspect', node, silentMicros: 1000 * TICK_MS * silentTicks });
     }
     for (const incoming of this.#incoming) incoming.tick(this.#peerOf(incoming)?.controlBytes);
+    if (this.#switchTicks !== undefined) this.#switchTicks++;
+    this.#finishSwitch();
     this.#compareClocks();
   }
 

@@ -15,6 +15,7 @@ import {
   PING,
   QUESTION,
   receivedFrame,
+  VERSION,
 } from './frames.js';
 import { decodeHello, encodeGreeting, type Hello, type Identity } from './hello.js';
 import { MessageReader } from './messages.js';
@@ -23,7 +24,7 @@ import { ReceiverWatch } from './watch.js';
 
 export interface IncomingOptions {
   readonly connection: Connection;
-  readonly self: Identity;
+  readonly self: () => Identity;
   /** Returns the reason for refusing a hello, or undefined to accept it. */
   readonly authenticate: (hello: Hello) => string | undefined;
   /** Called if the peer sends a question instead of a hello; see `questions.ts`. */
@@ -104,6 +105,11 @@ export class IncomingConnection implements ConnectionHandler {
     if (this.#hello !== undefined) this.#acknowledge();
   }
 
+  /** Notifies the peer that this server has stored a newer cluster version. */
+  announceVersion(version: number): void {
+    this.#options.connection.write([frameOf(VERSION, Uint8Array.of(version))]);
+  }
+
   destroy(): void {
     this.#options.connection.destroy();
   }
@@ -136,7 +142,7 @@ export class IncomingConnection implements ConnectionHandler {
     }
     this.#hello = hello;
     this.#reader.limitBytes = FRAME_BYTES_MAX;
-    connection.write([frameOf(HELLO, encodeGreeting(self))]);
+    connection.write([frameOf(HELLO, encodeGreeting(self()))]);
     this.#options.welcomed();
   }
 

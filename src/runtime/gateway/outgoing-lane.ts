@@ -4,11 +4,12 @@
  * is unreachable, the message is dropped and counted, as on any network.
  */
 
+import { CLUSTER_VERSION, isSupportedVersion } from '../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
 import type { OverflowListener } from '../router/overflow.js';
 import { clearTimeout, setTimeout, unixMs } from '../support/timers.js';
-import { FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived } from './frames.js';
+import { FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived, VERSION } from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
@@ -49,7 +50,8 @@ export interface OutgoingLaneOptions {
   readonly server: string;
   /** Undefined if the peer must not be contacted. The lane then stays down. */
   readonly place: Place | undefined;
-  readonly self: Identity;
+  /** Returns this server's identity, whose cluster version can rise. */
+  readonly self: () => Identity;
   readonly transport: Transport;
   readonly now: () => number;
   /** Returns a reason if the server that answered is not the expected one. */
@@ -63,6 +65,8 @@ export interface OutgoingLaneOptions {
   readonly onRefused?: () => void;
   /** The first sample of the other server's clock has arrived on this connection. */
   readonly onClockSample?: () => void;
+  /** Called when the peer announces that it has stored a newer cluster version. */
+  readonly onVersion?: (version: number) => void;
   /** Called for each message that is too large or finds the queue full. */
   readonly onOverflow?: OverflowListener;
 }
@@ -88,6 +92,7 @@ export class OutgoingLane {
   #isUp = false;
   /** The instance id of the process that last answered. */
   #instance: string | undefined;
+  #version = CLUSTER_VERSION;
   #isClosed = false;
   #onClosed = (): void => {};
   #writer = new MessageWriter();
@@ -122,6 +127,11 @@ export class OutgoingLane {
 
   get isUp(): boolean {
     return this.#isUp;
+  }
+
+  /** The newest cluster version whose messages this lane may carry. */
+  get version(): number {
+    return this.#version;
   }
 
   /** The number of ticks for which the peer has left data or a ping unacknowledged. */
@@ -225,11 +235,11 @@ export class OutgoingLane {
     this.#ticksInState = 0;
     this.#reason = undefined;
     const reader = new FrameReader((body) => this.#handleFrame(body));
+    const hello = helloOf(self(), server, lane);
+    // The peer accepts the hello only if it uses the same version.
+    this.#version = hello.protocol;
     const connection: Connection = transport.dial(place, {
-      opened: () => {
-        const hello = encodeGreeting(helloOf(self, server, lane));
-        connection.write([frameOf(HELLO, hello)]);
-      },
+      opened: () => connection.write([frameOf(HELLO, encodeGreeting(hello))]),
       received: (bytes) => {
         if (reader.tryRead(bytes)) return;
         this.#end('that is not the peer port of a Conclave server: check the address');
@@ -243,6 +253,10 @@ export class OutgoingLane {
   #handleFrame(body: Buffer): void {
     if (body[0] === HELLO && !this.#isUp) this.#handleAnswer(body.subarray(1));
     else if (body[0] === RECEIVED && this.#isUp) this.#arrived(...readReceived(body));
+    else if (body[0] === VERSION && this.#isUp && isSupportedVersion(body[1])) {
+      this.#version = body[1];
+      this.#options.onVersion?.(this.#version);
+    }
   }
 
   #handleAnswer(body: Buffer): void {

@@ -111,6 +111,15 @@ export class Peer {
     return { isConnected: this.#isConnected, reason: this.#reason, lanes, build, stateSettings };
   }
 
+  get isConnected(): boolean {
+    return this.#isConnected;
+  }
+
+  /** The newest cluster version whose messages every lane may carry. */
+  get version(): number {
+    return Math.min(...Object.values(this.#lanes).map((lane) => lane.version));
+  }
+
   /** Whether a message on the control lane would be sent now instead of being queued. */
   get isReachable(): boolean {
     return this.#lanes.control.isUp;
@@ -174,7 +183,7 @@ export class Peer {
     const isSilent = this.controlBytes === bytes && this.#isConnected;
     this.#inbound = { bytes: this.controlBytes, silentTicks: isSilent ? silentTicks + 1 : 0 };
     // An earlier release closes each connection on which it receives nothing.
-    const isCurrent = (this.options.self.protocol ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
+    const isCurrent = (this.options.self().protocol ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
     const isCovered = isCurrent && this.#isConnected && control.silentTicks === 0;
     log.tick(isCovered);
     bulk.tick(isCovered);

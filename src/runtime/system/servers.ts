@@ -248,9 +248,9 @@ export class Servers {
 
   /**
    * Irreversibly moves this server to a newer cluster version. The order matters. First the
-   * data directory gets the version, so that an earlier release refuses it. Then the gateway drops
-   * its connections of the old version. Only then may the actors use the new version. Rejects with
-   * `STORAGE` or `CLOSED`.
+   * data directory gets the version, so that an earlier release refuses it. Then the gateway waits
+   * until each peer has stored it too, or disconnects that peer. Only then may the actors use the
+   * new version. Rejects with `STORAGE` or `CLOSED`.
    *
    * @internal
    */

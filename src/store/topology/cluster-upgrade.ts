@@ -1,7 +1,7 @@
 /**
  * Decides when a cluster that an earlier release created moves to this release's cluster version.
- * Any server may decide that. The other servers follow when it reconnects to them with the new
- * version; see `docs/inside/storage.md`.
+ * Any server may decide that. The other servers follow when it announces the new version to them;
+ * see `docs/inside/storage.md`.
  */
 
 import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';

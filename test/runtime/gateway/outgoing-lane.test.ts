@@ -39,7 +39,7 @@ class FarEnd {
       lane,
       server: 'b',
       place: { host: 'b', port: 1 },
-      self: { ...IDENTITY, server: 'a', instance: '1' },
+      self: () => ({ ...IDENTITY, server: 'a', instance: '1' }),
       transport: { dial: (_, handler) => this.#dial(handler) } as Transport,
       now: () => this.now,
       authenticate: () => undefined,

@@ -19,7 +19,7 @@ test('peer: a new server suspects the firewall only after DNS caches have expire
   const peer = new Peer({
     server: 'b',
     place: { host: 'b', port: 1 },
-    self: { ...IDENTITY, server: 'a', instance: '1' },
+    self: () => ({ ...IDENTITY, server: 'a', instance: '1' }),
     transport: { dial } as Transport,
     now: () => 0,
     authenticate: () => undefined,
@@ -54,7 +54,7 @@ test('peer: it is suspected if only its own connections to this server fail', (t
   const peer = new Peer({
     server: 'b',
     place: { host: 'b', port: 1 },
-    self: { ...IDENTITY, server: 'a', instance: '1' },
+    self: () => ({ ...IDENTITY, server: 'a', instance: '1' }),
     transport: { dial } as Transport,
     now: () => 0,
     authenticate: () => undefined,
@@ -86,7 +86,7 @@ test('peer: a lost connection is a failure hint only if the redial fails too', a
     const peer = new Peer({
       server: 'b',
       place: { host: 'b', port: 1 },
-      self: { ...IDENTITY, server: 'a', instance: '1' },
+      self: () => ({ ...IDENTITY, server: 'a', instance: '1' }),
       transport: { dial } as Transport,
       now: () => 0,
       authenticate: () => undefined,
