@@ -171,6 +171,46 @@ function overviewWith(changes: Record<string, (report: BenchmarkReport) => objec
   );
 }
 
+function electionTimesOf(reports: readonly BenchmarkReport[]): string[] {
+  return headlinesOf(reports)
+    .filter(({ title }) => title.startsWith('Election time'))
+    .map(({ title, setup }) => `${title.slice('Election time '.length)}: ${setup.split(',')[0]}`);
+}
+
+const PLAIN_RAFT = 'of plain Raft: plain Raft on 5 threads';
+
+test('bench summary: election times come from the failover trials, with plain Raft apart', async (t) => {
+  const reports = overviewWith();
+  t.same(electionTimesOf(reports), [
+    'after a kill: 3 processes',
+    'after a freeze: 3 processes',
+    PLAIN_RAFT,
+  ]);
+  const text = summaryText(reports, 80);
+  for (const fault of ['kill', 'freeze']) {
+    const rivals = 'etcd: .*\\n +tuned etcd: .*\\n';
+    t.match(
+      text,
+      new RegExp(`^Election time after a ${fault} .*${rivals}Failover after a ${fault}`, 'm'),
+    );
+  }
+  t.match(text, /^Separately, on threads:\nElection time of plain Raft .* Raft paper: 171 ms +–$/m);
+});
+
+test('bench summary: threads stand in for a flag or a fault that the trials lack', async (t) => {
+  const ignoring = (flag: string) => () => ({ ignoredFlags: [flag] });
+  const [killed, frozen] = ['kill', 'freeze'].map((it) => `after a ${it}: serve on 3 threads`);
+  const lossy = overviewWith({ failover: ignoring('--loss') });
+  t.same(electionTimesOf(lossy), [killed, frozen, PLAIN_RAFT]);
+  t.match(summaryText(lossy, 80), /on threads:\nElection time after a kill/);
+  const unrelated = overviewWith({ failover: ignoring('--size'), election: ignoring('--size') });
+  t.same(electionTimesOf(unrelated), electionTimesOf(overviewWith()));
+  const onWindows = overviewWith({
+    failover: ({ rows }) => ({ rows: rows.filter(({ name }) => !name.includes('SIGSTOP')) }),
+  });
+  t.same(electionTimesOf(onWindows), ['after a kill: 3 processes', frozen, PLAIN_RAFT]);
+});
+
 test('bench report: only plain Raft stands beside the paper, without a verdict', async (t) => {
   const benchmarks = overviewWith().filter(({ name }) => name === 'election');
   t.same(

@@ -34,7 +34,7 @@ test('bench:publish: every step has a command, and the main steps always get the
 test('bench:publish: the saved results have all seven headline figures', async (t) => {
   const reports = loadResults().get('overview')?.benchmarks ?? [];
   const ratings = headlinesOf(reports).map(({ rivals }) => rivals.filter((it) => it.rating).length);
-  t.same(ratings, [1, 1, 2, 2, 0, 0, 0]);
+  t.same(ratings, [1, 1, 2, 2, 2, 2, 0]);
 });
 
 test('bench:publish: the README has at most four lines of conditions', async (t) => {
