@@ -16,6 +16,7 @@ import type { EventBatch, Interest } from '../trace/event-ring.js';
 import type { ActorThreadPool, ResourceLimits, RunningThread } from './actor-thread-pool.js';
 import { processClock } from './clock.js';
 import {
+  type Activity,
   type ActorSetup,
   FLAG_WORDS,
   type FromTenant,
@@ -49,6 +50,7 @@ export type Incarnation = Omit<
   | 'open'
   | 'notify'
   | 'command'
+  | 'drain'
   | 'observe'
   | 'unobserve'
   | 'shipEvents'
@@ -220,6 +222,14 @@ export class ActorThread {
   /** Rejects with `ACTOR_FAILED` when the thread dies first. */
   stats(): Promise<ThreadStats> {
     return this.#ask({ type: 'takeStats' }, 'stats').then(({ stats }) => stats);
+  }
+
+  /** Asks the actors for their activity. A thread that dies first has none. */
+  drain(): Promise<readonly Activity[]> {
+    return this.#ask({ type: 'drain' }, 'activity').then(
+      ({ actors }) => actors,
+      () => [],
+    );
   }
 
   /** The encoded inputs of each actor since it booted. Recording continues. */

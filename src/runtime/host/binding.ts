@@ -17,6 +17,7 @@ import type {
 import type { SnapshotFiles } from '../../../actors/raft/snapshot-store.js';
 import type { OverflowListener } from '../router/overflow.js';
 import type { ClusterClock } from '../router/thread-directory.js';
+import type { SegmentSizes } from '../storage/log/segmented-log.js';
 import type { Endpoint } from './endpoint.js';
 import type { NoticeBoard } from './notices.js';
 
@@ -64,6 +65,13 @@ export interface ThreadContext {
    * @internal
    */
   onBlocked(keepalives: (state: unknown) => readonly Outgoing[]): void;
+  /**
+   * Makes `ActorSystem.drain` wait for this actor. It calls the listener repeatedly, between turns,
+   * and the listener returns true while its ports hold work that is not in the mailbox.
+   *
+   * @internal
+   */
+  onDrain(isBusy: () => boolean): void;
   /**
    * Runs a port's work immediately, between turns. As in a turn, an exception crashes the actor.
    * Does nothing once the actor has ended.
@@ -122,9 +130,11 @@ export interface ActorBinding {
   readonly outlivesMachine?: boolean;
   /** @internal Lowers the number of inputs that a thread handles in one turn. */
   readonly turnInputsMax?: number;
+  /** @internal Replaces the default sizes of the log's files. */
+  readonly segmentSizes?: SegmentSizes;
   /**
    * Runs on a thread after the log has opened. The actor boots when the promise resolves, and gets
-   * the records in the result. A rejection fails the start.
+   * the records in the result. A rejection fails the start. Other tenants may boot meanwhile.
    *
    * @internal
    */

@@ -9,9 +9,10 @@
 
 import { isRepaired } from '../storage/corruption.js';
 import { ConclaveError } from '../support/errors.js';
-import { clearTimeout, performance, setTimeout } from '../support/timers.js';
+import { clearTimeout, setTimeout } from '../support/timers.js';
 import { moduleUrl } from '../support/user-module.js';
 import type { Incarnation, ThreadDeath } from './actor-thread.js';
+import { processClock } from './clock.js';
 import { Supervisor } from './supervision.js';
 import type { ActorSpec, ThreadOptions } from './system-options.js';
 
@@ -33,7 +34,7 @@ export class Cell {
   /** The number of the current or last incarnation, from 1. */
   incarnation = 0;
   readonly #owner: CellOwner;
-  #supervisor: Supervisor;
+  readonly #supervisor: Supervisor;
   #thread!: Incarnation;
   /** The backoff timer of the supervisor's restart. */
   #restartTimer: NodeJS.Timeout | undefined;
@@ -49,7 +50,7 @@ export class Cell {
     // Resolve the module paths now, because the working directory may change before a restart.
     this.specs = specs.map((spec) => ({ ...spec, module: moduleUrl(spec.module) }));
     this.options = options;
-    this.#supervisor = new Supervisor(options.supervision);
+    this.#supervisor = new Supervisor(options.supervision, options.crashLog);
   }
 
   get thread(): Incarnation {
@@ -93,7 +94,7 @@ export class Cell {
         `actor ${names}: a later command cancelled its restart`,
       );
     }
-    this.#supervisor = new Supervisor(this.options.supervision);
+    this.#supervisor.reset();
     await this.spawn();
   }
 
@@ -126,7 +127,8 @@ export class Cell {
     const death: ThreadDeath = isClean ? { cause: 'stopped' } : reported;
     const mayRestart = isOurs && death.cause === 'failed' && this.#hasBooted;
     const { error } = death;
-    const restartInMs = mayRestart ? this.#supervisor.onDeath(performance.now(), error) : undefined;
+    const nowMs = processClock.now() / 1000;
+    const restartInMs = mayRestart ? this.#supervisor.onDeath(nowMs, error) : undefined;
     const isOver = death.cause === 'finished' || (isOurs && !this.#hasBooted);
     if (isOver) this.#owner.forget(this);
     if (restartInMs !== undefined) {

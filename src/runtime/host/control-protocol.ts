@@ -76,6 +76,15 @@ export interface ActorStats {
   readonly storage: LogStats;
 }
 
+/** The answer of one actor to `drain`; see `system/drain.ts`. */
+export interface Activity {
+  readonly name: Address;
+  /** The number of inputs that the actor has handled. */
+  readonly inputCount: number;
+  /** The actor is booting, has inputs left, or waits for its disk or for a delayed message. */
+  readonly isBusy: boolean;
+}
+
 /** A notice on its way to the main thread, or from there to every thread. */
 interface NoticeMessage {
   readonly type: 'notice';
@@ -113,6 +122,8 @@ export type ToThread =
   | { readonly type: 'observe'; readonly interest: Interest | undefined }
   /** Asks for the buffered trace events immediately. It is answered with `observed`. */
   | { readonly type: 'shipEvents' }
+  /** Calls each `ThreadContext.onDrain` listener. It is answered with `activity`. */
+  | { readonly type: 'drain' }
   | { readonly type: 'takeStats' }
   | { readonly type: 'takeRecordings' };
 
@@ -128,6 +139,7 @@ export type FromThread =
   /** A file has gone bad. Its cause may have hit others, so all threads get `checkFiles`. */
   | { readonly type: 'repairStarted'; readonly directory: string }
   | { readonly type: 'stats'; readonly stats: ThreadStats }
+  | { readonly type: 'activity'; readonly actors: readonly Activity[] }
   | {
       readonly type: 'recordings';
       readonly recordings: readonly (readonly [Address, Uint8Array])[];
@@ -142,6 +154,7 @@ export type FromThread =
 /** A line that an actor wrote for the operator. */
 export interface LogLine {
   readonly type: 'log';
+  /** Empty if the line is about the whole system. */
   readonly actor: Address;
   readonly at: Micros;
   readonly level: LogLevel;
@@ -155,6 +168,14 @@ export interface LogLine {
 export const OVERFLOW_EVENT = 'messages_dropped';
 /** The `LogLine.event` for an actor that has used a port after its turn. */
 export const LATE_CALL_EVENT = 'late_port_call';
+/** The `LogLine.event` for an exception that a user's actor or its family has survived. */
+export const STEP_FAILED_EVENT = 'step_failed';
+/** The `LogLine.event` for a `close` that has stopped actors which still had work. */
+export const DRAIN_TIMEOUT_EVENT = 'drain_timed_out';
+/** The `LogLine.event` for a restart that has read a user's module again, which may be edited. */
+export const MODULE_LOADED_EVENT = 'module_loaded';
+/** The `LogLine.event` for stored state that no actor of a user's module will load. */
+export const UNUSED_STATE_EVENT = 'unused_state';
 
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;

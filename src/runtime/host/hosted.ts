@@ -83,14 +83,19 @@ export class Hosted {
     });
   }
 
-  /** Boots the module's actor or endpoint, and hands it the channels that have been waiting. */
-  async start(module: UserModule): Promise<void> {
+  /**
+   * Boots the module's actor or endpoint, and hands it the channels that have been waiting. Calls
+   * `onWait` if the boot waits for something that may take long, such as other actors.
+   */
+  async start(module: UserModule, onWait?: () => void): Promise<void> {
     const binding = await bindingOf(this.setup, module);
     if (this.isMuted) return;
     if ('serve' in binding) this.#startEndpoint(binding);
     else {
       const log = this.#openLog(binding);
-      const records = binding.beforeBoot && (await binding.beforeBoot(log.records()));
+      const accepted = binding.beforeBoot?.(log.records());
+      if (accepted !== undefined) onWait?.();
+      const records = accepted && (await accepted);
       if (!this.isMuted) this.#startActor(binding, log, records);
     }
     this.#hasStarted = true;
@@ -310,7 +315,7 @@ export class Hosted {
     };
   };
 
-  #openLog({ isMostlyIdle }: ActorBinding): ActorLog {
+  #openLog({ isMostlyIdle, segmentSizes }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
     if (storageDir === undefined) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
@@ -328,7 +333,7 @@ export class Hosted {
     this.#files = new NodeFiles(storageDir);
     const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
     const options = { directory: storageDir, fsync, files: this.#files, journal } as const;
-    if (!isReplica) return openDiskLog(options);
+    if (!isReplica) return openDiskLog({ ...options, ...(segmentSizes && { segmentSizes }) });
     if (!isVerified || incarnation > 1) verifyContents(storageDir);
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
     const flags = new Int32Array(boot.flags);

@@ -33,6 +33,7 @@ import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
 import type { ActorBinding, EndpointContext, ThreadContext } from './binding.js';
 import {
+  type Activity,
   type ActorSetup,
   type ActorStats,
   LATE_CALL_EVENT,
@@ -134,6 +135,7 @@ export class LocalActor implements Mailbox, Resident {
   #syncListener: ((micros: Micros, cpuMicros: Micros) => void) | undefined;
   #show: (() => unknown) | undefined;
   #keepalives: ((state: unknown) => readonly Outgoing[]) | undefined;
+  #onDrain: (() => boolean) | undefined;
   #inbox: Input[] = [];
   #alarm: Micros | undefined;
   /** Records below this number are being deleted. 0: no deletion is in progress. */
@@ -236,6 +238,9 @@ export class LocalActor implements Mailbox, Resident {
       onBlocked: (keepalives) => {
         this.#keepalives = keepalives;
       },
+      onDrain: (isBusy) => {
+        this.#onDrain = isBusy;
+      },
       guard: (work) => options.host.guard(this, work),
       secureLog: () => log.secure?.(),
       syncMicros: () => this.#commits.syncMicros,
@@ -276,6 +281,13 @@ export class LocalActor implements Mailbox, Resident {
       droppedCount: this.#droppedCount,
       storage: this.#options.log.stats(),
     };
+  }
+
+  /** Returns undefined if `ActorSystem.drain` does not wait for this actor. */
+  drain(): Activity | undefined {
+    if (this.#onDrain === undefined) return undefined;
+    const isBusy = this.#onDrain() || this.#inbox.length > 0;
+    return { name: this.name, inputCount: this.#inputCount, isBusy };
   }
 
   /** The encoded inputs of this incarnation so far, or undefined if recording is off. */

@@ -50,35 +50,81 @@ export const DEFAULT_SUPERVISION: SupervisionPolicy = {
   backoffMs: 50,
 };
 
-/** Counts the crashes of one thread and applies the policy. */
+/** A supervisor remembers this many crashes. A higher `restartsMax` is never exceeded. */
+const REMEMBERED_CRASHES_MAX = 4096;
+
+/** `refused` is the answer to the last crash. `final` also applies to all later ones. */
+const VERDICT = { restart: 0, refused: 1, final: 2 } as const;
+
+/** The size of the memory in which a `Supervisor` with this policy counts crashes. */
+export function crashLogBytes(policy: Partial<SupervisionPolicy> = {}): number {
+  const { restartsMax } = { ...DEFAULT_SUPERVISION, ...policy };
+  const crashes = restartsMax < REMEMBERED_CRASHES_MAX ? restartsMax + 1 : REMEMBERED_CRASHES_MAX;
+  return Float64Array.BYTES_PER_ELEMENT * (1 + Math.max(1, Math.floor(crashes)));
+}
+
+/** Counts the crashes of one actor or thread, and applies the policy. */
 export class Supervisor {
   readonly #policy: SupervisionPolicy;
-  readonly #repairs = new RepairLimit();
-  #deathsMs: readonly number[] = [];
+  /** One element: a value of `VERDICT`. */
+  readonly #verdict: Float64Array;
+  /** The time at which each of the latest crashes leaves the window, or 0. */
+  readonly #expiriesMs: Float64Array;
+  #repairs = new RepairLimit();
   #exhaustedDeathsMs: readonly number[] = [];
 
-  constructor(policy: Partial<SupervisionPolicy> = {}) {
+  /**
+   * Supervisors with the same `crashLog` share one count. An actor's thread uses that to count the
+   * exceptions that it survives. It never runs while the main thread counts one of its crashes.
+   */
+  constructor(
+    policy: Partial<SupervisionPolicy> = {},
+    crashLog: ArrayBufferLike = new ArrayBuffer(crashLogBytes(policy)),
+  ) {
     this.#policy = { ...DEFAULT_SUPERVISION, ...policy };
+    this.#verdict = new Float64Array(crashLog, 0, 1);
+    this.#expiriesMs = new Float64Array(crashLog).subarray(1);
+  }
+
+  get hasGivenUp(): boolean {
+    return this.#verdict[0] !== VERDICT.restart;
+  }
+
+  /** Refuses all restarts until `reset`. */
+  giveUp(): void {
+    this.#verdict[0] = VERDICT.final;
+  }
+
+  /** Forgets all crashes. */
+  reset(): void {
+    this.#verdict[0] = VERDICT.restart;
+    this.#expiriesMs.fill(0);
+    this.#repairs = new RepairLimit();
+    this.#exhaustedDeathsMs = [];
   }
 
   /**
    * Records a crash. Returns the delay before the restart in milliseconds, or undefined to give up.
    */
   onDeath(nowMs: number, error?: unknown): number | undefined {
+    if (this.#verdict[0] === VERDICT.final) return undefined;
+    const delayMs = this.#backoffMs(nowMs, error);
+    this.#verdict[0] = delayMs === undefined ? VERDICT.refused : VERDICT.restart;
+    return delayMs;
+  }
+
+  #backoffMs(nowMs: number, error: unknown): number | undefined {
     const { restart, restartsMax, windowMs, backoffMs } = this.#policy;
     if (restart === 'never' || isDataLost(error)) return undefined;
     if (isRepaired(error)) return this.#repairs.allows(nowMs) ? 0 : undefined;
-    const withThis = (deathsMs: readonly number[]): readonly number[] => {
-      return [...deathsMs.filter((at) => at > nowMs - windowMs), nowMs];
-    };
     if (isResourceExhausted(error)) {
-      this.#exhaustedDeathsMs = withThis(this.#exhaustedDeathsMs);
-      const pauseMs = backoffMs * 2 ** (this.#exhaustedDeathsMs.length - 1);
-      return Math.min(pauseMs, EXHAUSTED_BACKOFF_MS_MAX);
+      const recent = this.#exhaustedDeathsMs.filter((at) => at > nowMs - windowMs);
+      this.#exhaustedDeathsMs = [...recent, nowMs];
+      return Math.min(backoffMs * 2 ** recent.length, EXHAUSTED_BACKOFF_MS_MAX);
     }
-    this.#deathsMs = withThis(this.#deathsMs);
-    const deaths = this.#deathsMs.length;
-    if (deaths > restartsMax) return undefined;
-    return Math.min(backoffMs * 2 ** (deaths - 1), windowMs);
+    const earlier = this.#expiriesMs.filter((at) => at > nowMs).length;
+    this.#expiriesMs.sort()[0] = nowMs + windowMs;
+    if (earlier + 1 > restartsMax) return undefined;
+    return Math.min(backoffMs * 2 ** earlier, windowMs);
   }
 }

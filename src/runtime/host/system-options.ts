@@ -146,6 +146,12 @@ export interface ThreadOptions {
   /** Aborts the spawn: the thread ends, and the call rejects with `INTERRUPTED`. */
   readonly signal?: AbortSignal;
   /**
+   * The memory in which the `Supervisor` counts crashes, if the actor's thread counts some too.
+   *
+   * @internal
+   */
+  readonly crashLog?: SharedArrayBuffer;
+  /**
    * Runs the actor on this shared thread. Only for the package's own actors, which release all
    * their resources when they end.
    *

@@ -19,6 +19,7 @@ import { UserModule } from '../support/user-module.js';
 import type { Interest } from '../trace/event-ring.js';
 import { joinProcessClock, SystemClock } from './clock.js';
 import {
+  type Activity,
   type FromThread,
   type LogLine,
   type ThreadBoot,
@@ -139,10 +140,10 @@ class ThreadMain {
     this.#finish();
   }
 
-  async #start(hosted: Hosted): Promise<void> {
+  async #start(hosted: Hosted, onWait?: () => void): Promise<void> {
     const { name, module } = hosted.setup;
     try {
-      await hosted.start(await this.#load(module));
+      await hosted.start(await this.#load(module), onWait);
     } catch (error) {
       if (this.#hosted.get(name) === hosted) this.#fail(name, error);
     }
@@ -179,6 +180,9 @@ class ThreadMain {
       case 'checkFiles':
         for (const actor of this.#actors) this.#host.guard(actor, () => actor.checkFiles());
         break;
+      case 'drain':
+        this.#post({ type: 'activity', actors: this.#drain() });
+        break;
       case 'takeStats':
         this.#post({ type: 'stats', stats: this.#stats() });
         break;
@@ -201,11 +205,13 @@ class ThreadMain {
       );
       const isLive = (): boolean => this.#hosted.get(actor) === tenant && !this.#ending.has(tenant);
       this.#hosted.set(actor, tenant);
-      this.#booting = this.#booting.then(async () => {
-        await this.#start(tenant);
+      const boot = async (bootNext: () => void): Promise<void> => {
+        await this.#start(tenant, bootNext);
         if (isLive()) this.#post({ type: 'tenantReady', actor });
         await nextTurn();
-      });
+        bootNext();
+      };
+      this.#booting = this.#booting.then(() => new Promise((bootNext) => void boot(bootNext)));
       return;
     }
     const tenant = this.#hosted.get(command.actor);
@@ -269,6 +275,19 @@ class ThreadMain {
     return this.#actors.flatMap((actor) => {
       const bytes = actor.recording();
       return bytes === undefined ? [] : [[actor.name, bytes] as const];
+    });
+  }
+
+  /** The answer covers every message that was sent to this thread before the question. */
+  #drain(): Activity[] {
+    const router = this.#router;
+    router.receiveNow();
+    const hasMessages = router.hasLocal || router.nextDeadline() !== undefined;
+    return [...this.#hosted.values()].flatMap(({ setup, actor, isEndpoint, isMuted, isPaused }) => {
+      if (isEndpoint || isMuted || isPaused) return [];
+      if (actor === undefined) return [{ name: setup.name, inputCount: 0, isBusy: true }];
+      const activity = actor.drain();
+      return activity ? [{ ...activity, isBusy: activity.isBusy || hasMessages }] : [];
     });
   }
 

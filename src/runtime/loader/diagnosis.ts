@@ -20,7 +20,7 @@ const EXCERPT_LENGTH_MAX = 100;
 /** Returns the message, followed by the position and the source text if they are known. */
 export function describeLoadFailure(entry: string, failure: LoadFailure): string {
   const frame = firstUserFrame(failure.stack);
-  const found = frame === undefined ? linesInSources(entry, failure) : [frame];
+  const found = frame === undefined ? linesInSources(resolve(entry), failure) : [frame];
   const lines = found.slice(0, LINES_MAX).map(({ path, line }, at) => {
     const text = sourceText(path).split('\n')[line - 1]?.trim().slice(0, EXCERPT_LENGTH_MAX);
     const near = relative('.', path);

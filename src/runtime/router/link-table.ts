@@ -80,10 +80,6 @@ export interface LinkCounters {
   readonly refused: number;
 }
 
-export const NOTHING_COUNTED: LinkCounters = Object.freeze(
-  countersOf(new Float64Array(OWNER), new Float64Array(OWNER)),
-);
-
 /** The role of a message in a request and reply, for the counters. */
 export type RpcKind = 'none' | 'request' | 'reply';
 

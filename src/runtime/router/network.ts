@@ -9,14 +9,10 @@ import type { Address } from '../../../actors/ports.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import type { LinkSettings } from './link-settings.js';
 import { PLAIN_LINK } from './link-settings.js';
-import {
-  DOWN_CUT,
-  DOWN_DISCONNECTED,
-  type LinkCounters,
-  type LinkTable,
-  NOTHING_COUNTED,
-} from './link-table.js';
+import { DOWN_CUT, DOWN_DISCONNECTED, type LinkCounters, type LinkTable } from './link-table.js';
 import { PRESETS, type PresetName } from './presets.js';
+
+type Link = readonly [from: number, to: number];
 
 /** Maps names to ids. `idOf` assigns an id on first use. */
 export interface Directory {
@@ -63,6 +59,7 @@ export class Network {
   readonly #directory: Directory;
   readonly #onFault: FaultListener;
   readonly #disconnected = new Set<Address>();
+  readonly #aliases = new Map<Address, readonly Address[]>();
   #defaults: LinkSettings = PLAIN_LINK;
   #changes = 0;
 
@@ -89,6 +86,15 @@ export class Network {
       return !this.#table.isPlain(a, b) || !this.#table.isPlain(b, a);
     };
     return new Set(names.filter((_, at) => ids.some((other) => isFaulty(ids[at], other))));
+  }
+
+  /**
+   * Makes one name stand for several in all later calls, as a family does for its partitions.
+   *
+   * @internal
+   */
+  alias(name: Address, names: readonly Address[]): void {
+    this.#aliases.set(name, names);
   }
 
   /** Increases whenever a link is changed through this object, so that a view knows to refresh. */
@@ -144,7 +150,7 @@ export class Network {
   partition(groups: readonly (readonly Address[])[]): void {
     const groupOf = new Map<Address, number>();
     for (const [index, group] of groups.entries()) {
-      for (const name of new Set(group.map((it) => this.#entryOf(it)))) {
+      for (const name of new Set(group.flatMap((it) => this.#entriesOf(it)))) {
         if (groupOf.has(name)) throw new RangeError(`'${name}' is in two groups of the partition`);
         groupOf.set(name, index);
       }
@@ -186,25 +192,25 @@ export class Network {
 
   /** Cuts all of an actor's links, including the one to itself. The actor keeps running. */
   disconnect(name: Address): void {
-    const entry = this.#entryOf(name);
-    this.#disconnected.add(entry);
-    this.#directory.idOf(entry);
-    for (const other of this.#directory.names()) this.#applyDisconnected(entry, other);
+    for (const entry of this.#entriesOf(name)) {
+      this.#disconnected.add(entry);
+      this.#updateLinksOf(entry);
+    }
     this.#onFault('disconnected', name);
   }
 
   /** Undoes `disconnect`. Links to actors that are still disconnected stay down. */
   connect(name: Address): void {
-    const entry = this.#entryOf(name);
-    this.#disconnected.delete(entry);
-    this.#directory.idOf(entry);
-    for (const other of this.#directory.names()) this.#applyDisconnected(entry, other);
+    for (const entry of this.#entriesOf(name)) {
+      this.#disconnected.delete(entry);
+      this.#updateLinksOf(entry);
+    }
     this.#onFault('connected', name);
   }
 
   /** Returns false between `disconnect` and `connect` or `heal`. */
   isConnected(name: Address): boolean {
-    return !this.#disconnected.has(this.#entryOf(name));
+    return this.#entriesOf(name).every((entry) => !this.#disconnected.has(entry));
   }
 
   /** Whether the link is neither cut nor down because one end is disconnected. */
@@ -219,9 +225,9 @@ export class Network {
   setLink(from: Address, to: Address, settings: Partial<LinkSettings>): void {
     warnOfUnknownOptions('setLink', settings, PLAIN_LINK);
     this.#changes++;
-    const fromId = this.#directory.idOf(from);
-    const toId = this.#directory.idOf(to);
-    this.#table.set(fromId, toId, { ...this.#table.get(fromId, toId), ...settings });
+    for (const link of this.#links(from, to)) {
+      this.#table.set(...link, { ...this.#table.get(...link), ...settings });
+    }
     this.#onFault('link', '', { from, to, settings });
   }
 
@@ -252,8 +258,7 @@ export class Network {
 
   /** Returns the counters of the link from one actor to another. */
   counters(from: Address, to: Address): LinkCounters {
-    const link = this.#find(from, to);
-    return link === undefined ? NOTHING_COUNTED : this.#table.counters(...link);
+    return this.#table.sum(this.#knownIds(from), this.#knownIds(to));
   }
 
   /** Returns the counters summed over all links. */
@@ -264,14 +269,17 @@ export class Network {
 
   /** Returns the counters summed over all links into one actor, like the labs' per-server count. */
   totalsInto(name: Address): NetworkTotals {
-    const to = this.#directory.find(name);
-    return to === undefined ? NOTHING_COUNTED : this.#table.sum(this.#ids(), [to]);
+    return this.#table.sum(this.#ids(), this.#knownIds(name));
   }
 
   #cut(from: Address, to: Address, isDown: boolean): void {
     this.#changes++;
-    const fromId = this.#directory.idOf(from);
-    this.#table.setDown(fromId, this.#directory.idOf(to), DOWN_CUT, isDown);
+    for (const link of this.#links(from, to)) this.#table.setDown(...link, DOWN_CUT, isDown);
+  }
+
+  #updateLinksOf(entry: Address): void {
+    this.#directory.idOf(entry);
+    for (const other of this.#directory.names()) this.#applyDisconnected(entry, other);
   }
 
   #applyDisconnected(a: Address, b: Address): void {
@@ -283,10 +291,25 @@ export class Network {
     this.#table.setDown(idB, idA, DOWN_DISCONNECTED, isDown);
   }
 
-  #find(from: Address, to: Address): readonly [from: number, to: number] | undefined {
-    const fromId = this.#directory.find(from);
-    const toId = this.#directory.find(to);
+  /** Returns the first link between two names. The other links of an alias have its settings. */
+  #find(from: Address, to: Address): Link | undefined {
+    const [fromId] = this.#knownIds(from);
+    const [toId] = this.#knownIds(to);
     return fromId === undefined || toId === undefined ? undefined : [fromId, toId];
+  }
+
+  /** Returns all links between two names, and assigns ids if necessary. */
+  #links(from: Address, to: Address): Link[] {
+    const idsOf = (name: Address) => this.#entriesOf(name).map((it) => this.#directory.idOf(it));
+    return idsOf(from).flatMap((fromId) => idsOf(to).map((toId): Link => [fromId, toId]));
+  }
+
+  #knownIds(name: Address): number[] {
+    return this.#entriesOf(name).flatMap((entry) => this.#directory.find(entry) ?? []);
+  }
+
+  #entriesOf(name: Address): readonly Address[] {
+    return this.#aliases.get(name) ?? [this.#entryOf(name)];
   }
 
   #entryOf(name: Address): Address {

@@ -76,6 +76,10 @@ export class ThreadChannels {
     this.#options = options;
   }
 
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   /** Starts receiving. Earlier messages wait in the ports. */
   open(): void {
     this.#isOpen = true;

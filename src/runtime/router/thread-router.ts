@@ -242,6 +242,11 @@ export class ThreadRouter {
     this.gateway?.flush();
   }
 
+  /** Receives the messages that have arrived, without waiting for the events of their ports. */
+  receiveNow(): void {
+    if (this.#channels.isOpen) this.#receive();
+  }
+
   /** The time at which the next delayed message is due, if any. */
   nextDeadline(): Micros | undefined {
     return this.#held.nextDeadline();

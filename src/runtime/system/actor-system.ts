@@ -18,7 +18,12 @@ import {
 import { ActorThreadPool } from '../host/actor-thread-pool.js';
 import { Cell, type CellOwner } from '../host/cell.js';
 import { processClock, SystemClock } from '../host/clock.js';
-import { type ActorSetup, FLAG_WORDS, type ThreadStats } from '../host/control-protocol.js';
+import {
+  type ActorSetup,
+  DRAIN_TIMEOUT_EVENT,
+  FLAG_WORDS,
+  type ThreadStats,
+} from '../host/control-protocol.js';
 import { Endpoint } from '../host/endpoint.js';
 import type { EventListener } from '../host/event-hub.js';
 import { describeFailure } from '../host/failure.js';
@@ -55,9 +60,11 @@ import {
   signalOf,
 } from '../support/aborted.js';
 import { ConclaveError } from '../support/errors.js';
+import { listOf } from '../support/list-of.js';
 import { warnOfUnknownOptions } from '../support/misspelt.js';
 import { setImmediate } from '../support/timers.js';
 import type { Interest } from '../trace/event-ring.js';
+import { drainThreads } from './drain.js';
 import { FailurePrinter } from './failure-printer.js';
 import { Servers } from './servers.js';
 import { assertSpelt, checkThreadOptions, SPEC_OPTIONS, THREAD_OPTIONS } from './system-names.js';
@@ -416,6 +423,34 @@ export class ActorSystem {
     this.#directory.place(id, MAIN_THREAD, incarnation);
     this.#host.add(endpoint, () => {});
     return endpoint;
+  }
+
+  /**
+   * Waits until the actors with a `ThreadContext.onDrain` listener have no message left to handle.
+   * After `timeoutMs`, it warns of the busy ones instead.
+   *
+   * @internal
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    const busy = await drainThreads(timeoutMs, {
+      threads: () => this.#threads.values(),
+      actorsOf: ({ thread }) => this.actors.filter((it) => this.#cell(it).thread.thread === thread),
+      router: this.#router,
+    });
+    if (busy.length === 0) return;
+    const message =
+      `close() stops these busy actors after ${timeoutMs} ms, and their pending messages are ` +
+      `lost: ${listOf(busy)}. To wait longer, pass drainMs`;
+    this.warn(DRAIN_TIMEOUT_EVENT, message, { actors: busy });
+  }
+
+  /**
+   * Reports a problem of the whole system to `onEvent`, or prints it.
+   *
+   * @internal
+   */
+  warn(event: string, message: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#emit({ type: 'log', event, actor: '', at: this.now(), level: 'warn', message, fields });
   }
 
   /** Stops every actor cleanly, including paused ones, and then ends all threads. */

@@ -1,11 +1,26 @@
-/** Prints crashes, overflows and late calls on standard error, for a system without `onEvent`. */
+/** Prints crashes and other lost work on standard error, for a system without `onEvent`. */
 import { inspect } from 'node:util';
 import type { ThreadDeath } from '../host/actor-thread.js';
-import { LATE_CALL_EVENT, OVERFLOW_EVENT } from '../host/control-protocol.js';
+import {
+  DRAIN_TIMEOUT_EVENT,
+  LATE_CALL_EVENT,
+  OVERFLOW_EVENT,
+  STEP_FAILED_EVENT,
+  UNUSED_STATE_EVENT,
+} from '../host/control-protocol.js';
+import { type Failure, failureError } from '../host/failure.js';
 import type { SystemEvent } from '../host/system-options.js';
 import { setImmediate } from '../support/timers.js';
 
 type Exit = Extract<SystemEvent, { type: 'exited' }>;
+
+const PRINTED_EVENTS = [
+  OVERFLOW_EVENT,
+  LATE_CALL_EVENT,
+  STEP_FAILED_EVENT,
+  DRAIN_TIMEOUT_EVENT,
+  UNUSED_STATE_EVENT,
+];
 
 export class FailurePrinter {
   /** The crashes that are not printed yet. The actors of one thread share a crash. */
@@ -13,8 +28,11 @@ export class FailurePrinter {
 
   onEvent(event: SystemEvent): void {
     if (event.type === 'log') {
-      const isFailure = event.event === OVERFLOW_EVENT || event.event === LATE_CALL_EVENT;
-      if (isFailure) print(`actor '${event.actor}': ${event.message}`);
+      if (!PRINTED_EVENTS.includes(event.event ?? '')) return;
+      const { actor, message, fields } = event;
+      const failure = event.event === STEP_FAILED_EVENT ? fields?.['error'] : undefined;
+      const details = failure ? `\n${inspect(failureError(failure as Failure))}` : '';
+      print((actor && `actor '${actor}': `) + message + details);
     } else if (event.type === 'exited' && event.death.cause === 'failed') {
       const earlier = this.#crashes.get(event.death);
       this.#crashes.set(event.death, earlier === undefined ? [event] : [...earlier, event]);

@@ -46,6 +46,7 @@ export const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
   limits: 0,
   supervision: 0,
   stopTimeoutMs: 0,
+  crashLog: 0,
   sharedThread: 0,
   signal: 0,
 };

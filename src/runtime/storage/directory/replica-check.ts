@@ -131,6 +131,13 @@ export function withAdvice(cause: unknown, advice: string): ConclaveError {
   return new ConclaveError(code, `${problem}. ${advice}`, { cause });
 }
 
+/** Reads the oldest record of a log that is not open, without changing a file. */
+export function firstRecordIn(directory: string): Uint8Array | undefined {
+  const segments = openSegments(diskOf(directory));
+  const [first] = segments.length === 0 ? [] : recordsIn(directory, segments);
+  return first;
+}
+
 function verifiedLog(directory: string): LogMetadata {
   const segments = exists(directory) ? openSegments(diskOf(directory)) : [];
   // The replica has not run yet.
