@@ -21,11 +21,13 @@ export interface StructuredOptions {
    * methods.
    */
   readonly isStrict: boolean;
-  /**
-   * Keeps all fields of an error and the null prototype of an object, and refuses any other
-   * instance whose class would be lost.
-   */
+  /** Keeps the null prototype of an object, and refuses an instance whose class would be lost. */
   readonly refusesClasses?: boolean;
+  /**
+   * Keeps the plain data in all fields of an error, and leaves out whatever else the error holds.
+   * Once an error has taken this many bytes, its further objects and long texts are left out too.
+   */
+  readonly errorBytesMax?: number;
   /** Refuses objects that are nested more deeply. By default, only the stack limits the depth. */
   readonly depthMax?: number;
 }
@@ -60,6 +62,9 @@ export function builtInClassOf(value: object): string | undefined {
   return name === kind && KEPT_CLASSES.has(kind) ? kind : undefined;
 }
 
+/** A text in an error keeps this many characters, however large the error is. */
+const ERROR_TEXT_CHARS = 4096;
+
 type Plain = Readonly<Record<string, unknown>>;
 
 class StructuredWriter {
@@ -71,8 +76,13 @@ class StructuredWriter {
   /** The most recent key or index, for error messages. */
   #place: string | number | undefined;
   #depth = 0;
+  readonly #errorBytesMax: number | undefined;
+  /** Inside an error, the output size at which that error has taken `errorBytesMax`. */
+  #errorEnd: number | undefined;
 
-  constructor({ isStrict, refusesClasses = false, depthMax = Infinity }: StructuredOptions) {
+  constructor(options: StructuredOptions) {
+    const { isStrict, refusesClasses = false, depthMax = Infinity } = options;
+    this.#errorBytesMax = options.errorBytesMax;
     this.#depthMax = depthMax;
     this.#refusesClasses = refusesClasses;
     this.#isStrict = isStrict;
@@ -84,8 +94,9 @@ class StructuredWriter {
     return this.#bytes.finish();
   }
 
-  #value(value: unknown): void {
+  #value(given: unknown): void {
     const bytes = this.#bytes;
+    const value = this.#errorEnd === undefined ? given : this.#keptInError(given, this.#errorEnd);
     switch (typeof value) {
       case 'string':
         this.#text(value);
@@ -116,6 +127,18 @@ class StructuredWriter {
     }
   }
 
+  /** Returns the part of a value that an error keeps, or undefined. */
+  #keptInError(value: unknown, end: number): unknown {
+    const bytesLeft = end - this.#bytes.sizeBytes;
+    if (typeof value === 'string') return value.slice(0, Math.max(ERROR_TEXT_CHARS, bytesLeft));
+    if (!isData(value)) return undefined;
+    if (typeof value !== 'object' || value === null || this.#known.has(value)) return value;
+    const isCollection = builtInClassOf(value) !== 'Object' && !isError(value);
+    const { byteLength, length, size } = (isCollection ? value : {}) as Record<string, number>;
+    const fits = (byteLength ?? length ?? size ?? 0) < bytesLeft;
+    return fits && this.#depth < this.#depthMax ? value : undefined;
+  }
+
   #text(text: string): void {
     if (text.isWellFormed()) {
       this.#bytes.u8(KIND.text).text(text);
@@ -142,8 +165,11 @@ class StructuredWriter {
     if (prototype === Object.prototype) this.#fields(value as Plain);
     else if (prototype === null) {
       this.#fields(value as Plain, this.#refusesClasses ? KIND.dictionary : KIND.object);
-    } else if (this.#refusesClasses && value instanceof Error) {
+    } else if (this.#errorBytesMax !== undefined && isError(value)) {
+      const outerEnd = this.#errorEnd;
+      this.#errorEnd ??= this.#bytes.sizeBytes + this.#errorBytesMax;
       this.#error(value, Object.keys(value));
+      this.#errorEnd = outerEnd;
     } else if (this.#refusesClasses && builtInClassOf(value) === undefined) {
       const name = Object.hasOwn(prototype, 'constructor') && prototype.constructor.name;
       throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
@@ -186,13 +212,17 @@ class StructuredWriter {
   }
 
   #fields(value: Plain, kind: number = KIND.object): void {
-    const keys = Object.keys(value);
+    const keys = this.#keptKeys(value, Object.keys(value));
     this.#begin(value, kind).u32(keys.length);
     for (const key of keys) {
       this.#text(key);
       this.#place = key;
       this.#value(value[key]);
     }
+  }
+
+  #keptKeys(value: object, keys: string[]): string[] {
+    return this.#errorEnd === undefined ? keys : keys.filter((key) => hasData(value, key));
   }
 
   #array(value: readonly unknown[]): void {
@@ -229,7 +259,8 @@ class StructuredWriter {
 
   #error(value: Error, ownFields: readonly string[] = []): void {
     const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
-    const fields = [...new Set([...ERROR_FIELDS, ...ownFields])].filter((field) => {
+    const names = this.#keptKeys(value, [...new Set([...ERROR_FIELDS, ...ownFields])]);
+    const fields = names.filter((field) => {
       // A DOMException has its message in a getter of its prototype.
       if (field === 'message' && value.message) return true;
       return Object.hasOwn(value, field) && (field !== 'stack' || typeof value.stack === 'string');
@@ -261,6 +292,27 @@ function nameOfView(value: ArrayBufferView): string {
 
 function kindOf(value: object): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
+}
+
+function isError(value: object): value is Error {
+  return value instanceof Error || kindOf(value) === 'Error';
+}
+
+/** Whether decoding restores the value itself. Its parts are not examined. */
+function isData(value: unknown): boolean {
+  if (typeof value !== 'object') return typeof value !== 'function' && typeof value !== 'symbol';
+  if (value === null || isError(value)) return true;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null || !!builtInClassOf(value);
+}
+
+/** A getter may throw, as some do once the connection of a request has closed. */
+function hasData(value: object, key: string): boolean {
+  try {
+    return isData((value as Plain)[key]);
+  } catch {
+    return false;
+  }
 }
 
 function isBox(value: object): boolean {
