@@ -14,7 +14,7 @@
 import type { AnyStateMachine, SnapshotFrom } from 'xstate';
 import { createStepper, type Stepper } from '../machines/step.js';
 import { copyData } from './copy-data.js';
-import type { ActorDefinition, NewFiles } from './define-actor.js';
+import type { ActorDefinition, Driver, NewFiles } from './define-actor.js';
 import type {
   ActorPorts,
   Boot,
@@ -112,7 +112,9 @@ interface Held {
 export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   readonly #definition: ActorDefinition<M, P, In>;
   readonly #host: ActorHost<P>;
-  readonly #stepper: Stepper<M>;
+  /** Undefined if the definition has a driver, and the other way round. */
+  readonly #stepper!: Stepper<M>;
+  readonly #driver: Driver | undefined;
   readonly #ports: P;
   readonly #timers = new TimerSet(() => this.#now);
   #state!: SnapshotFrom<M>;
@@ -138,7 +140,11 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       router: this.#routerPort(),
       storage: this.#storagePort(),
     } as unknown as P;
-    this.#stepper = definition.stepper?.(this.#ports) ?? createStepper(definition.machine);
+    this.#driver = definition.driver?.(this.#ports, (before, event, after, effects) => {
+      this.#state = after as SnapshotFrom<M>;
+      this.#observe(before, event, after, effects);
+    });
+    if (this.#driver === undefined) this.#stepper = createStepper(definition.machine);
   }
 
   /** The machine's current snapshot. Do not modify it. */
@@ -157,11 +163,8 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   start(boot: Omit<Boot<In>, 'now' | 'draw'>): void {
     this.#isInTurn = true;
     this.#now = this.#host.clock.now();
-    const input = this.#definition.boot({ ...boot, now: this.#now, draw: this.#draw }, this.#ports);
-    const [state, effects] = this.#stepper.initial(input);
-    this.#state = state;
-    this.#observe(undefined, { type: 'boot' }, state, effects);
-    for (const effect of effects) this.#perform(effect);
+    if (this.#driver === undefined) this.#boot(boot);
+    else this.#driver.start(boot.records, this.#now);
     this.#finish();
   }
 
@@ -208,8 +211,20 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     save({ state: this.#state, writtenToken: this.#written }, this.#ports, files);
   }
 
+  #boot(boot: Omit<Boot<In>, 'now' | 'draw'>): void {
+    const input = this.#definition.boot({ ...boot, now: this.#now, draw: this.#draw }, this.#ports);
+    const [state, effects] = this.#stepper.initial(input);
+    this.#state = state;
+    this.#observe(undefined, { type: 'boot' }, state, effects);
+    for (const effect of effects) this.#perform(effect);
+  }
+
   #advance(inputs: readonly Input[]): void {
     this.#host.record?.(this.#now, inputs);
+    if (this.#driver !== undefined) {
+      this.#driver.receive(inputs, this.#now);
+      return;
+    }
     const turn = { now: this.#now, draw: this.#draw };
     const events = this.#definition.receive(inputs, turn, this.#ports);
     for (const event of events) {

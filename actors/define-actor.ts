@@ -4,8 +4,7 @@
  */
 import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom, SnapshotFrom } from 'xstate';
 import type { SnapshotBytes } from '../machines/raft/messages.js';
-import type { Stepper } from '../machines/step.js';
-import type { ActorPorts, Boot, Input, Turn } from './ports.js';
+import type { ActorPorts, Boot, Input, Micros, Turn } from './ports.js';
 import { assertSupported } from './unsupported-features.js';
 
 /**
@@ -85,12 +84,33 @@ export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts
   extends ActorBehaviour<M, P, In> {
   readonly machine: M;
   /**
-   * Creates each incarnation's stepper, for a machine that `createStepper` would refuse.
+   * Creates each incarnation's driver, which replaces `boot`, `receive` and `perform`.
    *
    * @internal
    */
-  stepper?(ports: P): Stepper<M>;
+  driver?(ports: P, onStep: StepListener): Driver;
 }
+
+/**
+ * Handles the inputs of an actor whose machine `createStepper` would refuse. A driver steps the
+ * machine and performs the effects itself.
+ * @internal
+ */
+export interface Driver {
+  start(records: Iterable<Uint8Array>, now: Micros): void;
+  receive(inputs: readonly Input[], now: Micros): void;
+}
+
+/**
+ * Receives each step before its effects are performed. `before` is undefined at a start.
+ * @internal
+ */
+export type StepListener = (
+  before: unknown,
+  event: { readonly type: string },
+  after: unknown,
+  effects: readonly { readonly type: string }[],
+) => void;
 
 // biome-ignore lint/suspicious/noExplicitAny: a host runs actors of every type.
 export type AnyActorDefinition = ActorDefinition<any, any, any>;

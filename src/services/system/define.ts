@@ -1,12 +1,13 @@
 /** The definition of a system: its actors, and what the simulator needs to test them. */
-import type { AnyStateMachine, InputFrom, SnapshotFrom } from 'xstate';
+import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'xstate';
 import { usage } from '../../runtime/support/errors.js';
 import { isNear, type NamesOf } from '../../runtime/support/misspelt.js';
 import { isMachine } from '../durable/xstate/internals.js';
-import { APPLICATION } from './peers.js';
+import { APPLICATION } from './addresses.js';
 import { assertRunnable } from './supported.js';
 
 type Machines = Readonly<Record<string, AnyStateMachine>>;
+type NoMachines = Record<never, never>;
 // biome-ignore lint/suspicious/noExplicitAny: a host runs systems of every type.
 type Any = any;
 
@@ -22,11 +23,27 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
   readonly input?: InputFrom<M>;
   /** Stores each step before its effects leave the actor. By default, a restart starts afresh. */
   readonly persist?: boolean;
+  /**
+   * With `persist`, a timer keeps its due time across restarts. By default, it starts again from
+   * its beginning.
+   */
+  readonly keepDeadlines?: boolean;
 }
 
 /**
- * The faults that the search injects. A list of names limits a fault to those actors and their
- * links. The default of each field is true, except for `permanentCrash`.
+ * Any number of actors with one machine. The first message to a key creates its member.
+ *
+ * @example
+ * const orders: SystemFamily = { machine: createMachine({}), persist: true };
+ */
+export interface SystemFamily<M extends AnyStateMachine = AnyStateMachine> extends SystemActor<M> {
+  /** With this many members, the family creates no more. Default 250,000. */
+  readonly membersMax?: number;
+}
+
+/**
+ * The faults that the search injects. A list of names limits a fault to those actors or families
+ * and their links. The default of each field is true, except for `permanentCrash`.
  *
  * @example
  * const faults: SystemFaults = { duplicate: false, crash: ['a', 'b'] };
@@ -69,15 +86,26 @@ export interface CheckTools<Memory = Any> {
 }
 
 /**
+ * The additional tools of a check in a system with families.
+ *
+ * @example
+ * const countOrders = ({ families }: FamilyTools) => families['order']?.size;
+ */
+export interface FamilyTools<F extends Machines = Machines> {
+  /** The snapshots of each family's members, by key. */
+  readonly families: { readonly [Name in keyof F]: ReadonlyMap<string, SnapshotFrom<F[Name]>> };
+}
+
+/**
  * A check of the actors' snapshots. It fails if it throws, or returns false, an Error or a
  * description of the problem.
  *
  * @example
  * const allDone: SystemCheck = (actors) => Object.values(actors).every((it) => it.matches('done'));
  */
-export type SystemCheck<M extends Machines = Machines, Memory = Any> = (
+export type SystemCheck<M extends Machines = Machines, Memory = Any, Tools = unknown> = (
   actors: { readonly [Name in keyof M]: SnapshotFrom<M[Name]> },
-  tools: CheckTools<Memory>,
+  tools: CheckTools<Memory> & Tools,
 ) => unknown;
 
 /**
@@ -90,17 +118,42 @@ export type SystemCheck<M extends Machines = Machines, Memory = Any> = (
  *   return `the text of ${input.url}`;
  * };
  */
-export type SystemStub<Memory = Any> = (tools: {
-  readonly input: Any;
-  /** The name of the invoking actor. */
-  readonly actor: string;
-  readonly memory: Memory;
-  /** A number from 0 up to 1, which the seed determines. */
-  random(): number;
-}) => unknown;
+export type SystemStub<Memory = Any, Tools = unknown> = (
+  tools: {
+    readonly input: Any;
+    /** The name of the invoking actor, or the address of the member. */
+    readonly actor: string;
+    readonly memory: Memory;
+    /** A number from 0 up to 1, which the seed determines. */
+    random(): number;
+  } & Tools,
+) => unknown;
 
 /**
- * The argument of `defineSystem`. Only the simulator reads the fields other than `actors`.
+ * The additional tools of a stub that stands for a callback or an observable. The stub runs until
+ * the machine leaves the state, or until the stub throws or calls `complete`. It may return a
+ * cleanup function.
+ *
+ * @example
+ * const echo: SystemStub<unknown, CallbackTools> = ({ receive, sendBack, after }) => {
+ *   receive(({ text }) => after(20, () => sendBack({ type: 'line', text })));
+ * };
+ */
+export interface CallbackTools {
+  /** Sends an event to the machine. */
+  sendBack(event: AnyEventObject): void;
+  /** Calls the listener with each event that the machine sends to the invoke. */
+  receive(listener: (event: AnyEventObject) => void): void;
+  /** Calls `run` after this much simulated time, unless the invoke has ended. */
+  after(ms: number, run: () => void): void;
+  /** Passes the next value of an observable to `onSnapshot`. */
+  next(value: unknown): void;
+  /** Ends an observable, which takes `onDone`. */
+  complete(): void;
+}
+
+/**
+ * A system of named actors. Only the simulator reads the fields other than `actors`.
  *
  * @example
  * const config: SystemConfig = { actors: { a: { machine: createMachine({}) } } };
@@ -119,13 +172,34 @@ export interface SystemConfig<M extends Machines = Machines, Memory = Any> {
 }
 
 /**
+ * The argument of `defineSystem`: a `SystemConfig` that may have families, and may lack actors.
+ *
+ * @example
+ * const source: SystemSource = { families: { order: { machine: createMachine({}) } } };
+ */
+export interface SystemSource<
+  M extends Machines = Machines,
+  Memory = Any,
+  F extends Machines = Machines,
+> extends Partial<Omit<SystemConfig<M, Memory>, 'invariant' | 'eventually' | 'stubs'>> {
+  readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
+  /** Must hold after every step. */
+  readonly invariant?: SystemCheck<M, Memory, FamilyTools<F>>;
+  /** Must become true after the faults stop. */
+  readonly eventually?: SystemCheck<M, Memory, FamilyTools<F>>;
+  /** Replaces each invoke, by the name of its logic or by its id. */
+  readonly stubs?: Readonly<Record<string, SystemStub<Memory, CallbackTools>>>;
+}
+
+/**
  * The result of `defineSystem`.
  *
  * @example
  * const namesOf = (system: SystemDefinition) => Object.keys(system.actors);
  */
-export interface SystemDefinition<M extends Machines = Machines>
+export interface SystemDefinition<M extends Machines = Machines, F extends Machines = Machines>
   extends Omit<SystemConfig<M>, 'invariant' | 'eventually'> {
+  readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
   readonly invariant?: SystemCheck;
   readonly eventually?: SystemCheck;
 }
@@ -136,8 +210,9 @@ const SYSTEM = Symbol.for('conclave.system');
 const ACTOR_NAME = /^[^\s@#\p{Cc}]+$/u;
 
 /** The `typeof` of each field. Undefined accepts any value. */
-const SYSTEM_FIELDS: NamesOf<SystemConfig> = {
+const SYSTEM_FIELDS: NamesOf<SystemSource> = {
   actors: 'object',
+  families: 'object',
   invariant: 'function',
   eventually: 'function',
   memory: 'function',
@@ -148,7 +223,9 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
   machine: undefined,
   input: undefined,
   persist: 'boolean',
+  keepDeadlines: 'boolean',
 };
+const FAMILY_FIELDS: NamesOf<SystemFamily> = { ...ACTOR_FIELDS, membersMax: 'number' };
 
 /**
  * Defines a system of actors. Make it a module's default export, for `conclave run`, `sim`,
@@ -161,34 +238,48 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
  *   eventually: ({ light }) => light.matches('on'),
  * });
  */
-export function defineSystem<M extends Machines, Memory = Record<string, Any>>(
-  config: SystemConfig<M, Memory>,
-): SystemDefinition<M> {
+export function defineSystem<
+  M extends Machines = NoMachines,
+  Memory = Record<string, Any>,
+  F extends Machines = NoMachines,
+>(config: SystemSource<M, Memory, F>): SystemDefinition<M, F> {
   checkFields('defineSystem', config, SYSTEM_FIELDS);
-  const actors = Object.entries<SystemActor>(config.actors ?? {});
-  if (actors.length === 0) throw usage('defineSystem needs actors, as in { a: { machine } }');
-  for (const [name, actor] of actors) checkActor(name, actor);
+  const { actors = {}, families = {} } = config;
+  const names = [...Object.keys(actors), ...Object.keys(families)];
+  if (names.length === 0) {
+    throw usage('defineSystem needs actors or families, as in actors: { a: { machine } }');
+  }
+  for (const [name, actor] of Object.entries<SystemActor>(actors)) checkActor('actor', name, actor);
+  for (const [name, family] of Object.entries<SystemFamily>(families)) {
+    if (Object.hasOwn(actors, name)) throw usage(`'${name}' is an actor and a family; rename one`);
+    checkActor('family', name, family);
+    if (!((family.membersMax ?? 1) >= 1)) throw usage(`membersMax of '${name}' must be 1 or more`);
+  }
   for (const [name, stub] of Object.entries(config.stubs ?? {})) {
     if (typeof stub !== 'function') throw usage(`the stub '${name}' must be a plain function`);
   }
-  checkFaults(config.faults ?? {}, Object.keys(config.actors));
-  return { ...config, [SYSTEM]: true } as SystemDefinition<M>;
+  checkFaults(config.faults ?? {}, names);
+  return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
 }
 
 export function isSystem(value: unknown): value is SystemDefinition {
   return Object(value)[SYSTEM] === true;
 }
 
-function checkActor(name: string, actor: SystemActor): void {
+function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor): void {
+  const where = `the ${kind} '${name}'`;
   if (name === APPLICATION || !ACTOR_NAME.test(name)) {
     const rule = `a name has no spaces, '@' or '#', and '${APPLICATION}' is reserved`;
-    throw usage(`an actor cannot be named '${name}': ${rule}`);
+    throw usage(`${kind === 'actor' ? 'an actor' : 'a family'} cannot be named '${name}': ${rule}`);
   }
-  if (!isMachine(actor)) checkFields(`the actor '${name}'`, actor, ACTOR_FIELDS);
+  if (!isMachine(actor)) checkFields(where, actor, kind === 'actor' ? ACTOR_FIELDS : FAMILY_FIELDS);
   if (!isMachine(actor.machine)) {
-    throw usage(`the actor '${name}' needs an XState 5 machine, as in ${name}: { machine }`);
+    throw usage(`${where} needs an XState 5 machine, as in ${name}: { machine }`);
   }
-  assertRunnable(name, actor);
+  if (actor.keepDeadlines && !actor.persist) {
+    throw usage(`${where} has 'keepDeadlines', but stores no timers; add 'persist: true'`);
+  }
+  assertRunnable(where, actor);
 }
 
 function checkFaults(faults: SystemFaults, actors: readonly string[]): void {
@@ -196,7 +287,7 @@ function checkFaults(faults: SystemFaults, actors: readonly string[]): void {
   for (const [kind, value = true] of Object.entries(faults)) {
     if (typeof value === 'boolean') continue;
     if (Array.isArray(value) && value.every((name) => actors.includes(name))) continue;
-    const wanted = `true, false or a list of actors (${actors.join(', ')})`;
+    const wanted = `true, false or a list of actors and families (${actors.join(', ')})`;
     throw usage(`faults.${kind} must be ${wanted}, not ${JSON.stringify(value)}`);
   }
 }

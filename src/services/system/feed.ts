@@ -2,43 +2,50 @@
  * The protocol by which an actor's thread reports to the application. It uses a channel and not the
  * router, so that snapshots stay readable during injected network faults.
  */
+import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
-import type { CompiledFiles } from '../../runtime/loader/compiled.js';
+import type { MemberStatus } from './host.js';
 
-/** The input of an actor's thread. */
-export interface ThreadInput {
-  /** The URL of the user's module. */
-  readonly module: string;
-  readonly compiled: CompiledFiles;
-  readonly redirectsOutput: boolean;
-  readonly name: string;
-  /** See `StepperOptions.server`. */
-  readonly server: string;
-  /** A counter that all threads share: how many of them have yet to load the module and state. */
-  readonly loading: Int32Array;
-  /** A shared counter of the subscriptions. Without one, the thread reports no snapshots. */
-  readonly subscribers: Int32Array;
-  /** A shared counter that numbers the actor's snapshots, across its incarnations. */
+/** The shared counters of one actor or partition, across its incarnations. */
+export interface FeedCounters {
+  /** The number of requests. A thread that sees it change reads them before it publishes. */
+  readonly requested: Int32Array;
+  /** The number of published states. It wraps around. */
   readonly published: Int32Array;
 }
 
-/** The application's only message, which asks for the current snapshot. */
-export const READ = 'read';
+/** `name` is the name of the actor, or the address of a member. */
+export type FeedRequest =
+  /** The first request on each channel. Until it arrives, the thread reports every change. */
+  | { readonly type: 'open'; readonly watched: readonly Address[] | 'all' }
+  | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
+  | { readonly type: 'read'; readonly id: number; readonly name: Address }
+  | { readonly type: 'list'; readonly id: number };
+
+/** A record, the reason why there is none, or undefined for a key without a member. */
+export type ReportedState =
+  | Uint8Array
+  | { readonly unreadable: Failure }
+  | { readonly failed: Failure }
+  | undefined;
 
 export type Report =
   /** The first report. Its shared counter has the number of reports that are not yet received. */
   | { readonly type: 'opened'; readonly backlog: Int32Array }
-  | { readonly type: 'emitted'; readonly payload: Uint8Array }
-  /** `changed` follows a step, and `read` answers a `READ`. */
+  | { readonly type: 'emitted'; readonly name: Address; readonly payload: Uint8Array }
+  /** `number` is the value of `FeedCounters.published`. */
   | {
-      readonly type: 'changed' | 'read';
+      readonly type: 'changed';
       readonly number: number;
-      readonly record: Uint8Array | Failure;
-    };
+      readonly name: Address;
+      readonly state: ReportedState;
+    }
+  | { readonly type: 'read'; readonly id: number; readonly state: ReportedState }
+  | { readonly type: 'list'; readonly id: number; readonly members: readonly MemberStatus[] };
 
 /** With this many reports on their way, the actor waits for the application. None is dropped. */
 export const BACKLOG_MAX = 4096;
 
-export function sharedCounter(initial = 0): Int32Array {
-  return new Int32Array(new SharedArrayBuffer(4)).fill(initial);
+export function sharedCounters(length = 1): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(4 * length));
 }

@@ -6,20 +6,31 @@ import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 
 export {
+  type CallbackTools,
   type CheckTools,
   defineSystem,
+  type FamilyTools,
   type SystemActor,
   type SystemCheck,
   type SystemConfig,
   type SystemDefinition,
+  type SystemFamily,
   type SystemFaults,
+  type SystemSource,
   type SystemStub,
 } from './define.js';
-export type { MachineRef, RemoteRef, RunningSystem, SystemOptions } from './options.js';
-export { peer, sender, senderOf } from './peers.js';
+export type {
+  FamilyRef,
+  MachineRef,
+  MemberRef,
+  RemoteRef,
+  RunningSystem,
+  SystemOptions,
+} from './options.js';
+export { keyOf, member, peer, sender, senderOf } from './peers.js';
 
 /**
- * Starts each actor of a module on a thread of its own, and resolves when all of them have booted.
+ * Starts the actors and families of a module on threads, and resolves when all of them have booted.
  *
  * @example
  * const module = new URL('./commit.ts', import.meta.url);

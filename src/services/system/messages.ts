@@ -5,15 +5,22 @@
  *
  * The label is the start of the event's type. It comes first because the live view sees only the
  * first bytes of a payload. The event is in the format of `replicated/structured.ts`.
+ *
+ * The router knows neither the members of a family, nor by which name an actor was addressed. Such
+ * a message has a `Route` at its end:
+ *
+ *     ROUTED_MARK | … | event | sender | newline | receiver | length of these three, in two bytes
  */
 import type { AnyEventObject } from 'xstate';
 import { encodeInPool } from '../../../actors/codec/positional.js';
-import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
+import type { Address } from '../../../actors/ports.js';
+import type { Failure } from '../../runtime/host/failure.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { decodeStructured, encodeStructured } from '../replicated/structured.js';
 
-/** Identifies this format. Another version needs another mark. */
+/** These identify the formats. Another version needs another mark. */
 const MARK = 0xe5;
+const ROUTED_MARK = 0xe6;
 const HEADER_BYTES = 3;
 const LABEL_BYTES_MAX = 60;
 
@@ -27,7 +34,29 @@ const KINDS = [
   'handled',
   /** The reply of an actor that is in a final state. */
   'finished',
+  /** A `Refusal`. It is not a reply for the router, so a caller of release 0.7.0 ignores it. */
+  'refused',
+  /** The request to remove a member. Its sender waits for `handled`. */
+  'remove',
 ] as const;
+
+/** The event that a persistent actor receives after a restart. */
+export const RESTORED = 'conclave.restored';
+
+/** The two ends of a message as the machines name them. */
+export interface Route {
+  /** It has a server only if the message stays on that server. */
+  readonly from: Address;
+  readonly to: Address;
+}
+
+/** Says why a call has failed. */
+export interface Refusal {
+  readonly type: 'refused';
+  /** The router's number of the request. */
+  readonly correlation: number;
+  readonly error: Failure;
+}
 
 export interface SystemMessage {
   readonly kind: (typeof KINDS)[number];
@@ -36,16 +65,23 @@ export interface SystemMessage {
 
 /**
  * A value must come back as it was, so functions and instances of classes are refused. The depth
- * has a fixed limit, because the decoder of a value may have less stack than its encoder had.
+ * has a fixed limit, because the decoder of a value may have less stack than its encoder had. Only
+ * an error may lose parts, because the machine has no control over a library's errors.
  */
-export const LOSSLESS = { isStrict: true, refusesClasses: true, depthMax: 1000 } as const;
+export const LOSSLESS = {
+  isStrict: true,
+  refusesClasses: true,
+  depthMax: 1000,
+  errorBytesMax: 16 * 1024 * 1024,
+} as const;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const label = new Uint8Array(LABEL_BYTES_MAX);
+const routeBytes = new Uint8Array(0xffff);
 
-/** Throws `USAGE` if the value is not an event, or cannot be encoded. */
-export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject): Uint8Array {
+/** Throws `USAGE` if the value is not an event that code outside a machine may send to it. */
+export function assertEvent(event: AnyEventObject): void {
   if (typeof event?.type !== 'string') {
     throw usage("an event must be an object with a type, as in { type: 'start' }");
   }
@@ -53,6 +89,14 @@ export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject
   if (event.type.startsWith('xstate.') && event.type !== 'xstate.route') {
     throw usage(`the event '${event.type}' is internal to XState; send an event of your own`);
   }
+  if (event.type === RESTORED) {
+    throw usage(`only a restart causes the event '${RESTORED}'; send an event of your own`);
+  }
+}
+
+/** Throws `USAGE` if the value is not an event, or cannot be encoded. */
+export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject): Uint8Array {
+  assertEvent(event);
   let body: Uint8Array;
   try {
     body = encodeStructured(event, LOSSLESS, encodeInPool);
@@ -74,7 +118,9 @@ export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
   const kind = kindOf(payload);
   if (kind === undefined) return undefined;
   try {
-    const event = decodeStructured(payload.subarray(labelEnd(payload))) as AnyEventObject;
+    const event = decodeStructured(
+      payload.subarray(labelEnd(payload), eventEnd(payload)),
+    ) as AnyEventObject;
     return typeof event.type === 'string' ? { kind, event } : undefined;
   } catch {
     return undefined;
@@ -86,27 +132,37 @@ export function labelOf(payload: Uint8Array): string | undefined {
   return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
 }
 
+/** Adds a route to a result of `encodeMessage`. */
+export function withRoute(payload: Uint8Array, { from, to }: Route): Uint8Array {
+  const text = `${from}\n${to}`;
+  const { written } = encoder.encodeInto(text, routeBytes);
+  const routed = new Uint8Array(payload.length + written + 2);
+  routed.set(payload);
+  routed[0] = ROUTED_MARK;
+  for (let at = 0; at < written; at++) routed[payload.length + at] = routeBytes[at] as number;
+  routed[routed.length - 2] = written >>> 8;
+  routed[routed.length - 1] = written;
+  return routed;
+}
+
+/** Returns undefined if the message has no route. */
+export function routeOf(payload: Uint8Array): Route | undefined {
+  if (payload[0] !== ROUTED_MARK) return undefined;
+  const [from = '', to = ''] = decoder.decode(payload.subarray(eventEnd(payload), -2)).split('\n');
+  return { from, to };
+}
+
 function kindOf(payload: Uint8Array): SystemMessage['kind'] | undefined {
-  return payload[0] === MARK ? KINDS[payload[1] as number] : undefined;
+  const isOurs = payload[0] === MARK || payload[0] === ROUTED_MARK;
+  return isOurs ? KINDS[payload[1] as number] : undefined;
 }
 
 function labelEnd(payload: Uint8Array): number {
   return HEADER_BYTES + (payload[2] ?? 0);
 }
 
-/**
- * The address of a request's reply, such as `application@shop#17`. It is a string like any name, so
- * a machine can store it, or pass it to the actor that will reply. `server` is empty or `@shop`.
- */
-export function replyAddress({ from, correlation }: Envelope, server: string): Address {
-  return `${from.includes('@') ? from : from + server}#${correlation}`;
-}
-
-/** Builds the message to a name or to a `replyAddress`. */
-export function outgoing(address: Address, payload: Uint8Array): Outgoing {
-  const at = address.lastIndexOf('#');
-  if (at < 0) return { to: address, kind: 'custom', payload };
-  const to = address.slice(0, at);
-  const correlation = Number(address.slice(at + 1));
-  return { to, kind: 'custom', payload, rpc: 'reply', correlation };
+function eventEnd(payload: Uint8Array): number {
+  const { length } = payload;
+  if (payload[0] !== ROUTED_MARK) return length;
+  return length - 2 - (((payload[length - 2] as number) << 8) | (payload[length - 1] as number));
 }

@@ -25,7 +25,11 @@ export interface SystemOptions
     Pick<ThreadOptions, 'supervision' | 'limits'> {
   /** The JavaScript or TypeScript file that exports the system: a URL, or a path. */
   readonly module: URL | string;
-  /** Called with every new snapshot of every actor, from the first one on. */
+  /** The number of threads that the families share. Default: half the cores, and at most 8. */
+  readonly threads?: number;
+  /** Runs the named actors on those threads too. By default, each has a thread of its own. */
+  readonly shareThreads?: boolean;
+  /** Called with every new snapshot of every actor and member, from the first one on. */
   readonly onSnapshot?: (actor: string, snapshot: AnyMachineSnapshot) => void;
   /** Called with each event of an `emit` action. */
   readonly onEmit?: (actor: string, event: AnyEventObject) => void;
@@ -81,22 +85,68 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
 }
 
 /**
+ * The member of a family with one key. It need not exist: `send` and `ask` create it.
+ *
+ * @example
+ * const exists = async (order: MemberRef) => (await order.getSnapshot()) !== undefined;
+ */
+export interface MemberRef<M extends AnyStateMachine = AnyStateMachine>
+  extends Omit<MachineRef<M>, 'getSnapshot'> {
+  readonly key: string;
+  /** Reads the current snapshot, or undefined if the key has no member. */
+  getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M> | undefined>;
+}
+
+/**
+ * A family of this process.
+ *
+ * @example
+ * const pay = (orders: FamilyRef) => orders.get('A-17').send({ type: 'pay' });
+ */
+export interface FamilyRef<M extends AnyStateMachine = AnyStateMachine> {
+  readonly name: string;
+  /** Returns a reference, and creates nothing. Throws `USAGE` if the key is too long. */
+  get(key: string): MemberRef<M>;
+  /** Lists the members, sorted by key. A `failed` member has crashed too often. */
+  list(options?: CallOptions): Promise<{ key: string; status: 'active' | 'done' | 'failed' }[]>;
+  /**
+   * Stops the member with its timers and invokes, and deletes its state. Resolves when that is
+   * stored, also if the key had no member. A later message creates the member afresh.
+   */
+  remove(key: string, options?: CallOptions): Promise<void>;
+}
+
+/**
  * The result of `startSystem`.
  *
  * @example
  * const isolate = (system: RunningSystem) => system.network.disconnect('a');
  */
 export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
-  extends Pick<ActorSystem, 'network' | 'servers' | 'close' | typeof Symbol.asyncDispose> {
+  extends Pick<ActorSystem, 'network' | 'servers' | typeof Symbol.asyncDispose> {
   readonly actors: {
     readonly [Name in keyof S['actors']]: MachineRef<S['actors'][Name]['machine']>;
   };
+  readonly families: {
+    readonly [Name in keyof FamiliesOf<S>]: FamilyRef<MachineOf<FamiliesOf<S>[Name]>>;
+  };
   /** The lower level, for `pause`, `stats` and `visualize`. */
   readonly actorSystem: ActorSystem;
-  /** Returns a reference to the actor `NAME@SERVER`. */
-  remote<M extends AnyStateMachine = AnyStateMachine>(address: string): RemoteRef<M>;
-  /** Terminates the actor's thread at once. The actor stays down until `restart`. */
-  kill(name: keyof S['actors'] & string, options?: Abortable): Promise<void>;
-  /** Kills the actor if it is running, and starts it again. */
-  restart(name: keyof S['actors'] & string, options?: Abortable): Promise<void>;
+  /** Returns a reference to the actor `NAME@SERVER`, or with a key, to a member of that family. */
+  remote<M extends AnyStateMachine = AnyStateMachine>(address: string, key?: string): RemoteRef<M>;
+  /** Ends an actor or a whole family at once, as a crash would. It stays down until `restart`. */
+  kill(name: NameIn<S>, options?: Abortable): Promise<void>;
+  /** Kills the actor or the family if it is running, and starts it again. */
+  restart(name: NameIn<S>, options?: Abortable): Promise<void>;
+  /**
+   * Refuses new calls, lets the actors finish the messages in flight, and stops them. It waits for
+   * at most `drainMs`, by default 2,000.
+   */
+  close(options: { readonly drainMs?: number }): Promise<void>;
+  // This signature comes last, so that `close` still fits wherever a callback is expected.
+  close(): Promise<void>;
 }
+
+type FamiliesOf<S extends SystemDefinition> = NonNullable<S['families']>;
+type MachineOf<T> = T extends { readonly machine: infer M extends AnyStateMachine } ? M : never;
+type NameIn<S extends SystemDefinition> = (keyof S['actors'] | keyof FamiliesOf<S>) & string;

@@ -5,19 +5,28 @@
 import type { ActorRefFrom, AnyActorRef, AnyStateMachine, EventObject } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import { usage } from '../../runtime/support/errors.js';
-
-/** The name from which the application sends its events. */
-export const APPLICATION = 'application';
+import { memberAddress, memberOf } from './addresses.js';
 
 const SENDER = Symbol.for('conclave.sender');
+const REFUSED_SEND = { value: refuseDirectSend };
+
+/** A reference as events and records hold it. */
+export interface Peer {
+  readonly $peer: Address;
+  /**
+   * Set if the machine has named the server, or has received the reference under a server's name.
+   * A plain exchange on one server stays plain, although `self` always includes the server.
+   */
+  $namesServer?: true;
+}
 
 interface Received extends EventObject {
   readonly [SENDER]?: { readonly name: Address; isReadable: boolean };
 }
 
 /**
- * Returns a target for `sendTo`: the actor with this name, or `NAME@SERVER`. With the receiver's
- * machine as its type argument, TypeScript checks the event.
+ * Returns a target for `sendTo`: the actor with this name, `NAME@SERVER`, or a `senderOf` result.
+ * With the receiver's machine as its type argument, TypeScript checks the event.
  *
  * @example
  * const prepare = sendTo(peer('a'), { type: 'prepare' });
@@ -28,8 +37,37 @@ export function peer(name: string): unknown {
   if (typeof name !== 'string') {
     throw usage(`peer() needs the name of an actor, but got a value of type ${typeof name}`);
   }
-  // Only the name is enumerable, so an event or a stored context can hold the reference.
-  return Object.defineProperty({ $peer: name }, 'send', { value: refuseDirectSend });
+  const data: Peer = name.includes('@') ? { $peer: name, $namesServer: true } : { $peer: name };
+  // The method is not enumerable, so an event or a stored context can hold the reference.
+  return Object.defineProperty(data, 'send', REFUSED_SEND);
+}
+
+/**
+ * Returns a target for `sendTo`: the member with this key, in the family `NAME` or `NAME@SERVER`.
+ * The first message to a key creates its member.
+ *
+ * @example
+ * const pay = sendTo(({ event }) => member('order', event.id), { type: 'pay' });
+ */
+export function member(family: string, key: string): AnyActorRef;
+export function member<M extends AnyStateMachine>(family: string, key: string): ActorRefFrom<M>;
+export function member(family: string, key: string): unknown {
+  return peer(memberAddress(family, key));
+}
+
+/**
+ * Returns the key of a family's member, given `self`, another reference, or a result of `senderOf`.
+ * Throws if the actor is not a member.
+ *
+ * @example
+ * const order = createMachine({ context: ({ self }) => ({ id: keyOf(self) }) });
+ */
+export function keyOf(actor: string | object): string {
+  const address = typeof actor === 'string' ? actor : nameOfPeer(actor);
+  const key = address === undefined ? undefined : memberOf(address)?.key;
+  if (key !== undefined) return key;
+  const given = address === undefined ? 'no actor' : `'${address}'`;
+  throw usage(`keyOf() needs self or the address of a family's member, but got ${given}`);
 }
 
 function refuseDirectSend(): never {
@@ -38,12 +76,13 @@ function refuseDirectSend(): never {
 
 /** Returns undefined if the target is not a result of `peer`. */
 export function nameOfPeer(target: unknown): Address | undefined {
-  return (target as { readonly $peer?: Address } | undefined)?.$peer;
+  return (target as Partial<Peer> | undefined)?.$peer;
 }
 
 /**
- * Returns the name of the actor that sent the event. For the application's `ask`, it returns an
- * address that stands for that one call. Throws if the event is not a message.
+ * Returns the name of the actor that sent the event, or the address of a member. For the
+ * application's `ask`, it returns an address that stands for that one call. Throws if the event is
+ * not a message.
  *
  * @example
  * const count = assign({ votes: ({ context, event }) => [...context.votes, senderOf(event)] });

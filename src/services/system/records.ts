@@ -20,6 +20,9 @@ import { decodeStructured, encodeStructured } from '../replicated/structured.js'
 import { LOSSLESS } from './messages.js';
 
 const RECORD_VERSION = 1;
+/** If a record would be too large, each error in it keeps only about this much. */
+const SHORT_ERRORS = { ...LOSSLESS, errorBytesMax: 64 * 1024 };
+const READ_ONLY = { isStrict: false, errorBytesMax: LOSSLESS.errorBytesMax };
 
 /** A pending `after`, or a delayed `raise` or `sendTo`. */
 export interface Timer {
@@ -31,14 +34,18 @@ export interface Timer {
   readonly to: Address | undefined;
   /** As in XState, only the latest timer with an id can be cancelled. */
   isCancellable: boolean;
+  /** The id of the invoke that receives the event, instead of `to`. */
+  readonly invoke?: string;
+  /** With `keepDeadlines`, the Unix time at which the timer fires. Release 0.7.0 ignores it. */
+  dueMs?: number;
 }
 
-/** An invoked promise that has not settled. */
+/** An invoked promise, callback or observable that has not ended. */
 export interface Invoke {
   readonly id: string;
   /** The name of the logic. XState generates one for inline logic. */
   readonly src: string;
-  readonly input: unknown;
+  input: unknown;
 }
 
 export interface ActorState {
@@ -55,17 +62,22 @@ interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, '
   readonly declared: string;
 }
 
-/** Throws `USAGE` if the state is too large, or has a value that a restart would lose. */
-export function encodeRecord(state: ActorState): Uint8Array {
+/**
+ * Throws `USAGE` if the state is too large, or has a value that a restart would lose. The log
+ * stores the record after a header of `headerBytes`.
+ */
+export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
   const problem = 'cannot store the state of a persistent actor';
-  let record: Uint8Array;
-  try {
-    record = withVersion(encodeStructured(recordOf(state), LOSSLESS, encodeInPool));
-  } catch (error) {
-    const rule = 'its context, output, delayed events and invoke inputs must be plain data';
-    throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
+  for (const options of [LOSSLESS, SHORT_ERRORS]) {
+    let record: Uint8Array;
+    try {
+      record = withVersion(encodeStructured(recordOf(state), options, encodeInPool));
+    } catch (error) {
+      const rule = 'its context, output, delayed events and invoke inputs must be plain data';
+      throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
+    }
+    if (headerBytes + record.length <= RECORD_BYTES_MAX) return record;
   }
-  if (record.length <= RECORD_BYTES_MAX) return record;
   const limit = `${RECORD_BYTES_MAX / 2 ** 20} MiB`;
   throw usage(`${problem}: it exceeds ${limit}; keep large data in files or in a store`);
 }
@@ -73,7 +85,7 @@ export function encodeRecord(state: ActorState): Uint8Array {
 /** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
 export function encodeSnapshot(snapshot: AnyMachineSnapshot): Uint8Array {
   const record = recordOf({ snapshot, timers: [], invokes: [] });
-  return withVersion(encodeStructured(record, { isStrict: false }, encodeInPool));
+  return withVersion(encodeStructured(record, READ_ONLY, encodeInPool));
 }
 
 /** Throws `DATA_VERSION` or `INCOMPATIBLE` if the machine cannot continue from the record. */
@@ -87,6 +99,15 @@ export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): Actor
   if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
   const { timers, invokes, output } = record;
   return { snapshot: Object.assign(snapshot as AnyMachineSnapshot, { output }), timers, invokes };
+}
+
+/** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
+export function isActorRecord(bytes: Uint8Array): boolean {
+  try {
+    return bytes[0] === RECORD_VERSION && 'declared' in Object(decodeStructured(bytes.subarray(1)));
+  } catch {
+    return false;
+  }
 }
 
 function recordOf({ snapshot, timers, invokes }: ActorState): ActorRecord {

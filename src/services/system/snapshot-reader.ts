@@ -1,54 +1,73 @@
-/** The application's end of the protocol in `feed.ts`, across all incarnations of one actor. */
+/**
+ * The application's end of the protocol in `feed.ts`, across all incarnations of one actor or
+ * partition.
+ */
 import type { MessagePort } from 'node:worker_threads';
-import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import type { Address } from '../../../actors/ports.js';
 import { failureError } from '../../runtime/host/failure.js';
-import { interrupted, onAbort, signalOf } from '../../runtime/support/aborted.js';
+import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { BACKLOG_MAX, READ, type Report, sharedCounter } from './feed.js';
+import {
+  BACKLOG_MAX,
+  type FeedCounters,
+  type FeedRequest,
+  type Report,
+  type ReportedState,
+  sharedCounters,
+} from './feed.js';
+import type { MemberStatus } from './host.js';
 import { decodeMessage, type SystemMessage } from './messages.js';
-import type { CallOptions } from './options.js';
+import type { CallOptions, SystemOptions } from './options.js';
 import { decodeRecord } from './records.js';
 
 /** Node.js would fire a longer timer at once, so a longer timeout means none. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-type Listener = (snapshot: AnyMachineSnapshot) => void;
+/** Gets a snapshot, undefined for a key without a member, or the reason why there is neither. */
+type Offer = (snapshot: AnyMachineSnapshot | undefined | Error) => void;
 
-/** A pending `getSnapshot` or `waitFor`. */
-interface Waiter {
-  /** The number of the actor's current snapshot when the wait began. */
+/** A subscription, or a pending `getSnapshot` or `waitFor`. */
+interface Watcher {
+  /** The number of states that were published before the watch began. Their reports are stale. */
   readonly after: number;
-  offer(snapshot: AnyMachineSnapshot): void;
+  readonly offer: Offer;
+}
+
+/** A pending `getSnapshot`, `waitFor` or `list`. A new incarnation gets its request again. */
+interface Query {
+  readonly request: FeedRequest;
+  answer(report: Extract<Report, { id: number }>): void;
   fail(error: unknown): void;
 }
 
+type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] };
+
 export class SnapshotReader {
-  /** See `ThreadInput`. */
-  readonly subscribers = sharedCounter();
-  readonly published = sharedCounter();
+  readonly counters: FeedCounters = { requested: sharedCounters(), published: sharedCounters() };
   /** Resolves when the last incarnation has ended, and its reports have been received. */
   drained: Promise<void> = Promise.resolve();
-  readonly #name: string;
+  /** Why no further report will come, unless the application restarts the actor. */
+  endReason: Error | undefined;
   readonly #machine: AnyStateMachine;
-  readonly #onEmit: (event: AnyEventObject) => void;
-  readonly #listeners = new Set<Listener>();
-  readonly #waiters = new Set<Waiter>();
+  readonly #listeners: Listeners;
+  readonly #watchers = new Map<Address, Set<Watcher>>();
+  readonly #queries = new Map<number, Query>();
   #port: MessagePort | undefined;
-  /** Why no further snapshot will come, unless the application restarts the actor. */
-  #end: Error | undefined;
+  #queryCount = 0;
 
-  constructor(name: string, machine: AnyStateMachine, onEmit: (event: AnyEventObject) => void) {
-    this.#name = name;
+  constructor(machine: AnyStateMachine, listeners: Listeners) {
     this.#machine = machine;
-    this.#onEmit = onEmit;
+    this.#listeners = listeners;
   }
 
   /** Switches to the channel of a new incarnation. */
   open(port: MessagePort): void {
     this.#port = port;
-    this.#end = undefined;
+    this.endReason = undefined;
     this.drained = new Promise((resolve) => port.once('close', resolve));
     let backlog: Int32Array;
     port.on('message', (report: Report) => {
@@ -56,96 +75,143 @@ export class SnapshotReader {
       if (Atomics.sub(backlog, 0, 1) === BACKLOG_MAX) Atomics.notify(backlog, 0);
       this.#receive(report);
     });
+    const watched = this.#listeners.onSnapshot ? 'all' : [...this.#watchers.keys()];
+    this.#request({ type: 'open', watched });
+    for (const { request } of this.#queries.values()) this.#request(request);
   }
 
   end(reason: Error): void {
-    this.#end = reason;
-    for (const waiter of this.#waiters) waiter.fail(reason);
+    this.endReason = reason;
+    for (const query of this.#queries.values()) query.fail(reason);
   }
 
-  subscribe(listener: Listener): { unsubscribe(): void } {
-    // The wrapper lets the same function subscribe twice.
-    const own: Listener = (snapshot) => listener(snapshot);
-    this.#listeners.add(own);
-    this.#countSubscribers();
-    return {
-      unsubscribe: () => {
-        this.#listeners.delete(own);
-        this.#countSubscribers();
-      },
-    };
+  subscribe(name: Address, listener: (it: AnyMachineSnapshot) => void): { unsubscribe(): void } {
+    const unsubscribe = this.#watch(name, (snapshot) => {
+      if (snapshot instanceof Error) warnIfUnreadable(snapshot);
+      else if (snapshot !== undefined) listener(snapshot);
+    });
+    return { unsubscribe };
   }
 
+  /** Resolves with the first snapshot that passes. An absent member's snapshot is undefined. */
   waitFor(
-    test: (snapshot: AnyMachineSnapshot) => boolean,
-    options: CallOptions,
-  ): Promise<AnyMachineSnapshot> {
-    const { timeoutMs = Infinity } = options;
-    const signal = signalOf(options);
-    const what = `the wait for a snapshot of '${this.#name}'`;
-    return new Promise((resolve, reject) => {
-      const finish = (): void => {
-        clearTimeout(timer);
-        ignoreSignal();
-        this.#waiters.delete(waiter);
-        this.#countSubscribers();
-      };
-      const fail = (error: unknown): void => {
-        finish();
-        reject(error);
-      };
-      const offer = (snapshot: AnyMachineSnapshot): void => {
-        if (test(snapshot)) {
-          finish();
-          resolve(snapshot);
-        } else if (snapshot.status === 'done') {
-          const state = JSON.stringify(snapshot.value);
-          fail(new ConclaveError('FINISHED', `${what} ended: the actor finished in ${state}`));
+    name: Address,
+    test: (snapshot: AnyMachineSnapshot | undefined) => boolean,
+    options: Required<CallOptions>,
+  ): Promise<AnyMachineSnapshot | undefined> {
+    const what = `the wait for a snapshot of '${name}'`;
+    return this.#query(what, options, (id, resolve, fail) => {
+      const offer: Offer = (snapshot) => {
+        try {
+          if (snapshot instanceof Error) throw snapshot;
+          if (test(snapshot)) resolve(snapshot);
+          else if (snapshot?.status === 'done') {
+            const state = JSON.stringify(snapshot.value);
+            throw new ConclaveError('FINISHED', `${what} ended: the actor finished in ${state}`);
+          }
+        } catch (error) {
+          fail(error);
         }
       };
+      return {
+        request: { type: 'read', id, name },
+        answer: (report) => report.type === 'read' && offer(this.#decode(name, report.state)),
+        onEnd: this.#watch(name, offer),
+      };
+    });
+  }
+
+  list(family: string, options: Required<CallOptions>): Promise<readonly MemberStatus[]> {
+    return this.#query(`the list of the family '${family}'`, options, (id, resolve) => ({
+      request: { type: 'list', id },
+      answer: (report) => report.type === 'list' && resolve(report.members),
+    }));
+  }
+
+  #query<T>(
+    what: string,
+    { timeoutMs, signal }: Required<CallOptions>,
+    begin: (
+      id: number,
+      resolve: (result: T) => void,
+      fail: Query['fail'],
+    ) => Omit<Query, 'fail'> & { onEnd?(): void },
+  ): Promise<T> {
+    const id = ++this.#queryCount;
+    return new Promise((resolve, reject) => {
+      const settler =
+        <Result>(settle: (result: Result) => void) =>
+        (result: Result): void => {
+          clearTimeout(timer);
+          ignoreSignal();
+          this.#queries.delete(id);
+          query.onEnd?.();
+          settle(result);
+        };
+      const fail = settler(reject);
       const abort = (): void => fail(interrupted(`${what} was aborted`, signal));
       const expire = (): void => fail(new ConclaveError('TIMEOUT', `${what} timed out`));
       const timer = timeoutMs > TIMER_MS_MAX ? undefined : setTimeout(expire, timeoutMs);
       const ignoreSignal = onAbort(signal, abort);
-      const waiter: Waiter = { after: Atomics.load(this.published, 0), offer, fail };
-      this.#waiters.add(waiter);
-      this.#countSubscribers();
+      const query = { ...begin(id, settler(resolve), fail), fail };
+      this.#queries.set(id, query);
       if (signal?.aborted) abort();
-      else if (this.#end !== undefined) fail(this.#end);
-      else this.#port?.postMessage(READ);
+      else if (this.endReason !== undefined) fail(this.endReason);
+      else this.#request(query.request);
     });
   }
 
-  #countSubscribers(): void {
-    Atomics.store(this.subscribers, 0, this.#listeners.size + this.#waiters.size);
+  /** Returns a function that ends the watch. */
+  #watch(name: Address, offer: Offer): () => void {
+    const watcher = { after: Atomics.load(this.counters.published, 0), offer };
+    const watchers = getOrAdd(this.#watchers, name, () => new Set());
+    if (watchers.add(watcher).size === 1) this.#request({ type: 'watch', name });
+    return () => {
+      if (!watchers.delete(watcher) || watchers.size > 0) return;
+      this.#watchers.delete(name);
+      this.#request({ type: 'unwatch', name });
+    };
+  }
+
+  #request(request: FeedRequest): void {
+    this.#port?.postMessage(request);
+    Atomics.add(this.counters.requested, 0, 1);
   }
 
   #receive(report: Report): void {
+    const { onEmit, onSnapshot } = this.#listeners;
     if (report.type === 'opened') return;
     if (report.type === 'emitted') {
-      this.#onEmit((decodeMessage(report.payload) as SystemMessage).event);
-      return;
-    }
-    // A report that was already on its way may be out of date. The counter wraps around.
-    const waiters = [...this.#waiters].filter(({ after }) => ((report.number - after) | 0) >= 0);
-    const listeners = report.type === 'changed' ? [...this.#listeners] : [];
-    let snapshot: AnyMachineSnapshot;
-    try {
-      if (!(report.record instanceof Uint8Array)) throw failureError(report.record);
-      snapshot = decodeRecord(report.record, this.#machine).snapshot;
-    } catch (cause) {
-      const message = `cannot read a snapshot of '${this.#name}': ${messageOf(cause)}`;
-      for (const { fail } of waiters) fail(new ConclaveError('APP', message, { cause }));
-      if (listeners.length > 0) warnOnce('CONCLAVE_SNAPSHOT', message);
-      return;
-    }
-    for (const { offer, fail } of waiters) {
-      try {
-        offer(snapshot);
-      } catch (error) {
-        fail(error);
+      onEmit?.(report.name, (decodeMessage(report.payload) as SystemMessage).event);
+    } else if (report.type === 'changed') {
+      const { name, number, state } = report;
+      const watchers = this.#watchers.get(name);
+      if (watchers === undefined && onSnapshot === undefined) return;
+      const snapshot = this.#decode(name, state);
+      for (const { after, offer } of [...(watchers ?? [])]) {
+        if (((number - after) | 0) > 0) offer(snapshot);
       }
+      if (snapshot instanceof Error) warnIfUnreadable(onSnapshot && snapshot);
+      else if (snapshot !== undefined) onSnapshot?.(name, snapshot);
+    } else this.#queries.get(report.id)?.answer(report);
+  }
+
+  #decode(name: Address, state: ReportedState): AnyMachineSnapshot | undefined | Error {
+    if (state === undefined) return undefined;
+    if ('failed' in state) return failureError(state.failed);
+    try {
+      if ('unreadable' in state) throw failureError(state.unreadable);
+      return decodeRecord(state, this.#machine).snapshot;
+    } catch (cause) {
+      const message = `cannot read a snapshot of '${name}': ${messageOf(cause)}`;
+      return new ConclaveError('APP', message, { cause });
     }
-    for (const listener of listeners) listener(snapshot);
+  }
+}
+
+/** A listener cannot receive an error. The failure of a member is reported elsewhere. */
+function warnIfUnreadable(error: Error | undefined): void {
+  if (error instanceof ConclaveError && error.code === 'APP') {
+    warnOnce('CONCLAVE_SNAPSHOT', error.message);
   }
 }

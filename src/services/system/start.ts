@@ -1,14 +1,17 @@
-/** Starts a system on worker threads, and builds the application's references to its actors. */
+/** Starts a system on worker threads, and stops it. */
 import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
-import type { AnyEventObject } from 'xstate';
-import type { Endpoint } from '../../runtime/host/endpoint.js';
-import type { SystemEvent, ThreadOptions } from '../../runtime/host/system-options.js';
+import type { Address } from '../../../actors/ports.js';
+import { UNUSED_STATE_EVENT } from '../../runtime/host/control-protocol.js';
+import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
+import { SLOTS_MAX } from '../../runtime/router/address-id.js';
 import { splitAddress } from '../../runtime/router/server-address.js';
+import { NAMES_MAX_DEFAULT } from '../../runtime/router/thread-directory.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
+import { listOf } from '../../runtime/support/list-of.js';
 import {
   type NamesOf,
   refuseMisspelt,
@@ -17,22 +20,20 @@ import {
 import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
+import { APPLICATION, memberAddress, partitionsOf, threadNames } from './addresses.js';
 import type { SystemDefinition } from './define.js';
-import { sharedCounter, type ThreadInput } from './feed.js';
+import { sharedCounters } from './feed.js';
 import { requireSystem } from './load.js';
-import { decodeMessage, encodeMessage } from './messages.js';
-import type {
-  CallOptions,
-  MachineRef,
-  RemoteRef,
-  RunningSystem,
-  SystemOptions,
-} from './options.js';
-import { APPLICATION, withSender } from './peers.js';
-import { SnapshotReader } from './snapshot-reader.js';
+import type { RunningSystem, SystemOptions } from './options.js';
+import { type Placement, place } from './placement.js';
+import { References } from './references.js';
+import { SYSTEM_COUNTERS, type ThreadInput } from './thread-host.js';
+import { unusedState } from './unused-state.js';
 
 const THREAD = new URL('./thread.js', import.meta.url);
-const DEFAULT_TIMEOUT_MS = 5_000;
+const DEFAULT_DRAIN_MS = 2_000;
+/** The router keeps this many names for the application, its endpoints and other servers. */
+const SPARE_NAMES = 64;
 
 const OPTIONS: NamesOf<SystemOptions> = {
   module: 0,
@@ -41,6 +42,8 @@ const OPTIONS: NamesOf<SystemOptions> = {
   network: 0,
   supervision: 0,
   limits: 0,
+  threads: 0,
+  shareThreads: 0,
   server: 0,
   peers: 0,
   listen: 0,
@@ -55,7 +58,14 @@ const OPTIONS: NamesOf<SystemOptions> = {
   signal: 0,
 };
 
-type Readers = ReadonlyMap<string, SnapshotReader>;
+/** A system whose actors may not have started yet. */
+interface OpenSystem {
+  readonly definition: SystemDefinition;
+  readonly system: ActorSystem;
+  readonly placements: ReadonlyMap<Address, Placement>;
+  /** See `SYSTEM_COUNTERS`. */
+  readonly counters: Int32Array;
+}
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
   refuseMisspelt('startSystem', options, OPTIONS);
@@ -63,28 +73,13 @@ export function start(options: SystemOptions): Promise<RunningSystem> {
 }
 
 async function open(options: SystemOptions): Promise<RunningSystem> {
-  const {
-    module,
-    supervision = {},
-    limits = {},
-    onSnapshot,
-    onEmit,
-    beforeStart,
-    redirectsOutput = false,
-    ...rest
-  } = options;
+  const { module, supervision, limits, threads, shareThreads, ...others } = options;
+  const { onSnapshot, onEmit, beforeStart, redirectsOutput, ...rest } = others;
   const url = urlOf(module);
-  const readers = new Map<string, SnapshotReader>();
-  for (const [name, { machine, persist }] of Object.entries((await load(url)).actors)) {
-    if (persist && options.dataDir === undefined) {
-      throw usage(`the actor '${name}' has 'persist', so startSystem needs a dataDir`);
-    }
-    const reader = new SnapshotReader(name, machine, (event) => onEmit?.(name, event));
-    if (onSnapshot !== undefined) reader.subscribe((snapshot) => onSnapshot(name, snapshot));
-    readers.set(name, reader);
-  }
+  const definition = await load(url);
+  const placements = place(definition, options);
   const eventObserver = (event: SystemEvent): void => {
-    const reader = readers.get(event.actor);
+    const reader = placements.get(event.actor)?.reader;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
     if (event.type !== 'exited' || event.death.cause !== 'failed') return;
@@ -94,16 +89,20 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
       reader?.end(new ConclaveError('ACTOR_FAILED', message, { cause }));
     }
   };
-  const system = await ActorSystem.start({ ...rest, eventObserver, storesRequests: true });
+  const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
+  const system = await ActorSystem.start({
+    ...rest,
+    namesMax,
+    eventObserver,
+    storesRequests: true,
+  });
   try {
-    const running = runningSystem(system, readers);
+    const counters = sharedCounters(SYSTEM_COUNTERS.length);
+    const opened = { definition, system, placements, counters };
+    const running = runningSystem(opened);
     await beforeStart?.(system);
-    const { signal } = options;
-    await spawnAll(system, { module: url, redirectsOutput }, readers, {
-      supervision,
-      limits,
-      ...(signal && { signal }),
-    });
+    if (options.dataDir !== undefined) warnOfUnusedState(opened, options.dataDir);
+    await spawnAll(opened, url, options);
     return running;
   } catch (error) {
     await system.close();
@@ -137,94 +136,95 @@ async function load(url: string): Promise<SystemDefinition> {
   }
 }
 
+function warnOfUnusedState({ system, placements }: OpenSystem, dataDir: string): void {
+  const names = unusedState(dataDir, placements.keys());
+  if (names.length === 0) return;
+  const message =
+    `${dataDir} has the stored state of ${listOf(names)}, which the module lacks. The state is ` +
+    'kept, but a renamed actor or family starts empty. To use the state, restore the name';
+  system.warn(UNUSED_STATE_EVENT, message, { names });
+}
+
 /** All names exist before the first actor boots, so that its first messages are not lost. */
-async function spawnAll(
-  system: ActorSystem,
-  settings: Pick<ThreadInput, 'module' | 'redirectsOutput'>,
-  readers: Readers,
-  options: ThreadOptions,
-): Promise<void> {
-  const shared = {
-    ...settings,
-    compiled: compiledFiles,
-    server: system.addressOf(''),
-    loading: sharedCounter(readers.size),
-  };
-  const spawns = [...readers].map(([name, { subscribers, published }]) => {
-    const input: ThreadInput = { ...shared, name, subscribers, published };
-    return system.spawn({ ...options, name, module: THREAD, input });
+async function spawnAll(opened: OpenSystem, module: string, options: SystemOptions): Promise<void> {
+  const { system, placements, counters } = opened;
+  const { supervision, limits = {}, redirectsOutput = false, signal } = options;
+  const json = Buffer.from(JSON.stringify([...compiledFiles]));
+  const compiled = new Uint8Array(new SharedArrayBuffer(json.length));
+  compiled.set(json);
+  counters[SYSTEM_COUNTERS.loading] = placements.size;
+  const server = system.addressOf('');
+  const shared = { module, compiled, redirectsOutput, server, supervision, system: counters };
+  const spawns = [...placements].map(([name, { input, sharedThread: index }]) => {
+    return system.spawn({
+      name,
+      module: THREAD,
+      input: { ...shared, ...input } satisfies ThreadInput,
+      supervision: supervision ?? {},
+      crashLog: input.crashLog,
+      limits,
+      sharedThread: index === undefined ? undefined : { index, limits },
+      ...(signal && { signal }),
+    });
   });
   await Promise.all(spawns);
 }
 
-function runningSystem(system: ActorSystem, readers: Readers): RunningSystem {
-  const endpoint = system.endpoint(APPLICATION);
-  const refs = [...readers].map(([name, reader]) => [name, machineRef(endpoint, name, reader)]);
-  const close = async (): Promise<void> => {
-    const closed = new ConclaveError('CLOSED', 'the system is closed');
-    for (const reader of readers.values()) reader.end(closed);
-    await system.close();
-    await Promise.all([...readers.values()].map(({ drained }) => drained));
+function runningSystem(opened: OpenSystem): RunningSystem {
+  const { definition, system, placements } = opened;
+  const names = threadNames(definition, system.addressOf(''));
+  const references = new References(system.endpoint(APPLICATION), names, placements);
+  for (const family of names.families) system.network.alias(family, partitionsOf(family));
+  const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
+    return async (name, options) => {
+      if (method === 'restart' && references.closed !== undefined) throw references.closed;
+      const placed = names.families.has(name) ? partitionsOf(name) : [name];
+      await Promise.all(placed.map((it) => system[method](it, options)));
+    };
+  };
+  let closing: Promise<void> | undefined;
+  const close = async (options?: { readonly drainMs?: number }): Promise<void> => {
+    closing ??= stop(opened, references, drainMsOf(options));
+    await closing;
   };
   return {
-    actors: Object.fromEntries(refs),
+    actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
+    families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
     actorSystem: system,
     network: system.network,
     get servers() {
       return system.servers;
     },
-    remote: (address) => {
-      if (system.addressOf('') !== '' && splitAddress(address)) return remoteRef(endpoint, address);
-      throw usage("remote() needs NAME@SERVER, and a system with the 'server' option");
+    remote: (address, key) => {
+      if (names.server === '' || !splitAddress(address)) {
+        throw usage("remote() needs NAME@SERVER, and a system with the 'server' option");
+      }
+      return references.remote(key === undefined ? address : memberAddress(address, key));
     },
-    kill: (name, options) => system.kill(name, options),
-    restart: (name, options) => system.restart(name, options),
+    kill: command('kill'),
+    restart: command('restart'),
     close,
-    [Symbol.asyncDispose]: close,
+    [Symbol.asyncDispose]: () => close(),
   };
 }
 
-function machineRef(endpoint: Endpoint, name: string, reader: SnapshotReader): MachineRef {
-  return {
-    ...remoteRef(endpoint, name),
-    getSnapshot: async (options) => reader.waitFor(() => true, checked('getSnapshot', options)),
-    subscribe: (listener) => reader.subscribe(listener),
-    waitFor: async (test, options) => reader.waitFor(test, checked('waitFor', options, Infinity)),
-  };
+/** A program may pass `close` as a callback, which then gets other arguments. */
+function drainMsOf(options: { readonly drainMs?: number } | undefined): number {
+  if (options?.constructor === Object) warnOfUnknownOptions('close', options, { drainMs: 0 });
+  const drainMs = options?.drainMs ?? DEFAULT_DRAIN_MS;
+  if (typeof drainMs === 'number' && drainMs >= 0) return drainMs;
+  throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
 }
 
-function remoteRef(endpoint: Endpoint, to: string): RemoteRef {
-  const call = async (method: 'send' | 'ask', event: AnyEventObject, options?: CallOptions) => {
-    const payload = encodeMessage(method === 'ask' ? 'event' : 'awaited', event);
-    const { timeoutMs, signal } = checked(method, options);
-    const request = endpoint.request({ to, kind: 'custom', payload, timeoutMs, signal });
-    const envelope = await request.catch((error: ConclaveError) => {
-      // The endpoint knows only the router's kind of the message.
-      const message = error.message.replace("'custom'", () => `'${event.type}'`);
-      throw new ConclaveError(error.code, message, error.cause ? { cause: error.cause } : {});
-    });
-    const reply = decodeMessage(envelope.payload);
-    if (reply === undefined) throw new ConclaveError('APP', `the reply of '${to}' is not an event`);
-    if (reply.kind !== 'finished') return withSender(reply.event, envelope.from);
-    throw new ConclaveError('FINISHED', `'${event.type}' reached '${to}' in its final state`);
-  };
-  return {
-    name: to,
-    send: async (event, options) => {
-      await call('send', event, options);
-    },
-    ask: (event, options) => call('ask', event, options) as Promise<never>,
-  };
-}
-
-function checked(
-  method: string,
-  options: CallOptions = {},
-  defaultMs = DEFAULT_TIMEOUT_MS,
-): Required<CallOptions> {
-  warnOfUnknownOptions(method, options, { timeoutMs: 0, signal: 0 });
-  const { timeoutMs = defaultMs } = options;
-  if (typeof timeoutMs === 'number' && timeoutMs >= 0)
-    return { timeoutMs, signal: signalOf(options) };
-  throw usage(`timeoutMs of ${method} must be a number of milliseconds, not ${timeoutMs}`);
+async function stop(opened: OpenSystem, references: References, drainMs: number): Promise<void> {
+  const { system, placements, counters } = opened;
+  const closed = new ConclaveError('CLOSED', 'the system is closed');
+  references.closed = closed;
+  Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
+  if (drainMs > 0) await system.drain(drainMs);
+  await system.close();
+  for (const { reader } of placements.values()) {
+    await reader.drained;
+    reader.end(closed);
+  }
 }

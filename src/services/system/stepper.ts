@@ -11,13 +11,18 @@ import type {
   AnyStateMachine,
   AnyTransitionDefinition,
 } from 'xstate';
-import type { Address } from '../../../actors/ports.js';
-import { messageOf, usage } from '../../runtime/support/errors.js';
-import { type Action, type Actor, type Inspection, nodesOf } from '../durable/xstate/internals.js';
-import { encodeMessage } from './messages.js';
-import { APPLICATION, nameOfPeer, peer, withSender } from './peers.js';
+import type { Address, Micros } from '../../../actors/ports.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import type { Action, Actor, Inspection } from '../durable/xstate/internals.js';
+import type { SystemNames } from './addresses.js';
+import type { SystemActor } from './define.js';
+import { withFreshContext, withoutWildcards } from './machine-overrides.js';
+import { encodeMessage, RESTORED } from './messages.js';
+import { nameOfPeer, type Peer, peer, withSender } from './peers.js';
+import { type FreshData, visitObjects } from './plain-data.js';
+import { receiverOf } from './receivers.js';
 import type { ActorState, Invoke, Timer } from './records.js';
-import { unimplemented, unsupported } from './supported.js';
+import { invokesOf, namesInvoke, oldXStateError, unimplemented, unsupported } from './supported.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
 const MICROSTEPS_MAX = 100_000;
@@ -32,9 +37,16 @@ export type Effect =
       readonly payload: Uint8Array;
     }
   | { readonly type: 'emit'; readonly event: AnyEventObject; readonly payload: Uint8Array }
-  | { readonly type: 'setTimer'; readonly name: string; readonly timer: Timer }
+  /** `micros` is shorter than the timer's delay if the timer has kept its deadline. */
+  | {
+      readonly type: 'setTimer';
+      readonly name: string;
+      readonly timer: Timer;
+      readonly micros: Micros;
+    }
   | { readonly type: 'cancelTimer'; readonly name: string }
   | { readonly type: 'invoke' | 'stopInvoke'; readonly invoke: Invoke }
+  | { readonly type: 'sendToInvoke'; readonly invoke: Invoke; readonly event: AnyEventObject }
   /** Only for observers, who would otherwise miss the states that a step passes through. */
   | {
       readonly type: 'microstep';
@@ -44,15 +56,30 @@ export type Effect =
 
 export type Step = readonly [snapshot: AnyMachineSnapshot, effects: Effect[]];
 
-export interface StepperOptions {
-  readonly machine: AnyStateMachine;
-  readonly name: Address;
-  /** The suffix by which other servers reach this one, such as `@shop`. Empty without a server. */
-  readonly server: string;
-  /** The names of all actors of the system. */
-  readonly actors: readonly Address[];
+export interface StepperHost {
+  readonly names: SystemNames;
   /** Performs XState's `log` action. */
-  log(...values: unknown[]): void;
+  log(name: Address, ...values: unknown[]): void;
+  /** The time for timers that keep their deadlines. */
+  unixMs(): number;
+  /** Called at each start without a stored state, for the input and the initial context. */
+  freshData(self: object): FreshData;
+}
+
+export interface StepperOptions {
+  /** The name of the actor, or the address of the member. */
+  readonly name: Address;
+  readonly spec: SystemActor;
+  readonly host: StepperHost;
+  /** Receives an event that is sent between the steps: to `self`, or else to an invoke. */
+  sendLate(event: AnyEventObject, invoke?: Invoke): void;
+}
+
+/** The state of a stepper before a step. It shares its data with the machine. */
+interface Checkpoint {
+  readonly snapshot: AnyMachineSnapshot;
+  readonly timers: readonly [string, Timer][];
+  readonly invokes: readonly [Invoke, unknown][];
 }
 
 /** The resolved parameters of `raise`, `sendTo` and `emit`. */
@@ -66,11 +93,10 @@ interface SendParams {
 export class MachineStepper {
   snapshot!: AnyMachineSnapshot;
   /** The pending timers, by their names in the actor's timer port. */
-  readonly #timers = new Map<string, Timer>();
+  #timers = new Map<string, Timer>();
   /** The pending invokes, each with the child that stands for it in the snapshot. */
-  readonly #invokes = new Map<Invoke, unknown>();
+  #invokes = new Map<Invoke, unknown>();
   readonly #options: StepperOptions;
-  readonly #where: string;
   readonly #scope: Parameters<AnyStateMachine['transition']>[2];
   /** The effects of the current step. Undefined between steps. */
   #effects: Effect[] | undefined;
@@ -78,6 +104,8 @@ export class MachineStepper {
   readonly #ownEvents: AnyEventObject[] = [];
   /** `self.send()` queues its event at once, but `sendTo(self)` only after the transition. */
   readonly #deferredEvents: AnyEventObject[] = [];
+  /** An entry action runs before the invokes of its state start, so its events to them wait. */
+  #earlySends: (SendParams & { readonly invoke: string })[] | undefined;
   /** As in XState, the first actions wait until `self.getSnapshot()` has a result. */
   #firstActions: Action[] | undefined;
   #microsteps = 0;
@@ -85,7 +113,6 @@ export class MachineStepper {
 
   constructor(options: StepperOptions) {
     this.#options = options;
-    this.#where = `the actor '${options.name}'`;
     this.#scope = this.#createScope() as never;
   }
 
@@ -94,11 +121,19 @@ export class MachineStepper {
     return { snapshot, timers: [...this.#timers.values()], invokes: [...this.#invokes.keys()] };
   }
 
-  initial(input: unknown): Step {
+  get timers(): ReadonlyMap<string, Timer> {
+    return this.#timers;
+  }
+
+  initial(): Step {
+    const { spec, host } = this.#options;
     return this.#run(() => {
       const actions: Action[] = [];
       this.#firstActions = actions;
-      this.#enter(this.#options.machine.getInitialSnapshot(this.#scope, input));
+      const fresh = host.freshData(this.#scope.self);
+      const input = fresh(spec.input);
+      const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
+      this.#enter(withFreshContext(spec.machine, fresh, start));
       this.#firstActions = undefined;
       for (const action of actions) this.#execute(action);
     });
@@ -108,7 +143,8 @@ export class MachineStepper {
   restore({ snapshot, timers, invokes }: ActorState): Step {
     return this.#run(() => {
       this.snapshot = snapshot;
-      for (const timer of timers) this.#setTimer(timer);
+      this.reviveSelf(snapshot.context);
+      for (const timer of timers) this.#setTimer({ ...timer });
       for (const invoke of invokes) {
         // XState needs only the id of a child to stop it.
         snapshot.children[invoke.id] = { id: invoke.id };
@@ -118,7 +154,49 @@ export class MachineStepper {
   }
 
   step(event: AnyEventObject): Step {
-    return this.#run(() => this.#transition(event));
+    return this.#run(() => {
+      if (event.type !== RESTORED) this.#transition(event);
+      else withoutWildcards(this.snapshot, event, () => this.#transition(event));
+    });
+  }
+
+  /** Performs a delayed `sendTo` whose timer has fired. The machine takes no step. */
+  sendDelayed({ event, to, invoke }: Timer): Step {
+    return this.#run(() => {
+      if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
+      else this.#send(to as Address, event);
+    });
+  }
+
+  checkpoint(): Checkpoint {
+    return { snapshot: this.snapshot, timers: [...this.#timers], invokes: [...this.#invokes] };
+  }
+
+  /** Undoes a failed step, apart from the changes that it has made to data in place. */
+  rollBack({ snapshot, timers, invokes }: Checkpoint): void {
+    this.snapshot = snapshot;
+    this.#timers = new Map(timers);
+    this.#invokes = new Map(invokes);
+  }
+
+  /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
+  replaceData({ snapshot, timers, invokes }: ActorState): void {
+    this.snapshot = Object.assign(snapshot, { children: this.snapshot.children });
+    this.reviveSelf(snapshot.context);
+    for (const [at, timer] of [...this.#timers.values()].entries())
+      Object.assign(timer, timers[at]);
+    for (const [at, invoke] of [...this.#invokes.keys()].entries())
+      invoke.input = invokes[at]?.input;
+  }
+
+  /** A copy of `self` has only its address. This gives each copy in the value its methods back. */
+  reviveSelf(value: unknown): void {
+    const { self } = this.#scope;
+    const address = nameOfPeer(self);
+    visitObjects(value, (object) => {
+      if (nameOfPeer(object) !== address || 'send' in object) return;
+      Object.defineProperties(object, Object.getOwnPropertyDescriptors(self));
+    });
   }
 
   /** Removes a timer that has fired, and returns it. */
@@ -138,6 +216,10 @@ export class MachineStepper {
     return this.#invokes.delete(invoke);
   }
 
+  get #where(): string {
+    return `the actor '${this.#options.name}'`;
+  }
+
   #run(begin: () => void): Step {
     const effects: Effect[] = [];
     this.#effects = effects;
@@ -152,28 +234,38 @@ export class MachineStepper {
       }
       if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
     } catch (error) {
+      this.#ownEvents.length = 0;
+      this.#deferredEvents.length = 0;
       throw this.#explained(error);
     } finally {
       this.#effects = undefined;
+      this.#earlySends = undefined;
     }
     return [this.snapshot, effects];
   }
 
   #explained(error: unknown): Error {
     if (!(error instanceof Error)) return new Error(messageOf(error), { cause: error });
+    const { machine } = this.#options.spec;
+    // An old XState calls parts of the actor scope that are refused or missing.
+    const mayBeOld = error instanceof ConclaveError || error instanceof TypeError;
+    const tooOld = mayBeOld ? oldXStateError(machine, this.#where) : undefined;
+    if (tooOld !== undefined)
+      return Object.assign(tooOld, error instanceof TypeError && { cause: error });
     // XState looks for a child or a parent if the target of `sendTo` is a string.
     const [, target] = /^Unable to send event to actor '(.*?)'/.exec(error.message) ?? [];
-    if (target === undefined) return error;
+    if (target === undefined || namesInvoke(machine, target)) return error;
     const feature = target === '#_parent' ? 'sendParent' : 'sendTo or forwardTo without peer()';
     return unsupported(feature, this.#where);
   }
 
   #transition(event: AnyEventObject): void {
-    this.#enter(this.#options.machine.transition(this.snapshot, event, this.#scope));
+    this.#enter(this.#options.spec.machine.transition(this.snapshot, event, this.#scope));
   }
 
   #enter(snapshot: AnyMachineSnapshot): void {
     if (snapshot.status === 'error') throw snapshot.error;
+    if (snapshot.status === 'stopped') throw usage("'xstate.stop' is internal; use a final state");
     this.snapshot = snapshot;
   }
 
@@ -182,7 +274,7 @@ export class MachineStepper {
     if (this.#firstActions !== undefined) this.#firstActions.push(action);
     else if (type === 'xstate.sendTo') this.#sendTo(params as SendParams);
     // XState has already queued a `raise` without a delay.
-    else if (type === 'xstate.raise') this.#delay(params as SendParams, undefined);
+    else if (type === 'xstate.raise') this.#delay(params as SendParams, { to: undefined });
     else if (type === 'xstate.cancel') {
       const { sendId } = params as { sendId: string };
       this.#cancelTimers(({ id, isCancellable }) => isCancellable && id === sendId);
@@ -196,32 +288,42 @@ export class MachineStepper {
   }
 
   #sendTo(params: SendParams): void {
-    const { name } = this.#options;
-    const { event } = params;
-    const isOwn = params.to === this.#scope.self;
-    const to = isOwn ? name : this.#addressOf(params.to);
-    // This also reports a bad value of a delayed event now, and not when its timer fires.
-    const payload = isOwn ? undefined : encodeMessage('event', event);
-    if (this.#delay(params, to)) return;
-    if (payload === undefined) this.#deferredEvents.push(event);
-    else this.#effects?.push({ type: 'send', to, event, payload });
+    const { name, spec, host } = this.#options;
+    const { event, to: target } = params;
+    if (target === this.#scope.self) {
+      if (!this.#delay(params, { to: name })) this.#deferredEvents.push(event);
+    } else if (nameOfPeer(target) !== undefined) {
+      const to = receiverOf(target as Peer, host.names, name);
+      if (params.delay === undefined) this.#send(to, event);
+      else {
+        // This reports a bad value now, and not when the timer fires.
+        encodeMessage('event', event);
+        this.#delay(params, { to });
+      }
+    } else {
+      const id = typeof target === 'string' ? target : (target as Partial<Actor>).id;
+      if (id !== undefined && namesInvoke(spec.machine, id)) this.#sendToInvoke(id, params);
+      else throw unsupported('sendTo or forwardTo without peer()', this.#where);
+    }
   }
 
-  #addressOf(target: unknown): Address {
-    const { actors, server } = this.#options;
-    const to = nameOfPeer(target);
-    if (to === undefined) throw unsupported('sendTo or forwardTo without peer()', this.#where);
-    const isRemote = to.includes('@');
-    if (actors.includes(to) || to === APPLICATION) return to;
-    if (isRemote ? server !== '' : to.startsWith(`${APPLICATION}#`)) return to;
-    const advice = isRemote
-      ? "only a system that was started with the 'server' option reaches other servers"
-      : `the actors are ${actors.join(', ')}`;
-    throw usage(`${this.#where} sends to the unknown actor '${to}'; ${advice}`);
+  #send(to: Address, event: AnyEventObject): void {
+    this.#effects?.push({ type: 'send', to, event, payload: encodeMessage('event', event) });
+  }
+
+  #sendToInvoke(id: string, params: SendParams): void {
+    const { event, to: target = this.snapshot.children[id] } = params;
+    const [invoke] = [...this.#invokes].find(([, child]) => child === target) ?? [];
+    if (invoke === undefined) {
+      this.#earlySends ??= [];
+      this.#earlySends.push({ ...params, to: target, invoke: id });
+    } else if (!this.#delay(params, { to: undefined, invoke: id })) {
+      this.#effects?.push({ type: 'sendToInvoke', invoke, event });
+    }
   }
 
   /** Sets a timer for the event. Returns false if the event has no delay. */
-  #delay({ event, id, delay }: SendParams, to: Address | undefined): boolean {
+  #delay({ event, id, delay }: SendParams, receiver: Pick<Timer, 'to' | 'invoke'>): boolean {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;
     // XState would deliver the event at once, as if a timeout had already expired.
@@ -231,7 +333,7 @@ export class MachineStepper {
     }
     const delayMicros = Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
     this.#releaseId(id);
-    this.#setTimer({ event, delayMicros, id, to, isCancellable: id !== undefined });
+    this.#setTimer({ event, delayMicros, id, ...receiver, isCancellable: id !== undefined });
     return true;
   }
 
@@ -243,7 +345,21 @@ export class MachineStepper {
   #setTimer(timer: Timer): void {
     const name = `${timer.event.type}#${++this.#timerCount}`;
     this.#timers.set(name, timer);
-    this.#effects?.push({ type: 'setTimer', name, timer });
+    this.#effects?.push({ type: 'setTimer', name, timer, micros: this.#schedule(timer) });
+  }
+
+  /** Updates the timer's due time, and returns how long the timer has left. */
+  #schedule(timer: Timer): Micros {
+    const { spec, host } = this.#options;
+    if (!spec.keepDeadlines) {
+      // The due time would be out of date if the option were turned on again.
+      if ('dueMs' in timer) delete timer.dueMs;
+      return timer.delayMicros;
+    }
+    const nowMs = host.unixMs();
+    // A clock that was set back must not make the timer longer than its delay.
+    timer.dueMs = Math.min(timer.dueMs ?? Infinity, nowMs + timer.delayMicros / 1000);
+    return Math.max(0, Math.round((timer.dueMs - nowMs) * 1000));
   }
 
   #cancelTimers(matches: (timer: Timer) => boolean): void {
@@ -256,16 +372,24 @@ export class MachineStepper {
 
   /** XState implements `invoke` with `spawnChild`. The child itself never starts. */
   #startChild({ id, src, input, actorRef }: Invoke & { readonly actorRef: Actor }): void {
-    const declared = [...nodesOf(this.#options.machine).values()].flatMap((it) => it.invoke);
-    if (!declared.some((it) => it.id === id && it.src === src)) {
+    if (!invokesOf(this.#options.spec.machine).some((it) => it.id === id && it.src === src)) {
       throw unsupported('spawnChild', this.#where);
     }
     this.#invoke({ id, src, input }, actorRef);
+    const early = this.#earlySends ?? [];
+    const isForChild = ({ to }: SendParams): boolean => to === id || to === actorRef;
+    this.#earlySends = early.filter((it) => !isForChild(it));
+    for (const it of early.filter(isForChild)) this.#sendToInvoke(id, { ...it, to: actorRef });
   }
 
-  #invoke(invoke: Invoke, child: unknown): void {
+  #invoke(invoke: Invoke, child: Pick<Actor, 'send'>): void {
     this.#invokes.set(invoke, child);
     this.#effects?.push({ type: 'invoke', invoke });
+    // A machine can reach the child through `snapshot.children`.
+    child.send = (event) => {
+      if (this.#effects === undefined) this.#options.sendLate(event, invoke);
+      else this.#sendToInvoke(invoke.id, { event, to: child });
+    };
   }
 
   #stopChild(stopped: unknown): void {
@@ -274,6 +398,7 @@ export class MachineStepper {
       if (child !== stopped) continue;
       this.#invokes.delete(invoke);
       this.#effects?.push({ type: 'stopInvoke', invoke });
+      this.#cancelTimers((timer) => timer.invoke === invoke.id);
     }
   }
 
@@ -288,28 +413,28 @@ export class MachineStepper {
   }
 
   #createScope(): object {
-    const { name, server, actors, log } = this.#options;
+    const { name, host } = this.#options;
     const refuse = (feature: Parameters<typeof unsupported>[0]) => (): never => {
       throw unsupported(feature, this.#where);
     };
     const system = {
       get: peer,
-      getAll: () => Object.fromEntries(actors.map((it) => [it, peer(it)])),
+      getAll: () => Object.fromEntries([...host.names.actors].map((it) => [it, peer(it)])),
       _bookId: () => name,
       _set: refuse('systemId'),
       _sendInspectionEvent: (inspection: Inspection) => this.#inspect(inspection),
     };
     const external = refuse('self.subscribe(), self.on() or self.stop()');
     // An event or a record keeps only the enumerable field, so `self` arrives there as a peer.
-    const self = { $peer: name + server };
+    const self = { $peer: name + host.names.server };
     const members = {
       id: name,
       sessionId: name,
       system,
       getSnapshot: () => this.snapshot,
       send: (event: AnyEventObject): void => {
-        if (this.#effects === undefined) refuse('self.send() after its step')();
-        this.#ownEvents.push(event);
+        if (this.#effects === undefined) this.#options.sendLate(event);
+        else this.#ownEvents.push(event);
       },
       subscribe: external,
       on: external,
@@ -321,7 +446,7 @@ export class MachineStepper {
       system,
       id: name,
       sessionId: name,
-      logger: log,
+      logger: (...values: unknown[]) => host.log(name, ...values),
       // Only `spawn` defers work without passing through the executor.
       defer: refuse('spawn'),
       actionExecutor: (action: Action) => this.#execute(action),

@@ -3,24 +3,26 @@
  * machine declares. The others appear only inside functions, and are refused when they run.
  */
 import type { AnyActorLogic, AnyStateMachine, AnyStateNode } from 'xstate';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
 import { catalogOf, kindOf, nodesOf } from '../durable/xstate/internals.js';
+import { XSTATE_VERSION } from '../durable/xstate/probe.js';
+import type { Invoke } from './records.js';
 
-const USE_ACTOR = "add the machine to the system's actors, and reach it with sendTo(peer(name))";
+const USE_FAMILY =
+  "add the machine to the system's families, and reach it with sendTo(member(family, key))";
 
 /** What to write instead of each feature. */
 const ALTERNATIVES = {
-  spawn: `invoke a promise, or ${USE_ACTOR}`,
-  spawnChild: `invoke a promise, or ${USE_ACTOR}`,
-  'a child machine': USE_ACTOR,
-  'fromCallback, fromObservable or fromTransition':
-    'invoke a promise, or let the application send the events',
-  onSnapshot: 'use onDone and onError',
+  spawn: `invoke the logic, or ${USE_FAMILY}`,
+  spawnChild: `invoke the logic, or ${USE_FAMILY}`,
+  'a child machine': USE_FAMILY,
+  fromTransition: "keep its state in the machine's context",
   systemId: 'use the names of the actors',
   sendParent: 'use sendTo(peer(name), event)',
-  'sendTo or forwardTo without peer()': 'make the target peer(name), sender or self',
-  'self.send() after its step': "invoke a promise, or use 'after'",
+  'sendTo or forwardTo without peer()':
+    'make the target peer(name), member(family, key), sender, self or the id of an invoke',
   'self.subscribe(), self.on() or self.stop()': 'subscribe or stop in the application',
 };
 
@@ -29,14 +31,14 @@ export function unsupported(feature: keyof typeof ALTERNATIVES, where: string): 
   return usage(`${where} uses ${feature}, which a system does not support; ${instead}`);
 }
 
-/** Throws `USAGE`, with the actor's name and the state. */
+/** Throws `USAGE`, and names the state. `owner` names the actor or the family. */
 export function assertRunnable(
-  actor: string,
+  owner: string,
   { machine, persist }: { readonly machine: AnyStateMachine; readonly persist?: boolean },
 ): void {
   for (const state of nodesOf(machine).values()) {
     const place = state.parent ? `the state '${state.path.join('.')}'` : 'the machine';
-    const where = `${place} of the actor '${actor}'`;
+    const where = `${place} of ${owner}`;
     for (const action of actionsOf(state)) checkAction(action, machine, where);
     checkInvokes(state, where);
     if (persist) checkInvokeIds(state, where);
@@ -48,14 +50,52 @@ export function unimplemented(kind: string, name: string, where: string): Error 
   return usage(`${where} uses the ${kind} '${name}', which is missing; add it to setup()`);
 }
 
-function checkAction(action: unknown, { implementations }: AnyStateMachine, where: string): void {
+const invokes = new WeakMap<AnyStateMachine, AnyStateNode['invoke']>();
+
+/** The invokes of all states of a machine. */
+export function invokesOf(machine: AnyStateMachine): AnyStateNode['invoke'] {
+  return getOrAdd(invokes, machine, () =>
+    [...nodesOf(machine).values()].flatMap((it) => it.invoke),
+  );
+}
+
+export function hasOnSnapshot(machine: AnyStateMachine, { id, src }: Invoke): boolean {
+  return invokesOf(machine).some((it) => it.id === id && it.src === src && it.onSnapshot);
+}
+
+/** Whether a string as the target of `sendTo` is the id of one of the machine's invokes. */
+export function namesInvoke(machine: AnyStateMachine, target: string): boolean {
+  return invokesOf(machine).some(({ id }) => target === id || target === `#_${id}`);
+}
+
+/**
+ * Returns an error if the machine's XState runs actions itself, instead of passing them to the
+ * actor. Such a release has no version at run time, so this function tries an action.
+ */
+export function oldXStateError(machine: AnyStateMachine, where: string): Error | undefined {
+  let isPassed = false;
+  const scope = {
+    self: {},
+    system: { _sendInspectionEvent: () => {} },
+    defer: () => {},
+    actionExecutor: () => (isPassed = true),
+  };
+  const Machine = machine.root.machine.constructor as new (config: object) => AnyStateMachine;
+  new Machine({ entry: () => {} }).getInitialSnapshot(scope as never);
+  if (isPassed) return undefined;
+  const install = `run 'npm install xstate@^${XSTATE_VERSION}'`;
+  return usage(`${where} was made with a version of XState that is too old; ${install}`);
+}
+
+function checkAction(action: unknown, machine: AnyStateMachine, where: string): void {
+  const { implementations } = machine;
   const name = typeof action === 'string' ? action : (action as { type: string }).type;
   const implementation = typeof action === 'function' ? action : implementations.actions[name];
   if (implementation === undefined) throw unimplemented('action', name, where);
   const { type, to, delay } = implementation as { type?: string; to?: unknown; delay?: unknown };
   if (type === 'xstate.spawnChild') throw unsupported('spawnChild', where);
   if (to === '#_parent') throw unsupported('sendParent', where);
-  if (typeof to === 'string' && to !== '#_internal') {
+  if (typeof to === 'string' && to !== '#_internal' && !namesInvoke(machine, to)) {
     throw unsupported('sendTo or forwardTo without peer()', where);
   }
   if (typeof delay === 'string' && implementations.delays[delay] === undefined) {
@@ -64,13 +104,11 @@ function checkAction(action: unknown, { implementations }: AnyStateMachine, wher
 }
 
 function checkInvokes(state: AnyStateNode, where: string): void {
-  for (const { src, onSnapshot, systemId } of state.invoke) {
+  for (const { src, systemId } of state.invoke) {
     const logic = catalogOf(state.machine).get(String(src));
     if (logic === undefined) throw unimplemented('actor logic', String(src), where);
     if (kindOf(logic) === 'machine') throw unsupported('a child machine', where);
-    if (!isPromise(logic))
-      throw unsupported('fromCallback, fromObservable or fromTransition', where);
-    if (onSnapshot !== undefined) throw unsupported('onSnapshot', where);
+    if (kindOf(logic) === 'reducer') throw unsupported('fromTransition', where);
     if (systemId !== undefined) throw unsupported('systemId', where);
   }
 }
@@ -88,8 +126,7 @@ function checkInvokeIds(state: AnyStateNode, where: string): void {
 }
 
 /** XState does not mark its kinds of logic, but only a promise finishes on this event. */
-function isPromise(logic: AnyActorLogic): boolean {
-  if (kindOf(logic) !== 'job') return false;
+export function isPromise(logic: AnyActorLogic): boolean {
   try {
     const resolved = { type: 'xstate.promise.resolve' };
     return logic.transition({ status: 'active' }, resolved, {} as never).status === 'done';

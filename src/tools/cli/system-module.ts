@@ -2,7 +2,12 @@
 import { loadModule } from '../../runtime/loader/load.js';
 import { requireSystem } from '../../services/system/load.js';
 
-/** Returns the names of the actors. */
-export async function inspect(url: string): Promise<string[]> {
-  return Object.keys(requireSystem(await loadModule(url)).actors);
+export interface ModuleNames {
+  readonly actors: readonly string[];
+  readonly families: readonly string[];
+}
+
+export async function inspect(url: string): Promise<ModuleNames> {
+  const { actors, families = {} } = requireSystem(await loadModule(url));
+  return { actors: Object.keys(actors), families: Object.keys(families) };
 }

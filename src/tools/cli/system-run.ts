@@ -9,6 +9,7 @@ import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { untilAborted } from '../../runtime/support/aborted.js';
 import { usage } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { partitionsOf } from '../../services/system/addresses.js';
 import { startSystem } from '../../services/system/index.js';
 import { DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { livesOf } from '../live/visualize.js';
@@ -18,6 +19,7 @@ import { atFirstFree, portsFrom } from './demo/ports.js';
 import { plural } from './quantities.js';
 import { openBrowser } from './serve-page.js';
 import { SystemLog } from './system-log.js';
+import type { ModuleNames } from './system-module.js';
 
 export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
@@ -28,7 +30,7 @@ export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
   if (!values.http && (values.open || values.httpPort !== undefined)) {
     throw usage('--no-http cannot be combined with --open or --http-port; remove one of them');
   }
-  const actors = await inspectModule<string[]>(pathToFileURL(file).href, {
+  const names = await inspectModule<ModuleNames>(pathToFileURL(file).href, {
     inspector: new URL('./system-module.js', import.meta.url),
     prefix: `cannot run '${file}'`,
     code: () => 'APP',
@@ -43,7 +45,7 @@ export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
   let page: LivePage | undefined;
   try {
     if (values.http) page = await listen(invocation);
-    return await runActors({ file, dataDir, page, actors }, invocation);
+    return await runActors({ file, dataDir, page, names }, invocation);
   } finally {
     await page?.close();
     process.off('exit', removeData);
@@ -66,21 +68,27 @@ interface Launch {
   readonly file: string;
   readonly dataDir: string;
   readonly page: LivePage | undefined;
-  readonly actors: readonly string[];
+  readonly names: ModuleNames;
 }
 
 async function runActors(
-  { file, dataDir, page, actors }: Launch,
+  { file, dataDir, page, names }: Launch,
   { values, output, signal }: RunInvocation,
 ): Promise<ExitCode> {
   const isWatched = page !== undefined && (output.isTerminal || values.open === true);
   const { keep = isWatched, open = isWatched && hasDisplay(), durationSeconds } = values;
   const ended = new AbortController();
-  const log = new SystemLog(file, actors, output, (reason) => {
+  const log = new SystemLog(file, names, output, (reason) => {
     output.note(keep ? `${reason} Press Ctrl-C to stop.` : reason);
     if (!keep) ended.abort();
   });
-  output.note(`Starting ${plural(actors.length, 'actor')}. Press Ctrl-C to stop.`);
+  const { actors, families } = names;
+  const counts = [
+    actors.length > 0 && plural(actors.length, 'actor'),
+    families.length > 0 && `${families.length} ${families.length === 1 ? 'family' : 'families'}`,
+  ];
+  output.note(`Starting ${counts.filter(Boolean).join(' and ')}. Press Ctrl-C to stop.`);
+  const systemActors = [...actors, ...families.flatMap(partitionsOf)];
   // The module also loads in this thread, and its output must stay out of the JSON lines.
   const redirectsOutput = output.settings.json;
   if (redirectsOutput) globalThis.console = new console.Console(process.stderr);
@@ -89,11 +97,15 @@ async function runActors(
     dataDir,
     redirectsOutput,
     signal,
+    // Every exception counts, so that the command ends if an actor keeps failing.
+    supervision: {},
+    shareThreads: values.shareThreads,
+    ...(values.threads !== undefined && { threads: values.threads }),
     onEvent: (event) => log.event(event),
     onSnapshot: (actor, snapshot) => log.snapshot(actor, snapshot),
     onEmit: (actor, event) => log.emitted(actor, event),
     beforeStart: (system) =>
-      page?.show({ title: basename(file), system, lives: livesOf(system), systemActors: actors }),
+      page?.show({ title: basename(file), system, lives: livesOf(system), systemActors }),
   });
   if (open && page !== undefined) openBrowser(page.address);
   const timer =

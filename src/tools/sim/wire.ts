@@ -38,7 +38,7 @@ export interface Flight {
 }
 
 /** Returns a message's lane (0, 1, …). Order is preserved only within one link and lane. */
-export type LaneOf = (from: Address, to: Address, kind: MessageKind, sizeBytes: number) => number;
+export type LaneOf = (from: Address, to: Address, kind: MessageKind, payload: Uint8Array) => number;
 
 /** Takes over each message at its arrival time. It may call `deliver` later, or several times. */
 export type Interceptor = (envelope: Envelope, message: number, deliver: () => void) => void;
@@ -236,7 +236,7 @@ export class Wire implements Directory {
     const toId = this.idOf(message.to);
     const size = envelope.payload.length;
     const { now } = this.#kernel;
-    const lane = this.#laneOf?.(from, message.to, message.kind, size) ?? 0;
+    const lane = this.#laneOf?.(from, message.to, message.kind, envelope.payload) ?? 0;
     const fate = this.#policyOf(lane).fate(fromId, toId, size, rpc, now, true, message.kind);
     const id = this.#messageCount++;
     this.#record('send', from, id, envelope);

@@ -15,7 +15,8 @@ import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/def
 import { labelOf } from '../../services/system/messages.js';
 import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
-import type { FaultHooks } from './simulated-system.js';
+import { endsOf, specsOf } from './families.js';
+import type { FaultHooks } from './fault-hooks.js';
 import { narrateArrival } from './story.js';
 import { eventName, messageText } from './words.js';
 
@@ -62,6 +63,8 @@ export class AimedFaults implements FaultHooks {
   readonly #sim: Simulation;
   readonly #seed: number;
   readonly #system: SystemDefinition;
+  /** The names of the actors and the families. A fault strikes a family as a whole. */
+  readonly #actors: readonly Address[];
   /** The rate of each fault that this seed enables, in percent. */
   readonly #percents = new Map<Fault, number>();
   readonly #sources = new Map<string, { readonly random: Prng; readonly ppm: number }>();
@@ -78,13 +81,14 @@ export class AimedFaults implements FaultHooks {
   constructor(sim: Simulation, system: SystemDefinition, random: Prng) {
     this.#sim = sim;
     this.#system = system;
+    this.#actors = [...specsOf(system).keys()];
     this.#seed = random.uint32();
     const share = random.pick([30, 50, 80]);
     for (const [fault, { percents }] of Object.entries(FAULTS)) {
       if (random.bernoulli(share, 100)) this.#percents.set(fault as Fault, random.pick(percents));
     }
     sim.interceptArrivals((envelope, id, arrive) => {
-      if (envelope.to in system.actors) this.#onArrival(envelope, id, arrive);
+      if (this.#actors.includes(envelope.to)) this.#onArrival(envelope, id, arrive);
       else arrive();
     });
   }
@@ -130,15 +134,17 @@ export class AimedFaults implements FaultHooks {
       arrive();
     };
     const { from, to, payload } = envelope;
-    const link = `${from} ${to}`;
+    const ends = endsOf(envelope);
+    const link = `${ends.from}\n${ends.to}`;
     const pass = (): unknown => this.#stalled.get(link)?.push(deliver) ?? deliver();
-    if (this.#percents.size === 0 || from === to) {
+    // The messages of a named actor to itself are reliable, but not those within a family.
+    if (this.#percents.size === 0 || ends.from === to) {
       pass();
       return;
     }
     const site = { actors: [from, to], type: labelOf(payload) as string };
     const report = (outcome: string): void => {
-      this.#report('', `${messageText(payload)} from ${from} to ${to} ${outcome}`);
+      this.#report('', `${messageText(payload)} from ${ends.from} to ${ends.to} ${outcome}`);
     };
     const isLost = this.#inject('loss', site, () => {
       report('is lost');
@@ -264,7 +270,7 @@ export class AimedFaults implements FaultHooks {
 
   /** Separates the actor, alone or with others, from the rest. */
   #partition(name: Address, random: Prng): void {
-    const all = Object.keys(this.#system.actors);
+    const all = this.#actors;
     const share = random.pick([0, 50]);
     const isInside = (it: Address) =>
       this.#allows('partition', [it]) && random.bernoulli(share, 100);

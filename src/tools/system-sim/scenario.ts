@@ -5,9 +5,11 @@ import type { SystemDefinition } from '../../services/system/define.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
+import { specsOf } from './families.js';
 import { AimedFaults, isFaultSource } from './faults.js';
-import { prepareSystem, type RunParts, SimulatedSystem } from './simulated-system.js';
+import { type RunParts, SimulatedSystem } from './simulated-system.js';
 import { SYSTEM_STORY } from './story.js';
+import { assertStubs } from './stubs.js';
 
 /** The default search runs the seeds from 1 to this number. */
 export const SEARCH_SEEDS = 1000;
@@ -33,8 +35,7 @@ export interface SearchScenario extends Scenario {
 }
 
 /** A scenario without random faults, for manual ones. Throws `USAGE` if a stub is missing. */
-export function calmScenario(definition: SystemDefinition): Scenario {
-  const system = prepareSystem(definition);
+export function calmScenario(system: SystemDefinition): Scenario {
   return scenarioOf(system, ({ sim }) => {
     const run = new SimulatedSystem(sim, system, {});
     return { isDone: () => run.check('eventually') === undefined };
@@ -43,10 +44,9 @@ export function calmScenario(definition: SystemDefinition): Scenario {
 
 /** The scenario of the search. Throws `USAGE` if a stub is missing. */
 export function searchScenario(
-  definition: SystemDefinition,
+  system: SystemDefinition,
   locate?: RunParts['locate'],
 ): SearchScenario {
-  const system = prepareSystem(definition);
   const scenario = scenarioOf(system, (world) => startSearch(world, system, locate));
   return {
     ...scenario,
@@ -62,7 +62,8 @@ export function searchScenario(
 type Goal = Pick<ScenarioRun, 'isDone' | 'counters'>;
 
 function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Scenario {
-  const names = Object.keys(system.actors);
+  assertStubs(system);
+  const names = [...specsOf(system).keys()];
   return {
     name: 'system',
     description: `The actors ${names.join(', ')}.`,

@@ -1,47 +1,45 @@
 /** One run of a user's system in the simulator: its actors, their stubs, and the user's checks. */
-import type { AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
-import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
+import type { ActorBinding } from '../../runtime/host/binding.js';
+import { Supervisor } from '../../runtime/host/supervision.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { nodesOf } from '../../services/durable/xstate/internals.js';
+import type { SystemNames } from '../../services/system/addresses.js';
 import type {
   CheckTools,
+  FamilyTools,
   SystemActor,
   SystemDefinition,
-  SystemStub,
 } from '../../services/system/define.js';
-import {
-  type MachineHost,
-  machineBinding,
-  type Outcome,
-} from '../../services/system/machine-actor.js';
-import { decodeRecord, type Invoke } from '../../services/system/records.js';
+import type { PartitionHost } from '../../services/system/host.js';
+import { machineBinding } from '../../services/system/machine-actor.js';
+import { decodeMemberRecord } from '../../services/system/member-log.js';
+import { RESTORED } from '../../services/system/messages.js';
+import { partitionBinding } from '../../services/system/partition.js';
+import { keyOf } from '../../services/system/peers.js';
+import { copiedData } from '../../services/system/plain-data.js';
+import { decodeRecord } from '../../services/system/records.js';
 import type { Effect } from '../../services/system/stepper.js';
+import { loadMembers } from '../../services/system/stored-members.js';
 import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import { runCheck } from '../sim/run-check.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
+import { actorOf, laneOf, simulatedNames, specsOf } from './families.js';
+import type { FaultHooks } from './fault-hooks.js';
 import { narrateLosses } from './story.js';
-import { causeText, invokeText, stateText, valueText } from './words.js';
+import { Stubs } from './stubs.js';
+import { causeText, stateText, valueText } from './words.js';
 
 /** `Date.now()` at the start of each run. A round number, so that times are easy to read. */
 const EPOCH_MS = 1_900_000_000_000;
-/** Without a fault, a stub runs within this time, and its result takes as long again. */
-const STUB_MICROS_MAX = 5_000;
 /** The start of the name of each counter that says whether a run has reached a state. */
 export const REACHED = 'reached: ';
 /** Counts the passes with a result such as undefined, which a `?.` may have given by mistake. */
 export const FALSY_PASS = 'eventually: falsy result';
-
-/** The events of a run at which faults can be injected. */
-export interface FaultHooks {
-  /** Called after each step, before its effects. */
-  onStep(actor: Address, step: Observation): void;
-  /** Called before a stub runs, and before its result arrives. It may postpone `proceed`. */
-  onInvoke(actor: Address, what: string, proceed: () => void): void;
-}
 
 export interface RunParts {
   readonly faults?: FaultHooks;
@@ -49,58 +47,51 @@ export interface RunParts {
   readonly locate?: ((stack: string) => string | undefined) | undefined;
 }
 
-/**
- * Returns the system as the simulator runs it. Throws `USAGE` if an invoke has no stub.
- *
- * On threads, each incarnation loads the module again. Here all of them share one module, so a
- * machine must copy its initial context: an action may change that object in place.
- */
-export function prepareSystem(system: SystemDefinition): SystemDefinition {
-  const copies = new Map<AnyStateMachine, AnyStateMachine>();
-  for (const { machine } of Object.values(system.actors)) {
-    for (const { id, src } of [...nodesOf(machine).values()].flatMap((it) => it.invoke)) {
-      stubOf(system, { id, src: String(src) });
-    }
-    const { config } = machine;
-    if (typeof config.context !== 'object') continue;
-    const copy = machine.provide({});
-    copy.config = { ...config, context: () => copyData(config.context) };
-    copies.set(machine, copy);
-  }
-  const actors = Object.entries(system.actors).map(([name, actor]) => {
-    return [name, { ...actor, machine: copies.get(actor.machine) ?? actor.machine }];
-  });
-  return { ...system, actors: Object.fromEntries(actors) };
-}
-
-function stubOf({ stubs = {} }: SystemDefinition, { id, src }: Omit<Invoke, 'input'>): SystemStub {
-  const found = [id, src].find((name) => Object.hasOwn(stubs, name));
-  if (found !== undefined) return stubs[found] as SystemStub;
-  const name = src.startsWith('xstate.') ? id : src;
-  const remedy = `add stubs: { '${name}': ({ input }) => result } to defineSystem`;
-  throw usage(`the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`);
-}
-
 export class SimulatedSystem {
   readonly #sim: Simulation;
   readonly #system: SystemDefinition;
+  readonly #specs: ReadonlyMap<string, SystemActor>;
+  readonly #names: SystemNames;
   readonly #parts: RunParts;
-  readonly #tools: CheckTools;
+  readonly #tools: CheckTools & FamilyTools;
+  readonly #stubs: Stubs;
   readonly #withGlobals: ReturnType<typeof fakeGlobals>;
   /** What the checks see: a persistent actor's synced state, and a dead actor's last one. */
   readonly #snapshots = new Map<Address, AnyMachineSnapshot>();
+  /** The same for the members of each family, by key. */
+  readonly #members = new Map<string, Map<string, AnyMachineSnapshot>>();
+  /** The actors whose stored state may yet change by the restart event or an overdue timer. */
+  readonly #recovering = new Set<Address>();
   readonly #reached = new Set<AnyStateNode>();
   #hasStarted = false;
 
-  /** `system` is a result of `prepareSystem`. */
   constructor(sim: Simulation, system: SystemDefinition, parts: RunParts) {
     this.#sim = sim;
     this.#system = system;
+    this.#specs = specsOf(system);
+    this.#names = simulatedNames(system);
     this.#parts = parts;
     this.#withGlobals = this.#globalsOf(sim.stream('checks'));
     const memory = this.#withGlobals(system.memory ?? (() => ({})));
-    this.#tools = { memory, isDown: (name) => !sim.actor(name).isAlive };
-    for (const [name, actor] of Object.entries(system.actors)) this.#spawn(name, actor);
+    for (const family of this.#names.families) this.#members.set(family, new Map());
+    this.#tools = {
+      memory,
+      isDown: (name) => !sim.actor(actorOf(name)).isAlive || this.#recovering.has(name),
+      families: Object.fromEntries(this.#members),
+    };
+    this.#stubs = new Stubs({
+      sim,
+      system,
+      memory,
+      faults: parts.faults,
+      globalsOf: (random) => this.#globalsOf(random),
+      errorText: (error) => this.#errorText(error),
+      violate: (problem) => this.violate('exception', problem),
+      // The stub may have changed the memory.
+      onRun: () => this.#checkInvariant(),
+    });
+    if (this.#members.size > 0) sim.splitLinks(laneOf);
+    for (const [name, spec] of this.#specs) this.#spawn(name, spec);
     this.#hasStarted = true;
     this.#checkInvariant();
   }
@@ -131,7 +122,7 @@ export class SimulatedSystem {
   /** Has a 1 for each state that an actor has reached, and a 0 for each other state. */
   reachedStates(): Record<string, number> {
     const counters: Record<string, number> = {};
-    const actors = Object.entries(this.#system.actors);
+    const actors = [...this.#specs];
     for (const machine of new Set(actors.map(([, it]) => it.machine))) {
       const names = actors.filter(([, it]) => it.machine === machine).map(([name]) => name);
       for (const state of nodesOf(machine).values()) {
@@ -143,35 +134,48 @@ export class SimulatedSystem {
     return counters;
   }
 
-  #spawn(name: Address, actor: SystemActor): void {
-    const binding = machineBinding(actor, (it) => this.#hostOf(actor, it as SimPortContext));
-    const noteLosses = narrateLosses(this.#sim, name, actor);
-    const observe = (step: Observation): void => {
-      noteLosses(step);
+  #spawn(name: Address, spec: SystemActor): void {
+    const { machine, persist } = spec;
+    const isFamily = this.#members.has(name);
+    const noteLosses = narrateLosses(this.#sim, name, spec);
+    const onStep = (instance: Address, step: Observation): void => {
+      noteLosses(instance, step);
       this.#noteStates(step);
       // A crash before the first sync would repeat the first step, so the search injects none.
-      if (!actor.persist || !this.#hasStarted) this.#show(name, step.after as AnyMachineSnapshot);
+      if (!persist || !this.#hasStarted) this.#show(instance, step.after as AnyMachineSnapshot);
       this.#parts.faults?.onStep(name, step);
     };
+    const hostOf = (context: unknown) => this.#hostOf(spec, context as SimPortContext, onStep);
+    const binding: ActorBinding = isFamily
+      ? partitionBinding(spec, hostOf, (records) => loadMembers(name, spec, records))
+      : machineBinding(spec, hostOf);
+    const observe = (step: Observation): void => (isFamily ? undefined : onStep(name, step));
     // With one input in each turn, each step of a persistent actor has a record of its own.
     const { disk } = this.#sim.spawn(name, binding, { observe, turnInputsMax: 1 });
-    disk.watch((record) => this.#show(name, decodeRecord(record, actor.machine).snapshot));
+    disk.watch((bytes) => {
+      const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
+      if (record.length > 0) this.#show(instance, decodeRecord(record, machine).snapshot);
+    });
   }
 
-  #show(name: Address, snapshot: AnyMachineSnapshot): void {
-    this.#snapshots.set(name, snapshot);
-    this.#checkInvariant(name);
+  #show(instance: Address, snapshot: AnyMachineSnapshot): void {
+    const actor = actorOf(instance);
+    const members = this.#members.get(actor);
+    if (members === undefined) this.#snapshots.set(instance, snapshot);
+    else members.set(keyOf(instance), snapshot);
+    // Other steps may have run since this one, while it waited for the disk.
+    const isStored = this.#specs.get(actor)?.persist;
+    this.#checkInvariant(isStored ? { instance, snapshot } : undefined);
   }
 
-  /** `changed` is the actor whose state has changed, if there is one. */
-  #checkInvariant(changed = ''): void {
+  /** `stored` is the state that has just reached a disk, if that is the reason for the check. */
+  #checkInvariant(stored?: { instance: Address; snapshot: AnyMachineSnapshot }): void {
     if (!this.#hasStarted || this.#sim.violations.length > 0) return;
     const problem = this.check('invariant');
     if (problem === undefined) return;
-    const snapshot = this.#snapshots.get(changed);
-    // Other steps may have run since this one, while it waited for the disk.
-    if (snapshot && this.#system.actors[changed]?.persist) {
-      this.#sim.narrate(changed, `has stored ${stateText(snapshot)}, which breaks the invariant`);
+    if (stored !== undefined) {
+      const text = `has stored ${stateText(stored.snapshot)}, which breaks the invariant`;
+      this.#sim.narrate(stored.instance, text);
     }
     this.violate('invariant', problem);
   }
@@ -194,79 +198,70 @@ export class SimulatedSystem {
     return fakeGlobals(unixMs, () => random.uint32() / 2 ** 32);
   }
 
-  #hostOf(actor: SystemActor, context: SimPortContext): MachineHost {
-    const { name } = context;
+  #hostOf(
+    spec: SystemActor,
+    context: SimPortContext,
+    onStep: (instance: Address, step: Observation) => void,
+  ): PartitionHost {
+    const sim = this.#sim;
     const withGlobals = this.#globalsOf(context.stream('machine'));
     const stubRandom = context.stream('stubs');
+    this.#noteRestart(spec, context);
+    let memberCount = 0;
     return {
-      server: '',
-      actors: Object.keys(this.#system.actors),
-      input: copyData(actor.input),
-      log: (...values) => this.#sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
-      run: (step, event) => {
+      names: this.#names,
+      supervisor: undefined,
+      newSupervisor: () => new Supervisor(),
+      countsEveryException: false,
+      monotonicMs: () => sim.now / 1000,
+      unixMs: () => EPOCH_MS + sim.now / 1000,
+      isClosing: () => false,
+      freshData: copiedData,
+      log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
+      run: (name, step, event) => {
         try {
           return withGlobals(step);
         } catch (error) {
-          const cause = event === undefined ? 'starts' : causeText(event);
-          this.#sim.narrate(name, `${cause}: throws`);
+          sim.narrate(name, `${event === undefined ? 'starts' : causeText(event)}: throws`);
           this.violate('exception', `${name}: ${this.#errorText(error)}`);
           throw error;
         }
       },
-      invoke: (invoke, settle) => this.#invoke(context, invoke, stubRandom, settle),
+      invoke: (name, invoke, listener) => {
+        return this.#stubs.start({ name, spec, context, invoke, listener, random: stubRandom });
+      },
+      checkLateSend: (name) => {
+        if (this.#stubs.isRunning) return;
+        const problem = `the actor '${name}' uses self.send() after its step`;
+        throw usage(`${problem}, which a simulation cannot replay; use 'after', or an invoke`);
+      },
       // The checks read the steps and the disk instead.
-      publish: () => {},
+      publish: (name) => this.#recovering.delete(name) && this.#checkInvariant(),
       emit: () => {},
+      // The exception has already failed the run.
+      reportException: () => {},
+      publishFailure: () => {},
+      reportDrop: (message) => sim.narrate(context.name, `has ${message}`),
+      open: (count) => {
+        memberCount = count;
+      },
+      addMember: (membersMax) => memberCount < membersMax && ++memberCount > 0,
+      removeMember: () => memberCount--,
+      observe: (name, before, event, after, effects) => {
+        const step = { now: sim.now, before, event, after, effects };
+        sim.kernel.narrator?.step(name, step);
+        onStep(name, step);
+      },
     };
   }
 
-  /** As with real I/O, an abort or a crash may or may not prevent the effect. */
-  #invoke(
-    { name, incarnation }: SimPortContext,
-    invoke: Invoke,
-    random: Prng,
-    settle: (outcome: Outcome) => void,
-  ): () => void {
-    const { faults } = this.#parts;
-    const actor = this.#sim.actor(name);
-    const text = invokeText(invoke);
-    const later = (what: string, next: () => void): void => {
-      const proceed = faults ? () => faults.onInvoke(name, what, next) : next;
-      this.#sim.after(random.uniform(1, STUB_MICROS_MAX), proceed);
-    };
-    let isAborted = false;
-    later(`the start of ${text}`, () => {
-      const isAbandoned = isAborted || !actor.isAlive || actor.incarnation !== incarnation;
-      if (isAbandoned && random.bernoulli(1, 2)) return;
-      this.#sim.narrate(name, isAbandoned ? `has abandoned ${text}, but it runs` : `runs ${text}`);
-      const outcome = this.#runStub(name, invoke, random);
-      if (!isAbandoned) later(`the result of ${text}`, () => settle(outcome));
-    });
-    return () => {
-      isAborted = true;
-    };
-  }
-
-  #runStub(actor: Address, invoke: Invoke, stream: Prng): Outcome {
-    const stub = stubOf(this.#system, invoke);
-    const random = (): number => stream.uint32() / 2 ** 32;
-    const tools = { input: invoke.input, actor, memory: this.#tools.memory, random };
-    try {
-      const output = this.#globalsOf(stream)(() => stub(tools));
-      if (output instanceof Promise) {
-        output.catch(() => {});
-        this.violate(
-          'exception',
-          `the stub of '${invoke.src}' is async; return its result directly`,
-        );
-      }
-      return { output };
-    } catch (error) {
-      this.#sim.narrate(actor, `has a stub that throws: ${this.#errorText(error)}`);
-      return { error };
-    } finally {
-      // The stub may have changed the memory.
-      this.#checkInvariant();
+  #noteRestart({ machine, persist, keepDeadlines }: SystemActor, context: SimPortContext): void {
+    const { name, incarnation } = context;
+    if (incarnation === 1) return;
+    if (!persist) this.#members.get(name)?.clear();
+    else if (!this.#members.has(name)) {
+      const isHandled = [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
+      if (isHandled || keepDeadlines) this.#recovering.add(name);
     }
   }
 }

@@ -3,12 +3,15 @@ import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
+import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
-import { APPLICATION, senderIfAny } from '../../services/system/peers.js';
+import { FAMILY_TAG } from '../../services/system/partition.js';
+import { senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { type Row, shapeOf, WEIGHT } from '../sim/story/diagram.js';
 import type { StoryStyle } from '../sim/story/story.js';
+import { actorOf, endsOf } from './families.js';
 import { messageText, stateText, stepText } from './words.js';
 
 /** The faulty step can be any step, so a story has enough lines for all of a typical run. */
@@ -24,11 +27,13 @@ export const SYSTEM_STORY: StoryStyle = {
     legend: () => [],
     symbolOf: () => '*',
     senderOf: senderIfAny,
-    stateText: (state) => stateText(state as AnyMachineSnapshot),
+    actorOf,
+    stateText: (state) => (isFamily(state) ? '' : stateText(state as AnyMachineSnapshot)),
     faultText: (text) => text,
     describe: (step, delay) => {
-      const prefix = step.before === undefined && step.now > 0 ? 're' : '';
-      return { text: prefix + stepText(step, delay), weight: WEIGHT.major };
+      const weight = WEIGHT.major;
+      if (isFamily(step.after)) return { text: 'restarts', weight, isIdle: step.now === 0 };
+      return { text: stepText(step, delay), weight };
     },
   },
   select: (rows, { invariant }) => {
@@ -45,41 +50,47 @@ export const SYSTEM_STORY: StoryStyle = {
   },
 };
 
+/** A family has no state of its own. The steps of its members have rows under their addresses. */
+function isFamily(state: unknown): boolean {
+  return (state as AnyMachineSnapshot).hasTag(FAMILY_TAG);
+}
+
 /** Adds a row and returns true if a partition stops the message. */
-function narrateCut(sim: Simulation, { from, to, payload }: Envelope): boolean {
-  if (sim.network.isUp(from, to)) return false;
-  sim.narrate('', `the partition drops ${messageText(payload)} from ${from} to ${to}`);
+function narrateCut(sim: Simulation, envelope: Envelope): boolean {
+  if (sim.network.isUp(envelope.from, envelope.to)) return false;
+  const { from, to } = endsOf(envelope);
+  sim.narrate('', `the partition drops ${messageText(envelope.payload)} from ${from} to ${to}`);
   return true;
 }
 
 /** Adds a row for an arriving message that causes no step. */
 export function narrateArrival(sim: Simulation, envelope: Envelope): void {
-  const { from, to, payload } = envelope;
   const { narrator } = sim.kernel;
   if (narrator === undefined || narrateCut(sim, envelope)) return;
-  const status = sim.state<AnyMachineSnapshot>(to)?.status;
+  const status = sim.state<AnyMachineSnapshot>(envelope.to)?.status;
   if (status === 'active') return;
+  const { from, to } = endsOf(envelope);
   const reason = status === undefined ? 'is down, and misses' : 'is in a final state, and ignores';
-  narrator.say(to, `${reason} ${messageText(payload)} from ${from}`, from);
+  narrator.say(to, `${reason} ${messageText(envelope.payload)} from ${from}`, from);
 }
 
 /**
  * A step's row lists its changes and messages, which a fault may then undo. This adds rows that say
- * so. It returns a function that must see each step of the actor.
+ * so. It returns a function that must see each step of the actor, or of the family's members.
  */
 export function narrateLosses(
   sim: Simulation,
   name: Address,
   { persist }: SystemActor,
-): (step: Observation) => void {
+): (instance: Address, step: Observation) => void {
   if (sim.kernel.narrator === undefined) return () => {};
   const unsent: string[] = [];
   const textOf = ({ payload, to }: Pick<Envelope, 'payload' | 'to'>): string =>
     `${messageText(payload)} to ${to}`;
-  let last: string | undefined;
+  const lastStates = new Map<Address, string>();
   sim.watchSends((envelope) => {
     if (envelope.from !== name) return;
-    if (unsent[0] === textOf(envelope)) unsent.shift();
+    if (unsent[0] === textOf({ ...envelope, ...endsOf(envelope) })) unsent.shift();
     if (envelope.to !== APPLICATION) narrateCut(sim, envelope);
   });
   // An invariant runs after each event. This one never fails.
@@ -87,12 +98,12 @@ export function narrateLosses(
     if (unsent.length === 0 || sim.actor(name).isAlive) return;
     sim.narrate(name, `crashed before it could send ${unsent.splice(0).join(', ')}`);
   });
-  return ({ before, after, effects }) => {
+  return (instance, { before, after, effects }) => {
     const state = stateText(after as AnyMachineSnapshot);
-    if (persist && before === undefined && state !== (last ?? state)) {
-      sim.narrate(name, 'had crashed before its last step was on disk');
+    if (persist && before === undefined && state !== (lastStates.get(instance) ?? state)) {
+      sim.narrate(instance, 'had crashed before its last step was on disk');
     }
-    last = state;
+    lastStates.set(instance, state);
     for (const it of effects as Effect[]) if (it.type === 'send') unsent.push(textOf(it));
   };
 }

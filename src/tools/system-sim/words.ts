@@ -2,6 +2,7 @@
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { leavesOf } from '../../services/durable/definition.js';
+import { CREATION } from '../../services/system/instance.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';
 import type { Invoke } from '../../services/system/records.js';
@@ -46,11 +47,13 @@ export function eventName(type: string): string {
   const [, delay] = /^xstate\.after\.(\d+(?:\.\d+)?(?=\.)|[^.]+)/.exec(type) ?? [];
   if (delay !== undefined) return `after ${delay}`;
   if (type.startsWith('xstate.done.')) return 'onDone';
+  if (type.startsWith('xstate.snapshot.')) return 'onSnapshot';
   return type.startsWith('xstate.error.') ? 'onError' : type;
 }
 
 export function eventText({ type, ...fields }: AnyEventObject): string {
   if (type.startsWith('xstate.')) delete fields['actorId'];
+  if (type.startsWith('xstate.snapshot.')) fields['snapshot'] = fields['snapshot']?.context;
   return eventName(type) + fieldsText(fields);
 }
 
@@ -63,7 +66,7 @@ export function invokeText({ id, src, input }: Invoke): string {
   return (src.startsWith('xstate.') ? id : src) + fieldsText(fields);
 }
 
-function statesOf({ value }: AnyMachineSnapshot): string {
+export function statesOf({ value }: AnyMachineSnapshot): string {
   return leavesOf(value).join(' + ');
 }
 
@@ -85,7 +88,8 @@ export function stepText(step: Observation, delay = ''): string {
   const after = step.after as AnyMachineSnapshot;
   const effects = step.effects as readonly Effect[];
   if (before === undefined) {
-    return [`starts as ${stateText(after)}`, ...effectTexts(effects)].join('; ');
+    const verb = step.event === CREATION ? 'is created' : step.now > 0 ? 'restarts' : 'starts';
+    return [`${verb} as ${stateText(after)}`, ...effectTexts(effects)].join('; ');
   }
   const passed = effects.flatMap((it) => (it.type === 'microstep' ? [statesOf(it.snapshot)] : []));
   const path = [statesOf(before), ...passed].filter((state, at, all) => state !== all[at - 1]);
@@ -122,8 +126,10 @@ function effectTexts(effects: readonly Effect[]): string[] {
         texts.at(-1)?.startsWith(start) ? `${texts.pop()}, ${effect.to}` : start + effect.to,
       );
     } else if (effect.type === 'setTimer' && effect.timer.to !== undefined) {
-      const { event, to, delayMicros } = effect.timer;
-      texts.push(`will send ${eventText(event)} to ${to} in ${delayMicros / 1000} ms`);
+      const { event, to } = effect.timer;
+      texts.push(`will send ${eventText(event)} to ${to} in ${effect.micros / 1000} ms`);
+    } else if (effect.type === 'sendToInvoke') {
+      texts.push(`sends ${eventText(effect.event)} to the invoke ${effect.invoke.id}`);
     } else if (effect.type === 'emit') texts.push(`emits ${eventText(effect.event)}`);
     else if (effect.type === 'invoke') texts.push(`invokes ${invokeText(effect.invoke)}`);
   }

@@ -12,6 +12,11 @@ const go = { type: 'go' };
 const persistent = (config: object) => ({ machine: x.createMachine(config), persist: true });
 const onGo = (actions: unknown) => persistent({ context: {}, on: { go: { actions } } });
 
+/** Returns the message of the exception that the events cause. */
+function exceptionOf(actions: unknown, events = [go]): string | undefined {
+  return new TestHost(onGo(actions)).turn(...events).exceptions[0]?.message;
+}
+
 test('system: nothing leaves a persistent actor before its step is on disk', async (t) => {
   const busy = { entry: [x.sendTo(sender, go), x.emit(go)], invoke: { src: promise } };
   const states = { idle: { on: { go: 'busy' } }, busy };
@@ -71,7 +76,7 @@ test('system: a value that would be lost is an error at its step', async (t) => 
     const event = { ...go, value };
     const sends = [x.sendTo(sender, event), x.emit(event), x.raise(event, { delay: 5 })];
     for (const action of [x.assign(() => event), ...sends]) {
-      t.throws(() => new TestHost(onGo(action)).turn(go), /cannot be encoded \(at 'value'\)/);
+      t.match(exceptionOf(action), /cannot be encoded \(at 'value'\)/);
     }
   }
 });
@@ -155,18 +160,15 @@ test('system: a delay that is not a number does not fire at once', async (t) => 
     t.throws(() => new TestHost({ machine }), /the delay of .* use a number of milliseconds/);
   }
   const send = x.sendTo(sender, go, { delay: () => '5000' });
-  t.throws(() => new TestHost(onGo(send)).turn(go), /the delay of 'go' is "5000"/);
+  t.match(exceptionOf(send), /the delay of 'go' is "5000"/);
   const again = x.raise({ type: 'xstate.after.5.m' });
-  t.doesNotThrow(() => new TestHost(onGo(again)).turn(go), "an after's event may be raised again");
+  t.equal(exceptionOf(again), undefined, "an after's event may be raised again");
 });
 
 test('system: an unsupported feature that a machine declares is refused at load', async (t) => {
   const configs = {
-    'a child machine': { invoke: { src: x.createMachine({}) } },
-    fromCallback: { invoke: { src: x.fromCallback(() => {}) } },
-    fromObservable: { invoke: { src: x.fromObservable(() => {}) } },
+    'a child machine.*families': { invoke: { src: x.createMachine({}) } },
     fromTransition: { invoke: { src: x.fromTransition(() => 0, 0) } },
-    onSnapshot: { invoke: { src: promise, onSnapshot: {} } },
     systemId: { invoke: { src: promise, systemId: 'p' } },
     spawnChild: { entry: x.spawnChild(promise) },
     sendParent: { exit: x.sendParent(go) },
@@ -184,7 +186,7 @@ test('system: an unsupported feature that a machine declares is refused at load'
 test('system: an unsupported feature inside a function is refused at its step', async (t) => {
   const enqueued = (use: (it: any) => void) => x.enqueueActions(({ enqueue }: any) => use(enqueue));
   const actions = {
-    'uses spawn,': x.assign({ child: ({ spawn }: any) => spawn(promise) }),
+    'uses spawn,.*families': x.assign({ child: ({ spawn }: any) => spawn(promise) }),
     'uses spawnChild': enqueued((it) => it.spawnChild(promise)),
     'uses sendParent': enqueued((it) => it.sendParent(go)),
     'without peer': enqueued((it) => it.sendTo('other', go)),
@@ -192,6 +194,8 @@ test('system: an unsupported feature inside a function is refused at its step', 
     "unknown actor 'typo'; the actors are me, other": x.sendTo(peer('typo'), go),
     "'server' option": x.sendTo(peer('a@b'), go),
     'internal to XState': x.sendTo(sender, { type: 'xstate.stop' }),
+    'only a restart causes': x.sendTo(sender, { type: 'conclave.restored' }),
+    'use a final state': ({ self }: any) => self.send({ type: 'xstate.stop' }),
     'use sendTo': () => peer('other').send(go),
     'self.stop': ({ self }: any) => self.stop(),
     'cannot stop another': x.stopChild(peer('other')),
@@ -200,10 +204,8 @@ test('system: an unsupported feature inside a function is refused at its step', 
     'transitions in one step': x.raise(go),
   };
   for (const [error, action] of Object.entries(actions)) {
-    t.throws(() => new TestHost(onGo(action)).turn(go), new RegExp(error));
+    t.match(exceptionOf(action), new RegExp(error));
   }
-  const { context } = new TestHost(onGo(x.assign(({ self }: any) => ({ self })))).turn(go).snapshot;
-  t.throws(() => context.self.send(go), /after its step/);
 });
 
 test('system: a misspelled or malformed field is refused', async (t) => {
@@ -218,6 +220,10 @@ test('system: a misspelled or malformed field is refused', async (t) => {
     'needs actors': { actors: {} },
     "did you mean 'crash'": { faults: { crashes: false } },
     'a list of actors': { faults: { crash: ['b'] } },
+    "add 'persist: true'": { actors: { a: { machine, keepDeadlines: true } } },
+    'an actor and a family': { families: { a: { machine } } },
+    'a family cannot be named': { families: { 'a#b': { machine } } },
+    'must be 1 or more': { families: { b: { machine, membersMax: Number.NaN } } },
     'plain function': { stubs: { read: promise } },
   };
   for (const [error, config] of Object.entries<any>(configs)) {
@@ -241,7 +247,7 @@ test('system: a persistent actor cannot rely on the sender of an earlier event',
     event,
     by: senderOf(context.event ?? event),
   }));
-  t.throws(() => new TestHost(onGo(keep)).turn(go, go), /keep senderOf\(event\) in the context/);
+  t.match(exceptionOf(keep, [go, go]), /keep senderOf\(event\) in the context/);
 });
 
 test('system: a batch holds a bounded number of large snapshots', async (t) => {
@@ -250,5 +256,7 @@ test('system: a batch holds a bounded number of large snapshots', async (t) => {
     bytes: new Uint8Array(1e6),
   }));
   const { published, records } = new TestHost(onGo(count)).turn(...Array(30).fill(go)).sync();
-  t.ok(published.length < 20 && published.at(-1) === records.at(-1));
+  t.ok(
+    published.length < 20 && Buffer.from(published.at(-1) as never).equals(records.at(-1) as never),
+  );
 });

@@ -1,13 +1,24 @@
-/** Runs one machine in the real actor loop, with a manual disk, timers and promises. */
+/** Runs an actor or a family in the real actor loop, with a manual disk, timers and invokes. */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { Actor } from '../../../actors/actor.js';
 import type { Envelope, Input, Outgoing } from '../../../actors/ports.js';
-import type { SystemActor } from '../../../src/services/system/define.js';
-import { machineBinding, type Outcome } from '../../../src/services/system/machine-actor.js';
+import { Supervisor } from '../../../src/runtime/host/supervision.js';
+import { threadNames } from '../../../src/services/system/addresses.js';
+import type { SystemFamily } from '../../../src/services/system/define.js';
+import type {
+  InvokeListener,
+  MemberQueries,
+  Outcome,
+  PartitionHost,
+} from '../../../src/services/system/host.js';
+import { machineBinding } from '../../../src/services/system/machine-actor.js';
 import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
+import { partitionBinding } from '../../../src/services/system/partition.js';
+import { copiedData } from '../../../src/services/system/plain-data.js';
+import { loadMembers } from '../../../src/services/system/stored-members.js';
 
 export function message(event: AnyEventObject, more: Partial<Envelope> = {}): Input {
-  const payload = encodeMessage('event', event);
+  const payload = more.payload ?? encodeMessage('event', event);
   const header = { from: 'other', to: 'me', correlation: 0, incarnation: 1 };
   return {
     type: 'message',
@@ -15,42 +26,45 @@ export function message(event: AnyEventObject, more: Partial<Envelope> = {}): In
   };
 }
 
+interface Options extends Partial<PartitionHost> {
+  /** Runs the machine as the family `me`. */
+  readonly isFamily?: boolean;
+  /** The Unix time in milliseconds at which the incarnation starts. */
+  readonly startMs?: number;
+}
+
 export class TestHost {
   readonly records: Uint8Array[];
   readonly sent: unknown[] = [];
   readonly emitted: unknown[] = [];
   readonly published: unknown[] = [];
+  /** The exceptions that did not end the actor. */
+  readonly exceptions: Error[] = [];
   /** The running promises, by their input. */
   readonly promises = new Map<unknown, (outcome: Outcome) => void>();
+  /** Every invoke that has started, with the events that it has received. */
+  readonly invokes: (InvokeListener & { input: unknown; received: unknown[] })[] = [];
   /** The deadline of each pending timer. */
   readonly timers = new Map<string, number>();
   readonly inbox: Input[] = [];
   // biome-ignore lint/suspicious/noExplicitAny: it runs machines of every type.
   readonly actor: Actor<any, any, any>;
+  queries!: MemberQueries;
   forgotten = 0;
   now = 0;
   #written = 0;
 
-  constructor(spec: SystemActor, records: readonly Uint8Array[] = []) {
+  constructor(spec: SystemFamily, records: readonly Uint8Array[] = [], options: Options = {}) {
     this.records = [...records];
-    const binding = machineBinding(spec, () => ({
-      server: '',
-      actors: ['me', 'other'],
-      input: spec.input,
-      log: (value) => this.emitted.push(value),
-      run: (step) => step(),
-      invoke: ({ input }, settle) => {
-        this.promises.set(input, settle);
-        return () => this.promises.delete(input);
-      },
-      publish: (state) => this.published.push(state),
-      emit: (payload) => this.emitted.push(decodeMessage(payload)?.event),
-    }));
+    const hostOf = () => this.#host(options);
+    const binding = options.isFamily
+      ? partitionBinding(spec, hostOf, (stored) => loadMembers('me', spec, stored))
+      : machineBinding(spec, hostOf);
     const boot = { name: 'me', incarnation: 1, input: undefined };
     const complete = (port: string) => this.inbox.push({ type: 'completed', port, event: 0 });
     const send = (it: Outgoing) => this.sent.push(decodeMessage(it.payload as Uint8Array)?.event);
-    const write = (record: Uint8Array, token: number) => {
-      this.records.push(record);
+    const write = (record: Uint8Array | Uint8Array[], token: number) => {
+      this.records.push(Array.isArray(record) ? Buffer.concat(record) : Buffer.from(record));
       this.#written = token;
     };
     const storage = { write, forget: (token: number) => (this.forgotten = token) };
@@ -72,12 +86,57 @@ export class TestHost {
 
   /** Runs a turn with these events, followed by the results of promises. */
   turn(...events: AnyEventObject[]): this {
-    this.actor.turn([...events.map((it) => message(it)), ...this.inbox.splice(0)]);
+    return this.receive(...events.map((it) => message(it)));
+  }
+
+  receive(...inputs: Input[]): this {
+    this.actor.turn([...inputs, ...this.inbox.splice(0)]);
     return this;
   }
 
   sync(): this {
     this.actor.durable(this.#written);
     return this;
+  }
+
+  /** Syncs and takes turns until the actor has nothing left to do now. */
+  settle(): this {
+    while (this.sync().inbox.length > 0) this.turn();
+    return this;
+  }
+
+  #host({ isFamily, startMs = 0, ...more }: Options): PartitionHost {
+    const names = isFamily
+      ? { actors: { other: 0 }, families: { me: 0 } }
+      : { actors: { me: 0, other: 0 } };
+    return {
+      names: { ...threadNames(names, ''), partitionOf: (family) => family },
+      supervisor: new Supervisor(),
+      newSupervisor: () => new Supervisor(),
+      countsEveryException: false,
+      monotonicMs: () => this.now / 1000,
+      unixMs: () => startMs + this.now / 1000,
+      isClosing: () => false,
+      freshData: copiedData,
+      log: (_, value) => this.emitted.push(value),
+      run: (_, step) => step(),
+      invoke: (_, { input }, listener) => {
+        const received: unknown[] = [];
+        this.invokes.push({ ...listener, input, received });
+        this.promises.set(input, listener.settle);
+        const stop = () => this.promises.delete(input);
+        return { isPromise: true, send: (event) => received.push(event), stop };
+      },
+      checkLateSend() {},
+      publish: (_, state) => this.published.push(state),
+      publishFailure: (_, error) => this.published.push(error),
+      emit: (_, payload) => this.emitted.push(decodeMessage(payload)?.event),
+      reportException: (_name, _message, error) => this.exceptions.push(error as Error),
+      reportDrop: (text) => this.exceptions.push(new Error(text)),
+      open: (_, queries) => (this.queries = queries),
+      addMember: () => true,
+      removeMember() {},
+      ...more,
+    };
   }
 }

@@ -86,7 +86,7 @@ test('startSystem: promises do real I/O, and a finished actor stays readable', a
 test('startSystem: callers learn of a crash, and of the end of the restarts', async (t) => {
   const { stored } = (await start(t, { supervision: { restartsMax: 1 }, onEvent() {} })).actors;
   await stored.send(add);
-  await t.rejects(stored.send({ type: 'throw' }), /which crashed: .*JSON/);
+  await t.rejects(stored.send({ type: 'throw' }), /the event 'throw' threw in 'stored': .*JSON/);
   t.equal((await stored.getSnapshot(forever)).context.total, 1);
   const waiting = t.rejects(
     stored.waitFor(() => false),

@@ -8,7 +8,9 @@ test('a flood of steps is counted, and hides neither an emitted event nor the la
   const stream = { write: (text: string) => lines.push(text) } as never;
   const settings = { json: false, quiet: false, verbose: false, plain: true };
   const output = new Output({ stdout: stream, stderr: stream, env: {} }, settings);
-  const log = new SystemLog('app.ts', ['a'], output, () => t.fail('the actor has not finished'));
+  const log = new SystemLog('app.ts', { actors: ['a'], families: [] }, output, () =>
+    t.fail('the actor has not finished'),
+  );
   const machine = createMachine({});
   for (let n = 1; n <= 900; n++)
     log.snapshot('a', machine.resolveState({ value: {}, context: { n } }));

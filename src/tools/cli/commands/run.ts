@@ -1,7 +1,7 @@
 /** `conclave run`: runs a user's system on worker threads, with the live visualizer. */
 
 import type { CommandHelp, Invocation } from '../command.js';
-import { choiceOfTwo, port, seconds, text, type ValuesOf } from '../options.js';
+import { choiceOfTwo, integer, port, seconds, text, toggle, type ValuesOf } from '../options.js';
 import { serve } from './serve.js';
 
 const options = {
@@ -19,6 +19,13 @@ const options = {
     text: 'keep running after all actors have finished, until Ctrl-C',
     shown: 'on with a terminal and the visualizer',
   }),
+  threads: integer('--threads <n>', {
+    text: 'the number of threads that the families share',
+    min: 1,
+    max: 256,
+    shown: 'half the cores, at most 8',
+  }),
+  shareThreads: toggle('--share-threads', 'run the named actors on those threads too'),
   httpPort: port('--http-port <port>', {
     text: serve.options.httpPort.text,
     shown: '8080, or a free port',
@@ -36,15 +43,16 @@ export const run = {
   operands: { '<module>': 'a .ts or .js file that exports the result of defineSystem' },
   options,
   notes: [
-    "Each actor runs on its own thread, with real timers, disks and invokes. The module's checks " +
-      "and stubs are not used; 'conclave sim' uses them. The visualizer can inject faults, and " +
-      'shows the recent past, even if you open it later.',
+    'Each named actor runs on its own thread, with real timers, disks and invokes. The ' +
+      "module's checks and stubs are not used; 'conclave sim' uses them. The visualizer can " +
+      'inject faults, and shows the recent past, even if you open it later.',
     'The command prints state changes and emitted events: up to 200 of each at once, and then 20 ' +
       'per second. It counts the rest, and prints the last state of each actor when it stops. ' +
       'With --json, each line is a JSON document.',
     'Without a terminal, the command exits with 0 when all actors are in a final state, and with ' +
-      '1 when an actor has crashed too often to be restarted. Other systems run until a signal ' +
-      'or --duration stops them.',
+      '1 when an actor has thrown six times in a minute. Other systems, including all with a ' +
+      'family, run until a signal or --duration stops them. The actors then have 2 s to finish ' +
+      'the messages in flight.',
   ],
   examples: [
     { line: 'run ./commit.ts', does: 'run the actors, and open the visualizer' },

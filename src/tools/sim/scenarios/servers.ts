@@ -136,9 +136,9 @@ class ServersRun {
       this.#known[server] = nextIncarnation({ id: `disk ${server}`, life: 0 }, 'first');
       this.#onDisk[server] = this.#known[server];
     }
-    sim.splitLinks((from, to, kind, sizeBytes) => {
+    sim.splitLinks((from, to, kind, payload) => {
       const isLocal = this.#serverOf.get(from) === this.#serverOf.get(to);
-      return isLocal ? 0 : 1 + LANES.indexOf(laneOf(kind, sizeBytes));
+      return isLocal ? 0 : 1 + LANES.indexOf(laneOf(kind, payload.length));
     });
     sim.invariant('S44', () => this.#forgottenVote());
     this.#planGatewayDeaths();

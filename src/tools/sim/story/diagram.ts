@@ -133,8 +133,12 @@ function headingsOf(
   return new Map(active.filter((it) => kept.includes(it)).map((it) => [it, headingOf(it)]));
 }
 
-/** Shortens `mr-worker-1` to `w1`, and `coordinator` to `coord`. Each row has the full name. */
+/**
+ * Shortens `mr-worker-1` to `w1`, `coordinator` to `coord`, and `order#7` to `o#7`. Each row has
+ * the full name.
+ */
 function abbreviated(name: Address): string {
+  if (name.includes('#')) return name.replace(/(?<=.)[^#]*/u, '').slice(0, 2 * COLUMN_CHARS);
   const word = name.replace(/^.*-(?=[a-z])/, '');
   if (/\d/.test(word)) return word.replace(/([a-z])[a-z]*-?/g, '$1');
   return word.length > COLUMN_CHARS + 1 ? word.slice(0, COLUMN_CHARS) : word;

@@ -41,6 +41,8 @@ export function recordRun(options: RunOptions): Trace {
       say,
       afterEvent: () => {},
       step: (actor, { after }) => {
+        // The trace has no place for the members of a family.
+        if (!sim.actorNames().includes(actor)) return;
         const { value, context, machine } = after as AnyMachineSnapshot;
         if (isUserSystem) machines.set(actor, machine);
         const { incarnation } = sim.actor(actor);

@@ -56,7 +56,10 @@ export interface NodeDescriber {
   legend(rows: readonly Row[], end?: readonly string[]): string[];
   /** Returns the symbol in the node's column. */
   symbolOf(state: unknown): string;
+  /** An empty text means that the node has no state to show. */
   stateText(state: unknown): string;
+  /** Returns the simulator's actor that runs a node. Default: the actor with the node's name. */
+  actorOf?(node: Address): Address;
   /** Default: the event's field `from`. */
   senderOf?(event: Observation['event']): Address | undefined;
   /** Rewords the simulator's description of a fault. */
@@ -220,16 +223,29 @@ class StoryRecorder implements Recorder, Narrator {
     const { senderOf = (event) => (event as { from?: Address }).from } = describer;
     const from = senderOf(step.event);
     // These nodes handle one message in each step, in the order of arrival.
-    const sentAt = this.#arrived.get(`${from} ${actor}`)?.sentAt.shift() ?? this.#sim.now;
+    const link = `${from && this.#actorOf(from)} ${this.#actorOf(actor)}`;
+    const sentAt = this.#arrived.get(link)?.sentAt.shift() ?? this.#sim.now;
     const delay = this.#sim.now - sentAt < LATE_MICROS ? '' : `, sent at ${millis(sentAt)}`;
     const { text, weight, isIdle } = describer.describe(step, delay);
-    this.#states.set(actor, step.after);
+    if (describer.stateText(step.after) !== '') this.#states.set(actor, step.after);
     if (isIdle && this.#finalStep !== NO_FINAL_STEP && !this.#isFinal) this.#omitted++;
     else this.#add(actor, describer.symbolOf(step.after), text, weight, from);
   }
 
+  #actorOf(node: Address): Address {
+    return this.#style.describer?.actorOf?.(node) ?? node;
+  }
+
+  /** The simulator's actors, each followed by the other nodes that it runs. */
+  #nodes(): Address[] {
+    const nodes = [...new Set(this.#rows.map(({ actor }) => actor))];
+    return this.#sim.actorNames().flatMap((actor) => {
+      return [actor, ...nodes.filter((it) => it !== actor && this.#actorOf(it) === actor)];
+    });
+  }
+
   transcript(): string[] {
-    return drawDiagram(this.#rows, this.#sim.actorNames(), undefined, this.#style.lineChars);
+    return drawDiagram(this.#rows, this.#nodes(), undefined, this.#style.lineChars);
   }
 
   lines(violation: Violation): string[] {
@@ -237,9 +253,9 @@ class StoryRecorder implements Recorder, Narrator {
     const { linesMax = LINES_MAX, lineChars = LINE_CHARS, describer } = this.#style;
     const headline =
       this.#style.headline?.(violation) ?? `Violation of "${invariantName(invariant)}"`;
-    const actors = this.#sim.actorNames();
+    const actors = this.#nodes();
     const named = [...new Set(this.#rows.map(({ actor }) => actor))].filter(Boolean).sort();
-    const words = detail.split(/[^\w@-]+/);
+    const words = detail.split(/[^\w@#-]+/);
     const suspects = named.filter((name) => words.includes(name));
     const faults = this.#rows.filter(({ symbol }) => symbol === '!').map(({ text }) => text);
     const problem = detail.replace(/; last commits: .*/s, '');
@@ -304,7 +320,9 @@ class StoryRecorder implements Recorder, Narrator {
       .sort(([a], [b]) => Number(suspects.includes(b)) - Number(suspects.includes(a)))
       .slice(0, STATES_MAX)
       .map(([name, state]) => {
-        const status = this.#sim.actor(name).isAlive ? 'ends as' : 'is down, and was';
+        const status = this.#sim.actor(this.#actorOf(name)).isAlive
+          ? 'ends as'
+          : 'is down, and was';
         return `${name} ${status} ${this.#stateText(state)}`;
       })
       .sort();

@@ -1,0 +1,203 @@
+/**
+ * The part that a named actor and a partition of a family have in common. A driver turns the inputs
+ * of the actor loop into calls of its `MachineInstance`s, and writes their records once per batch.
+ * Threads and the simulator run this same code, each with its own `MachineHost`.
+ */
+import type { AnyEventObject } from 'xstate';
+import type { AnyActorDefinition, Driver, StepListener } from '../../../actors/define-actor.js';
+import type { ActorPorts, Address, Envelope, Input, Micros } from '../../../actors/ports.js';
+import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
+import { describeFailure } from '../../runtime/host/failure.js';
+import { warnOnce } from '../../runtime/support/misspelt.js';
+import { outgoing, replyAddress, senderAddress } from './addresses.js';
+import type { SystemActor } from './define.js';
+import type { MachineHost, RunningInvoke } from './host.js';
+import type { Delivery, InstanceDriver, MachineInstance, StepFailure } from './instance.js';
+import { decodeMessage, encodeMessage, type Refusal, routeOf } from './messages.js';
+import { Outbox } from './outbox.js';
+import { nameOfPeer, type Peer } from './peers.js';
+import { visitObjects } from './plain-data.js';
+import type { Invoke } from './records.js';
+
+/**
+ * Messages leave at the end of a turn, so short turns let their receivers work in parallel. A
+ * persistent actor keeps long turns, because each one costs a sync.
+ */
+const VOLATILE_TURN_INPUTS_MAX = 64;
+
+const ANSWERS = {
+  handled: encodeMessage('handled', { type: 'handled' }),
+  finished: encodeMessage('finished', { type: 'finished' }),
+};
+
+/** The arguments of a driver's constructor. */
+export interface DriverParts<Host extends MachineHost = MachineHost> {
+  readonly spec: SystemActor;
+  readonly host: Host;
+  readonly context: PortContext;
+  readonly ports: ActorPorts;
+  readonly onStep: StepListener;
+}
+
+export function driverBinding<Host extends MachineHost>(
+  spec: SystemActor,
+  hostOf: (context: PortContext) => Host,
+  create: (parts: DriverParts<Host>) => Driver,
+): ActorBinding {
+  type Ports = ActorPorts & Pick<DriverParts<Host>, 'context' | 'host'>;
+  const driver = (ports: Ports, onStep: StepListener): Driver => {
+    return create({ spec, host: ports.host, context: ports.context, ports, onStep });
+  };
+  return {
+    definition: { machine: spec.machine, driver } as unknown as AnyActorDefinition,
+    ports: (context) => ({ context, host: hostOf(context) }),
+    outlivesMachine: true,
+    ...(!spec.persist && { turnInputsMax: VOLATILE_TURN_INPUTS_MAX }),
+  };
+}
+
+export abstract class MachineDriver<Host extends MachineHost = MachineHost>
+  implements Driver, InstanceDriver
+{
+  readonly spec: SystemActor;
+  readonly host: Host;
+  readonly outbox = new Outbox();
+  readonly running = new Map<Invoke, RunningInvoke>();
+  protected readonly context: PortContext;
+  protected readonly ports: ActorPorts;
+  protected readonly onStep: StepListener;
+  /** The time at which the turn started. */
+  protected now: Micros = 0;
+  /** The work of each `completed` input in the mailbox, oldest first. */
+  readonly #posted: (() => void)[] = [];
+  /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
+  #lateEvents: (() => void)[] | undefined;
+  #isDraining = false;
+  /** The actor has handled the messages that were in its mailbox when the drain began. */
+  #ignoresServers = false;
+
+  constructor({ spec, host, context, ports, onStep }: DriverParts<Host>) {
+    this.spec = spec;
+    this.host = host;
+    this.context = context;
+    this.ports = ports;
+    this.onStep = onStep;
+    context.onStop(() => {
+      for (const invoke of this.running.keys()) this.stopInvoke(invoke);
+    });
+    context.thread?.onDrain(() => this.#drain());
+  }
+
+  abstract start(records: Iterable<Uint8Array>, now: Micros): void;
+  abstract observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
+  abstract store(instance: MachineInstance): void;
+  abstract headerBytes(instance: MachineInstance): number;
+  abstract setTimer(instance: MachineInstance, name: string, micros: Micros): void;
+  abstract cancelTimer(instance: MachineInstance, name: string): void;
+  abstract survives(instance: MachineInstance, error: Error): boolean;
+  abstract crashed(instance: MachineInstance, failure: StepFailure): void;
+  protected abstract deliver(delivery: Delivery): void;
+  protected abstract fireTimer(name: string): void;
+  /** Writes the changed records, at the end of a batch. */
+  protected abstract write(): void;
+  protected abstract synced(upTo: number): void;
+
+  receive(inputs: readonly Input[], now: Micros): void {
+    this.now = now;
+    for (const input of inputs) {
+      if (input.type === 'message') this.#receiveMessage(input.envelope);
+      else if (input.type === 'completed') this.#posted.shift()?.();
+      else if (input.type === 'timer' && !this.host.isClosing()) this.fireTimer(input.timer);
+      else if (input.type === 'persisted') {
+        this.outbox.synced(input.upTo);
+        this.synced(input.upTo);
+      }
+    }
+    this.write();
+  }
+
+  post(port: string, label: string, work: () => void): void {
+    this.#lateEvents = undefined;
+    this.#posted.push(work);
+    this.context.complete(port, label);
+  }
+
+  /**
+   * One turn handles all such events that have arrived. Their sources run on this thread, so they
+   * cannot outpace the machine.
+   */
+  postEvent(work: () => void): void {
+    if (this.#isDraining) return;
+    if (this.#lateEvents === undefined) {
+      const batch: (() => void)[] = [];
+      this.post('events', '', () => {
+        if (this.#lateEvents === batch) this.#lateEvents = undefined;
+        for (const each of batch) each();
+      });
+      this.#lateEvents = batch;
+    }
+    this.#lateEvents.push(work);
+  }
+
+  send(from: Address, to: Address, payload: Uint8Array): void {
+    const message = outgoing(this.host.names, { from, to }, payload);
+    if (this.outbox.isEmpty) this.ports.router.send(message);
+    else this.outbox.whenStored(() => this.ports.router.send(message));
+  }
+
+  answer({ caller }: Delivery, answer: keyof typeof ANSWERS): void {
+    if (caller !== undefined) this.send('', caller, ANSWERS[answer]);
+  }
+
+  refuse({ caller, envelope }: Delivery, error: Error): void {
+    if (caller === undefined) return;
+    const { from: to, correlation } = envelope;
+    const refusal: Refusal = { type: 'refused', correlation, error: describeFailure(error) };
+    const payload = encodeMessage('refused', refusal as AnyEventObject);
+    this.outbox.whenStored(() => this.ports.router.send({ to, kind: 'custom', payload }));
+  }
+
+  stopInvoke(invoke: Invoke): void {
+    const running = this.running.get(invoke);
+    this.running.delete(invoke);
+    running?.stop();
+  }
+
+  #receiveMessage(envelope: Envelope): void {
+    if (this.#ignoresServers && envelope.from.includes('@')) return;
+    const { payload, rpc } = envelope;
+    const message = decodeMessage(payload);
+    if (message === undefined) {
+      const problem = `'${this.context.name}' drops the messages from '${envelope.from}'`;
+      warnOnce('CONCLAVE_MESSAGE', `${problem}, because they are not events of a system`);
+      return;
+    }
+    const { kind, event } = message;
+    const route = routeOf(payload);
+    const from = senderAddress(envelope, route);
+    if (from.includes('@')) visitObjects(event, markServer);
+    const caller = rpc === 'request' ? replyAddress(envelope, this.host.names.server) : undefined;
+    this.deliver({ kind, event, envelope, from, to: route?.to ?? envelope.to, caller });
+  }
+
+  /**
+   * Cuts off all sources of new work, and returns true while effects wait for the disk. A callback
+   * keeps running until the stop, so that it still receives the machine's last events.
+   */
+  #drain(): boolean {
+    for (const [invoke, { isPromise }] of this.running) if (isPromise) this.stopInvoke(invoke);
+    if (!this.#isDraining && this.host.names.server !== '') {
+      this.post('drain', '', () => {
+        this.#ignoresServers = true;
+      });
+    }
+    this.#isDraining = true;
+    return !this.outbox.isEmpty;
+  }
+}
+
+/** See `Peer.$namesServer`. */
+function markServer(object: object): void {
+  const address = nameOfPeer(object);
+  if (typeof address === 'string' && address.includes('@')) (object as Peer).$namesServer = true;
+}

@@ -1,0 +1,83 @@
+/** The services that differ between a thread and the simulator. Each incarnation has its own. */
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { StepListener } from '../../../actors/define-actor.js';
+import type { Address } from '../../../actors/ports.js';
+import type { Supervisor } from '../../runtime/host/supervision.js';
+import type { Invoke } from './records.js';
+import type { Step, StepperHost } from './stepper.js';
+
+/** How an invoke has ended. */
+export type Outcome = { readonly output: unknown } | { readonly error: unknown };
+
+/** The state after a step. For a persistent actor, that is a record which is on disk. */
+export type PublishedState = AnyMachineSnapshot | Uint8Array;
+
+/** Receives what an invoke produces. Its methods may be called at any time. */
+export interface InvokeListener {
+  /** Receives an event of `sendBack`, or one for `onSnapshot`. */
+  send(event: AnyEventObject): void;
+  settle(outcome: Outcome): void;
+}
+
+export interface RunningInvoke {
+  /** False for a callback or an observable. */
+  readonly isPromise: boolean;
+  send(event: AnyEventObject): void;
+  /** Aborts a promise, or runs the cleanup of a callback or an observable. */
+  stop(): void;
+}
+
+/** In each method, `name` is the name of the actor or the address of the member. */
+export interface MachineHost extends StepperHost {
+  /** Counts the exceptions of a named actor. Undefined if the host never gives up on one. */
+  readonly supervisor: Supervisor | undefined;
+  /** The application has set a supervision policy, toward which every exception counts. */
+  readonly countsEveryException: boolean;
+  /** The time in milliseconds on the supervisor's clock. */
+  monotonicMs(): number;
+  /** Whether the application has called `close`. */
+  isClosing(): boolean;
+  /** Calls the user's code. `event` is undefined at the start. */
+  run(name: Address, step: () => Step, event: AnyEventObject | undefined): Step;
+  invoke(name: Address, invoke: Invoke, listener: InvokeListener): RunningInvoke;
+  /** Throws if the machine may not call `self.send()` now, between its steps. */
+  checkLateSend(name: Address): void;
+  publish(name: Address, state: PublishedState): void;
+  /** Receives the payload of an emitted event. */
+  emit(name: Address, payload: Uint8Array): void;
+  /** Reports an exception that does not end the router's actor. */
+  reportException(name: Address, message: string, error: unknown): void;
+}
+
+export interface MemberStatus {
+  readonly key: string;
+  /** `done` is a final state. `failed` means that the member has crashed too often. */
+  readonly status: 'active' | 'done' | 'failed';
+}
+
+/** Answers the application's questions about a partition, once the answers are on disk. */
+export interface MemberQueries {
+  /**
+   * Passes a member's state, the error that has stopped it, or undefined for an absent member. It
+   * does not answer for a member that waits for its restart, which will then publish its state.
+   */
+  read(name: Address, answer: (state: PublishedState | Error | undefined) => void): void;
+  list(answer: (members: readonly MemberStatus[]) => void): void;
+}
+
+/** The host of one partition of a family. */
+export interface PartitionHost extends MachineHost {
+  /** Called at the start, with the number of stored members. */
+  open(count: number, queries: MemberQueries): void;
+  /** Counts a new member. Returns false instead if the family already has `membersMax`. */
+  addMember(membersMax: number): boolean;
+  removeMember(): void;
+  /** Creates the supervisor of one member. */
+  newSupervisor(): Supervisor;
+  /** Called when the supervisor has given up on a member. */
+  publishFailure(name: Address, error: Error): void;
+  /** Reports a message that did not reach its member. */
+  reportDrop(message: string): void;
+  /** Receives the steps of the members, which the actor loop does not see. */
+  observe?(name: Address, ...step: Parameters<StepListener>): void;
+}

@@ -1,0 +1,398 @@
+/**
+ * One running machine: a named actor, or the member of a family. It takes the steps, makes their
+ * records, and passes their effects to the outbox. It also decides what a failed step costs:
+ *
+ * - The step of a message is undone. An actor without `persist` starts afresh instead.
+ * - Any other failure stops the instance, and its driver has it restarted.
+ */
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { copyData } from '../../../actors/copy-data.js';
+import type { StepListener } from '../../../actors/define-actor.js';
+import type { Address, Envelope, Micros } from '../../../actors/ports.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { APPLICATION, withoutServer } from './addresses.js';
+import type { SystemActor } from './define.js';
+import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
+import { assertEvent, RESTORED, type SystemMessage } from './messages.js';
+import type { Outbox } from './outbox.js';
+import { hideSender, withSender } from './peers.js';
+import { type ActorState, decodeRecord, encodeRecord, type Invoke } from './records.js';
+import { type Effect, MachineStepper, type Step } from './stepper.js';
+
+/** Once the records of a batch are this large, subscribers skip to its last one. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** Observers get these as the event of a first step. */
+const BOOT = { type: 'boot' };
+export const CREATION = { type: 'creation' };
+
+export interface StepFailure {
+  readonly error: Error;
+  /** The step itself succeeded, but its state cannot be stored. */
+  readonly isUnstorable?: boolean;
+  /** The supervisor must not restart the instance. */
+  readonly isFinal?: boolean;
+}
+
+/** A decoded message. */
+export interface Delivery extends SystemMessage {
+  readonly envelope: Envelope;
+  /** The two ends as the machines name them. */
+  readonly from: Address;
+  readonly to: Address;
+  /** The `replyAddress`, if the message is a call. */
+  readonly caller: Address | undefined;
+}
+
+/** The router's actor that runs an instance; see `driver.ts`. */
+export interface InstanceDriver {
+  readonly spec: SystemActor;
+  readonly host: MachineHost;
+  readonly outbox: Outbox;
+  /** The invokes of all its instances that have started, and have not ended. */
+  readonly running: Map<Invoke, RunningInvoke>;
+  /** Runs `work` in a turn, after the inputs that are in the mailbox now. */
+  post(port: string, label: string, work: () => void): void;
+  /** Like `post`, for an event from a callback or a late `self.send()`. */
+  postEvent(work: () => void): void;
+  send(from: Address, to: Address, payload: Uint8Array): void;
+  answer(delivery: Delivery, answer: 'handled' | 'finished'): void;
+  /** Makes a call reject with the error. */
+  refuse(delivery: Delivery, error: Error): void;
+  stopInvoke(invoke: Invoke): void;
+  /** Receives each step of an instance, before its effects. */
+  observe(instance: MachineInstance, ...step: Parameters<StepListener>): void;
+  /** Called when `instance.record` has changed. */
+  store(instance: MachineInstance): void;
+  /** The size of the header with which the log stores the instance's record. */
+  headerBytes(instance: MachineInstance): number;
+  setTimer(instance: MachineInstance, name: string, micros: Micros): void;
+  cancelTimer(instance: MachineInstance, name: string): void;
+  /** Counts an exception that need not end the instance. Returns false at the limit. */
+  survives(instance: MachineInstance, error: Error): boolean;
+  /** Called when a failure has stopped the instance. */
+  crashed(instance: MachineInstance, failure: StepFailure): void;
+}
+
+export class MachineInstance {
+  readonly name: Address;
+  /** The record of a persistent instance's latest step. */
+  record: Uint8Array | undefined;
+  readonly #driver: InstanceDriver;
+  /** Each start has its own, so late events of an earlier start are recognized. */
+  #stepper: MachineStepper | undefined;
+  /** Until `recover` has ended, the effects on invokes wait here. */
+  #postponed: Effect[] | undefined;
+  /** The records to publish once the outbox's `write` is on disk. Only the last one is written. */
+  #batch: { readonly write: unknown; readonly records: Uint8Array[] } | undefined;
+
+  constructor(name: Address, driver: InstanceDriver, record?: Uint8Array) {
+    this.name = name;
+    this.#driver = driver;
+    this.record = record;
+  }
+
+  /** Undefined while the instance is stopped. */
+  get snapshot(): AnyMachineSnapshot | undefined {
+    return this.#stepper?.snapshot;
+  }
+
+  get isRecovering(): boolean {
+    return this.#postponed !== undefined;
+  }
+
+  /** Starts from a stored state, or else afresh. `recover` must follow before any input. */
+  start(stored?: ActorState, cause = BOOT): StepFailure | undefined {
+    const { spec, host } = this.#driver;
+    const stepper: MachineStepper = new MachineStepper({
+      name: this.name,
+      spec,
+      host,
+      sendLate: (event, invoke) => this.#sendLate(stepper, event, invoke),
+    });
+    this.#stepper = stepper;
+    const step = this.#attempt(undefined, () =>
+      stored ? stepper.restore(stored) : stepper.initial(),
+    );
+    if ('error' in step) {
+      this.#stepper = undefined;
+      return step;
+    }
+    const hasWork = stored && (this.#handlesRestored() || this.#overdueTimers().length > 0);
+    this.#postponed = hasWork ? [] : undefined;
+    this.#publish();
+    this.#perform(undefined, cause, step);
+    return undefined;
+  }
+
+  /** After a restart, handles the restart event and the overdue timers, and starts the invokes. */
+  recover(): void {
+    const postponed = this.#postponed;
+    if (postponed === undefined) return;
+    if (this.#handlesRestored()) this.#crashOn(this.#step({ type: RESTORED }));
+    for (const name of this.#overdueTimers()) {
+      if (!this.#stepper?.timers.has(name)) continue;
+      this.#driver.cancelTimer(this, name);
+      this.fireTimer(name);
+    }
+    if (this.#stepper === undefined) return;
+    this.#postponed = undefined;
+    this.#publish();
+    for (const effect of postponed) this.#performEffect(effect);
+  }
+
+  /** Cancels the timers and invokes. The effects of earlier steps still leave. */
+  stop(): void {
+    const driver = this.#driver;
+    const { timers = [], invokes = [] } = this.#stepper?.checkpoint() ?? {};
+    for (const [name] of timers) driver.cancelTimer(this, name);
+    for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
+    this.#stepper = undefined;
+    this.#postponed = undefined;
+  }
+
+  receive(delivery: Delivery): void {
+    const { kind, event, from, caller } = delivery;
+    const isAwaited = kind === 'awaited';
+    if (this.snapshot?.status !== 'active') this.#driver.answer(delivery, 'finished');
+    else if (this.#handle(withSender(event, isAwaited ? from : (caller ?? from)), delivery)) {
+      if (isAwaited) this.#driver.answer(delivery, 'handled');
+    }
+  }
+
+  fireTimer(name: string): void {
+    const stepper = this.#stepper;
+    if (!stepper?.timers.has(name)) return;
+    const before = stepper.checkpoint();
+    const timer = stepper.takeTimer(name);
+    const { event, to, invoke } = timer;
+    let failure: StepFailure | undefined;
+    if (to === this.name) failure = this.#step(withSender({ ...event }, to));
+    else if (to === undefined && invoke === undefined) failure = this.#step(event);
+    else {
+      // The new record keeps a restart from sending the event again.
+      const step = this.#attempt(event, () => stepper.sendDelayed(timer));
+      if ('error' in step) failure = step;
+      else for (const effect of step[1]) this.#performEffect(effect);
+    }
+    if (failure === undefined) return;
+    stepper.rollBack(before);
+    if (timer.dueMs !== undefined) {
+      // Otherwise the timer would fire at each start, before a message could repair the state.
+      this.#undoChangesInPlace();
+      delete timer.dueMs;
+      this.#store(this.#encode());
+    }
+    this.#crashOn(failure);
+  }
+
+  #handlesRestored(): boolean {
+    const { status, _nodes: states } = this.snapshot as AnyMachineSnapshot;
+    return status === 'active' && states.some(({ transitions }) => transitions.has(RESTORED));
+  }
+
+  /** Returns the names of the timers that have missed their deadline, the earliest first. */
+  #overdueTimers(): string[] {
+    if (!this.#driver.spec.keepDeadlines) return [];
+    const nowMs = this.#driver.host.unixMs();
+    return [...(this.#stepper?.timers ?? [])]
+      .map(([name, { dueMs = Infinity }]) => ({ name, dueMs }))
+      .filter(({ dueMs }) => dueMs <= nowMs)
+      .sort((a, b) => a.dueMs - b.dueMs)
+      .map(({ name }) => name);
+  }
+
+  /** Handles a message, or an event from a callback. Returns false if its step has failed. */
+  #handle(event: AnyEventObject, delivery?: Delivery): boolean {
+    const driver = this.#driver;
+    const { persist } = driver.spec;
+    const { type } = event;
+    const failure = this.#step(event);
+    if (failure === undefined) return true;
+    const { error } = failure;
+    const threw = `the event '${type}'${delivery ? ` from '${delivery.from}'` : ''} threw`;
+    if (delivery !== undefined) {
+      const message = `the event '${type}' threw in '${this.name}': ${messageOf(error)}`;
+      driver.refuse(delivery, new ConclaveError('TIMEOUT', message, { cause: error }));
+    }
+    const isExcused = persist || withoutServer(delivery?.from ?? '') === APPLICATION;
+    const isCounted = !isExcused || driver.host.countsEveryException;
+    if (isCounted && !driver.survives(this, error)) this.#crashOn({ error, isFinal: true });
+    else if (persist) {
+      driver.host.reportException(this.name, `${threw}, and is dropped`, error);
+      this.#undoChangesInPlace();
+    } else {
+      driver.host.reportException(this.name, `${threw}, so the actor starts afresh`, error);
+      this.stop();
+      this.#crashOn(this.start());
+    }
+    return false;
+  }
+
+  #crashOn(failure: StepFailure | undefined): void {
+    if (failure === undefined) return;
+    this.stop();
+    this.#driver.crashed(this, failure);
+  }
+
+  /** Takes a step and performs its effects. If the step fails, it is rolled back instead. */
+  #step(event: AnyEventObject): StepFailure | undefined {
+    const stepper = this.#stepper as MachineStepper;
+    const before = stepper.checkpoint();
+    const step = this.#attempt(event, () => stepper.step(event));
+    if ('error' in step) {
+      stepper.rollBack(before);
+      return step;
+    }
+    if (this.#driver.spec.persist) hideSender(event);
+    else this.#publish();
+    this.#perform(before.snapshot, event, step);
+    return undefined;
+  }
+
+  #attempt(event: AnyEventObject | undefined, advance: () => Step): Step | StepFailure {
+    const { spec, host } = this.#driver;
+    let isUnstorable = false;
+    let record: Uint8Array | undefined;
+    const advanceAndEncode = (): Step => {
+      const step = advance();
+      isUnstorable = true;
+      if (spec.persist) record = this.#encode();
+      return step;
+    };
+    let step: Step;
+    try {
+      step = host.run(this.name, advanceAndEncode, event);
+    } catch (error) {
+      return { error: error as Error, isUnstorable };
+    }
+    if (record !== undefined && this.#store(record) && event !== undefined) this.#publish();
+    return step;
+  }
+
+  /** Decoding would turn a `Buffer` into a `Uint8Array`, so unchanged data is kept as it is. */
+  #undoChangesInPlace(): void {
+    if (this.#matchesRecord()) return;
+    const stored = decodeRecord(this.record as Uint8Array, this.#driver.spec.machine);
+    this.#stepper?.replaceData(stored);
+  }
+
+  #matchesRecord(): boolean {
+    try {
+      return isSameBytes(this.#encode(), this.record);
+    } catch {
+      return false;
+    }
+  }
+
+  #encode(): Uint8Array {
+    return encodeRecord((this.#stepper as MachineStepper).state, this.#driver.headerBytes(this));
+  }
+
+  /** Returns false if nothing has changed. It compares bytes, to see changes in place too. */
+  #store(record: Uint8Array): boolean {
+    if (isSameBytes(record, this.record)) return false;
+    this.record = record;
+    this.#driver.outbox.holdBack();
+    this.#driver.store(this);
+    return true;
+  }
+
+  /** The whole batch is published before its effects leave, so a caller can read its own write. */
+  #publish(): void {
+    const { outbox, host } = this.#driver;
+    const { record } = this;
+    if (this.#postponed !== undefined) return;
+    if (record === undefined) host.publish(this.name, this.snapshot as PublishedState);
+    else if (this.#batch?.write !== undefined && this.#batch.write === outbox.unwritten) {
+      const { records } = this.#batch;
+      if (records.length * record.length > BATCH_BYTES_MAX) records.pop();
+      records.push(record);
+    } else {
+      const batch = { write: outbox.unwritten, records: [record] };
+      this.#batch = batch;
+      outbox.whenStored(() => {
+        if (this.#batch === batch) this.#batch = undefined;
+        for (const each of batch.records) host.publish(this.name, each);
+      });
+    }
+  }
+
+  #perform(before: unknown, event: AnyEventObject, [after, effects]: Step): void {
+    this.#driver.observe(this, before, event, after, effects);
+    for (const effect of effects) this.#performEffect(effect);
+  }
+
+  #performEffect(effect: Effect): void {
+    const driver = this.#driver;
+    if (effect.type === 'microstep') return;
+    if (effect.type === 'send') driver.send(this.name, effect.to, effect.payload);
+    else if (effect.type === 'setTimer') driver.setTimer(this, effect.name, effect.micros);
+    else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
+    else if (effect.type === 'emit') {
+      driver.outbox.whenStored(() => driver.host.emit(this.name, effect.payload));
+    } else if (this.#postponed !== undefined) this.#postponed.push(effect);
+    else if (effect.type === 'sendToInvoke') {
+      // Later steps may change the event's data before this step is on disk.
+      const event = driver.spec.persist ? copyData(effect.event) : effect.event;
+      driver.outbox.whenStored(() => driver.running.get(effect.invoke)?.send(event));
+    } else if (effect.type === 'invoke') this.#invoke(effect.invoke);
+    else driver.outbox.whenStored(() => driver.stopInvoke(effect.invoke));
+  }
+
+  #invoke(invoke: Invoke): void {
+    const driver = this.#driver;
+    const { spec, host } = driver;
+    const stepper = this.#stepper as MachineStepper;
+    // As in XState, an invoke does not start if the same step has already left its state.
+    if (!stepper.isPending(invoke)) return;
+    // The invoke may consume its input, but a restart needs all of it.
+    const own = spec.persist ? copyData(invoke) : invoke;
+    if (spec.persist) stepper.reviveSelf(own.input);
+    const isCurrent = (): boolean => this.#stepper === stepper && stepper.isPending(invoke);
+    const send = (event: AnyEventObject): void => this.#receiveLate(event, isCurrent);
+    const settle = (outcome: Outcome): void => {
+      driver.post('invoke', invoke.id, () => {
+        driver.running.delete(invoke);
+        if (isCurrent()) this.#settle(invoke, outcome);
+      });
+    };
+    driver.outbox.whenStored(() => {
+      // The record keeps the invoke for the next start.
+      if (spec.persist && host.isClosing()) return;
+      driver.running.set(invoke, host.invoke(this.name, own, { send, settle }));
+    });
+  }
+
+  #settle(invoke: Invoke, outcome: Outcome): void {
+    const stepper = this.#stepper as MachineStepper;
+    stepper.takeInvoke(invoke);
+    if (stepper.snapshot.status !== 'active') return;
+    const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
+    const failure = this.#step({ type, ...outcome, actorId: invoke.id });
+    // A restart would repeat the request, and then fail in the same way.
+    this.#crashOn(failure && { error: failure.error, isFinal: failure.isUnstorable === true });
+  }
+
+  #sendLate(stepper: MachineStepper, event: AnyEventObject, invoke: Invoke | undefined): void {
+    const { host, outbox, running } = this.#driver;
+    host.checkLateSend(this.name);
+    assertEvent(event);
+    if (invoke !== undefined) outbox.whenStored(() => running.get(invoke)?.send(event));
+    else this.#receiveLate(event, () => this.#stepper === stepper, this.name);
+  }
+
+  /** The sender may change the event before a turn handles it, so the machine gets a copy. */
+  #receiveLate(event: AnyEventObject, isCurrent: () => boolean, sender?: Address): void {
+    const copy = this.#driver.spec.persist ? copyData({ ...event }) : { ...event };
+    this.#driver.postEvent(() => {
+      if (!isCurrent() || this.snapshot?.status !== 'active') return;
+      this.#handle(sender === undefined ? copy : withSender(copy, sender));
+    });
+  }
+}
+
+function isSameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
+  if (a.length !== b?.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
+}

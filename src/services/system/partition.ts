@@ -1,0 +1,284 @@
+/**
+ * Runs the members of a family whose keys hash to one partition. To the router, the log and the
+ * supervisor, the partition is a single actor. It supervises its members itself.
+ */
+import { createMachine, initialTransition } from 'xstate';
+import type { StepListener } from '../../../actors/define-actor.js';
+import { getOrAdd } from '../../../actors/get-or-add.js';
+import type { Address, Micros } from '../../../actors/ports.js';
+import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
+import type { Supervisor } from '../../runtime/host/supervision.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { KEY_LENGTH_MAX, memberAddress, memberOf } from './addresses.js';
+import type { SystemFamily } from './define.js';
+import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
+import type { MemberQueries, MemberStatus, PartitionHost } from './host.js';
+import { CREATION, type Delivery, MachineInstance, type StepFailure } from './instance.js';
+import type { MemberLog } from './member-log.js';
+import { MemberTimers } from './member-timers.js';
+import { keyOf, withSender } from './peers.js';
+import { type ActorState, decodeRecord } from './records.js';
+import type { StoredMembers } from './stored-members.js';
+
+/** The default of `membersMax`. That many small members take about 1 GB. */
+const MEMBERS_MAX = 250_000;
+/** A turn starts this many stored members, or fires this many timers. Messages then get a turn. */
+const TURN_MEMBERS_MAX = 1024;
+/** The log deletes only whole files, so small ones keep it close to the size of the live data. */
+const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 8 * 1024 * 1024 };
+/** The partition's only timer in the actor loop. */
+const MEMBER_TIMERS = 'members';
+/** The timer that ends a member's backoff. The names of a machine's timers contain `#`. */
+const RESTART = 'restart';
+
+/** The actor loop sees a machine without states, which has this tag. */
+export const FAMILY_TAG = 'conclave.family';
+
+export function partitionBinding(
+  spec: SystemFamily,
+  hostOf: (context: PortContext) => PartitionHost,
+  load: (records: Iterable<Uint8Array>) => StoredMembers,
+): ActorBinding {
+  const binding = driverBinding(spec, hostOf, (parts) => new Partition(parts, load));
+  return { ...binding, segmentSizes: SEGMENT_SIZES };
+}
+
+class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
+  declare readonly spec: SystemFamily;
+  readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
+  readonly #members = new Map<Address, MachineInstance>();
+  readonly #timers = new MemberTimers<MachineInstance>();
+  /** The stored members that have not started yet. A message or a read starts one early. */
+  readonly #unstarted = new Map<MachineInstance, ActorState>();
+  /** Only a member that has thrown has one. */
+  readonly #supervisors = new Map<MachineInstance, Supervisor>();
+  /** The members on which their supervisors have given up. */
+  readonly #failures = new Map<MachineInstance, Error>();
+  #log!: MemberLog;
+  /** The deadline for which `MEMBER_TIMERS` is set. */
+  #alarm: Micros | undefined;
+  #isCompactionPosted = false;
+
+  constructor(
+    parts: DriverParts<PartitionHost>,
+    load: (records: Iterable<Uint8Array>) => StoredMembers,
+  ) {
+    super(parts);
+    this.#load = load;
+  }
+
+  start(records: Iterable<Uint8Array>): void {
+    const { log, states } = this.#load(records);
+    this.#log = log;
+    for (const [name, record] of log.records()) {
+      const member = new MachineInstance(name, this, record);
+      this.#members.set(name, member);
+      this.#unstarted.set(member, states.get(name) as ActorState);
+    }
+    this.host.open(this.#members.size, this);
+    const [snapshot] = initialTransition(
+      createMachine({ id: this.context.name, tags: FAMILY_TAG }),
+    );
+    this.onStep(undefined, { type: 'boot' }, snapshot, []);
+    this.#startStoredSoon();
+  }
+
+  read(name: Address, answer: Parameters<MemberQueries['read']>[1]): void {
+    this.post('read', '', () => {
+      const member = this.#members.get(name);
+      if (member !== undefined && this.#unstarted.has(member)) this.#start(member);
+      if (member !== undefined && this.#timers.has(member, RESTART)) return;
+      const state = member && (this.#failures.get(member) ?? member.record ?? member.snapshot);
+      this.outbox.whenStored(() => answer(state));
+    });
+  }
+
+  list(answer: (members: readonly MemberStatus[]) => void): void {
+    this.post('list', '', () => {
+      // An overdue timer may finish a member, so the list waits until all have started.
+      if (this.#unstarted.size > 0 && !this.host.isClosing()) {
+        this.list(answer);
+        return;
+      }
+      const members = [...this.#members.values()].map((member): MemberStatus => {
+        const { status } = member.snapshot ?? this.#unstarted.get(member)?.snapshot ?? {};
+        const running = status === 'done' ? 'done' : 'active';
+        return { key: keyOf(member.name), status: this.#failures.has(member) ? 'failed' : running };
+      });
+      this.outbox.whenStored(() => answer(members));
+    });
+  }
+
+  observe({ name }: MachineInstance, ...step: Parameters<StepListener>): void {
+    this.host.observe?.(name, ...step);
+  }
+
+  store({ name, record }: MachineInstance): void {
+    this.#log.set(name, record);
+  }
+
+  headerBytes({ name }: MachineInstance): number {
+    return this.#log.headerBytes(name);
+  }
+
+  setTimer(member: MachineInstance, name: string, micros: Micros): void {
+    // At least 1 µs, so that a timer that resets itself cannot make a turn run forever.
+    this.#timers.set(member, name, this.now + Math.max(1, micros));
+  }
+
+  cancelTimer(member: MachineInstance, name: string): void {
+    this.#timers.cancel(member, name);
+  }
+
+  survives(member: MachineInstance, error: Error): boolean {
+    return this.#backoffMs(member, error) !== undefined;
+  }
+
+  crashed(member: MachineInstance, { error, isFinal }: StepFailure): void {
+    const { name } = member;
+    const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
+    if (backoffMs !== undefined) {
+      this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
+      this.setTimer(member, RESTART, Math.round(backoffMs * 1000));
+      return;
+    }
+    const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
+    const advice = 'Remove the member, or restart its family';
+    const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
+    this.#failures.set(member, failure);
+    this.outbox.whenStored(() => this.host.publishFailure(name, failure));
+  }
+
+  protected deliver(delivery: Delivery): void {
+    if (delivery.kind === 'remove') {
+      this.#remove(delivery.to);
+      this.answer(delivery, 'handled');
+      return;
+    }
+    const member = this.#members.get(delivery.to) ?? this.#create(delivery);
+    if (member === undefined) return;
+    // A message ends a backoff early, so that the partition needs no mailbox for each member.
+    if (member.snapshot === undefined && !this.#failures.has(member)) this.#start(member);
+    const { snapshot } = member;
+    if (snapshot === undefined) {
+      const message = `the member '${member.name}' crashed at its restart`;
+      this.#drop(delivery, this.#failures.get(member) ?? new ConclaveError('TIMEOUT', message));
+      return;
+    }
+    if (snapshot.status === 'done') {
+      this.observe(member, snapshot, withSender(delivery.event, delivery.from), snapshot, []);
+    }
+    member.receive(delivery);
+  }
+
+  protected fireTimer(): void {
+    this.#alarm = undefined;
+    for (let left = TURN_MEMBERS_MAX; left > 0; left--) {
+      const timer = this.#timers.takeDue(this.now);
+      if (timer === undefined) return;
+      if (timer.name === RESTART) this.#start(timer.member);
+      else timer.member.fireTimer(timer.name);
+    }
+  }
+
+  protected write(): void {
+    const { storage, timers } = this.ports;
+    this.outbox.written(this.#log.write(storage));
+    const next = this.#timers.next();
+    if (next === this.#alarm) return;
+    this.#alarm = next;
+    if (next === undefined) timers.cancel(MEMBER_TIMERS);
+    else timers.set(MEMBER_TIMERS, Math.max(0, next - this.now));
+  }
+
+  protected synced(upTo: number): void {
+    const { storage } = this.ports;
+    this.#log.synced(storage, upTo);
+    if (!this.#log.needsCompaction || this.#isCompactionPosted || this.host.isClosing()) return;
+    this.#isCompactionPosted = true;
+    this.post('compaction', '', () => {
+      this.#isCompactionPosted = false;
+      this.write();
+      this.#log.compact(storage);
+    });
+  }
+
+  #startStoredSoon(): void {
+    if (this.#unstarted.size === 0 || this.host.isClosing()) return;
+    this.post('start', '', () => {
+      let left = TURN_MEMBERS_MAX;
+      for (const member of this.#unstarted.keys()) {
+        if (left-- === 0) break;
+        this.#start(member);
+      }
+      this.outbox.whenStored(() => this.#startStoredSoon());
+    });
+  }
+
+  /** Starts a member that is stored, or has crashed. */
+  #start(member: MachineInstance): void {
+    const { record } = member;
+    const stored =
+      this.#unstarted.get(member) ?? (record && decodeRecord(record, this.spec.machine));
+    this.#unstarted.delete(member);
+    this.#timers.cancel(member, RESTART);
+    const failure = member.start(stored);
+    if (failure === undefined) member.recover();
+    else this.crashed(member, failure);
+  }
+
+  /** Returns undefined if the message cannot create its member. */
+  #create(delivery: Delivery): MachineInstance | undefined {
+    const { to: name } = delivery;
+    const { membersMax = MEMBERS_MAX } = this.spec;
+    if (!this.#owns(name)) {
+      const problem = `'${name}' is not the address of a member of '${this.context.name}'`;
+      return this.#drop(delivery, new ConclaveError('USAGE', problem));
+    }
+    if (!this.host.addMember(membersMax)) {
+      const problem = `cannot create '${name}', because its family has ${membersMax} members`;
+      const advice = 'remove finished members, or raise membersMax';
+      return this.#drop(delivery, new ConclaveError('LIMIT', `${problem}; ${advice}`));
+    }
+    const member = new MachineInstance(name, this);
+    const cause = member.start(undefined, CREATION)?.error;
+    if (cause === undefined) return getOrAdd(this.#members, name, () => member);
+    this.host.removeMember();
+    const problem = `the event '${delivery.event.type}' threw while it created '${name}'`;
+    this.refuse(delivery, new ConclaveError('TIMEOUT', `${problem}: ${cause.message}`, { cause }));
+    this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
+    return undefined;
+  }
+
+  /** Another server chooses the partition, and may run other code. */
+  #owns(name: Address): boolean {
+    const { family, key } = memberOf(name) ?? {};
+    if (family === undefined || key === undefined || key.length > KEY_LENGTH_MAX) return false;
+    const isHere = this.host.names.partitionOf(family, key) === this.context.name;
+    return isHere && memberAddress(family, key) === name;
+  }
+
+  #drop(delivery: Delivery, error: Error): undefined {
+    const { caller, event, from } = delivery;
+    if (caller !== undefined) this.refuse(delivery, error);
+    else this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`);
+  }
+
+  #remove(name: Address): void {
+    const member = this.#members.get(name);
+    if (member === undefined) return;
+    member.stop();
+    this.#timers.cancel(member, RESTART);
+    this.#members.delete(name);
+    for (const it of [this.#unstarted, this.#supervisors, this.#failures]) it.delete(member);
+    this.host.removeMember();
+    if (!this.spec.persist) return;
+    this.outbox.holdBack();
+    this.#log.set(name, undefined);
+  }
+
+  #backoffMs(member: MachineInstance, error: Error): number | undefined {
+    const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
+    return supervisor.onDeath(this.host.monotonicMs(), error);
+  }
+}

@@ -1,0 +1,63 @@
+/** Decides which actors of the router run a system, and on which threads. */
+import { availableParallelism } from 'node:os';
+import type { Address } from '../../../actors/ports.js';
+import { crashLogBytes, Supervisor } from '../../runtime/host/supervision.js';
+import { usage } from '../../runtime/support/errors.js';
+import { PARTITIONS, partitionName } from './addresses.js';
+import type { SystemActor, SystemDefinition } from './define.js';
+import { sharedCounters } from './feed.js';
+import type { SystemOptions } from './options.js';
+import { SnapshotReader } from './snapshot-reader.js';
+import { FAMILY_COUNTERS, type ThreadInput } from './thread-host.js';
+
+const DEFAULT_THREADS_MAX = 8;
+
+/** One actor of the router: a named actor, or a partition of a family. */
+export interface Placement {
+  readonly reader: SnapshotReader;
+  /** Shares its count with the thread, and with the system's own supervisor. */
+  readonly supervisor: Supervisor;
+  /** The index of its shared thread, or undefined if it has a thread of its own. */
+  readonly sharedThread: number | undefined;
+  readonly input: Pick<ThreadInput, 'name' | 'sharesThread' | 'feed' | 'crashLog' | 'partition'>;
+}
+
+/** Returns the placements by their names in the router. Throws `USAGE` for a bad option. */
+export function place(system: SystemDefinition, options: SystemOptions): Map<Address, Placement> {
+  const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir } = options;
+  const half = Math.floor(availableParallelism() / 2);
+  const { threads = Math.max(1, Math.min(half, DEFAULT_THREADS_MAX)) } = options;
+  if (!Number.isInteger(threads) || threads < 1) {
+    throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
+  }
+  const placements = new Map<Address, Placement>();
+  let tenants = 0;
+  const add = (name: string, spec: SystemActor, partition?: ThreadInput['partition']): void => {
+    if (spec.persist && dataDir === undefined) {
+      const kind = partition === undefined ? 'actor' : 'family';
+      throw usage(`the ${kind} '${name}' has 'persist', so startSystem needs a dataDir`);
+    }
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit });
+    const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
+    const sharesThread = shareThreads || partition !== undefined;
+    placements.set(partition === undefined ? name : partitionName(name, partition.index), {
+      reader,
+      supervisor: new Supervisor(supervision, crashLog),
+      sharedThread: sharesThread ? tenants++ % threads : undefined,
+      input: {
+        name,
+        sharesThread,
+        feed: reader.counters,
+        crashLog,
+        ...(partition && { partition }),
+      },
+    });
+  };
+  for (const [name, spec] of Object.entries(system.actors)) add(name, spec);
+  for (const [name, spec] of Object.entries(system.families ?? {})) {
+    const family = sharedCounters(FAMILY_COUNTERS.partitions + PARTITIONS);
+    family[FAMILY_COUNTERS.loading] = PARTITIONS;
+    for (let index = 0; index < PARTITIONS; index++) add(name, spec, { index, family });
+  }
+  return placements;
+}

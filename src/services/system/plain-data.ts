@@ -1,0 +1,94 @@
+/** Finds the plain data inside a user's value, and keeps an actor's initial data unchanged. */
+import { copyData } from '../../../actors/copy-data.js';
+import { builtInClassOf } from '../replicated/structured-writer.js';
+
+/** Returns the data as it was before any action changed it. One start uses one such function. */
+export type FreshData = <T>(data: T) => T;
+
+/**
+ * Calls `visit` once for each object in a value, before its parts. It does not look inside an
+ * instance of a class, and calls no getter.
+ */
+export function visitObjects(
+  value: unknown,
+  visit: (object: object) => void,
+  seen = new Set<unknown>(),
+): void {
+  const queue = [value];
+  for (const next of queue) {
+    if (typeof next !== 'object' || next === null || seen.has(next)) continue;
+    seen.add(next);
+    visit(next);
+    if (next instanceof Map) for (const entry of next) queue.push(...entry);
+    else if (next instanceof Set || Array.isArray(next)) for (const it of next) queue.push(it);
+    else if (isPlainObject(next)) {
+      for (const key of Object.keys(next)) {
+        queue.push(Object.getOwnPropertyDescriptor(next, key)?.value);
+      }
+    }
+  }
+}
+
+/** For actors that share a module. Each start gets copies of everything except `self`. */
+export function copiedData(self: object): FreshData {
+  const copies = new Map<unknown, unknown>([[self, self]]);
+  return (data) => copyData(data, copies);
+}
+
+/**
+ * For an actor that has the module to itself. It uses the module's own objects, to which the rest
+ * of the module may refer. Each later start therefore undoes the changes in place.
+ */
+export function resetData(): (self: object) => FreshData {
+  const resets = new WeakMap<object, () => void>();
+  const reset = (object: object): void => {
+    if (resets.has(object)) resets.get(object)?.();
+    else resets.set(object, resetOf(object));
+  };
+  return (self) => {
+    const seen = new Set<unknown>([self]);
+    return (data) => {
+      visitObjects(data, reset, seen);
+      return data;
+    };
+  };
+}
+
+/** Returns a function that restores the object's present contents. */
+function resetOf(object: object): () => void {
+  if (object instanceof Map || object instanceof Set) {
+    const entries = [...object.entries()];
+    return () => {
+      object.clear();
+      for (const [key, it] of entries) object instanceof Map ? object.set(key, it) : object.add(it);
+    };
+  }
+  if (builtInClassOf(object) === 'Date') {
+    const date = object as { getTime(): number; setTime(time: number): void };
+    const time = date.getTime();
+    return () => date.setTime(time);
+  }
+  // Other threads may use the memory of a `SharedArrayBuffer`.
+  if (ArrayBuffer.isView(object) && object.buffer instanceof ArrayBuffer) {
+    const bytes = new Uint8Array(object.buffer, object.byteOffset, object.byteLength);
+    const saved = bytes.slice();
+    return () => bytes.set(saved);
+  }
+  if (Array.isArray(object)) {
+    const saved = Array.prototype.slice.call(object);
+    return () =>
+      Object.isFrozen(object) ||
+      Object.assign(object.fill(undefined), saved, { length: saved.length });
+  }
+  if (!isPlainObject(object)) return () => {};
+  const saved = Object.entries(Object.getOwnPropertyDescriptors(object));
+  return () => {
+    for (const key of Object.keys(object)) Reflect.deleteProperty(object, key);
+    for (const [key, field] of saved) Reflect.defineProperty(object, key, field);
+  };
+}
+
+function isPlainObject(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}

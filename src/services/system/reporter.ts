@@ -1,0 +1,95 @@
+/** The thread's end of the protocol in `feed.ts`, for one incarnation. */
+import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import type { Address } from '../../../actors/ports.js';
+import type { ThreadContext } from '../../runtime/host/binding.js';
+import { describeFailure } from '../../runtime/host/failure.js';
+import {
+  BACKLOG_MAX,
+  type FeedCounters,
+  type FeedRequest,
+  type Report,
+  type ReportedState,
+  sharedCounters,
+} from './feed.js';
+import type { MemberQueries, PublishedState } from './host.js';
+import { encodeSnapshot } from './records.js';
+
+export class Reporter {
+  /** A partition replaces these. By default, a read gets the last published state. */
+  queries: MemberQueries = {
+    // A reader also watches, so it gets the first state even if that is not on disk yet.
+    read: (_, answer) => this.#state && answer(this.#state),
+    list: (answer) => answer([]),
+  };
+  readonly #counters: FeedCounters;
+  readonly #backlog = sharedCounters();
+  #port: MessagePort | undefined;
+  /** The reports of the first step, which precedes the channel. */
+  readonly #early: Report[] = [];
+  #watched: Set<Address> | 'all' = 'all';
+  #requested = 0;
+  #state: PublishedState | Error | undefined;
+
+  constructor(thread: ThreadContext, counters: FeedCounters) {
+    this.#counters = counters;
+    thread.onChannel((port) => {
+      this.#port = port;
+      this.post({ type: 'opened', backlog: this.#backlog });
+      for (const report of this.#early.splice(0)) this.post(report);
+      port.on('message', (request: FeedRequest) => this.#handle(request));
+    });
+  }
+
+  publish(name: Address, state: PublishedState | Error): void {
+    this.#receiveRequests();
+    this.#state = state;
+    const number = (Atomics.add(this.#counters.published, 0, 1) + 1) | 0;
+    if (this.#watched !== 'all' && !this.#watched.has(name)) return;
+    this.post({ type: 'changed', number, name, state: reported(state) });
+  }
+
+  post(report: Report): void {
+    if (this.#port === undefined) {
+      this.#early.push(report);
+      return;
+    }
+    Atomics.add(this.#backlog, 0, 1);
+    this.#port.postMessage(report);
+    while (Atomics.wait(this.#backlog, 0, BACKLOG_MAX) === 'ok');
+  }
+
+  /** A message can overtake an earlier request to watch its step, because they use two ports. */
+  #receiveRequests(): void {
+    const requested = Atomics.load(this.#counters.requested, 0);
+    if (requested === this.#requested || this.#port === undefined) return;
+    this.#requested = requested;
+    for (let it = receiveMessageOnPort(this.#port); it; it = receiveMessageOnPort(this.#port)) {
+      this.#handle(it.message as FeedRequest);
+    }
+  }
+
+  #handle(request: FeedRequest): void {
+    if (request.type === 'open') {
+      this.#watched = request.watched === 'all' ? 'all' : new Set(request.watched);
+    } else if (request.type === 'read') {
+      const { id, name } = request;
+      this.queries.read(name, (state) => this.post({ type: 'read', id, state: reported(state) }));
+    } else if (request.type === 'list') {
+      this.queries.list((members) => this.post({ type: 'list', id: request.id, members }));
+    } else if (this.#watched !== 'all') {
+      if (request.type === 'watch') this.#watched.add(request.name);
+      else this.#watched.delete(request.name);
+    }
+  }
+}
+
+function reported(state: PublishedState | Error | undefined): ReportedState {
+  if (state === undefined || state instanceof Uint8Array) return state;
+  if (state instanceof Error) return { failed: describeFailure(state) };
+  try {
+    return encodeSnapshot(state);
+  } catch (error) {
+    // Reading a snapshot must not crash the actor.
+    return { unreadable: describeFailure(error) };
+  }
+}

@@ -1,0 +1,161 @@
+/** The `MachineHost` of a worker thread. */
+import type { Address } from '../../../actors/ports.js';
+import type { PortContext, ThreadContext } from '../../runtime/host/binding.js';
+import { processClock } from '../../runtime/host/clock.js';
+import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../runtime/host/control-protocol.js';
+import { describeFailure } from '../../runtime/host/failure.js';
+import { type SupervisionPolicy, Supervisor } from '../../runtime/host/supervision.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import { clearTimeout, setTimeout, unixMs } from '../../runtime/support/timers.js';
+import type { SystemNames } from './addresses.js';
+import type { SystemActor } from './define.js';
+import type { FeedCounters } from './feed.js';
+import type { MachineHost, PartitionHost } from './host.js';
+import { copiedData, resetData } from './plain-data.js';
+import { Reporter } from './reporter.js';
+import { startInvoke } from './thread-invokes.js';
+
+/** An actor or a partition reports this many problems in each interval, and counts the rest. */
+const REPORTS = { count: 10, intervalMs: 10_000 };
+
+/** The input of a router's actor that runs a named actor or a partition. */
+export interface ThreadInput {
+  /** The URL of the user's module. */
+  readonly module: string;
+  /** The entries of `compiledFiles` as JSON, in shared memory because every tenant gets them. */
+  readonly compiled: Uint8Array;
+  readonly redirectsOutput: boolean;
+  /** See `SystemNames.server`. */
+  readonly server: string;
+  readonly supervision: Partial<SupervisionPolicy> | undefined;
+  /** The system's counters; see `SYSTEM_COUNTERS`. */
+  readonly system: Int32Array;
+  /** The name of the actor or the family. */
+  readonly name: string;
+  readonly sharesThread: boolean;
+  readonly feed: FeedCounters;
+  /** See `ThreadOptions.crashLog`. */
+  readonly crashLog: SharedArrayBuffer;
+  /** Only for a partition: its index, and the family's counters (`FAMILY_COUNTERS`). */
+  readonly partition?: { readonly index: number; readonly family: Int32Array };
+}
+
+export const SYSTEM_COUNTERS = {
+  /** The number of actors and partitions that have yet to load the module and their state. */
+  loading: 0,
+  /** 1 once the application has called `close`. */
+  closing: 1,
+  length: 2,
+} as const;
+
+export const FAMILY_COUNTERS = {
+  /** The number of partitions that have yet to read their logs. */
+  loading: 0,
+  /** The number of stored members that do not fit the machine. */
+  unloadable: 1,
+  members: 2,
+  /** The number of members of each partition follows, so that its restart can correct the total. */
+  partitions: 3,
+} as const;
+
+/** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
+export function threadHost(
+  spec: SystemActor,
+  names: SystemNames,
+  input: ThreadInput,
+  context: PortContext,
+): MachineHost & PartitionHost {
+  const thread = context.thread as ThreadContext;
+  const { supervision, system } = input;
+  const reporter = new Reporter(thread, input.feed);
+  const report = boundedReports(context);
+  const reportException: MachineHost['reportException'] = (name, problem, error) => {
+    const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
+    report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
+  };
+  const keepsModule = spec.persist
+    ? () =>
+        <T>(data: T): T =>
+          data
+    : resetData();
+  // The visualizer recognizes a user's system by this mark.
+  thread.onShow(() => ({ type: 'system' }));
+  return {
+    ...memberCounter(input, reporter),
+    names,
+    supervisor: new Supervisor(supervision, input.crashLog),
+    newSupervisor: () => new Supervisor(supervision),
+    countsEveryException: supervision !== undefined,
+    monotonicMs: () => processClock.now() / 1000,
+    unixMs,
+    isClosing: () => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1,
+    freshData: input.sharesThread ? copiedData : keepsModule,
+    log: (_, ...values) => console.log(...values),
+    run: (_, step) => step(),
+    invoke: (name, invoke, listener) =>
+      startInvoke(spec.machine, invoke, listener, (error) => {
+        reportException(name, `the cleanup of '${invoke.id}' threw`, error);
+      }),
+    checkLateSend: () => {},
+    publish: (name, state) => reporter.publish(name, state),
+    publishFailure: (name, error) => {
+      const fields = { name, error: describeFailure(error.cause), isFinal: true };
+      report('error', STEP_FAILED_EVENT, error.message, fields);
+      reporter.publish(name, error);
+    },
+    emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
+    reportException,
+    reportDrop: (message) =>
+      report('warn', OVERFLOW_EVENT, message, { limit: 'members', count: 1 }),
+  };
+}
+
+function memberCounter(
+  { partition }: ThreadInput,
+  reporter: Reporter,
+): Pick<PartitionHost, 'open' | 'addMember' | 'removeMember'> {
+  const { family, index } = partition ?? { family: new Int32Array(), index: 0 };
+  const own = FAMILY_COUNTERS.partitions + index;
+  /** Returns the total before the change. */
+  const add = (count: number): number => {
+    Atomics.add(family, own, count);
+    return Atomics.add(family, FAMILY_COUNTERS.members, count);
+  };
+  return {
+    open: (count, queries) => {
+      add(count - Atomics.load(family, own));
+      reporter.queries = queries;
+    },
+    addMember: (membersMax) => {
+      if (add(1) < membersMax) return true;
+      add(-1);
+      return false;
+    },
+    removeMember: () => add(-1),
+  };
+}
+
+/** Like `ThreadContext.report`, within the limit `REPORTS`. */
+function boundedReports(context: PortContext): ThreadContext['report'] {
+  const thread = context.thread as ThreadContext;
+  let count = 0;
+  let last: Parameters<ThreadContext['report']> | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const endInterval = (): void => {
+    const omitted = count - REPORTS.count;
+    clearTimeout(timer);
+    count = 0;
+    if (last === undefined || omitted <= 0) return;
+    const [level, event, message, fields] = last;
+    thread.report(level, event, `${omitted} more, the last: ${message}`, {
+      ...fields,
+      count: omitted,
+    });
+  };
+  context.onStop(endInterval);
+  return (...line) => {
+    last = line;
+    if (count++ === 0) timer = setTimeout(endInterval, REPORTS.intervalMs).unref();
+    if (count <= REPORTS.count) thread.report(...line);
+  };
+}

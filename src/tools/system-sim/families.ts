@@ -1,0 +1,37 @@
+/**
+ * How a simulation runs a family: as a single partition, which has the family's name. Crashes and
+ * cuts therefore apply to the whole family, as `kill` and `network` do on threads.
+ */
+import type { Address, Envelope } from '../../../actors/ports.js';
+import { hashOf, type SystemNames, threadNames } from '../../services/system/addresses.js';
+import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
+import { type Route, routeOf } from '../../services/system/messages.js';
+import type { LaneOf } from '../sim/wire.js';
+
+/** The messages of a link to or from a family are spread over this many lanes. */
+const LANES = 16;
+
+/** Returns the named actors and the families, which are the simulator's actors. */
+export function specsOf({ actors, families }: SystemDefinition): Map<string, SystemActor> {
+  return new Map([...Object.entries(actors), ...Object.entries(families ?? {})]);
+}
+
+export function simulatedNames(system: SystemDefinition): SystemNames {
+  return { ...threadNames(system, ''), partitionOf: (family) => family };
+}
+
+/** Returns the simulator's actor that runs a named actor or a member. */
+export function actorOf(address: Address): Address {
+  return address.split('#', 1)[0] as Address;
+}
+
+/** Returns the sender and the receiver of a message, as the machines name them. */
+export function endsOf(envelope: Envelope): Route {
+  return routeOf(envelope.payload) ?? envelope;
+}
+
+/** On threads, messages to two members can overtake each other. Only each pair keeps its order. */
+export const laneOf: LaneOf = (_from, _to, _kind, payload) => {
+  const route = routeOf(payload);
+  return route === undefined ? 0 : hashOf(`${route.from}\n${route.to}`) % LANES;
+};
