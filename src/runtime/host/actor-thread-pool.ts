@@ -39,11 +39,13 @@ export class ActorThreadPool {
 
   /**
    * Starts a thread. It counts as dead only once its control port has closed. If it cannot be
-   * started, `ended` resolves with the reason and its resources are released.
+   * started, `ended` resolves with the reason and its resources are released. `modules` are those
+   * of its first actors. If they are all built in, the thread can run only built-in actors.
    */
-  run(boot: ThreadBoot, limits: ResourceLimits): RunningThread {
+  run(boot: ThreadBoot, limits: ResourceLimits, modules: readonly string[]): RunningThread {
     const abort = new AbortController();
-    const ended = this.#startIncarnation(boot, limits, abort.signal).finally(() => {
+    const filename = bundleOfActors(modules) ?? ENTRY;
+    const ended = this.#startIncarnation(boot, filename, limits, abort.signal).finally(() => {
       // A thread that was aborted during startup never received its port, so close it here. Closing
       // a port that has been transferred does nothing.
       boot.control.close();
@@ -58,10 +60,10 @@ export class ActorThreadPool {
 
   async #startIncarnation(
     boot: ThreadBoot,
+    filename: string,
     limits: ResourceLimits,
     signal: AbortSignal,
   ): Promise<Error> {
-    const filename = bundleOfActors(boot.setups.map(({ module }) => module)) ?? ENTRY;
     for (;;) {
       const flags = flagsOfThreads(process.execArgv, this.#refused);
       const pool = makePool(filename, limits, flags);

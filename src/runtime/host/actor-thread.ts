@@ -61,6 +61,8 @@ export interface ActorThreadOptions {
   readonly pool: Pick<ActorThreadPool, 'run'>;
   readonly limits: ResourceLimits;
   readonly setups: readonly ActorSetup[];
+  /** A shared thread has no `setups`. It loads the kind of code that this tenant needs. */
+  readonly firstTenant?: ActorSetup;
   /** The settings and memory that all threads of the system share. */
   readonly shared: Omit<ThreadBoot, 'thread' | 'setups' | 'control' | 'flags' | 'clock'>;
   readonly thread: number;
@@ -108,7 +110,8 @@ export class ActorThread {
     const { shared, thread, setups } = options;
     const flags = this.#flags.buffer as SharedArrayBuffer;
     const boot = { ...shared, thread, setups, control: port2, flags, clock: processClock.share() };
-    this.#running = options.pool.run(boot, options.limits);
+    const modules = (options.firstTenant ? [options.firstTenant] : setups).map((it) => it.module);
+    this.#running = options.pool.run(boot, options.limits, modules);
     this.dead = Promise.all([this.#running.ended, closed]).then(([reason]) => this.#onExit(reason));
     this.ready = new Promise((resolve, reject) => {
       this.#listen(options, resolve);

@@ -17,7 +17,7 @@ import { failureError } from './failure.js';
 import type { SharedThreadOptions } from './system-options.js';
 
 type StartThread = (
-  options: Pick<ActorThreadOptions, 'setups' | 'limits' | 'onTenant'>,
+  options: Pick<ActorThreadOptions, 'setups' | 'limits' | 'onTenant' | 'firstTenant'>,
 ) => ActorThread;
 
 interface SharedThread {
@@ -37,13 +37,17 @@ export class SharedThreads {
 
   /** Starts an actor on a shared thread, and that thread if it is not running. */
   add({ index, limits }: SharedThreadOptions, setup: ActorSetup): Incarnation {
-    const { thread, tenants } = this.#running.get(index) ?? this.#open(index, limits);
+    const { thread, tenants } = this.#running.get(index) ?? this.#open(index, limits, setup);
     const tenant = new Tenant(thread, index, setup, () => this.isClosing);
     tenants.set(setup.name, tenant);
     return tenant;
   }
 
-  #open(index: number, limits: SharedThreadOptions['limits']): SharedThread {
+  #open(
+    index: number,
+    limits: SharedThreadOptions['limits'],
+    firstTenant: ActorSetup,
+  ): SharedThread {
     const tenants = new Map<string, Tenant>();
     const forget = (): void => {
       if (this.#running.get(index) === shared) this.#running.delete(index);
@@ -62,7 +66,7 @@ export class SharedThreads {
         void shared.thread.kill().then(ended);
       }
     };
-    const shared = { thread: this.#start({ setups: [], limits, onTenant }), tenants };
+    const shared = { thread: this.#start({ setups: [], limits, onTenant, firstTenant }), tenants };
     this.#running.set(index, shared);
     void shared.thread.dead.then(({ error }) => {
       forget();

@@ -152,8 +152,8 @@ export interface ThreadOptions {
    */
   readonly crashLog?: SharedArrayBuffer;
   /**
-   * Runs the actor on this shared thread. Only for the package's own actors, which release all
-   * their resources when they end.
+   * Runs the actor on this shared thread. Only for actors that release all their resources when
+   * they end. One thread runs either built-in actors or users' systems.
    *
    * @internal
    */

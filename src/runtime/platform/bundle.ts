@@ -12,7 +12,7 @@ const BUNDLES = new URL('../../../bundles/', HERE);
 
 /**
  * The modules in the actors' bundle. None of them loads user code. The list includes every actor
- * that can be a tenant of a shared thread.
+ * that a store can put on a shared thread.
  */
 export const BUNDLED_ACTORS: readonly string[] = [
   'runtime/gateway/gateway-entry.js',
@@ -39,7 +39,7 @@ export function isBuiltIn(module: URL | string): boolean {
 
 /**
  * Returns the URL of a bundle with the actors of all these modules and the code that runs them, or
- * undefined if there is none. A thread that starts without actors is a shared one.
+ * undefined if there is none.
  */
 export function bundleOfActors(modules: readonly string[]): string | undefined {
   if (!modules.every(isBuiltIn)) return undefined;

@@ -525,7 +525,9 @@ export class ActorSystem {
     return started;
   }
 
-  #startThread(own: Pick<ActorThreadOptions, 'setups' | 'limits' | 'onTenant'>): ActorThread {
+  #startThread(
+    own: Pick<ActorThreadOptions, 'setups' | 'limits' | 'onTenant' | 'firstTenant'>,
+  ): ActorThread {
     const thread = this.#threadCount++;
     const actorThread = new ActorThread({
       ...own,
