@@ -36,13 +36,15 @@ export function jitiFor(path: string): Jiti {
     transform: (input) => {
       const { filename, source } = input;
       const key = `${filename} ${input.async} ${isDrawing}`;
-      const known = compiledFiles.get(key);
+      // The caller's own plugins must run each time, and their result is not the module's code.
+      const isCached = input.babel?.['plugins'] === undefined;
+      const known = isCached ? compiledFiles.get(key) : undefined;
       if (known?.source === source) return { code: known.code };
       const plugins = [...(input.babel?.['plugins'] ?? []), IMPORT_NAMES];
       const babel = { ...input.babel, ...(isDrawing && { plugins }) };
       const result = compile({ ...input, babel, interopDefault: true });
       const code = PRELUDE + result.code.replace(/^#!/, '//');
-      if (!result.error) compiledFiles.set(key, { source, code });
+      if (isCached && !result.error) compiledFiles.set(key, { source, code });
       return { ...result, code };
     },
   };

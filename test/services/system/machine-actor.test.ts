@@ -208,6 +208,19 @@ test('system: an unsupported feature inside a function is refused at its step', 
   }
 });
 
+test('system: an XState that is too old is named, but only if the machine cannot run', async (t) => {
+  const old: any = await import('xstate-too-old');
+  const start = (config: object) => () => new TestHost({ machine: old.createMachine(config) });
+  for (const entry of [() => {}, old.sendTo(peer('other'), go), old.raise(go, { delay: 1 })]) {
+    t.throws(start({ entry }), /XState that is too old; run 'npm install xstate@\^5/);
+  }
+  t.doesNotThrow(start({ context: { n: 0 }, entry: old.assign({ n: 1 }) }));
+  t.match(
+    exceptionOf(({ event }: any) => event.text.trim()),
+    /reading 'trim'/,
+  );
+});
+
 test('system: a misspelled or malformed field is refused', async (t) => {
   const machine = x.createMachine({});
   const configs = {

@@ -1,7 +1,11 @@
+import { statSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { Output } from '../../../src/tools/cli/output.js';
 import { SystemLog } from '../../../src/tools/cli/system-log.js';
+import { until } from '../../until.js';
+import { projectWith } from './user-project.js';
 
 test('a flood of steps is counted, and hides neither an emitted event nor the last state', (t) => {
   const lines: string[] = [];
@@ -26,4 +30,37 @@ test('a flood of steps is counted, and hides neither an emitted event nor the la
   ]);
   t.notOk(lines.join('').includes('\u001b'), 'control characters are escaped');
   t.end();
+});
+
+test('after an edit, a restart names the error in the file, or the edited code', async (t) => {
+  const folder = projectWith(t, {
+    'app.js': "import './part.js';\n",
+    'part.js': '',
+  });
+  const lines: string[] = [];
+  const stream = { write: (text: string) => lines.push(text) } as never;
+  const settings = { json: false, quiet: false, verbose: false, plain: true };
+  const output = new Output({ stdout: stream, stderr: stream, env: {} }, settings);
+  const file = relative('.', join(folder, 'app.js'));
+  const written = statSync(join(folder, 'part.js')).ctimeMs;
+  await until(() => Date.now() > written);
+  const log = new SystemLog(file, { actors: ['a'], families: [] }, output, () => {});
+  const loaded = { type: 'log', event: 'module_loaded', actor: 'a', level: 'debug' } as never;
+  log.event(loaded);
+  t.same(lines, []);
+
+  const startedMs = Date.now();
+  await until(() => {
+    writeFileSync(join(folder, 'part.js'), '\nconst states = {,');
+    return statSync(join(folder, 'part.js')).ctimeMs > startedMs;
+  });
+  const death = { cause: 'failed', error: new SyntaxError('Unexpected token') } as const;
+  death.error.stack = 'SyntaxError: Unexpected token';
+  log.event({ type: 'exited', actor: 'a', incarnation: 2, death, restartInMs: 50 });
+  log.event(loaded);
+  t.match(lines, [
+    /a crashed: Unexpected token.*part\.js:2/s,
+    /a now runs the edited.*part\.js\./s,
+  ]);
+  log.close();
 });

@@ -40,3 +40,37 @@ test('run refuses a missing file, a module without a system and contradictory fl
   t.match(await conclaveHere(['run', file]), { code: 1, stderr: /exports no system/ });
   t.match(await conclaveHere(['run', file, '--no-http', '--open']), { code: 2 });
 });
+
+test('run exits with 1 when the messages of a persistent actor keep throwing', async (t) => {
+  const cwd = projectWith(t, {
+    'app.mjs': `import { defineSystem, peer } from 'conclave/system';
+    import { createMachine, sendTo } from 'xstate';
+    const retry = { entry: sendTo(peer('b'), { type: 'go' }), after: { 1: { target: 'retry', reenter: true } } };
+    const a = { machine: createMachine({ initial: 'retry', states: { retry } }) };
+    const b = { machine: createMachine({ on: { go: { actions: () => oops } } }), persist: true };
+    export default defineSystem({ actors: { a, b } });`,
+  });
+  const { code, stderr } = await conclave(['run', 'app.mjs', '--no-http', '--share-threads'], {
+    cwd,
+  });
+  t.equal(code, 1);
+  t.match(stderr, /b: the event 'go' from 'a' threw.*oops is not defined.*app\.mjs:5/s);
+});
+
+test('run keeps a family running, and finishes its messages at the end', async (t) => {
+  const cwd = projectWith(t, {
+    'app.mjs': `import { defineSystem, keyOf, member } from 'conclave/system';
+    import { createMachine, enqueueActions } from 'xstate';
+    const pass = enqueueActions(({ self, enqueue }) => {
+      const next = self.id === 'a' ? 1 : Number(keyOf(self)) + 1;
+      if (next <= 20) enqueue.sendTo(member('node', String(next)), { type: 'go' });
+    });
+    const machine = createMachine({ initial: 'over', states: { over: { entry: pass, type: 'final' } } });
+    export default defineSystem({ actors: { a: { machine } }, families: { node: { machine } } });`,
+  });
+  const words = ['run', 'app.mjs', '--no-http', '--threads', '2', '--duration', '0'];
+  const { code, stdout, stderr } = await conclave(words, { cwd });
+  t.equal(code, 0);
+  t.match(stdout, /node#20 +over.*Last states:\n +a +over\n +node +20 members: 20 over/s);
+  t.notMatch(stderr, /have finished/);
+});

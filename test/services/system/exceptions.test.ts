@@ -1,0 +1,208 @@
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+import { test } from 'tap';
+import * as xstate from 'xstate';
+import { Supervisor } from '../../../src/runtime/host/supervision.js';
+import { peer } from '../../../src/services/system/index.js';
+import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
+import { resetData } from '../../../src/services/system/plain-data.js';
+import { decodeRecord } from '../../../src/services/system/records.js';
+import { message, TestHost } from './test-host.js';
+
+const x: any = xstate;
+const promise = x.fromPromise(async () => {});
+const fail = () => JSON.parse('{');
+const bad = { type: 'bad' };
+const add = (n: number) => ({ type: 'add', n });
+const push = ({ context, event }: any) => context.list.push(event.n);
+const call = (event: any, from = 'application') =>
+  message(event, { from, rpc: 'request', payload: encodeMessage('awaited', event) });
+const typesOf = (events: any[]) => events.map(({ type }) => type);
+
+/** Its bad step changes everything that a step can change, and then throws. */
+const machine = x.createMachine({
+  context: ({ input }: any) => ({ list: [], settings: input }),
+  initial: 'waiting',
+  entry: x.raise(({ context }: any) => ({ type: 'echo', list: context.list }), {
+    delay: 9,
+    id: 'e',
+  }),
+  states: {
+    waiting: {
+      invoke: { src: promise, input: 'first', onDone: { actions: x.emit({ type: 'done' }) } },
+      after: { 5: { actions: x.emit({ type: 'after' }) } },
+      on: { bad: 'broken' },
+    },
+    broken: {
+      invoke: { src: promise, input: 'second' },
+      after: { 1: { actions: x.emit(bad) } },
+      entry: [
+        ({ context }: any) => context.list.push('bad') && context.settings.names.push('bad'),
+        x.cancel('e'),
+        x.sendTo(peer('other'), bad),
+        x.sendTo(({ self }: any) => self, add(-1)),
+        x.emit(bad),
+      ],
+      always: { actions: fail },
+    },
+  },
+  on: { add: { actions: push }, echo: { actions: x.emit(({ event }: any) => event) } },
+});
+const input = () => ({ names: [] });
+
+test('exceptions: a persistent actor undoes a bad step, and does not restart', async (t) => {
+  const host = new TestHost({ machine, input: input(), persist: true }).sync();
+  const timers = [...host.timers];
+  host.receive(call(add(1)), call(bad), call(add(2))).sync();
+  t.same(typesOf(host.sent), ['handled', 'refused', 'handled']);
+  t.match(host.sent[1], {
+    error: { code: 'TIMEOUT', message: /the event 'bad' threw/, cause: { name: 'SyntaxError' } },
+  });
+  const context = { list: [1, 2], settings: { names: [] } };
+  t.same(host.snapshot.context, context);
+  t.same(decodeRecord(host.records.at(-1) as Uint8Array, machine).snapshot.context, context);
+  t.same([[...host.timers], host.invokes.length, host.exceptions.length], [timers, 1, 1]);
+  host.promises.get('first')?.({ output: 1 });
+  host.now = 10_000;
+  host.turn().sync();
+  t.same(host.emitted, [{ type: 'done' }, { type: 'after' }, { type: 'echo', list: [1, 2] }]);
+});
+
+test('exceptions: a bad step that changes nothing in place leaves the context as it is', async (t) => {
+  const config = { context: () => ({ bytes: Buffer.from('a') }), on: { bad: { actions: fail } } };
+  const host = new TestHost({ machine: x.createMachine(config), persist: true });
+  const { context } = host.snapshot;
+  t.equal(host.turn(bad).snapshot.context, context);
+});
+
+test('exceptions: an actor without persist starts afresh, and keeps its mailbox', async (t) => {
+  for (const options of [{}, { freshData: resetData() }]) {
+    const host = new TestHost({ machine, input: input() }, [], options);
+    host.receive(call(add(1)), call(bad), call(add(2)), call(bad), call(add(3)));
+    t.same(typesOf(host.sent), ['handled', 'refused', 'handled', 'refused', 'handled']);
+    t.same(host.snapshot.context, { list: [3], settings: { names: [] } });
+    host.invokes[0]?.settle({ output: 'of the first start' });
+    t.same([host.turn().emitted, host.timers.size, host.invokes.length], [[], 2, 3]);
+  }
+});
+
+test('exceptions: an actor with its own module gets the same objects back, unchanged', async (t) => {
+  const create = () => ({
+    nested: { list: [1, 2] as unknown[] } as Record<string, any>,
+    map: new Map([[1, [2]]]),
+    set: new Set([1]),
+    date: new Date(5),
+    bytes: Uint8Array.of(1),
+  });
+  const shared = create();
+  const change = () => {
+    Object.assign(shared.nested, { added: 1 })['list'].shift();
+    shared.map.set(2, []).get(1)?.push(3);
+    shared.set.clear();
+    shared.date.setTime(6);
+    shared.bytes.fill(2);
+  };
+  for (const context of [{ shared }, () => ({ shared })]) {
+    const spec = {
+      machine: x.createMachine({ context, on: { bad: { actions: [change, fail] } } }),
+    };
+    const host = new TestHost(spec, [], { freshData: resetData() }).turn(bad, bad);
+    t.equal(host.snapshot.context.shared, shared);
+    t.strictSame(shared, create());
+  }
+});
+
+test('exceptions: which bad messages count toward the limit of restarts', async (t) => {
+  const cases = [
+    [true, 'other', false, 'survives'],
+    [false, 'application', false, 'survives'],
+    [false, 'application@b', false, 'survives'],
+    [false, 'other', false, 'ends'],
+    [true, 'application', true, 'ends'],
+  ] as const;
+  for (const [persist, from, countsEveryException, outcome] of cases) {
+    const supervisor = new Supervisor();
+    const options = { supervisor, countsEveryException };
+    const host = new TestHost({ machine, input: input(), persist }, [], options);
+    host.receive(...Array(5).fill(call(bad, from))).settle();
+    host.receive(call(add(1)), call(bad, from));
+    if (outcome === 'ends') t.throws(() => host.settle(), SyntaxError);
+    else host.settle();
+    t.same(typesOf(host.sent).slice(5), ['handled', 'refused'], 'the last calls are answered');
+    t.equal(supervisor.hasGivenUp, outcome === 'ends');
+  }
+});
+
+test('exceptions: a timer or an invoke crashes the actor, after its earlier steps', async (t) => {
+  const keep = x.assign(({ event }: any) => ({ output: event.output }));
+  const cases = [
+    [{ after: { 1: { actions: fail } } }, undefined, /JSON/, false],
+    [{ invoke: { src: promise } }, { error: new Error('rejected') }, /rejected/, false],
+    [{ invoke: { src: promise, onDone: { actions: fail } } }, { output: 1 }, /JSON/, false],
+    [
+      { invoke: { src: promise, onDone: { actions: keep } } },
+      { output: fail },
+      /cannot store/,
+      true,
+    ],
+  ] as const;
+  for (const [config, outcome, error, isFinal] of cases) {
+    const counter = x.createMachine({
+      ...config,
+      context: { list: [] },
+      on: { add: { actions: push } },
+    });
+    const supervisor = new Supervisor();
+    const host = new TestHost({ machine: counter, persist: true }, [], { supervisor }).sync();
+    if (outcome) host.invokes[0]?.settle(outcome);
+    host.now = 1000;
+    t.throws(() => host.receive(call(add(1))).settle(), error);
+    t.same(typesOf(host.sent), ['handled']);
+    t.same(decodeRecord(host.records.at(-1) as Uint8Array, counter).snapshot.context, {
+      list: [1],
+    });
+    t.equal(supervisor.hasGivenUp, isFinal);
+  }
+});
+
+/** Returns the copies of an error that a restart and a message give. */
+function copiesOf(error: unknown): any[] {
+  const spec = { machine: x.createMachine({ context: () => ({ error }) }), persist: true };
+  const restored = new TestHost(spec, new TestHost(spec).records).snapshot.context;
+  const sent = decodeMessage(encodeMessage('event', { type: 'failed', error }))?.event;
+  return [restored.error, sent?.['error']];
+}
+
+test('exceptions: an error keeps its plain data, whatever else it holds', async (t) => {
+  class Socket {}
+  const response = {
+    status: 502,
+    socket: new Socket(),
+    data: [1, fail, new Map([['a', Symbol()]])],
+    get closed() {
+      return fail();
+    },
+  };
+  const cause = new DOMException('too slow', 'TimeoutError');
+  const fields = { response, retry: fail, promise: Promise.resolve() };
+  const error = Object.assign(new TypeError('failed', { cause }), fields);
+  Object.assign(response, { error });
+  for (const copy of copiesOf(error)) {
+    t.same([copy.name, copy.message, copy.stack], ['TypeError', 'failed', error.stack]);
+    t.same([copy.cause.name, copy.cause.message], ['TimeoutError', 'too slow']);
+    t.same(
+      [Object.keys(copy), Object.keys(copy.response)],
+      [['response'], ['status', 'data', 'error']],
+    );
+    t.same(copy.response.data, [1, undefined, new Map([['a', undefined]])]);
+    t.equal(copy.response.error, copy);
+  }
+});
+
+test('exceptions: an error that is too deep or too large is cut', async (t) => {
+  const deep = Array.from({ length: 5000 }).reduce((inner) => ({ inner }), {});
+  const large = [new Uint8Array(2 ** 24), 'x'.repeat(2 ** 24)];
+  for (const data of [deep, ...large]) {
+    const error = Object.assign(new Error('failed'), { response: { data, status: 502 } });
+    for (const copy of copiesOf(error)) t.equal(copy.response.status, 502);
+  }
+});

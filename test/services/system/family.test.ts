@@ -1,0 +1,223 @@
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+import { test } from 'tap';
+import * as xstate from 'xstate';
+import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
+import { keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
+import { MemberTimers } from '../../../src/services/system/member-timers.js';
+import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
+import { receiverOf } from '../../../src/services/system/receivers.js';
+import { decodeRecord } from '../../../src/services/system/records.js';
+import { message, TestHost } from './test-host.js';
+
+const x: any = xstate;
+const KEYS = [
+  '',
+  'a',
+  'A',
+  '../x',
+  'a@b',
+  'a#1',
+  '17',
+  '__proto__',
+  '%40',
+  '@',
+  'a\nb',
+  '\ufeffa',
+  '\ud800',
+  '\udc00',
+  '😀',
+  '#'.repeat(512),
+];
+
+const machine = x.createMachine({
+  context: ({ self, input }: any) => ({ key: keyOf(self), list: input.list }),
+  initial: 'open',
+  states: {
+    open: {
+      on: {
+        add: { actions: ({ context, event }: any) => context.list.push(event.text.trim()) },
+        wait: 'waiting',
+        break: 'broken',
+        finish: 'finished',
+      },
+    },
+    waiting: {
+      invoke: { src: x.fromPromise(async () => {}), input: ({ context }: any) => context.key },
+      after: { 100: 'finished' },
+    },
+    broken: { after: { 1: { actions: () => JSON.parse('{') } } },
+    finished: { type: 'final' },
+  },
+});
+const spec = { machine, persist: true, input: { list: [] } };
+
+function call(key: string, event: any, kind: 'awaited' | 'remove' = 'awaited') {
+  const route = { from: 'application', to: memberAddress('me', key) };
+  const payload = withRoute(encodeMessage(kind, event), route);
+  return message(event, { from: 'application', rpc: 'request', payload });
+}
+const add = (key: string, text?: string) => call(key, { type: 'add', text });
+const remove = (key: string) => call(key, { type: 'remove' }, 'remove');
+const familyOf = (records: Uint8Array[] = [], more = {}, options = {}) => {
+  return new TestHost({ ...spec, ...more }, records, { isFamily: true, ...options });
+};
+
+function read(host: TestHost, key: string): any {
+  let state: any = 'no answer';
+  host.queries.read(memberAddress('me', key), (it) => (state = it));
+  host.settle();
+  return state instanceof Uint8Array ? decodeRecord(state, machine).snapshot : state;
+}
+
+function list(host: TestHost): string[] {
+  const lines: string[] = [];
+  host.queries.list((members) => lines.push(...members.map((it) => `${it.key} ${it.status}`)));
+  host.settle();
+  return lines;
+}
+
+/** Advances the clock from timer to timer. */
+function runTimers(host: TestHost): void {
+  while (host.settle().timers.size > 0) {
+    host.now = Math.min(...host.timers.values());
+    host.turn();
+  }
+}
+
+test('family: each key has one member, with its own data, also after a restart', async (t) => {
+  for (const persist of [false, true]) {
+    const first = familyOf([], { persist });
+    for (const text of ['1', '2']) first.receive(...KEYS.map((key) => add(key, text)));
+    const host = persist ? familyOf(first.records) : first;
+    t.same(
+      KEYS.map((key) => read(host, key).context),
+      KEYS.map((key) => ({ key, list: ['1', '2'] })),
+    );
+    t.same([read(host, 'absent'), list(host).length], [undefined, KEYS.length]);
+  }
+});
+
+test('family: an address gives its key back, and has one spelling', async (t) => {
+  const names = threadNames({ actors: { a: 0 }, families: { order: 0 } }, '@one');
+  for (const key of KEYS) {
+    for (const family of ['order', 'order@two']) {
+      const address = receiverOf(member(family, key) as any, names, 'a');
+      t.same([keyOf(address), keyOf(peer(address))], [key, key]);
+    }
+  }
+  t.equal(receiverOf(peer('order#50%') as any, names, 'a'), memberAddress('order', '50%'));
+  t.throws(() => receiverOf(peer('order') as any, names, 'a'), /use member\('order', key\)/);
+  t.throws(() => receiverOf(member('odrer', '') as any, names, 'a'), /the families are order/);
+  t.throws(() => member('order', 'x'.repeat(513)), /the limit is 512/);
+  t.throws(() => member('order', 7 as never), /use String\(id\)/);
+  for (const other of ['a', 'application#1', 'application@one#1']) t.throws(() => keyOf(other));
+});
+
+test('family: the partition of a key is part of the stored format', async (t) => {
+  const { partitionOf } = threadNames({ actors: {} }, '');
+  t.equal(KEYS.map((key) => partitionOf('f', key).at(-1)).join(''), '2142213141143122');
+  t.equal(partitionOf('f', 'a').slice(0, -1), 'f partition ');
+});
+
+test('family: a turn writes one record for each changed member, and answers after the sync', async (t) => {
+  const host = familyOf().receive(add('a', '1'), add('b', '1'), add('a', '2'));
+  t.same([host.records.length, host.sent], [2, []]);
+  t.equal(host.sync().sent.length, 3);
+});
+
+test('family: after a restart, timers and invokes do not wait for a message', async (t) => {
+  const keys = Array.from({ length: 1100 }, (_, at) => `${at}`);
+  const { records } = familyOf().receive(...keys.map((key) => call(key, { type: 'wait' })));
+  const host = familyOf(records).settle();
+  t.same([host.promises.size, host.records.length], [keys.length, records.length]);
+  runTimers(host);
+  t.same([list(host), host.promises.size], [keys.map((key) => `${key} done`), 0]);
+});
+
+test('family: a message and a read come after the overdue timers of their member', async (t) => {
+  const more = { keepDeadlines: true };
+  const { records } = familyOf([], more).receive(call('a', { type: 'wait' }));
+  const host = familyOf(records, more, { startMs: 200 }).receive(add('a', 'late')).sync();
+  t.same([host.sent, host.invokes], [[{ type: 'finished' }], []]);
+  t.equal(read(familyOf(records, more, { startMs: 200 }), 'a').status, 'done');
+});
+
+test('family: an exception affects only its member, which stops alone', async (t) => {
+  const host = familyOf().receive(
+    add('a', '1'),
+    add('a'),
+    add('b', '1'),
+    call('c', { type: 'break' }),
+  );
+  runTimers(host);
+  t.same(list(host), ['a active', 'b active', 'c failed']);
+  t.same([read(host, 'a').context.list, read(host, 'c').code], [['1'], 'ACTOR_FAILED']);
+  t.equal(host.exceptions.length, 1 + 5);
+  t.match(host.receive(add('c', '1')).sync().sent.at(-1), { error: { code: 'ACTOR_FAILED' } });
+  t.same(list(familyOf(host.records)), ['a active', 'b active', 'c active']);
+  t.same(read(host.receive(remove('c'), add('c', '2')), 'c').context.list, ['2']);
+});
+
+test('family: a member whose first step throws does not exist', async (t) => {
+  const host = familyOf([], { input: undefined }).receive(add('a', '1')).sync();
+  t.match(host.sent, [{ error: { code: 'TIMEOUT', cause: { name: 'TypeError' } } }]);
+  t.same([list(host), host.records], [[], []]);
+});
+
+test('family: removal stops the timers and invokes, and is answered when stored', async (t) => {
+  const host = familyOf()
+    .receive(call('a', { type: 'wait' }), add('b', 'old'))
+    .settle();
+  host.receive(remove('a'), remove('b'), add('b', 'new'), remove('absent'));
+  t.equal(host.sent.length, 2);
+  host.invokes[0]?.settle({ error: 'too late' });
+  t.same([host.settle().sent.length, host.timers.size, host.promises.size], [6, 0, 0]);
+  const restarted = familyOf(host.records);
+  t.same([list(restarted), read(restarted, 'b').context.list], [['b active'], ['new']]);
+});
+
+test('family: the log stays near the size of the live data, and keeps all of it', async (t) => {
+  const host = familyOf();
+  const kept = () => host.records.slice(Math.max(0, host.forgotten - 1));
+  const keys = Array.from({ length: 40 }, (_, at) => `${at}`);
+  host.receive(...keys.map((key) => add(key, 'x'.repeat(20_000))));
+  for (let round = 1; round <= 300; round++) {
+    // A compaction takes several turns, between which members change and are removed.
+    host.receive(add('1', `${round}`), ...(round % 10 ? [] : [remove(`${round / 10 + 1}`)])).sync();
+    t.ok(Buffer.concat(kept()).length < 4 * 40 * 20_500 + 2 ** 20);
+    if (round % 20 === 0) t.same(list(familyOf(kept())).sort(), list(host).sort());
+  }
+  t.equal(read(familyOf(kept()), '1').context.list.length, 301);
+  t.ok(host.forgotten > 300, 'it has compacted several times');
+  host.receive(...keys.map((key) => add(key, 'x'.repeat(40_000)))).settle();
+  host.receive(...keys.map(remove)).settle();
+  t.same([kept().length, list(familyOf(kept()))], [1, []]);
+});
+
+test('family: the limit of 16 MiB applies to each member', async (t) => {
+  const text = 'x'.repeat(9 * 2 ** 20);
+  const { sent } = familyOf().receive(add('a', text), add('b', text), add('a', text)).sync();
+  t.match(sent, [
+    { type: 'handled' },
+    { type: 'handled' },
+    { error: { message: /exceeds 16 MiB/ } },
+  ]);
+});
+
+test('family: a member sees the address of the member that has sent a message', async (t) => {
+  const note = x.emit(({ event }: any) => ({ type: senderOf(event) }));
+  const host = familyOf([], { machine: x.createMachine({ on: { go: { actions: note } } }) });
+  const payload = withRoute(encodeMessage('event', { type: 'go' }), { from: 'me#b', to: 'me#a' });
+  for (const from of ['me partition 1', 'me partition 1@two']) {
+    host.receive(message({ type: '' }, { from, payload }));
+  }
+  t.same(host.sync().emitted, [{ type: 'me#b' }, { type: 'me#b@two' }]);
+});
+
+test('family: timers fire by deadline and then in the order in which they were set', async (t) => {
+  const timers = new MemberTimers<string>();
+  for (let at = 0; at < 100; at++) timers.set(`m${at % 7}`, `${at}`, 100 - (at - (at % 2)));
+  for (let at = 0; at < 94; at++) timers.cancel(`m${at % 7}`, `${at}`);
+  const due = Array.from({ length: 5 }, () => timers.takeDue(4)?.name);
+  t.same([due, timers.next()], [['98', '99', '96', '97', undefined], 6]);
+});

@@ -1,0 +1,178 @@
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+import { test } from 'tap';
+import * as xstate from 'xstate';
+import { defineSystem, keyOf, member, peer } from '../../../src/services/system/index.js';
+import { simulate } from '../../../src/tools/sim/index.js';
+import { storyOf } from '../../../src/tools/sim/story/story.js';
+import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
+
+const x: any = xstate;
+const NONE = { loss: false, duplicate: false, reorder: false, delay: false, crash: false };
+
+/** Returns the distinct failures of the first seeds, and the story of the first one. */
+function search(config: any, seeds = 40) {
+  const scenario = searchScenario(defineSystem(config));
+  const runs = Array.from({ length: seeds }, (_, seed) => simulate({ scenario, seed }));
+  const seed = runs.findIndex(({ violations }) => violations.length > 0);
+  return {
+    failures: [...new Set(runs.flatMap(({ violations }) => violations[0]?.detail ?? []))].sort(),
+    story: seed < 0 ? '' : storyOf({ scenario, seed }, scenario.storyStyle)?.lines.join('\n'),
+  };
+}
+
+/** The member `a` sends 1, 2 and 3 to the member `b`. */
+const node = x.createMachine({
+  context: ({ self }: any) => ({ key: keyOf(self), got: [] }),
+  on: {
+    start: { actions: [1, 2, 3].map((n) => x.sendTo(member('node', 'b'), { type: 'n', n })) },
+    n: { actions: x.assign(({ context, event }: any) => ({ got: [...context.got, event.n] })) },
+  },
+});
+const starter = x.createMachine({ entry: x.sendTo(member('node', 'a'), { type: 'start' }) });
+
+test('families: each kind of fault strikes the messages between two members', async (t) => {
+  const cases = [
+    [{}, []],
+    [{ loss: ['node'] }, ['missing']],
+    [{ loss: ['starter'] }, []],
+    [{ duplicate: ['node'] }, ['twice']],
+    [{ reorder: ['node'] }, ['unordered']],
+    [{ delay: true }, []],
+    [{ crash: ['node'] }, ['missing']],
+  ] as const;
+  for (const [faults, expected] of cases) {
+    const { failures } = search({
+      actors: { starter: { machine: starter } },
+      families: { node: { machine: node, persist: true } },
+      faults: { ...NONE, ...faults },
+      eventually: (_: unknown, { families }: any) => {
+        const got = families.node.get('b')?.context.got.join('') ?? '';
+        if (!families.node.has('a') || got === '123') return true;
+        return got.length === 3 ? 'unordered' : got.length < 3 ? 'missing' : 'twice';
+      },
+    });
+    t.same(
+      failures.map((it) => it.split(',')[0]),
+      expected,
+      JSON.stringify(faults),
+    );
+  }
+});
+
+test('families: the search finds a lost message between two members, and names them', async (t) => {
+  const account = x.createMachine({
+    context: { balance: 10 },
+    on: {
+      pay: {
+        actions: [x.assign({ balance: 5 }), x.sendTo(member('account', 'bob'), { type: 'credit' })],
+      },
+      credit: { actions: x.assign({ balance: 15 }) },
+    },
+  });
+  const client = x.createMachine({ entry: x.sendTo(member('account', 'ann'), { type: 'pay' }) });
+  const { story } = search(
+    {
+      actors: { client: { machine: client } },
+      families: { account: { machine: account, persist: true } },
+      faults: { ...NONE, loss: true },
+      eventually: (_: unknown, { families }: any) => families.account.size !== 1 || 'money is gone',
+    },
+    100,
+  );
+  t.match(story, /account#ann is created as.*account#ann gets pay from client/s);
+  t.match(story, /credit from account#ann to account#bob is lost.*account#ann ends as/s);
+});
+
+test('families: messages to two members can overtake each other without a fault', async (t) => {
+  const keys = ['a', 'b', 'c'];
+  const entry = keys.map((key) => x.sendTo(member('node', key), { type: 'n' }));
+  const { failures } = search({
+    actors: { starter: { machine: x.createMachine({ entry }) } },
+    families: { node: { machine: node } },
+    faults: NONE,
+    invariant: (_: unknown, { families }: any) =>
+      families.node.size === 0 || families.node.has('a'),
+  });
+  t.same(failures, ['invariant returned false']);
+});
+
+test('families: a check never sees a restarted actor as up before its restart event', async (t) => {
+  const leader = x.createMachine({
+    initial: 'leader',
+    states: { leader: { on: { 'conclave.restored': 'follower' } }, follower: {} },
+  });
+  const { failures } = search(
+    {
+      actors: { a: { machine: leader, persist: true } },
+      invariant: ({ a }: any, { isDown, memory }: any) => {
+        memory.hasCrashed ||= isDown('a');
+        if (!memory.hasCrashed || isDown('a')) return true;
+        return a.value;
+      },
+    },
+    200,
+  );
+  t.same(failures, ['follower']);
+});
+
+test('stubs: a callback receives events and sends its own, until the machine stops it', async (t) => {
+  const machine = x
+    .setup({ actors: { socket: x.fromCallback(() => {}), prices: x.fromObservable(() => {}) } })
+    .createMachine({
+      context: { log: [] },
+      invoke: {
+        src: 'prices',
+        onSnapshot: {
+          actions: ({ context, event }: any) => context.log.push(event.snapshot.context),
+        },
+        onDone: { actions: ({ context }: any) => context.log.push('complete') },
+      },
+      initial: 'open',
+      states: {
+        open: {
+          entry: x.sendTo('s', { type: 'ping' }),
+          invoke: { id: 's', src: 'socket' },
+          on: { pong: 'closed' },
+        },
+        closed: {},
+      },
+    });
+  const { failures } = search(
+    {
+      actors: { a: { machine } },
+      faults: NONE,
+      stubs: {
+        socket: ({ receive, sendBack, after, memory }: any) => {
+          receive(() => after(60_000, () => sendBack({ type: 'pong' })));
+          after(90_000, () => (memory.end = 'a timer after the stop'));
+          return () => (memory.end = `cleanup at ${Date.now() % 1e9}`);
+        },
+        prices: ({ next, complete, after }: any) => after(5, () => next(7) || complete()),
+      },
+      eventually: ({ a }: any, { memory }: any) => `${a.value} ${a.context.log} ${memory.end}`,
+    },
+    3,
+  );
+  t.match(failures, [/^closed ,7,complete cleanup at 60000,/]);
+});
+
+test('stubs: only a stub may call self.send() after the step', async (t) => {
+  const selves: any[] = [];
+  const machine = x.setup({ actors: { upload: x.fromPromise(async () => {}) } }).createMachine({
+    entry: ({ self }: any) => selves.push(self),
+    invoke: { src: 'upload', input: ({ self }: any) => self },
+    on: { progress: { actions: x.sendTo(peer('nobody'), { type: 'go' }) } },
+  });
+  const actors = { a: { machine, persist: true } };
+  const withStub = (upload: unknown) =>
+    search({ actors, faults: NONE, stubs: { upload } }, 1).failures;
+  t.match(
+    withStub(({ input }: any) => input.send({ type: 'progress' })),
+    [/unknown actor 'nobody'/],
+  );
+  t.throws(() => selves[0].send({ type: 'progress' }), /uses self.send\(\) after its step/);
+  t.match(
+    withStub(({ sendBack }: any) => sendBack({ type: 'progress' })),
+    [/'upload' is a promise/],
+  );
+});
