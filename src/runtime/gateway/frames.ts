@@ -11,6 +11,7 @@
  *     question  JSON (`questions.ts`), sent instead of a hello. The answer has the same type.
  *     client    Every frame on the connection of a remote client (`client-protocol.ts`).
  *     version   The cluster version that the accepting server has stored since the hello (1 byte).
+ *               A second byte is 1 once that server is not connected to an outdated peer either.
  *
  * After the hello, frames of an unknown type are skipped, because a later version may send them.
  */
@@ -26,6 +27,9 @@ export const MESSAGE = 4;
 export const QUESTION = 7;
 export const CLIENT = 8;
 export const VERSION = 9;
+/** The second byte of a `VERSION` frame. */
+export const VERSION_STAGES = { stored: 0, ready: 1 } as const;
+export type VersionStage = keyof typeof VERSION_STAGES;
 
 export const LENGTH_BYTES = 4;
 /** A frame that declares a greater length closes the connection. */

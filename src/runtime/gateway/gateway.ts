@@ -12,6 +12,7 @@ import { serverAddress, splitAddress } from '../router/server-address.js';
 import { type ServerIdentity, withTwin } from '../router/server-identity.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, unixMs } from '../support/timers.js';
 import type { ClientAcceptor } from './client-tunnel.js';
+import type { VersionStage } from './frames.js';
 import {
   answerMismatch,
   diskMismatch,
@@ -32,7 +33,7 @@ import { TICK_MS } from './watch.js';
 
 /** At shutdown, queued messages that a peer has not accepted within this time are dropped. */
 const CLOSE_MS = 1_000;
-/** A peer that has not announced a new cluster version after 3.5 s is disconnected. */
+/** A peer that has not announced a stage of a new cluster version after 3.5 s is disconnected. */
 const SWITCH_TICKS_MAX = 10;
 
 /** The events that the gateway reports to the main thread. */
@@ -48,7 +49,7 @@ export type GatewayEvent =
   | { readonly type: 'met'; readonly server: string; readonly disk: ServerIdentity }
   /** A member uses a newer cluster version. Its hellos are refused until `useVersion`. */
   | { readonly type: 'newerVersion'; readonly version: number }
-  /** Every connection now leads to a peer that has stored this version; see `useVersion`. */
+  /** Every connection now leads to a peer that is ready for this version; see `useVersion`. */
   | { readonly type: 'usingVersion'; readonly version: number }
   /** The time that a majority of servers agree on may have changed. */
   | { readonly type: 'clock'; readonly agreed: ClockSample | undefined }
@@ -91,8 +92,8 @@ export class Gateway implements KnownPeers {
   readonly #timer: NodeJS.Timeout;
   readonly #clock = new MajorityClock();
   #self: Identity;
-  /** The ticks since `useVersion`. Undefined once `usingVersion` has been reported. */
-  #switchTicks: number | undefined;
+  /** The progress of `useVersion`. Undefined once `usingVersion` has been reported. */
+  #switch: { stage: VersionStage; ticks: number } | undefined;
   #listener: Listener | undefined;
   #isClosed = false;
   #keptAliveAt = 0;
@@ -158,20 +159,18 @@ export class Gateway implements KnownPeers {
 
   /**
    * Switches to a cluster version that this server has stored. The connections stay open, because
-   * new handshakes and lost messages would stall writes. The gateway announces the version to its
-   * peers, and reports `usingVersion` when each has announced it too or has been disconnected.
+   * new handshakes and lost messages would stall writes. The gateway announces two stages. It has
+   * `stored` the version at once, and is `ready` when each peer has stored it too. It reports
+   * `usingVersion` only when each peer is ready, because a leader passes entries on to its own
+   * peers. A peer that does not reach a stage in time is disconnected.
    */
   useVersion(protocol: number): void {
     if (protocol !== this.#self.protocol) {
       this.#self = { ...this.#self, protocol };
       this.#reconnect([...this.#peers.values()].filter((peer) => !peer.isConnected));
-      for (const incoming of this.#incoming) {
-        // A newer version can have stricter rules for the handshake.
-        const hello = incoming.hello && { ...incoming.hello, protocol };
-        if (hello && !refusalOf(hello, this.#self, this)) incoming.announceVersion(protocol);
-      }
+      this.#announce('stored');
     }
-    this.#switchTicks ??= 0;
+    this.#switch ??= { stage: 'stored', ticks: 0 };
     this.#finishSwitch();
   }
 
@@ -248,12 +247,28 @@ export class Gateway implements KnownPeers {
 
   /** A peer announces no version if it cannot store it, or if it runs release 0.7.0 or earlier. */
   #finishSwitch(): void {
-    if (this.#switchTicks === undefined) return;
-    const outdated = [...this.#peers.values()].filter((peer) => peer.version < this.#version);
-    if (outdated.length > 0 && this.#switchTicks < SWITCH_TICKS_MAX) return;
-    this.#switchTicks = undefined;
-    this.#reconnect(outdated);
-    this.#options.report({ type: 'usingVersion', version: this.#version });
+    const progress = this.#switch;
+    if (progress === undefined) return;
+    const { stage, ticks } = progress;
+    const late = [...this.#peers.values()].filter((it) => it.versionAt(stage) < this.#version);
+    if (late.length > 0 && ticks < SWITCH_TICKS_MAX) return;
+    this.#switch = undefined;
+    this.#reconnect(late);
+    if (stage === 'ready') this.#options.report({ type: 'usingVersion', version: this.#version });
+    else {
+      this.#switch = { stage: 'ready', ticks: 0 };
+      this.#announce('ready');
+      this.#finishSwitch();
+    }
+  }
+
+  #announce(stage: VersionStage): void {
+    const protocol = this.#version;
+    for (const incoming of this.#incoming) {
+      // A newer version can have stricter rules for the handshake.
+      const hello = incoming.hello && { ...incoming.hello, protocol };
+      if (hello && !refusalOf(hello, this.#self, this)) incoming.announceVersion(protocol, stage);
+    }
   }
 
   /** Closes the peers' connections in both directions, and dials with the current version. */
@@ -318,7 +333,7 @@ export class Gateway implements KnownPeers {
   }
 
   #checkVersion({ protocol }: Hello): string | undefined {
-    if (protocol === this.#version) return undefined;
+    if (protocol === this.#version) return this.#switch?.stage === 'stored' ? SWITCHING : undefined;
     this.#options.report({ type: 'newerVersion', version: protocol });
     return SWITCHING;
   }
@@ -362,7 +377,7 @@ export class Gateway implements KnownPeers {
       this.#options.onNotice({ type: 'suspect', node, silentMicros: 1000 * TICK_MS * silentTicks });
     }
     for (const incoming of this.#incoming) incoming.tick(this.#peerOf(incoming)?.controlBytes);
-    if (this.#switchTicks !== undefined) this.#switchTicks++;
+    if (this.#switch !== undefined) this.#switch.ticks++;
     this.#finishSwitch();
     this.#compareClocks();
   }

@@ -16,6 +16,8 @@ import {
   QUESTION,
   receivedFrame,
   VERSION,
+  VERSION_STAGES,
+  type VersionStage,
 } from './frames.js';
 import { decodeHello, encodeGreeting, type Hello, type Identity } from './hello.js';
 import { MessageReader } from './messages.js';
@@ -105,9 +107,11 @@ export class IncomingConnection implements ConnectionHandler {
     if (this.#hello !== undefined) this.#acknowledge();
   }
 
-  /** Notifies the peer that this server has stored a newer cluster version. */
-  announceVersion(version: number): void {
-    this.#options.connection.write([frameOf(VERSION, Uint8Array.of(version))]);
+  /** Notifies the peer of this server's progress toward a newer cluster version. */
+  announceVersion(version: number, stage: VersionStage): void {
+    this.#options.connection.write([
+      frameOf(VERSION, Uint8Array.of(version, VERSION_STAGES[stage])),
+    ]);
   }
 
   destroy(): void {

@@ -9,7 +9,17 @@ import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Lane } from '../router/lanes.js';
 import type { OverflowListener } from '../router/overflow.js';
 import { clearTimeout, setTimeout, unixMs } from '../support/timers.js';
-import { FrameReader, frameOf, HELLO, PING, RECEIVED, readReceived, VERSION } from './frames.js';
+import {
+  FrameReader,
+  frameOf,
+  HELLO,
+  PING,
+  RECEIVED,
+  readReceived,
+  VERSION,
+  VERSION_STAGES,
+  type VersionStage,
+} from './frames.js';
 import { decodeAnswer, encodeGreeting, helloOf, type Identity } from './hello.js';
 import type { ClockSample } from './majority-clock.js';
 import { MessageWriter, PAYLOAD_BYTES_MAX } from './messages.js';
@@ -92,7 +102,7 @@ export class OutgoingLane {
   #isUp = false;
   /** The instance id of the process that last answered. */
   #instance: string | undefined;
-  #version = CLUSTER_VERSION;
+  #versions = { stored: CLUSTER_VERSION, ready: CLUSTER_VERSION };
   #isClosed = false;
   #onClosed = (): void => {};
   #writer = new MessageWriter();
@@ -129,9 +139,9 @@ export class OutgoingLane {
     return this.#isUp;
   }
 
-  /** The newest cluster version whose messages this lane may carry. */
-  get version(): number {
-    return this.#version;
+  /** The newest cluster version for which the peer has reached this stage. */
+  versionAt(stage: VersionStage): number {
+    return this.#versions[stage];
   }
 
   /** The number of ticks for which the peer has left data or a ping unacknowledged. */
@@ -236,8 +246,8 @@ export class OutgoingLane {
     this.#reason = undefined;
     const reader = new FrameReader((body) => this.#handleFrame(body));
     const hello = helloOf(self(), server, lane);
-    // The peer accepts the hello only if it uses the same version.
-    this.#version = hello.protocol;
+    // The peer accepts the hello only if it is ready for this version.
+    this.#versions = { stored: hello.protocol, ready: hello.protocol };
     const connection: Connection = transport.dial(place, {
       opened: () => connection.write([frameOf(HELLO, encodeGreeting(hello))]),
       received: (bytes) => {
@@ -254,8 +264,9 @@ export class OutgoingLane {
     if (body[0] === HELLO && !this.#isUp) this.#handleAnswer(body.subarray(1));
     else if (body[0] === RECEIVED && this.#isUp) this.#arrived(...readReceived(body));
     else if (body[0] === VERSION && this.#isUp && isSupportedVersion(body[1])) {
-      this.#version = body[1];
-      this.#options.onVersion?.(this.#version);
+      this.#versions.stored = body[1];
+      if (body[2] === VERSION_STAGES.ready) this.#versions.ready = body[1];
+      this.#options.onVersion?.(body[1]);
     }
   }
 

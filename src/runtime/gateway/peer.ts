@@ -3,6 +3,7 @@
 import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
+import type { VersionStage } from './frames.js';
 import { type Build, buildOf } from './hello.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
@@ -115,9 +116,9 @@ export class Peer {
     return this.#isConnected;
   }
 
-  /** The newest cluster version whose messages every lane may carry. */
-  get version(): number {
-    return Math.min(...Object.values(this.#lanes).map((lane) => lane.version));
+  /** The newest cluster version for which the peer has announced this stage on every lane. */
+  versionAt(stage: VersionStage): number {
+    return Math.min(...Object.values(this.#lanes).map((lane) => lane.versionAt(stage)));
   }
 
   /** Whether a message on the control lane would be sent now instead of being queued. */

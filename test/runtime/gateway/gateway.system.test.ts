@@ -94,6 +94,24 @@ test('gateway: a new cluster version closes no connection and loses no message',
   t.ok(await isEchoed(), 'a remote client stays connected');
 });
 
+test('gateway: a new version is not used while a peer could pass it to an outdated one', async (t) => {
+  for (const isConnectedFirst of [true, false]) {
+    const { a: leader, b: outdated } = await gatewaysOf(t);
+    const c = await gatewayOf(t, 'c', { protocol: isConnectedFirst ? 5 : 6 });
+    if (!isConnectedFirst) leader.gateway.useVersion(6);
+    leader.gateway.add('c', { host: HOST, port: c.port });
+    c.gateway.add('a', { host: HOST, port: leader.port });
+    if (isConnectedFirst) {
+      await until(() => leader.isConnected() && c.isConnected());
+      for (const { gateway } of [c, leader]) gateway.useVersion(6);
+      await until(() => c.reported('usingVersion').length > 0);
+    }
+    await until(() => c.isConnected());
+    t.equal(leader.gateway.stats().servers['b']?.isConnected, false);
+    t.same(outdated.reported('usingVersion'), []);
+  }
+});
+
 test('gateway: a peer that does not store the new version gets none of its messages', async (t) => {
   const { a, b } = await gatewaysOf(t);
   a.gateway.useVersion(6);
