@@ -73,6 +73,9 @@ class StructuredWriter {
   readonly #refusesClasses: boolean;
   readonly #depthMax: number;
   readonly #known = new Map<object, number>();
+  #objectCount = 0;
+  /** The objects that were first written inside the current error, which may have lost parts. */
+  readonly #insideError: object[] = [];
   /** The most recent key or index, for error messages. */
   #place: string | number | undefined;
   #depth = 0;
@@ -170,6 +173,9 @@ class StructuredWriter {
       this.#errorEnd ??= this.#bytes.sizeBytes + this.#errorBytesMax;
       this.#error(value, Object.keys(value));
       this.#errorEnd = outerEnd;
+      // A later reference from outside the error needs the whole object.
+      if (outerEnd === undefined)
+        for (const it of this.#insideError.splice(0)) this.#known.delete(it);
     } else if (this.#refusesClasses && builtInClassOf(value) === undefined) {
       const name = Object.hasOwn(prototype, 'constructor') && prototype.constructor.name;
       throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
@@ -181,7 +187,8 @@ class StructuredWriter {
 
   /** Assigns the object its number and writes its kind. */
   #begin(value: object, kind: number): ByteWriter {
-    this.#known.set(value, this.#known.size);
+    this.#known.set(value, this.#objectCount++);
+    if (this.#errorEnd !== undefined && kind !== KIND.error) this.#insideError.push(value);
     return this.#bytes.u8(kind);
   }
 

@@ -42,11 +42,14 @@ export interface MachineHost extends StepperHost {
   invoke(name: Address, invoke: Invoke, listener: InvokeListener): RunningInvoke;
   /** Throws if the machine may not call `self.send()` now, between its steps. */
   checkLateSend(name: Address): void;
-  publish(name: Address, state: PublishedState): void;
+  /** The state of a removed member is undefined. */
+  publish(name: Address, state: PublishedState | undefined): void;
   /** Receives the payload of an emitted event. */
   emit(name: Address, payload: Uint8Array): void;
   /** Reports an exception that does not end the router's actor. */
   reportException(name: Address, message: string, error: unknown): void;
+  /** Reports an event that did not reach a member or an invoke. */
+  reportDrop(message: string): void;
 }
 
 export interface MemberStatus {
@@ -76,8 +79,6 @@ export interface PartitionHost extends MachineHost {
   newSupervisor(): Supervisor;
   /** Called when the supervisor has given up on a member. */
   publishFailure(name: Address, error: Error): void;
-  /** Reports a message that did not reach its member. */
-  reportDrop(message: string): void;
   /** Receives the steps of the members, which the actor loop does not see. */
   observe?(name: Address, ...step: Parameters<StepListener>): void;
 }

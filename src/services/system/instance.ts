@@ -332,11 +332,22 @@ export class MachineInstance {
       driver.outbox.whenStored(() => driver.host.emit(this.name, effect.payload));
     } else if (this.#postponed !== undefined) this.#postponed.push(effect);
     else if (effect.type === 'sendToInvoke') {
-      // Later steps may change the event's data before this step is on disk.
-      const event = driver.spec.persist ? copyData(effect.event) : effect.event;
-      driver.outbox.whenStored(() => driver.running.get(effect.invoke)?.send(event));
+      this.#sendToInvoke(effect.invoke, effect.event);
     } else if (effect.type === 'invoke') this.#invoke(effect.invoke);
     else driver.outbox.whenStored(() => driver.stopInvoke(effect.invoke));
+  }
+
+  #sendToInvoke(invoke: Invoke, given: AnyEventObject): void {
+    const { spec, host, outbox, running } = this.#driver;
+    // Later steps may change the event's data before this step is on disk.
+    const event = spec.persist ? copyData(given) : given;
+    outbox.whenStored(() => {
+      if (running.has(invoke)) running.get(invoke)?.send(event);
+      else if (host.isClosing() && this.#stepper?.isPending(invoke)) {
+        const reason = 'because no invoke starts during close()';
+        host.reportDrop(`dropped '${event.type}' for the invoke '${invoke.id}', ${reason}`);
+      }
+    });
   }
 
   #invoke(invoke: Invoke): void {
@@ -374,10 +385,9 @@ export class MachineInstance {
   }
 
   #sendLate(stepper: MachineStepper, event: AnyEventObject, invoke: Invoke | undefined): void {
-    const { host, outbox, running } = this.#driver;
-    host.checkLateSend(this.name);
+    this.#driver.host.checkLateSend(this.name);
     assertEvent(event);
-    if (invoke !== undefined) outbox.whenStored(() => running.get(invoke)?.send(event));
+    if (invoke !== undefined) this.#sendToInvoke(invoke, event);
     else this.#receiveLate(event, () => this.#stepper === stepper, this.name);
   }
 

@@ -17,7 +17,9 @@ export function withFreshContext<T>(given: AnyStateMachine, fresh: FreshData, st
   const isLazy = typeof context === 'function';
   machine.config = {
     ...config,
-    context: isLazy ? (args: unknown) => fresh(context(args)) : fresh(context),
+    context: isLazy
+      ? (args: unknown) => fresh(context(args), 'returned')
+      : fresh(context, 'declared'),
   };
   try {
     return start();

@@ -272,9 +272,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#members.delete(name);
     for (const it of [this.#unstarted, this.#supervisors, this.#failures]) it.delete(member);
     this.host.removeMember();
-    if (!this.spec.persist) return;
-    this.outbox.holdBack();
-    this.#log.set(name, undefined);
+    if (this.spec.persist) {
+      this.outbox.holdBack();
+      this.#log.set(name, undefined);
+    }
+    this.outbox.whenStored(() => this.host.publish(name, undefined));
   }
 
   #backoffMs(member: MachineInstance, error: Error): number | undefined {

@@ -40,7 +40,7 @@ export class Reporter {
     });
   }
 
-  publish(name: Address, state: PublishedState | Error): void {
+  publish(name: Address, state: PublishedState | Error | undefined): void {
     this.#receiveRequests();
     this.#state = state;
     const number = (Atomics.add(this.#counters.published, 0, 1) + 1) | 0;

@@ -131,7 +131,7 @@ export class MachineStepper {
       const actions: Action[] = [];
       this.#firstActions = actions;
       const fresh = host.freshData(this.#scope.self);
-      const input = fresh(spec.input);
+      const input = fresh(spec.input, 'declared');
       const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
       this.#enter(withFreshContext(spec.machine, fresh, start));
       this.#firstActions = undefined;
@@ -145,6 +145,10 @@ export class MachineStepper {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
       for (const timer of timers) this.#setTimer({ ...timer });
+      // An invoke that has ended stays a child until its state is left, and ignores its events.
+      for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
+        snapshot.children[id] = { id, send: () => {} };
+      }
       for (const invoke of invokes) {
         // XState needs only the id of a child to stop it.
         snapshot.children[invoke.id] = { id: invoke.id };

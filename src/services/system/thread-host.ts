@@ -8,6 +8,7 @@ import { type SupervisionPolicy, Supervisor } from '../../runtime/host/supervisi
 import { messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, unixMs } from '../../runtime/support/timers.js';
 import type { SystemNames } from './addresses.js';
+import { assignmentsOf } from './assignments.js';
 import type { SystemActor } from './define.js';
 import type { FeedCounters } from './feed.js';
 import type { MachineHost, PartitionHost } from './host.js';
@@ -77,7 +78,7 @@ export function threadHost(
     ? () =>
         <T>(data: T): T =>
           data
-    : resetData();
+    : resetData(assignmentsOf(spec.machine));
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system' }));
   return {
@@ -105,8 +106,7 @@ export function threadHost(
     },
     emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
     reportException,
-    reportDrop: (message) =>
-      report('warn', OVERFLOW_EVENT, message, { limit: 'members', count: 1 }),
+    reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
   };
 }
 

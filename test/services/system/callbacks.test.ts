@@ -153,3 +153,18 @@ test('callbacks: the cleanup runs after any exception, and its own is reported',
   t.same(log, ['cleanup', 'cleanup', 'onError']);
   t.equal(host.exceptions.length, 3);
 });
+
+test('callbacks: an event to one that has ended is ignored, also after a restart', async (t) => {
+  const invoke = { id: 'a', src: x.fromCallback(() => {}), onError: {} };
+  const spec = {
+    machine: x.createMachine({ invoke, on: { go: { actions: x.forwardTo('a') } } }),
+    persist: true,
+  };
+  const first = new TestHost(spec).sync();
+  first.invokes[0]?.settle({ error: 'closed' });
+  const { records } = first.settle();
+  for (const host of [first, new TestHost(spec, records)])
+    t.same(host.turn(go).settle().exceptions, []);
+  const closing = new TestHost(spec, [], { isClosing: () => true }).turn(go).settle();
+  t.match(closing.exceptions, [{ message: /dropped 'go' for the invoke 'a'/ }]);
+});

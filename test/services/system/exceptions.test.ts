@@ -86,7 +86,11 @@ test('exceptions: an actor without persist starts afresh, and keeps its mailbox'
 });
 
 test('exceptions: an actor with its own module gets the same objects back, unchanged', async (t) => {
+  class Cart {
+    readonly items = [1];
+  }
   const create = () => ({
+    cart: new Cart(),
     nested: { list: [1, 2] as unknown[] } as Record<string, any>,
     map: new Map([[1, [2]]]),
     set: new Set([1]),
@@ -97,6 +101,7 @@ test('exceptions: an actor with its own module gets the same objects back, uncha
   const change = () => {
     Object.assign(shared.nested, { added: 1 })['list'].shift();
     shared.map.set(2, []).get(1)?.push(3);
+    shared.cart.items.push(2);
     shared.set.clear();
     shared.date.setTime(6);
     shared.bytes.fill(2);
@@ -205,4 +210,26 @@ test('exceptions: an error that is too deep or too large is cut', async (t) => {
     const error = Object.assign(new Error('failed'), { response: { data, status: 502 } });
     for (const copy of copiesOf(error)) t.equal(copy.response.status, 502);
   }
+});
+
+test('exceptions: data that an error shares with the context loses nothing there', async (t) => {
+  const storeWith = (items: unknown[]) => () => {
+    const context = () => ({ error: Object.assign(new Error('failed'), { items }), items });
+    const spec = { machine: x.createMachine({ context }), persist: true };
+    return new TestHost(spec, new TestHost(spec).records).snapshot.context.items.length;
+  };
+  const texts = (length: number) => Array.from({ length }, () => ({ text: 'x'.repeat(2 ** 20) }));
+  t.equal(storeWith(texts(10))(), 10);
+  t.throws(storeWith(texts(17)), /exceeds 16 MiB/);
+  t.throws(storeWith([fail]), /a function cannot be encoded/);
+});
+
+test('exceptions: a new closure in the context keeps the data next to it', async (t) => {
+  const context = () => {
+    const state = { count: 0 };
+    return { state, increment: () => state.count++ };
+  };
+  const on = { add: { actions: (it: any) => it.context.increment() } };
+  const host = new TestHost({ machine: x.createMachine({ context, on }) });
+  t.equal(host.turn(add(1)).snapshot.context.state.count, 1);
 });

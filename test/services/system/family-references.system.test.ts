@@ -49,6 +49,18 @@ test('families: reading creates nothing, and a watcher follows its member alone'
   t.same(totals, [0, 1, 2, 2, 2]);
 });
 
+test('families: members do not share the objects of an assign', async (t) => {
+  const start = starterOf(t, {
+    app: `
+    const push = ({ context }) => context.items.push(1);
+    const machine = createMachine({ entry: assign({ items: [] }), on: { add: { actions: push } } });
+    export default defineSystem({ families: { order: { machine } } });`,
+  });
+  const { order } = (await start('app', { threads: 1 })).families;
+  for (const key of ['a', 'b']) await order.get(key).send(add, FOREVER);
+  t.same((await order.get('b').getSnapshot(FOREVER)).context, { items: [1] });
+});
+
 test('families: the network takes the name of a family', async (t) => {
   const system = await starterOf(t, { app: ordersWith('open') })('app');
   const { network } = system;

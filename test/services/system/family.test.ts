@@ -172,6 +172,7 @@ test('family: removal stops the timers and invokes, and is answered when stored'
   t.equal(host.sent.length, 2);
   host.invokes[0]?.settle({ error: 'too late' });
   t.same([host.settle().sent.length, host.timers.size, host.promises.size], [6, 0, 0]);
+  t.ok(host.published.includes(undefined), 'a pending read learns of the removal');
   const restarted = familyOf(host.records);
   t.same([list(restarted), read(restarted, 'b').context.list], [['b active'], ['new']]);
 });
