@@ -2,68 +2,75 @@
  * The rows of `bench mailbox` that compare the actors of `startSystem`, without `persist`, with the
  * same machine under XState's `createActor` in plain workers.
  */
-import { EventEmitter, once } from 'node:events';
-import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
-import { startSystem } from '../src/services/system/index.js';
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { PARTS, secondsOf } from './framework/alternate.js';
 import type { Row, RunContext } from './framework/benchmark.js';
-import type { Start } from './peers/token-machine.js';
-import type tokens from './peers/token-system.js';
+import type { Start, TokenMachine } from './peers/token-machine.js';
+import { TOKEN_PAIRS } from './peers/token-pairs.js';
+import type { ThreadCosts } from './peers/token-starts.js';
 
-const SYSTEM = new URL('./peers/token-system.js', import.meta.url);
-const WORKER = new URL('./peers/token-worker.js', import.meta.url);
+const STARTS = fileURLToPath(new URL('./peers/token-starts.js', import.meta.url));
 /** The number of events in flight in the throughput test. */
 const TOKENS = 256;
 /** Round trips for JIT warm-up. */
 const WARM_UP_TRIPS = 10_000;
 
+/** The name of each machine's throughput row. */
+export const MACHINE_LOADS: Readonly<Record<TokenMachine, string>> = {
+  flat: 'statechart events',
+  nested: 'statechart events, nested states',
+  changing: 'statechart events, changing state',
+};
+
 export async function machineThroughput(context: RunContext): Promise<Row[]> {
   const trips = Math.ceil(context.option('messages') / (2 * TOKENS * PARTS));
-  const seconds = await measure({ type: 'start', tokens: TOKENS, trips });
-  return rowsOf(seconds, 'statechart events', 'events/s', (it) => (2 * TOKENS * trips) / it);
+  const rows: Row[] = [];
+  for (const [machine, load] of Object.entries(MACHINE_LOADS)) {
+    const seconds = await measure(machine as TokenMachine, {
+      type: 'start',
+      tokens: TOKENS,
+      trips,
+    });
+    rows.push(...rowsOf(seconds, load, 'events/s', (it) => (2 * TOKENS * trips) / it));
+  }
+  return rows;
 }
 
 export async function machineRoundTrip(context: RunContext): Promise<Row[]> {
   const trips = Math.ceil(context.option('pings') / PARTS);
-  const seconds = await measure({ type: 'start', tokens: 1, trips });
+  const seconds = await measure('flat', { type: 'start', tokens: 1, trips });
   return rowsOf(seconds, 'statechart round trip', 'µs', (it) => (it / trips) * 1e6);
 }
 
+export async function machineStart(): Promise<Row[]> {
+  const { stdout } = await promisify(execFile)(process.execPath, [STARTS]);
+  const { cpuMs, megabytes }: ThreadCosts = JSON.parse(stdout);
+  return [
+    ...rowsOf(cpuMs, 'thread start, CPU time', 'ms'),
+    ...rowsOf(megabytes, 'thread start, memory', 'MB'),
+  ];
+}
+
 function rowsOf(
-  seconds: Record<string, number>,
+  results: Record<string, number>,
   load: string,
   unit: string,
-  convert: (seconds: number) => number,
+  convert = (result: number): number => result,
 ): Row[] {
-  return Object.entries(seconds).map(([column, it]) => {
+  return Object.entries(results).map(([column, it]) => {
     return { name: `${column}, ${load}`, cell: { case: load, column }, unit, value: convert(it) };
   });
 }
 
-async function measure(part: Start): Promise<Record<string, number>> {
-  const emitted = new EventEmitter();
-  const onEmit = (): unknown => emitted.emit('done');
-  const system = await startSystem<typeof tokens>({ module: SYSTEM, onEmit });
-  const { port1, port2 } = new MessageChannel();
-  const workerOn = (port: MessagePort): Worker => {
-    return new Worker(WORKER, { workerData: port, transferList: [port] });
-  };
-  const first = workerOn(port1);
-  const second = workerOn(port2);
-  const systems = {
-    createActor: {
-      run: (it: Start) => Promise.all([once(first, 'message'), first.postMessage(it)]),
-    },
-    startSystem: {
-      run: (it: Start) => Promise.all([once(emitted, 'done'), system.actors.a.send(it)]),
-    },
-  };
+async function measure(machine: TokenMachine, part: Start): Promise<Record<string, number>> {
+  const startSystem = await TOKEN_PAIRS.startSystem(machine);
+  const createActor = await TOKEN_PAIRS.createActor(machine);
+  const warmUp = { ...part, trips: Math.ceil(WARM_UP_TRIPS / part.tokens) };
   try {
-    return await secondsOf(systems, part, {
-      ...part,
-      trips: Math.ceil(WARM_UP_TRIPS / part.tokens),
-    });
+    return await secondsOf({ createActor, startSystem }, part, warmUp);
   } finally {
-    await Promise.all([system.close(), first.terminate(), second.terminate()]);
+    await Promise.all([startSystem.close(), createActor.close()]);
   }
 }

@@ -8,7 +8,12 @@ import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { ActorSystem } from '../src/runtime/system/actor-system.js';
 import { PARTS, secondsOf } from './framework/alternate.js';
 import type { Benchmark, Comparison, PlotSpec, Row, RunContext } from './framework/benchmark.js';
-import { machineRoundTrip, machineThroughput } from './mailbox-machines.js';
+import {
+  MACHINE_LOADS,
+  machineRoundTrip,
+  machineStart,
+  machineThroughput,
+} from './mailbox-machines.js';
 import type { ToBarePeer } from './peers/bare-peer.js';
 import { ACK_EVERY, type LoadSpec } from './peers/mailbox-load.js';
 import { STARTER } from './peers/router-peer.js';
@@ -199,9 +204,11 @@ const PARTS_OF_BENCHMARK: readonly Part[] = [
   {
     options: ['messages'],
     measure: machineThroughput,
-    comparisons: [
-      { of: 'startSystem, statechart events', to: 'createActor, statechart events', atLeast: 1.5 },
-    ],
+    comparisons: Object.values(MACHINE_LOADS).map((load) => ({
+      of: `startSystem, ${load}`,
+      to: `createActor, ${load}`,
+      atLeast: load === MACHINE_LOADS.changing ? 1 : 1.7,
+    })),
   },
   {
     options: ['pings'],
@@ -212,6 +219,13 @@ const PARTS_OF_BENCHMARK: readonly Part[] = [
         to: 'createActor, statechart round trip',
         atMost: 1.3,
       },
+    ],
+  },
+  {
+    options: ['messages', 'pings'],
+    measure: machineStart,
+    comparisons: [
+      { of: 'startSystem, thread start, CPU time', to: 'createActor, thread start, CPU time' },
     ],
   },
 ];
@@ -251,7 +265,11 @@ export const mailbox: Benchmark = {
   runs: { full: 5, quick: 2 },
   rivalries: [
     { ours: 'router', rivals: ['postMessage'], better: { 'messages/s': 'higher', µs: 'lower' } },
-    { ours: 'startSystem', rivals: ['createActor'], better: { 'events/s': 'higher', µs: 'lower' } },
+    {
+      ours: 'startSystem',
+      rivals: ['createActor'],
+      better: { 'events/s': 'higher', µs: 'lower', ms: 'lower', MB: 'lower' },
+    },
   ],
   plots: (context) => (context.option('messages') > 0 ? [ONE_PAIR_PLOT] : []),
   comparisons: (context) => chosenParts(context).flatMap(({ comparisons }) => comparisons),

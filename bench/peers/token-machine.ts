@@ -1,38 +1,60 @@
 /**
- * The statechart that `bench mailbox` runs on two threads, which pass tokens back and forth. Each
+ * The statecharts that `bench mailbox` runs on two threads, which pass tokens back and forth. Each
  * hop is one step with a guard, an `assign` and a send. Only the action `pass` differs by host.
  */
-import { assign, emit, enqueueActions, setup } from 'xstate';
+import { setup } from 'xstate';
 
 export type Token = { readonly type: 'token'; readonly hops: number };
 export type Start = { readonly type: 'start'; readonly tokens: number; readonly trips: number };
 
-export const tokenMachine = setup({
+const { assign, createMachine, emit, enqueueActions } = setup({
   types: { context: {} as { passed: number; left: number }, events: {} as Token | Start },
   actions: { pass: (_, _token: Token) => {} },
-}).createMachine({
-  context: { passed: 0, left: 0 },
-  on: {
-    start: {
-      actions: enqueueActions(({ event: { tokens, trips }, enqueue }) => {
-        enqueue.assign({ left: tokens });
-        const params: Token = { type: 'token', hops: 2 * trips - 1 };
-        for (let count = 0; count < tokens; count++) enqueue({ type: 'pass', params });
-      }),
-    },
-    token: [
-      {
-        guard: ({ event }) => event.hops > 0,
-        actions: [
-          assign({ passed: ({ context }) => context.passed + 1 }),
-          { type: 'pass', params: ({ event }) => ({ type: 'token', hops: event.hops - 1 }) },
-        ],
-      },
-      {
-        guard: ({ context }) => context.left > 1,
-        actions: assign({ left: ({ context }) => context.left - 1 }),
-      },
-      { actions: emit({ type: 'done' }) },
-    ],
-  },
 });
+
+const context = { passed: 0, left: 0 };
+const start = {
+  actions: enqueueActions(({ event, enqueue }) => {
+    const { tokens, trips } = event as Start;
+    enqueue.assign({ left: tokens });
+    const params: Token = { type: 'token', hops: 2 * trips - 1 };
+    for (let count = 0; count < tokens; count++) enqueue({ type: 'pass', params });
+  }),
+};
+const hop = {
+  guard: ({ event }: { event: Token }) => event.hops > 0,
+  actions: [
+    assign({ passed: ({ context }) => context.passed + 1 }),
+    {
+      type: 'pass' as const,
+      params: ({ event }: { event: Token }): Token => ({ type: 'token', hops: event.hops - 1 }),
+    },
+  ],
+};
+const lastHop = [
+  {
+    guard: (args: { context: typeof context }) => args.context.left > 1,
+    actions: assign({ left: ({ context }) => context.left - 1 }),
+  },
+  { actions: emit({ type: 'done' }) },
+];
+
+/** Four states in two parents. Without `targets`, the hops keep the state. */
+function nested(targets: readonly string[] = []) {
+  const leaf = (at: number) => ({ on: { token: { ...hop, target: targets[at] } } });
+  const parent = (id: string, at: number) => {
+    return { id, initial: 'first', states: { first: leaf(at), second: leaf(at + 1) } };
+  };
+  const states = { left: parent('left', 0), right: parent('right', 2) };
+  return createMachine({ context, on: { start, token: lastHop }, initial: 'left', states });
+}
+
+export const TOKEN_MACHINES = {
+  /** This machine has no states. */
+  flat: createMachine({ context, on: { start, token: [hop, ...lastHop] } }),
+  nested: nested(),
+  /** Each hop changes the state, and every second hop also changes the parent state. */
+  changing: nested(['second', '#right', 'second', '#left']),
+};
+
+export type TokenMachine = keyof typeof TOKEN_MACHINES;
