@@ -11,6 +11,21 @@ export async function bundleText(options) {
   return outputFiles[0].text;
 }
 
+/** Returns the paths of these modules, and of all modules that they load at once, except packages. */
+export async function staticImportsOf(entryPoints) {
+  const options = { entryPoints, platform: 'node', packages: 'external', outdir: ROOT };
+  const lazy = {
+    name: 'lazy',
+    setup({ onResolve }) {
+      onResolve({ filter: /^\./ }, ({ kind }) => {
+        return kind === 'dynamic-import' ? { external: true } : undefined;
+      });
+    },
+  };
+  const { metafile } = await build({ ...SHARED, ...options, plugins: [lazy], metafile: true });
+  return new Set(Object.keys(metafile.inputs).map((it) => resolve(ROOT, it)));
+}
+
 /** Returns the `path` and `text` of each output. The code ends with the licenses of its inputs. */
 export async function bundleWithNotices(options) {
   // The copy of msgpackr belongs to no package, and has its license in a legal comment.

@@ -1,17 +1,18 @@
 /**
  * Builds the bundles: for the main thread of a server or of a MapReduce job, for the threads of
- * built-in actors, for the attempts of built-in MapReduce apps, and for the live visualizer.
- * `bundle.ts` explains when they are used. `npm run build` runs this script after the compiler.
+ * built-in actors and of a user's system, for the attempts of built-in MapReduce apps, and for the
+ * live visualizer. `bundle.ts` explains when they are used. `npm run build` runs this script after
+ * the compiler.
  *
  * Bundles shorten the startup. A bundle has its own copy of every class, so actors that load a
- * user's module are not bundled. The actors' bundle is split into chunks, and a thread loads only
- * the chunks of its own actors.
+ * user's module are not bundled; `makeSystemBundle` is the exception. The actors' bundle is split
+ * into chunks, and a thread loads only the chunks of its own actors.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BUNDLED_ACTORS } from '../dist/src/runtime/platform/bundle.js';
-import { bundleWithNotices } from './bundler.mjs';
+import { BUNDLED_ACTORS, SYSTEM_THREAD } from '../dist/src/runtime/platform/bundle.js';
+import { bundleWithNotices, staticImportsOf } from './bundler.mjs';
 import { bundleInChunks } from './chunks.mjs';
 
 const DIST = fileURLToPath(new URL('../dist/', import.meta.url));
@@ -21,18 +22,20 @@ const OUT = join(DIST, 'bundles');
 const IMPORT_META_URL = /(?<!"[^"\n]*)import\.meta\.url/g;
 
 /** Rewrites `import.meta.url` to the module's original location, so that relative paths work. */
-const importMetaUrl = {
+const importMetaUrl = (urlOf) => ({
   name: 'places',
   setup({ onLoad }) {
     onLoad({ filter: /\.m?js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       const place = JSON.stringify(relative(OUT, path).replaceAll('\\', '/'));
-      const file = `require('node:path').join(__dirname, ${place})`;
-      const url = `require('node:url').pathToFileURL(${file}).href`;
-      return { contents: text.replaceAll(IMPORT_META_URL, url), loader: 'js' };
+      return { contents: text.replaceAll(IMPORT_META_URL, urlOf(place)), loader: 'js' };
     });
   },
-};
+});
+
+function urlInCommonJs(place) {
+  return `require('node:url').pathToFileURL(require('node:path').join(__dirname, ${place})).href`;
+}
 
 /** Keeps dynamic imports out of the bundle, except for those that match `inside`. */
 const externalLazyImports = (inside) => ({
@@ -62,8 +65,8 @@ function optionsOf(name, contents, plugins = []) {
     sourcemap: 'linked',
     sourcesContent: false,
     // Piscina starts its threads from a file in its own package. The other is never loaded.
-    external: ['piscina', './thread-modules.js'],
-    plugins: [...plugins, importMetaUrl],
+    external: ['piscina', './thread-modules.js', './system.mjs'],
+    plugins: [...plugins, importMetaUrl(urlInCommonJs)],
   };
 }
 
@@ -101,8 +104,50 @@ function makeActorBundle() {
   return bundleInChunks(optionsOf('actors', entry, [withThreadCode]));
 }
 
+/** Keeps these files out of the bundle. */
+const externalFiles = (files) => ({
+  name: 'files',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\./ }, ({ path, resolveDir }) => {
+      const file = join(resolveDir, path);
+      if (!files.has(file)) return undefined;
+      return { path: relative(OUT, file).replaceAll('\\', '/'), external: true };
+    });
+  },
+});
+
+/**
+ * The thread of a system loads a user's module. This bundle therefore leaves out XState, the loader,
+ * and all modules of `conclave/system`, so that the thread has one copy of their classes and state.
+ * Only an ES module can import those modules.
+ */
+async function makeSystemBundle() {
+  const roots = [
+    'services/system/index.js',
+    'runtime/loader/load.js',
+    'runtime/loader/compiled.js',
+  ];
+  const shared = await staticImportsOf(roots.map((it) => join(DIST, 'src', it)));
+  const entry = `
+    import runThread from './runtime/host/worker-entry.js';
+    import { UserModule } from './runtime/support/user-module.js';
+    import * as thread from './${SYSTEM_THREAD}';
+    export default (boot) => runThread(boot, async () => UserModule.of(thread));
+  `;
+  return bundleWithNotices({
+    ...optionsOf('system', entry),
+    format: 'esm',
+    outExtension: { '.js': '.mjs' },
+    packages: 'external',
+    plugins: [externalFiles(shared), importMetaUrl((it) => `new URL(${it}, import.meta.url).href`)],
+  });
+}
+
 const bundles = await Promise.all([
   makeActorBundle(),
+  makeSystemBundle(),
+  // `thread-entry.cts` explains why Piscina must not load an ES module itself.
+  make('system', "export default async (boot) => (await import('./system.mjs')).default(boot);"),
   make('serve', "export * from './tools/cli/run.js';", [
     externalLazyImports(/(serve-run|mapreduce-(filter|job|task))\.js$/),
   ]),
@@ -116,8 +161,8 @@ const bundles = await Promise.all([
 
 mkdirSync(OUT, { recursive: true });
 const obsolete = new Set(readdirSync(OUT));
-// The actors' entry point is replaced last, when all of its chunks exist.
-const isEntry = ({ path }) => basename(path) === 'actors.cjs';
+// The threads' entry points are replaced last, when all files that they load exist.
+const isEntry = ({ path }) => /^(actors|system)\.cjs$/.test(basename(path));
 for (const { path, text } of bundles.flat().sort((a, b) => isEntry(a) - isEntry(b))) {
   // A running server may start a thread at any time, and must not load a partial file.
   writeFileSync(`${path}.tmp`, text);

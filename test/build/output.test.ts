@@ -25,6 +25,17 @@ test('no chunk exports a variable, whose changes other chunks would miss', async
   );
 });
 
+test("the bundle for a system's threads has no second copy of the classes that users import", async (t) => {
+  const sources: string[] = JSON.parse(read(BUNDLES, 'system.mjs.map')).sources;
+  t.ok(sources.some((it) => it.endsWith('/system/stepper.ts')));
+  t.same(
+    sources.filter((it) =>
+      /node_modules|msgpackr|\/(support\/errors|loader\/compiled)\.ts$/.test(it),
+    ),
+    [],
+  );
+});
+
 test('the source maps of modules and chunks lead to the exact column', async (t) => {
   const files = ['../src/runtime/host/task-pool.js', ...chunks].map((it) => join(BUNDLES, it));
   const found = new Set<string | undefined>();

@@ -1,7 +1,8 @@
 /**
  * Locates the bundles that `build/bundles.mjs` makes. A bundle replaces the 100 to 200 modules that
  * a thread would otherwise resolve, read and link. A bundle has its own copy of every class, so a
- * thread can use one only if it loads no user code.
+ * thread can use one only if it loads no user code. The bundle for the threads of a system is the
+ * exception, because it leaves out the modules of `conclave/system`.
  */
 import { existsSync } from 'node:fs';
 
@@ -26,6 +27,9 @@ export const BUNDLED_ACTORS: readonly string[] = [
   'store/replicas/thread/controller-replica.js',
 ];
 
+/** The module that runs the actors of `startSystem`. */
+export const SYSTEM_THREAD = 'services/system/thread.js';
+
 /** Returns the URL of a bundle, or undefined if the build has no bundle with this name. */
 export function bundle(name: string): string | undefined {
   const file = new URL(`${name}.cjs`, BUNDLES);
@@ -44,5 +48,6 @@ export function isBuiltIn(module: URL | string): boolean {
 export function bundleOfActors(modules: readonly string[]): string | undefined {
   if (!modules.every(isBuiltIn)) return undefined;
   const paths = modules.map((module) => module.slice(SOURCES.href.length));
+  if (paths.length === 1 && paths[0] === SYSTEM_THREAD) return bundle('system');
   return paths.every((it) => BUNDLED_ACTORS.includes(it)) ? bundle('actors') : undefined;
 }

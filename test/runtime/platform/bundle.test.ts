@@ -15,5 +15,6 @@ test("bundle: threads that load user modules share the package's classes", (t) =
   );
   t.match(bundleOfActors([own, own]), /bundles\/actors\.cjs$/);
   t.match(bundleOfActors([]), /bundles\/actors\.cjs$/);
+  t.match(bundleOfActors([source('services/system/thread.js')]), /bundles\/system\.cjs$/);
   t.end();
 });
