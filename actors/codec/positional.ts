@@ -13,6 +13,12 @@ const packr = new Packr(FORMAT);
 const smallLists = new SmallLists();
 const copying = new Packr({ ...FORMAT, copyBuffers: true });
 
+/**
+ * msgpackr creates a `DataView` for each new input, which takes longer than decoding a short one.
+ * `decodeCopying` therefore decodes short inputs from this buffer.
+ */
+const shortInput = new Uint8Array(256);
+
 /** Plain data that can be encoded and decoded without loss. */
 export type Encodable =
   | null
@@ -63,7 +69,13 @@ export function decodePart(bytes: Uint8Array, start: number, end: number): unkno
 
 /** Like `decode`, but copies each binary field into its own buffer. */
 export function decodeCopying(bytes: Uint8Array): unknown {
-  const { buffer, byteOffset, length } = bytes;
+  const { length } = bytes;
+  if (length <= shortInput.length) {
+    shortInput.set(bytes);
+    // An incomplete input must not reach the bytes of an earlier one.
+    shortInput.fill(0, length);
+    return copying.unpack(shortInput, length);
+  }
   // Use a plain `Uint8Array`, because the fields of a `Buffer` would be `Buffer`s too.
-  return copying.unpack(new Uint8Array(buffer, byteOffset, length));
+  return copying.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, length));
 }

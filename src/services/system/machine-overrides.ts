@@ -1,8 +1,14 @@
 /**
- * XState has no option for two things that a system needs. These functions change the machine for
+ * XState has no option for three things that a system needs. These functions change the machine for
  * the duration of one synchronous call instead.
  */
-import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
+import type {
+  AnyEventObject,
+  AnyMachineSnapshot,
+  AnyStateMachine,
+  AnyStateNode,
+  AnyTransitionDefinition,
+} from 'xstate';
 import type { FreshData } from './plain-data.js';
 
 /** `next` selects the state's transition for an event. */
@@ -45,5 +51,23 @@ export function withoutWildcards(
     step();
   } finally {
     for (const state of states) Reflect.deleteProperty(state, 'next');
+  }
+}
+
+/** Calls `step`, in which the machine's first selection of transitions returns `selected`. */
+export function withSelection<T>(
+  machine: AnyStateMachine,
+  selected: AnyTransitionDefinition[],
+  step: () => T,
+): T {
+  const { getTransitionData } = machine;
+  machine.getTransitionData = () => {
+    machine.getTransitionData = getTransitionData;
+    return selected;
+  };
+  try {
+    return step();
+  } finally {
+    machine.getTransitionData = getTransitionData;
   }
 }

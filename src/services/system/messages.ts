@@ -103,7 +103,7 @@ export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject
   } catch (error) {
     throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
   }
-  const { written } = encoder.encodeInto(event.type, label);
+  const written = writeLabel(event.type);
   const payload = new Uint8Array(HEADER_BYTES + written + body.length);
   payload[0] = MARK;
   payload[1] = KINDS.indexOf(kind);
@@ -150,6 +150,17 @@ export function routeOf(payload: Uint8Array): Route | undefined {
   if (payload[0] !== ROUTED_MARK) return undefined;
   const [from = '', to = ''] = decoder.decode(payload.subarray(eventEnd(payload), -2)).split('\n');
   return { from, to };
+}
+
+/** Fills `label`, and returns its length. For ASCII, a loop is faster than the encoder. */
+function writeLabel(type: string): number {
+  const length = Math.min(type.length, LABEL_BYTES_MAX);
+  for (let at = 0; at < length; at++) {
+    const code = type.charCodeAt(at);
+    if (code > 0x7f) return encoder.encodeInto(type, label).written;
+    label[at] = code;
+  }
+  return length;
 }
 
 function kindOf(payload: Uint8Array): SystemMessage['kind'] | undefined {

@@ -5,17 +5,13 @@
  *
  * `test/services/system/generated.test.ts` checks that the result agrees with `createActor`.
  */
-import type {
-  AnyEventObject,
-  AnyMachineSnapshot,
-  AnyStateMachine,
-  AnyTransitionDefinition,
-} from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import type { Action, Actor, Inspection } from '../durable/xstate/internals.js';
 import type { SystemNames } from './addresses.js';
 import type { SystemActor } from './define.js';
+import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
 import { encodeMessage, RESTORED } from './messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from './peers.js';
@@ -78,8 +74,8 @@ export interface StepperOptions {
 /** The state of a stepper before a step. It shares its data with the machine. */
 interface Checkpoint {
   readonly snapshot: AnyMachineSnapshot;
-  readonly timers: readonly [string, Timer][];
-  readonly invokes: readonly [Invoke, unknown][];
+  readonly timers: Map<string, Timer>;
+  readonly invokes: Map<Invoke, unknown>;
 }
 
 /** The resolved parameters of `raise`, `sendTo` and `emit`. */
@@ -96,14 +92,16 @@ export class MachineStepper {
   #timers = new Map<string, Timer>();
   /** The pending invokes, each with the child that stands for it in the snapshot. */
   #invokes = new Map<Invoke, unknown>();
+  /** Whether a checkpoint has those two maps too. Most steps change neither; see `#unshare`. */
+  #isShared = false;
   readonly #options: StepperOptions;
-  readonly #scope: Parameters<AnyStateMachine['transition']>[2];
+  readonly #scope: ActorScope;
   /** The effects of the current step. Undefined between steps. */
   #effects: Effect[] | undefined;
   /** Events that the machine has sent to itself. As in XState, no other event can overtake them. */
   readonly #ownEvents: AnyEventObject[] = [];
   /** `self.send()` queues its event at once, but `sendTo(self)` only after the transition. */
-  readonly #deferredEvents: AnyEventObject[] = [];
+  #deferredEvents: AnyEventObject[] | undefined;
   /** An entry action runs before the invokes of its state start, so its events to them wait. */
   #earlySends: (SendParams & { readonly invoke: string })[] | undefined;
   /** As in XState, the first actions wait until `self.getSnapshot()` has a result. */
@@ -173,14 +171,16 @@ export class MachineStepper {
   }
 
   checkpoint(): Checkpoint {
-    return { snapshot: this.snapshot, timers: [...this.#timers], invokes: [...this.#invokes] };
+    this.#isShared = true;
+    return { snapshot: this.snapshot, timers: this.#timers, invokes: this.#invokes };
   }
 
   /** Undoes a failed step, apart from the changes that it has made to data in place. */
   rollBack({ snapshot, timers, invokes }: Checkpoint): void {
     this.snapshot = snapshot;
-    this.#timers = new Map(timers);
-    this.#invokes = new Map(invokes);
+    this.#timers = timers;
+    this.#invokes = invokes;
+    this.#isShared = true;
   }
 
   /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
@@ -206,6 +206,7 @@ export class MachineStepper {
   /** Removes a timer that has fired, and returns it. */
   takeTimer(name: string): Timer {
     const timer = this.#timers.get(name) as Timer;
+    this.#unshare();
     this.#timers.delete(name);
     this.#releaseId(timer.id);
     return timer;
@@ -217,11 +218,20 @@ export class MachineStepper {
 
   /** Removes an invoke that has settled. Returns false if the machine has already stopped it. */
   takeInvoke(invoke: Invoke): boolean {
+    this.#unshare();
     return this.#invokes.delete(invoke);
   }
 
   get #where(): string {
     return `the actor '${this.#options.name}'`;
+  }
+
+  /** Call this before each change to the maps of timers and invokes. */
+  #unshare(): void {
+    if (!this.#isShared) return;
+    this.#isShared = false;
+    this.#timers = new Map(this.#timers);
+    this.#invokes = new Map(this.#invokes);
   }
 
   #run(begin: () => void): Step {
@@ -231,7 +241,10 @@ export class MachineStepper {
     try {
       begin();
       while (this.snapshot.status === 'active') {
-        for (const event of this.#deferredEvents.splice(0)) this.#ownEvents.push(event);
+        if (this.#deferredEvents !== undefined) {
+          for (const event of this.#deferredEvents) this.#ownEvents.push(event);
+          this.#deferredEvents = undefined;
+        }
         const event = this.#ownEvents.shift();
         if (event === undefined) break;
         this.#transition(withSender({ ...event }, this.#options.name));
@@ -239,7 +252,7 @@ export class MachineStepper {
       if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
     } catch (error) {
       this.#ownEvents.length = 0;
-      this.#deferredEvents.length = 0;
+      this.#deferredEvents = undefined;
       throw this.#explained(error);
     } finally {
       this.#effects = undefined;
@@ -264,7 +277,7 @@ export class MachineStepper {
   }
 
   #transition(event: AnyEventObject): void {
-    this.#enter(this.#options.spec.machine.transition(this.snapshot, event, this.#scope));
+    this.#enter(transition(this.#options.spec.machine, this.snapshot, event, this.#scope));
   }
 
   #enter(snapshot: AnyMachineSnapshot): void {
@@ -295,7 +308,9 @@ export class MachineStepper {
     const { name, spec, host } = this.#options;
     const { event, to: target } = params;
     if (target === this.#scope.self) {
-      if (!this.#delay(params, { to: name })) this.#deferredEvents.push(event);
+      if (this.#delay(params, { to: name })) return;
+      this.#deferredEvents ??= [];
+      this.#deferredEvents.push(event);
     } else if (nameOfPeer(target) !== undefined) {
       const to = receiverOf(target as Peer, host.names, name);
       if (params.delay === undefined) this.#send(to, event);
@@ -348,6 +363,7 @@ export class MachineStepper {
 
   #setTimer(timer: Timer): void {
     const name = `${timer.event.type}#${++this.#timerCount}`;
+    this.#unshare();
     this.#timers.set(name, timer);
     this.#effects?.push({ type: 'setTimer', name, timer, micros: this.#schedule(timer) });
   }
@@ -369,6 +385,7 @@ export class MachineStepper {
   #cancelTimers(matches: (timer: Timer) => boolean): void {
     for (const [name, timer] of this.#timers) {
       if (!matches(timer)) continue;
+      this.#unshare();
       this.#timers.delete(name);
       this.#effects?.push({ type: 'cancelTimer', name });
     }
@@ -387,6 +404,7 @@ export class MachineStepper {
   }
 
   #invoke(invoke: Invoke, child: Pick<Actor, 'send'>): void {
+    this.#unshare();
     this.#invokes.set(invoke, child);
     this.#effects?.push({ type: 'invoke', invoke });
     // A machine can reach the child through `snapshot.children`.
@@ -400,6 +418,7 @@ export class MachineStepper {
     if (nameOfPeer(stopped) !== undefined) throw usage('stopChild cannot stop another actor');
     for (const [invoke, child] of this.#invokes) {
       if (child !== stopped) continue;
+      this.#unshare();
       this.#invokes.delete(invoke);
       this.#effects?.push({ type: 'stopInvoke', invoke });
       this.#cancelTimers((timer) => timer.invoke === invoke.id);

@@ -14,7 +14,9 @@ export interface Surroundings {
 
 export function generateMachine(x: any, random: Prng, around: Surroundings): AnyStateMachine {
   const states: any[] = [];
-  const root = generateStates(random, 'm', states);
+  // Half of the machines seldom use the features that the fast path leaves to XState.
+  const rarity = random.pick([1, 30]);
+  const root = generateStates(random, 'm', states, rarity);
   let labels = 0;
   const note = () => {
     const label = labels++;
@@ -23,61 +25,88 @@ export function generateMachine(x: any, random: Prng, around: Surroundings): Any
       trail: [...trail.slice(-8), `${label} ${event.type} ${event.output ?? event.error}`],
     }));
   };
-  const action = () => generateAction(x, random, around);
+  const action = () => generateAction(x, random, around, rarity);
+  // A guard that runs twice, or in another order, changes the list of actions.
+  const isEven = ({ context }: any) => {
+    around.act(`guard ${context.n}`);
+    return context.n % 2 === 0;
+  };
   const transition = () => ({
     ...(random.bernoulli(3, 4) && { target: `#${random.pick(states.slice(1)).id}` }),
-    ...(random.bernoulli(1, 5) && { guard: x.not(({ context }: any) => context.n % 2 === 0) }),
+    ...(random.bernoulli(1, 3) && { guard: random.pick([isEven, x.not(isEven)]) }),
     reenter: random.bernoulli(1, 4),
     actions: [action(), note(), action()],
   });
   for (const state of states.slice(1).filter(({ type }) => type !== 'history')) {
     state.entry = [note(), action()];
     state.exit = random.pick([[], note(), action()]);
+    state.tags = random.pick([[], [state.id]]);
+    if (state.initial) state.initial = { target: state.initial, actions: note() };
     if (state.type === 'final') continue;
     const events = EVENTS.filter(() => random.bernoulli(1, 2));
     state.on = Object.fromEntries(events.map((type) => [type, transition()]));
-    if (random.bernoulli(1, 3)) state.after = { [random.pick([10, 25, 'dynamic'])]: transition() };
+    const delay = random.bernoulli(1, 3 * rarity) ? 'dynamic' : random.pick([10, 25]);
+    if (random.bernoulli(1, 3)) state.after = { [delay]: transition() };
     if (state.states) state.onDone = { actions: note() };
-    if (random.bernoulli(1, 4)) {
+    if (random.bernoulli(1, 4 * rarity)) {
       const guard = ({ context }: any) => context.n % 17 === 0 && context.n < 500;
       state.always = { ...transition(), guard };
     }
-    if (!random.bernoulli(1, 3)) continue;
+    if (!random.bernoulli(1, 3 * rarity)) continue;
     const input = ({ context }: any) => `${state.id} ${context.n}`;
     state.invoke = { src: 'promise', input, onDone: transition(), onError: transition() };
   }
   const delays = { dynamic: ({ context }: any) => 5 + 10 * (context.n % 4) };
-  return x.setup({ actors: { promise: around.promise }, delays }).createMachine({
+  const actions = {
+    act: (_: unknown, text: string) => around.act(text),
+    add: x.assign({ n: ({ context }: any, count: number) => context.n + count }),
+  };
+  return x.setup({ actors: { promise: around.promise }, actions, delays }).createMachine({
     ...root,
     context: { n: 1, trail: [] },
     output: ({ context }: any) => context.n,
-    on: { '*': { actions: note() } },
+    on: { a: transition(), b: transition(), '*': { actions: note() } },
   });
 }
 
-function generateStates(random: Prng, id: string, all: any[]): object {
+/** Returns a list that gains the type of each event for which XState takes the step. */
+export function watchInterpreter(machine: AnyStateMachine): string[] {
+  const types: string[] = [];
+  const original = machine.transition;
+  const transition: typeof original = (snapshot, event, scope) => {
+    types.push(event.type);
+    return original(snapshot, event, scope);
+  };
+  // With another name than XState's own bound method, the function would turn the fast path off.
+  machine.transition = transition.bind(machine);
+  return types;
+}
+
+function generateStates(random: Prng, id: string, all: any[], rarity: number): object {
   const state: any = { id };
   all.push(state);
   if (id.length > 3 || (id.length > 1 && random.bernoulli(1, 2))) return state;
   state.states = Object.fromEntries(
-    [...'pq'].map((it) => [it, generateStates(random, id + it, all)]),
+    [...'pq'].map((it) => [it, generateStates(random, id + it, all, rarity)]),
   );
   if (random.bernoulli(1, 3)) return Object.assign(state, { type: 'parallel' });
   const history = { type: 'history', history: random.pick(['deep', 'shallow']) };
-  for (const extra of [history, { type: 'final' }].filter(() => random.bernoulli(id.length, 3))) {
+  const isAdded = () => random.bernoulli(id.length, 3 * rarity);
+  for (const extra of [history, { type: 'final' }].filter(isAdded)) {
     state.states[extra.type] = { id: id + extra.type, ...extra };
     all.push(state.states[extra.type]);
   }
   return Object.assign(state, { initial: 'p' });
 }
 
-function generateAction(x: any, random: Prng, { other, act }: Surroundings): unknown {
+function generateAction(x: any, random: Prng, around: Surroundings, rarity: number): unknown {
+  const { other, act } = around;
   const type = random.pick(EVENTS);
   const event = ({ context }: any) => ({ type, n: context.n });
   const later = { id: random.pick(['x', 'y', undefined]), delay: random.pick([1, 15, 'dynamic']) };
-  return random.pick([
-    x.raise({ type: 'raised' }),
-    x.raise(event, later),
+  const ordinary = [
+    { type: 'act', params: ({ context }: any) => `named ${context.n}` },
+    { type: 'add', params: 2 },
     x.cancel(random.pick(['x', 'y'])),
     x.emit(event),
     x.sendTo(other, event),
@@ -86,9 +115,14 @@ function generateAction(x: any, random: Prng, { other, act }: Surroundings): unk
     x.sendTo(({ self }: any) => self, event, later),
     ({ self }: any) => self.send({ type: 'direct' }),
     ({ context, self }: any) => act(`${context.n} ${self.getSnapshot().context.n}`),
+  ];
+  const unusual = [
+    x.raise({ type: 'raised' }),
+    x.raise(event, later),
     x.enqueueActions(({ enqueue, check }: any) => {
       if (check(x.stateIn('#mp'))) enqueue.sendTo(other, event);
       enqueue(() => act('enqueued'));
     }),
-  ]);
+  ];
+  return random.pick(random.bernoulli(1, 4 * rarity) ? unusual : ordinary);
 }

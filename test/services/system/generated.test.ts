@@ -1,16 +1,17 @@
 import { deepStrictEqual } from 'node:assert';
+import { isDeepStrictEqual } from 'node:util';
 import { test } from 'tap';
 import * as oldest from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { peer } from '../../../src/services/system/index.js';
-import { EVENTS, generateMachine } from './generated-machine.js';
+import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.js';
 import { TestHost } from './test-host.js';
 
 /** The name is a variable, because TypeScript cannot compare the types of two copies of XState. */
 const NEWEST = 'xstate-newest';
 const newest: typeof oldest = await import(NEWEST);
 
-const SEEDS = Number(process.env['SEEDS'] ?? 30);
+const SEEDS = Number(process.env['SEEDS'] ?? 60);
 const STEPS = 30;
 /** The timers of some machines multiply in each step. */
 const TIMERS_MAX = 100;
@@ -41,12 +42,19 @@ function startReference(x: typeof oldest, seed: number) {
   return { actor: actor.start(), seen, promises, timers, clock };
 }
 
-function essenceOf({ value, context, status, output }: oldest.AnyMachineSnapshot) {
-  return { value, context, status, output };
+function essenceOf({ value, context, status, output, tags }: oldest.AnyMachineSnapshot) {
+  return { value, context, status, output, tags };
 }
 
-/** Returns the number of steps that it compared. */
-async function compare(seed: number, persist: boolean): Promise<number> {
+/** Counts the steps that were compared, and the events of them that took the fast path. */
+interface Counts {
+  steps: number;
+  events: number;
+  keepingState: number;
+  changingState: number;
+}
+
+async function compare(seed: number, persist: boolean, counts: Counts): Promise<void> {
   const x = seed % 2 ? oldest : newest;
   const { actor, seen, promises, timers, clock } = startReference(x, seed);
   const actions: string[] = [];
@@ -55,12 +63,14 @@ async function compare(seed: number, persist: boolean): Promise<number> {
   const spec = { machine: generateMachine(x, stream(seed, 'machine'), around), persist };
   const random = stream(seed, 'steps');
   const isActive = () => actor.getSnapshot().status === 'active';
+  const interpreted = watchInterpreter(spec.machine);
   let host = new TestHost(spec);
   for (let step = 0; ; step++) {
     const { sent, emitted, snapshot } = host.sync();
     deepStrictEqual(essenceOf(snapshot), essenceOf(actor.getSnapshot()));
     deepStrictEqual({ sent, emitted, actions }, seen);
-    if (step === STEPS || timers.size > TIMERS_MAX || !isActive()) return step;
+    if (step === STEPS || timers.size > TIMERS_MAX || !isActive()) return;
+    counts.steps++;
     deepStrictEqual([...host.promises.keys()], [...promises.keys()]);
     deepStrictEqual(
       [...host.timers.values()],
@@ -89,7 +99,10 @@ async function compare(seed: number, persist: boolean): Promise<number> {
     } else {
       const event = { type: random.pick(EVENTS) };
       actor.send(event);
-      host.turn(event);
+      interpreted.length = 0;
+      const isSame = isDeepStrictEqual(snapshot.value, host.turn(event).snapshot.value);
+      counts.events++;
+      if (interpreted.length === 0) counts[isSame ? 'keepingState' : 'changingState']++;
     }
   }
 }
@@ -97,12 +110,15 @@ async function compare(seed: number, persist: boolean): Promise<number> {
 for (const persist of [false, true]) {
   const restarts = persist ? ', also across restarts' : '';
   test(`system: generated machines behave as under createActor${restarts}`, async (t) => {
-    let steps = 0;
+    const counts = { steps: 0, events: 0, keepingState: 0, changingState: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
-      steps += await compare(seed, persist).catch((error) => {
+      await compare(seed, persist, counts).catch((error) => {
         throw new Error(`seed ${seed}: ${error.stack}`);
       });
     }
-    t.ok(steps > (SEEDS * STEPS) / 2, 'most machines stay active');
+    t.comment(JSON.stringify(counts));
+    t.ok(counts.steps > (SEEDS * STEPS) / 2, 'most machines stay active');
+    t.ok(counts.keepingState > counts.events / 4, 'the fast path often keeps the state');
+    t.ok(counts.changingState > counts.events / 20, 'the fast path often changes the state');
   });
 }

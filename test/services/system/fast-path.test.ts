@@ -1,0 +1,181 @@
+import { deepStrictEqual } from 'node:assert';
+import { test } from 'tap';
+import * as x from 'xstate';
+import { stream } from '../../../src/runtime/random/prng.js';
+import { threadNames } from '../../../src/services/system/addresses.js';
+import { peer } from '../../../src/services/system/index.js';
+import { copiedData } from '../../../src/services/system/plain-data.js';
+import { MachineStepper, type Step } from '../../../src/services/system/stepper.js';
+import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.js';
+
+const SEEDS = Number(process.env['SEEDS'] ?? 60);
+const STEPS = 40;
+
+function startStepper(
+  machine: x.AnyStateMachine,
+  log = (_: unknown): unknown => 0,
+): MachineStepper {
+  const names = threadNames({ actors: { me: 0, other: 0 } }, '');
+  const stepper = new MachineStepper({
+    name: 'me',
+    spec: { machine },
+    host: { names, log: (_, ...values) => log(values), unixMs: () => 0, freshData: copiedData },
+    sendLate() {},
+  });
+  stepper.initial();
+  return stepper;
+}
+
+/** The text also has the order of the keys, which decides the bytes of a record. */
+function textOf(snapshot: x.AnyMachineSnapshot): string {
+  const { _nodes: states, children } = snapshot;
+  const json = { ...(snapshot.toJSON() as object), children: Object.keys(children) };
+  const text = JSON.stringify(json, (key, value) => {
+    return key === 'historyValue' ? Object.entries(value).map(idsOfEntry) : value;
+  });
+  return `${text} ${states.map(({ id }) => id)} ${Object.keys(snapshot)}`;
+}
+
+function idsOfEntry([key, states]: [string, unknown]): string {
+  return `${key} ${(states as x.AnyStateNode[]).map(({ id }) => id)}`;
+}
+
+function outcomeOf(stepper: MachineStepper, type: string): unknown {
+  const before = stepper.snapshot;
+  let step: Step;
+  try {
+    step = stepper.step({ type });
+  } catch (error) {
+    return String(error);
+  }
+  const effects = step[1].map((it) => {
+    return it.type === 'microstep' ? { ...it, snapshot: textOf(it.snapshot) } : it;
+  });
+  return { snapshot: textOf(step[0]), isNew: step[0] !== before, effects };
+}
+
+/** Takes each step with and without the fast path. `calls` receives the calls of user code. */
+function compare(machine: x.AnyStateMachine, types: readonly string[], calls: unknown[]): void {
+  const log = (values: unknown): unknown => calls.push(values);
+  // A wrapper never takes the fast path.
+  const steppers = [startStepper(machine, log), startStepper(Object.create(machine), log)];
+  calls.length = 0;
+  for (const type of types) {
+    if (steppers[0]?.snapshot.status !== 'active') return;
+    const [fast, plain] = steppers.map((it) => [outcomeOf(it, type), calls.splice(0)]);
+    deepStrictEqual(fast, plain);
+  }
+}
+
+test('fast path: generated machines have the same snapshots, effects and microsteps', async () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const calls: string[] = [];
+    const promise = x.fromPromise(async () => {});
+    const around = { other: peer('other'), promise, act: (text: string) => calls.push(text) };
+    const random = stream(seed, 'steps');
+    const types = Array.from({ length: STEPS }, () => random.pick(EVENTS));
+    try {
+      compare(generateMachine(x, stream(seed, 'machine'), around), types, calls);
+    } catch (cause) {
+      throw new Error(`seed ${seed}`, { cause });
+    }
+  }
+});
+
+test('fast path: a failing step has the same error, after the same calls', async (t) => {
+  const calls: unknown[] = [];
+  const note = (): unknown => calls.push('action');
+  const fail = (): never => {
+    throw new Error(`failure ${calls.push('fail')}`);
+  };
+  const spawns = x.assign(({ spawn }) => ({ child: spawn(x.fromPromise(async () => {})) }));
+  const on = {
+    guard: { guard: fail },
+    missingGuard: { guard: 'missing' },
+    action: { actions: [note, fail, note] },
+    params: { actions: [note, { type: 'named', params: fail }] },
+    assign: { actions: [note, x.assign({ count: fail })] },
+    spawn: { actions: [note, spawns] },
+    sendTo: { actions: [note, x.sendTo(() => 'child', { type: 'lost' })] },
+    log: { actions: x.log('text', 'label') },
+    entry: { target: '.b', actions: note },
+  };
+  const states = { a: { exit: note }, b: { entry: fail } };
+  const machine = x.createMachine({ on, initial: 'a', states } as never, {
+    actions: { named: note },
+  });
+  const interpreted = watchInterpreter(machine);
+  const types = [...Object.keys(on), 'unknown'];
+  compare(machine, types, calls);
+  t.same(interpreted, types, 'only the wrapper has used the interpreter');
+});
+
+test('fast path: XState takes the steps for which a transition has no more plans', async (t) => {
+  const keys = [...'abcdef'];
+  const region = (key: string): [string, object] => {
+    const states = { off: { on: { [key]: 'on' } }, on: { on: { [key]: 'off' } } };
+    return [key, { initial: 'off', states }];
+  };
+  const machine = x.createMachine({
+    type: 'parallel',
+    states: Object.fromEntries(keys.map(region)),
+  });
+  const interpreted = watchInterpreter(machine);
+  const random = stream(1, 'steps');
+  const types = Array.from({ length: 800 }, () => random.pick(keys));
+  compare(machine, types, []);
+  t.ok(interpreted.length > types.length && interpreted.length < 2 * types.length);
+});
+
+const counter = { context: { count: 0 }, on: { add: { actions: x.assign({ count: 1 }) } } };
+
+test("fast path: a machine's own `transition` sees each event", async (t) => {
+  const seen: string[] = [];
+  class Subclass extends x.StateMachine<
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never,
+    never
+  > {
+    override transition(...given: [never, never, never]): never {
+      seen.push('subclass');
+      return super.transition(...given) as never;
+    }
+  }
+  const replaced: x.AnyStateMachine = x.createMachine(counter);
+  const { transition } = replaced;
+  replaced.transition = (...given) => {
+    seen.push('replaced');
+    return transition(...given);
+  };
+  for (const machine of [new Subclass(counter as never), replaced]) {
+    startStepper(machine as x.AnyStateMachine).step({ type: 'add' });
+  }
+  t.same(seen, ['subclass', 'replaced']);
+});
+
+test('fast path: XState takes every step if its internals differ', async (t) => {
+  const { resolve } = x.assign({}) as unknown as { resolve(...given: unknown[]): object[] };
+  // This `assign` stands for a later release, whose snapshots have one more field.
+  const later = Object.assign(x.assign({ count: 1 }), {
+    resolve: (...given: unknown[]) => [{ ...resolve(...given)[0], version: 6 }],
+  });
+  const same: x.AnyStateMachine = x.createMachine(counter);
+  const different = x.createMachine({ ...counter, on: { add: { actions: later } } } as never);
+  const interpreted = [same, different].map((machine) => {
+    const types = watchInterpreter(machine);
+    startStepper(machine).step({ type: 'add' });
+    return types;
+  });
+  t.same(interpreted, [[], ['add']]);
+});
