@@ -54,6 +54,20 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
       firstSeed: 4278,
     },
   },
+  'examples/chat.ts': {
+    'a room appends a repeated post': {
+      edit: ["guard: 'isNew', ", ''],
+      step: /(room#\w+ gets post\([^)]*\)).*\1/,
+    },
+    'a room does not store its lines': {
+      edit: ['machine: room, persist: true', 'machine: room'],
+      step: /room\S* (crashes|restarts)/,
+    },
+    'the server never repeats a post': {
+      edit: ["target: 'idle', actions: 'sendOldest'", "target: 'idle'"],
+      step: /server times out \(after 500\)/,
+    },
+  },
   'test/fixtures/systems/ring.ts': {
     'the ring forwards weaker candidates': {
       edit: ['=> beats(event, context)', '=> true'],
