@@ -130,6 +130,8 @@ export interface ActorBinding {
   readonly outlivesMachine?: boolean;
   /** @internal Lowers the number of inputs that a thread handles in one turn. */
   readonly turnInputsMax?: number;
+  /** @internal The actor writes no records, so it needs no files, even with a data directory. */
+  readonly storesNothing?: boolean;
   /** @internal Replaces the default sizes of the log's files. */
   readonly segmentSizes?: SegmentSizes;
   /**

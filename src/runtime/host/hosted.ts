@@ -315,9 +315,9 @@ export class Hosted {
     };
   };
 
-  #openLog({ isMostlyIdle, segmentSizes }: ActorBinding): ActorLog {
+  #openLog({ isMostlyIdle, segmentSizes, storesNothing }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
-    if (storageDir === undefined) return new MemoryLog();
+    if (storageDir === undefined || storesNothing) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
     if (error !== undefined) throw error;
     if (isReplica && journalError) throw failureError(journalError);

@@ -11,6 +11,8 @@ import { SnapshotReader } from './snapshot-reader.js';
 import { FAMILY_COUNTERS, type ThreadInput } from './thread-host.js';
 
 const DEFAULT_THREADS_MAX = 8;
+/** The router has 4,096 names. The others are for the application and for other servers. */
+const PLACEMENTS_MAX = 4000;
 
 /** One actor of the router: a named actor, or a partition of a family. */
 export interface Placement {
@@ -22,7 +24,7 @@ export interface Placement {
   readonly input: Pick<ThreadInput, 'name' | 'sharesThread' | 'feed' | 'crashLog' | 'partition'>;
 }
 
-/** Returns the placements by their names in the router. Throws `USAGE` for a bad option. */
+/** Returns the placements by their names in the router. Throws `USAGE` for a bad option or size. */
 export function place(system: SystemDefinition, options: SystemOptions): Map<Address, Placement> {
   const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir } = options;
   const half = Math.floor(availableParallelism() / 2);
@@ -30,6 +32,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   if (!Number.isInteger(threads) || threads < 1) {
     throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
   }
+  assertFits(system);
   const placements = new Map<Address, Placement>();
   let tenants = 0;
   const add = (name: string, spec: SystemActor, partition?: ThreadInput['partition']): void => {
@@ -60,4 +63,11 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
     for (let index = 0; index < PARTITIONS; index++) add(name, spec, { index, family });
   }
   return placements;
+}
+
+function assertFits({ actors, families = {} }: SystemDefinition): void {
+  const count = Object.keys(actors).length + PARTITIONS * Object.keys(families).length;
+  if (count <= PLACEMENTS_MAX) return;
+  const problem = `the system has ${count} named actors and partitions (${PARTITIONS} per family)`;
+  throw usage(`${problem}, and the limit is ${PLACEMENTS_MAX}; make similar actors one family`);
 }

@@ -19,6 +19,8 @@ import { loadMembers, type StoredMembers, unloadableError } from './stored-membe
 import { FAMILY_COUNTERS, SYSTEM_COUNTERS, type ThreadInput, threadHost } from './thread-host.js';
 
 const LOADING_POLL_MS = 2;
+/** A new log fills its first file with zeros, and a system may have thousands of named actors. */
+const ACTOR_SEGMENT_SIZES = { firstBytes: 16 * 1024, maxBytes: 32 * 1024 * 1024 };
 
 /** What all actors of this thread share. */
 interface LoadedSystem {
@@ -58,6 +60,8 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   if (partition !== undefined) return partitionOnThread(spec, input, hostOf, waitForOthers);
   return {
     ...machineBinding(spec, hostOf),
+    storesNothing: !spec.persist,
+    segmentSizes: ACTOR_SEGMENT_SIZES,
     beforeBoot: async (records) => {
       const last = lastRecordOf(spec, records);
       if (last !== undefined) decodeRecord(last, spec.machine);
@@ -87,6 +91,7 @@ function partitionOnThread(
   const stored: StoredMembers[] = [];
   return {
     ...partitionBinding(spec, hostOf, () => stored.pop() as StoredMembers),
+    storesNothing: !spec.persist,
     beforeBoot: async (records) => {
       const members = loadMembers(name, spec, records);
       const { unloadable } = members;

@@ -13,7 +13,8 @@ import {
 
 /** A record that would take a batch beyond this size starts the next batch. */
 export const FULL_BATCH_BYTES = limit('log.batchBytes', BODY_BYTES_MAX, [64, 2048]);
-const BUFFER_BYTES_FIRST = limit('log.firstBufferBytes', 64 * 1024, [64, 512]);
+/** The buffer grows with the batches. It starts small, because a thread may have many logs. */
+const BUFFER_BYTES_FIRST = limit('log.firstBufferBytes', 4 * 1024, [64, 512]);
 /** A buffer that has grown beyond this size is released after its batch is written. */
 const BUFFER_BYTES_KEPT = limit('log.keptBufferBytes', 4 * 1024 * 1024, [64, 1024]);
 
