@@ -8,6 +8,7 @@ import { startDurable } from '../src/entry/durable.js';
 import { startStore } from '../src/services/kv/index.js';
 import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
 import { durationOption } from './framework/options.js';
+import { drive, type Operation } from './peers/numbered-operations.js';
 import { workerHeapBytes } from './peers/worker-heaps.js';
 import { Sandbox } from './systems/sandbox.js';
 
@@ -44,21 +45,6 @@ const trial = createMachine({
   initial: 'running',
   states: { running: { after: { [MONTH_MS]: 'expired' } }, expired: { type: 'final' } },
 });
-
-type Operation = (number: number) => Promise<unknown>;
-
-/** Runs closed-loop senders, which number their operations from 0, while `goesOn` is true. */
-async function drive(
-  senders: number,
-  goesOn: (number: number) => boolean,
-  operation: Operation,
-): Promise<void> {
-  let next = 0;
-  const sender = async (): Promise<void> => {
-    while (goesOn(next)) await operation(next++);
-  };
-  await Promise.all(Array.from({ length: senders }, sender));
-}
 
 async function timed(operation: Operation, senders: number, ms: number) {
   const latenciesMs: number[] = [];

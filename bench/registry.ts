@@ -8,6 +8,7 @@ import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
 import { election } from './election.js';
 import { failover } from './failover.js';
+import { familiesBenchmark } from './families.js';
 import type { Benchmark } from './framework/benchmark.js';
 import { groupsBenchmark } from './groups.js';
 import { mailbox } from './mailbox.js';
@@ -44,6 +45,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   reads,
   storeBenchmark,
   durableBenchmark,
+  familiesBenchmark,
   amplification,
   recovery,
   restart,

@@ -1,0 +1,198 @@
+/**
+ * Measures a persistent family at three sizes: its rate under random events, compared with durable
+ * statecharts, and the memory and the restart of the largest size.
+ */
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { startDurable } from '../src/entry/durable.js';
+import { stream } from '../src/runtime/random/prng.js';
+import { startSystem } from '../src/services/system/index.js';
+import type { FamilyRestart } from './families-restart.js';
+import type orders from './families-system.js';
+import { EXPIRY_MS, order } from './families-system.js';
+import { type Benchmark, cellRow, type Row, type RunContext } from './framework/benchmark.js';
+import { durationOption } from './framework/options.js';
+import { drive } from './peers/numbered-operations.js';
+import { workerHeapBytes } from './peers/worker-heaps.js';
+import { Sandbox } from './systems/sandbox.js';
+
+const FAMILY = 'family';
+const DURABLE = 'durable statecharts';
+const CALLERS = 256;
+/** The systems take turns, so that a change in the machine's speed affects all of them. */
+const ROUNDS = 5;
+const WARM_UP_ROUNDS = 2;
+/** A long timeout, so that a disk stall does not trigger an election during the measurement. */
+const ELECTION_MS = [2_000, 4_000] as const;
+const MODULE = new URL('./families-system.js', import.meta.url);
+const RESTART = fileURLToPath(new URL('./families-restart.js', import.meta.url));
+const SHIFTED_CLOCK = fileURLToPath(new URL('./peers/shifted-clock.cjs', import.meta.url));
+
+/** A running system whose orders all exist. */
+interface Orders extends AsyncDisposable {
+  readonly system: typeof FAMILY | typeof DURABLE;
+  readonly count: number;
+  send(key: string, event: { readonly type: 'add' | 'check' }): Promise<unknown>;
+}
+
+const keyAt = (number: number): string => `order-${number}`;
+const caseOf = (count: number): string => `${count.toLocaleString('en-US')} members`;
+const rateName = (system: string, count: number): string => `${system}: ${caseOf(count)}`;
+
+function sizesOf({ option }: RunContext): [small: number, medium: number, large: number] {
+  const large = option('members');
+  return [Math.ceil(large / 100), Math.ceil(large / 10), large];
+}
+
+async function createAll(count: number, create: (key: string) => Promise<unknown>): Promise<void> {
+  await drive(
+    CALLERS,
+    (number) => number < count,
+    (number) => create(keyAt(number)),
+  );
+}
+
+/** The result also has `emptyBytes`, the memory of all threads before the first member existed. */
+async function startFamily(dataDir: string, count: number, context: RunContext) {
+  context.progress(`creating ${caseOf(count)}`);
+  const running = await startSystem<typeof orders>({ module: MODULE, dataDir });
+  const send: Orders['send'] = (key, event) => running.families.order.get(key).send(event);
+  const emptyBytes = await workerHeapBytes(context.signal);
+  await createAll(count, (key) => send(key, { type: 'add' }));
+  const close = (): Promise<void> => running.close();
+  return { system: FAMILY, count, send, emptyBytes, [Symbol.asyncDispose]: close } as const;
+}
+
+async function startInstances(dataDir: string, count: number): Promise<Orders> {
+  const options = { dataDir, replicas: 3, electionMs: ELECTION_MS };
+  const durable = await startDurable({ machines: { order }, ...options });
+  await createAll(count, (key) => durable.create('order', key));
+  const send: Orders['send'] = (key, event) => durable.get('order', key).send(event);
+  return { system: DURABLE, count, send, [Symbol.asyncDispose]: () => durable.close() };
+}
+
+async function timeRound({ count, send }: Orders, ms: number, seed: number) {
+  const random = stream(seed, 'keys');
+  const cpuBefore = process.cpuUsage();
+  const startMs = performance.now();
+  let events = 0;
+  const goesOn = (): boolean => performance.now() < startMs + ms;
+  await drive(CALLERS, goesOn, () => {
+    return send(keyAt(random.below(count)), { type: events++ % 2 === 0 ? 'add' : 'check' });
+  });
+  const { user, system } = process.cpuUsage(cpuBefore);
+  return {
+    events,
+    seconds: (performance.now() - startMs) / 1000,
+    cpuSeconds: (user + system) / 1e6,
+  };
+}
+
+async function measureRates(all: readonly Orders[], context: RunContext): Promise<Row[]> {
+  const ms = (1000 * context.option('duration')) / (all.length * (WARM_UP_ROUNDS + ROUNDS));
+  const results = all.map((it) => ({ it, rounds: [] as Awaited<ReturnType<typeof timeRound>>[] }));
+  for (let round = 1 - WARM_UP_ROUNDS; round <= ROUNDS; round++) {
+    context.progress(round < 1 ? 'warm-up' : `round ${round} of ${ROUNDS}`);
+    for (const { it: orders, rounds } of results) {
+      context.signal.throwIfAborted();
+      const result = await timeRound(orders, ms, context.seed + WARM_UP_ROUNDS + round);
+      if (round >= 1) rounds.push(result);
+    }
+  }
+  return results.flatMap(({ it: { system, count }, rounds }) => {
+    // A median would hide the rounds that have a compaction or a major garbage collection.
+    const row = (name: string, unit: string, time: 'seconds' | 'cpuSeconds'): Row => {
+      const total = (field: typeof time | 'events') =>
+        rounds.reduce((sum, it) => sum + it[field], 0);
+      const samples = rounds.map((it) => it.events / it[time]);
+      const cell = { case: caseOf(count), column: '', group: system };
+      return { name, unit, value: total('events') / total(time), samples, cell };
+    };
+    const name = rateName(system, count);
+    return [row(name, 'events/s', 'seconds'), row(`${name}, CPU`, 'events/CPU s', 'cpuSeconds')];
+  });
+}
+
+async function compareWith(largest: Orders, sandbox: Sandbox, context: RunContext): Promise<Row[]> {
+  const [small, medium] = sizesOf(context);
+  await using smallest = await startFamily(sandbox.directory(), small, context);
+  await using middle = await startFamily(sandbox.directory(), medium, context);
+  await using durable = await startInstances(sandbox.directory(), medium);
+  return await measureRates([smallest, middle, largest, durable], context);
+}
+
+async function measureRunning(sandbox: Sandbox, dataDir: string, context: RunContext) {
+  const count = context.option('members');
+  await using largest = await startFamily(dataDir, count, context);
+  const rates = await compareWith(largest, sandbox, context);
+  const bytes = ((await workerHeapBytes(context.signal)) - largest.emptyBytes) / count;
+  return [...rates, cellRow(`${caseOf(count)} after the load`, 'memory each', 'bytes', bytes)];
+}
+
+/** The second restart comes after all deadlines, so each member takes a step and stores it. */
+async function measureRestarts(sandbox: Sandbox, dataDir: string, context: RunContext) {
+  const count = context.option('members');
+  const rows: Row[] = [];
+  for (const [name, shiftMs, status] of [
+    ['restart', 0, 'active'],
+    ['restart, all timers overdue', 2 * EXPIRY_MS, 'done'],
+  ] as const) {
+    context.progress(name);
+    // Actor threads inherit a `--require` only from the environment.
+    sandbox.environment['NODE_OPTIONS'] = `--require ${JSON.stringify(SHIFTED_CLOCK)}`;
+    sandbox.environment['CLOCK_SHIFT_MS'] = String(shiftMs);
+    const child = sandbox.spawn([process.execPath, RESTART, dataDir], true);
+    let restart: FamilyRestart | undefined;
+    child.once('message', (message: FamilyRestart) => {
+      restart = message;
+    });
+    const [code] = await once(child, 'close');
+    if (restart?.[status] !== count) {
+      const found = `${restart?.[status] ?? 'none'} of ${count} members are ${status}`;
+      throw new Error(`the ${name} failed: ${found}, and its process exited with ${code}`);
+    }
+    rows.push(cellRow(name, 'time', 's', restart.seconds));
+    rows.push(cellRow(name, 'CPU time', 's', restart.cpuSeconds));
+  }
+  return rows;
+}
+
+export const familiesBenchmark: Benchmark = {
+  name: 'families',
+  description: 'a persistent family of actors: rate by size, memory, and restart',
+  options: [
+    { ...durationOption(28, 2), description: 'time for comparing the rates' },
+    {
+      name: 'members',
+      unit: 'members',
+      value: 100_000,
+      quick: 5_000,
+      range: [100, 500_000],
+      description: 'size of the largest family; the others have 10% and 1% of it',
+    },
+  ],
+  runs: { full: 3, quick: 1 },
+  warmUp: false,
+  rivalries: [
+    { ours: FAMILY, rivals: [DURABLE], better: { 'events/s': 'higher', 'events/CPU s': 'higher' } },
+  ],
+  comparisons: (context) => {
+    const [small, medium, large] = sizesOf(context);
+    return [
+      { of: rateName(FAMILY, large), to: rateName(FAMILY, small), atLeast: 2 / 3 },
+      { of: rateName(FAMILY, medium), to: rateName(DURABLE, medium) },
+    ];
+  },
+  notes: ({ option }) => [
+    'A family keeps one copy, and durable statecharts keep three. CPU time includes the callers. ' +
+      "Memory is the threads' heaps and buffers after garbage collection. A restart lasts from " +
+      `the start of a new process until it has listed its ${caseOf(option('members'))}.`,
+  ],
+  run: (context) => {
+    return Sandbox.run(context.signal, async (sandbox) => {
+      const dataDir = sandbox.directory();
+      const running = await measureRunning(sandbox, dataDir, context);
+      return [...running, ...(await measureRestarts(sandbox, dataDir, context))];
+    });
+  },
+};
