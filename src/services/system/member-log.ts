@@ -21,13 +21,13 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const header = new Uint8Array(0xffff);
 
-/** The last record of a member. */
+/** The last record of a member. It changes in place, so a step leaves less long-lived garbage. */
 interface Entry {
-  readonly record: Uint8Array;
+  record: Uint8Array;
   /** Its size in the log. */
-  readonly bytes: number;
+  bytes: number;
   /** The token of its write, or 0 if an earlier incarnation wrote it. */
-  readonly token: number;
+  token: number;
 }
 
 interface Compaction {
@@ -137,8 +137,14 @@ export class MemberLog {
 
   #note(member: Address, record: Uint8Array | undefined, bytes: number): void {
     this.#logBytes += bytes;
-    this.#liveBytes += (record ? bytes : 0) - (this.#live.get(member)?.bytes ?? 0);
+    const entry = this.#live.get(member);
+    this.#liveBytes += (record ? bytes : 0) - (entry?.bytes ?? 0);
     if (record === undefined) this.#live.delete(member);
-    else this.#live.set(member, { record, bytes, token: this.#token });
+    else if (entry === undefined) this.#live.set(member, { record, bytes, token: this.#token });
+    else {
+      entry.record = record;
+      entry.bytes = bytes;
+      entry.token = this.#token;
+    }
   }
 }

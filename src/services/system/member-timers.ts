@@ -3,7 +3,6 @@
  * timers, so it gets only one, for the earliest deadline here.
  */
 import { BinaryHeap } from '../../../actors/binary-heap.js';
-import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Micros } from '../../../actors/ports.js';
 
 interface MemberTimer<Member> {
@@ -12,39 +11,45 @@ interface MemberTimer<Member> {
   readonly deadline: Micros;
   /** Breaks ties between equal deadlines: the timer that was set first fires first. */
   readonly sequence: number;
+  /** False once the timer has fired, or has been cancelled. */
+  isPending: boolean;
 }
 
 export class MemberTimers<Member> {
   /** A cancelled timer stays until it reaches the top, or the cancelled ones are the majority. */
   readonly #heap = new BinaryHeap<MemberTimer<Member>>(isBefore);
-  readonly #pending = new Map<Member, Map<string, MemberTimer<Member>>>();
+  /** Most members have one timer, for which a list of the exact size is far smaller than a map. */
+  readonly #pending = new Map<Member, readonly MemberTimer<Member>[]>();
   #pendingCount = 0;
   #sequence = 0;
 
   set(member: Member, name: string, deadline: Micros): void {
-    const timer = { member, name, deadline, sequence: this.#sequence++ };
+    const timer = { member, name, deadline, sequence: this.#sequence++, isPending: true };
     this.cancel(member, name);
-    getOrAdd(this.#pending, member, () => new Map()).set(name, timer);
+    this.#pending.set(member, this.#pending.get(member)?.concat(timer) ?? [timer]);
     this.#pendingCount++;
     this.#heap.push(timer);
   }
 
   has(member: Member, name: string): boolean {
-    return this.#pending.get(member)?.has(name) === true;
+    return this.#pending.get(member)?.some((timer) => timer.name === name) === true;
   }
 
   cancel(member: Member, name: string): void {
     const timers = this.#pending.get(member);
-    if (!timers?.delete(name)) return;
-    if (timers.size === 0) this.#pending.delete(member);
-    if (this.#heap.size > 2 * --this.#pendingCount) this.#heap.filter((it) => this.#isPending(it));
+    const at = timers?.findIndex((timer) => timer.name === name) ?? -1;
+    if (timers === undefined || at < 0) return;
+    (timers[at] as MemberTimer<Member>).isPending = false;
+    if (timers.length === 1) this.#pending.delete(member);
+    else this.#pending.set(member, timers.toSpliced(at, 1));
+    if (this.#heap.size > 2 * --this.#pendingCount) this.#heap.filter((it) => it.isPending);
   }
 
   /** The earliest deadline, or undefined if no timer is set. */
   next(): Micros | undefined {
     for (;;) {
       const first = this.#heap.peek();
-      if (first === undefined || this.#isPending(first)) return first?.deadline;
+      if (first === undefined || first.isPending) return first?.deadline;
       this.#heap.pop();
     }
   }
@@ -55,10 +60,6 @@ export class MemberTimers<Member> {
     const timer = this.#heap.pop() as MemberTimer<Member>;
     this.cancel(timer.member, timer.name);
     return timer;
-  }
-
-  #isPending(timer: MemberTimer<Member>): boolean {
-    return this.#pending.get(timer.member)?.get(timer.name) === timer;
   }
 }
 

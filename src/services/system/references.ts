@@ -65,8 +65,12 @@ export class References {
     const read = (test: (it?: AnyMachineSnapshot) => boolean, options: Required<CallOptions>) => {
       return reader.waitFor(name, test, options) as Promise<AnyMachineSnapshot>;
     };
+    // An application may get a reference for each call, and a spread here is slow in V8.
+    const { send, ask } = this.remote(name);
     return {
-      ...this.remote(name),
+      name,
+      send,
+      ask,
       getSnapshot: async (options) => read(() => true, this.#checked('getSnapshot', options)),
       subscribe: (listener) => reader.subscribe(name, listener),
       waitFor: async (test, options) => {
@@ -82,7 +86,9 @@ export class References {
       name,
       get: (key): MemberRef => {
         const address = memberAddress(name, key);
-        return Object.assign(this.actor(address, this.#names.partitionOf(name, key)), { key });
+        const placed = this.#names.partitionOf(name, key);
+        const { send, ask, getSnapshot, subscribe, waitFor } = this.actor(address, placed);
+        return { name: address, send, ask, getSnapshot, subscribe, waitFor, key };
       },
       list: async (options) => {
         const checked = this.#checked('list', options);
