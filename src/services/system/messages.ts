@@ -17,6 +17,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
 import { decodeStructured, encodeStructured } from '../replicated/structured.js';
+import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
 
 /** These identify the formats. Another version needs another mark. */
 const MARK = 0xe5;
@@ -78,6 +79,7 @@ export const LOSSLESS = {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const label = new Uint8Array(LABEL_BYTES_MAX);
+const flatEvent = new Uint8Array(FLAT_BYTES_MAX);
 const routeBytes = new Uint8Array(0xffff);
 
 /** Throws `USAGE` if the value is not an event that code outside a machine may send to it. */
@@ -97,19 +99,23 @@ export function assertEvent(event: AnyEventObject): void {
 /** Throws `USAGE` if the value is not an event, or cannot be encoded. */
 export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject): Uint8Array {
   assertEvent(event);
-  let body: Uint8Array;
+  let flatBytes: number | undefined;
+  let body: Uint8Array = flatEvent;
   try {
-    body = encodeStructured(event, LOSSLESS, encodeInPool);
+    flatBytes = writeFlatEvent(event, flatEvent);
+    if (flatBytes === undefined) body = encodeStructured(event, LOSSLESS, encodeInPool);
   } catch (error) {
     throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
   }
   const written = writeLabel(event.type);
-  const payload = new Uint8Array(HEADER_BYTES + written + body.length);
+  const start = HEADER_BYTES + written;
+  const payload = new Uint8Array(start + (flatBytes ?? body.length));
   payload[0] = MARK;
   payload[1] = KINDS.indexOf(kind);
   payload[2] = written;
   for (let at = 0; at < written; at++) payload[HEADER_BYTES + at] = label[at] as number;
-  payload.set(body, HEADER_BYTES + written);
+  if (flatBytes === undefined) payload.set(body, start);
+  else for (let at = 0; at < flatBytes; at++) payload[start + at] = body[at] as number;
   return payload;
 }
 
