@@ -79,7 +79,7 @@ export const STEPS: readonly Step[] = [
     ...timed('server', `${THROUGHPUT} --against redis`, 30, 12),
     omitted: /^(writes|reads|write latency)$/,
   },
-  { ...sized('mailbox', 120, '--quick'), omitted: /^one pair$/ },
+  { ...sized('mailbox', 180, '--quick'), omitted: /^one pair$/ },
   sized('mapreduce', 320, '--size 50 --option log=200', '--size 1 --option log=1'),
   sized('store', 520, '--against etcd', '--against etcd --quick'),
   ...atDistance('zones', 1),
