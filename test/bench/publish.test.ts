@@ -51,6 +51,7 @@ const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   // The paper's times are quoted from other hardware, so they are neither wins nor losses.
   election: /^(serve, |(paper, )?\d+–\d+ ms, )/,
   failover: /^conclave: (thread|SIGSTOP (after a slow sync|of a clerk's server)), |trials$|load$/,
+  families: /^family: 1(00)?,000 members|, memory each$|^restart/,
   mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
 };
 
