@@ -70,8 +70,9 @@ export function hashOf(text: string): number {
 /** `family` may end in `@SERVER`. Throws `USAGE` for a bad key. */
 export function memberAddress(family: string, key: string): Address {
   if (typeof family !== 'string' || typeof key !== 'string') {
-    const given = `got values of type ${typeof family} and ${typeof key}`;
-    throw usage(`a member needs a family and a key as strings, but ${given}; use String(id)`);
+    const part = typeof family === 'string' ? `a key of the family '${family}'` : 'a family';
+    const given = typeof family === 'string' ? typeof key : typeof family;
+    throw usage(`${part} must be a string, but its type is ${given}; use String(id)`);
   }
   if (key.length > KEY_LENGTH_MAX) {
     const limit = `the limit is ${KEY_LENGTH_MAX}; use a shorter key, or a hash of it`;

@@ -143,7 +143,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return;
     }
     const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
-    const advice = 'Remove the member, or restart its family';
+    const advice = 'Fix the cause and restart its family, or remove the member';
     const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
     this.#failures.set(member, failure);
     this.outbox.whenStored(() => this.host.publishFailure(name, failure));

@@ -18,7 +18,10 @@ export function receiverOf(target: Peer, names: SystemNames, sender: Address): A
   const { $peer: address } = target;
   if (actors.has(address) || address === APPLICATION) return address;
   const refuse = (advice: string): never => {
-    throw usage(`the actor '${sender}' sends to the unknown actor '${address}'; ${advice}`);
+    const { family } = memberOf(address) ?? {};
+    const isFamily = family !== undefined && serverOf(address) === '';
+    const unknown = isFamily ? `family '${family}'` : `actor '${address}'`;
+    throw usage(`the actor '${sender}' sends to the unknown ${unknown}; ${advice}`);
   };
   const server = serverOf(address);
   if (server !== '' && names.server === '') {

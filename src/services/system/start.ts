@@ -136,12 +136,14 @@ async function load(url: string): Promise<SystemDefinition> {
   }
 }
 
-function warnOfUnusedState({ system, placements }: OpenSystem, dataDir: string): void {
-  const names = unusedState(dataDir, placements.keys());
+function warnOfUnusedState({ definition, system, placements }: OpenSystem, dataDir: string): void {
+  const specs = { ...definition.actors, ...definition.families };
+  const persistent = [...placements].filter(([, { input }]) => specs[input.name]?.persist);
+  const names = unusedState(dataDir, new Map(persistent).keys());
   if (names.length === 0) return;
   const message =
-    `${dataDir} has the stored state of ${listOf(names)}, which the module lacks. The state is ` +
-    'kept, but a renamed actor or family starts empty. To use the state, restore the name';
+    `${dataDir} has the stored state of ${listOf(names)}, which the module does not load. The ` +
+    "state is unchanged. To use it, restore the earlier name, with 'persist: true'";
   system.warn(UNUSED_STATE_EVENT, message, { names });
 }
 

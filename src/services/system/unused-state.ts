@@ -8,7 +8,7 @@ import { ownerOf } from './addresses.js';
 import { MEMBER_RECORD } from './member-log.js';
 import { isActorRecord } from './records.js';
 
-/** Returns the names of the actors and families. `used` has the router's names of the module. */
+/** Returns the names of the actors and families. `used` has the router's persistent actors. */
 export function unusedState(dataDir: string, used: Iterable<Address>): string[] {
   const known = new Set([...used].map(directoryNameOf));
   const names = readdirSync(join(dataDir, ACTORS)).flatMap((directory) => {

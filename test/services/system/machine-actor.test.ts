@@ -2,7 +2,13 @@
 import { runInNewContext } from 'node:vm';
 import { test } from 'tap';
 import * as xstate from 'xstate';
-import { defineSystem, peer, sender, senderOf } from '../../../src/services/system/index.js';
+import {
+  defineSystem,
+  member,
+  peer,
+  sender,
+  senderOf,
+} from '../../../src/services/system/index.js';
 import { encodeMessage } from '../../../src/services/system/messages.js';
 import { message, TestHost } from './test-host.js';
 
@@ -192,6 +198,7 @@ test('system: an unsupported feature inside a function is refused at its step', 
     'without peer': enqueued((it) => it.sendTo('other', go)),
     "action 'typo'": enqueued((it) => it('typo')),
     "unknown actor 'typo'; the actors are me, other": x.sendTo(peer('typo'), go),
+    "unknown family 'typo'; the actors are me, other": x.sendTo(member('typo', 'a'), go),
     "'server' option": x.sendTo(peer('a@b'), go),
     'internal to XState': x.sendTo(sender, { type: 'xstate.stop' }),
     'only a restart causes': x.sendTo(sender, { type: 'conclave.restored' }),

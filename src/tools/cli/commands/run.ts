@@ -27,7 +27,7 @@ const options = {
   }),
   shareThreads: toggle('--share-threads', 'run the named actors on those threads too'),
   httpPort: port('--http-port <port>', {
-    text: serve.options.httpPort.text,
+    text: 'the port of the visualizer; on 127.0.0.1 only; 0 picks a free port',
     shown: '8080, or a free port',
   }),
   http: serve.options.http,
