@@ -15,11 +15,13 @@ export function writeFlatEvent(event: object, bytes: Uint8Array): number | undef
     return undefined;
   const keys = Object.keys(event);
   if (keys.length > FIELDS_MAX) return undefined;
+  // A getter may send another event, which would overwrite `bytes`. So all getters run first.
+  const values = Object.values(event);
   bytes[0] = 0x80 | keys.length;
   let at: number | undefined = 1;
-  for (const key of keys) {
-    at = key === '__proto__' ? undefined : writeValue(key, bytes, at);
-    if (at !== undefined) at = writeValue((event as Record<string, unknown>)[key], bytes, at);
+  for (let index = 0; index < keys.length; index++) {
+    at = keys[index] === '__proto__' ? undefined : writeValue(keys[index], bytes, at);
+    if (at !== undefined) at = writeValue(values[index], bytes, at);
     if (at === undefined) return undefined;
   }
   return at;

@@ -41,7 +41,12 @@ export function planOf(
   const known = getOrAdd(plans, transition, () => []);
   for (const plan of known) if (isSameList(plan.from, snapshot._nodes)) return plan;
   if (known.length === PLANS_MAX) return undefined;
-  known.push(computePlan(snapshot, transition));
+  try {
+    known.push(computePlan(snapshot, transition));
+  } catch {
+    // The skeleton has no history, so it can fail on a default target that the machine never uses.
+    known.push({ from: snapshot._nodes, actions: undefined });
+  }
   return known.at(-1);
 }
 

@@ -110,6 +110,14 @@ test('fast path: a failing step has the same error, after the same calls', async
   t.same(interpreted, types, 'only the wrapper has used the interpreter');
 });
 
+test('fast path: a history state with a bad default works once it has a history', async () => {
+  for (const h of [{ type: 'history' }, { type: 'history', target: 'gone' }] as const) {
+    const inside = { initial: 'h', on: { out: 'outside' }, states: { h, a: {}, b: {} } };
+    const states = { outside: { on: { first: 'inside.b', back: 'inside' } }, inside };
+    compare(x.createMachine({ initial: 'outside', states }), ['first', 'out', 'back'], []);
+  }
+});
+
 test('fast path: XState takes the steps for which a transition has no more plans', async (t) => {
   const keys = [...'abcdef'];
   const region = (key: string): [string, object] => {

@@ -46,3 +46,13 @@ test('messages: decoding shares no bytes with the previous or the next message',
   decodeMessage(payloadOf(2));
   t.same(first?.event['data'], Uint8Array.of(1));
 });
+
+test('flat events: a getter that sends another event does not change its own', async (t) => {
+  const event = {
+    type: 'outer',
+    get id() {
+      return encodeMessage('event', { type: 'audit', no: 9 }).length > 0;
+    },
+  };
+  t.same(decodeMessage(encodeMessage('event', event))?.event, { type: 'outer', id: true });
+});
