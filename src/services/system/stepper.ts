@@ -60,6 +60,8 @@ export interface StepperHost {
   unixMs(): number;
   /** Called at each start without a stored state, for the input and the initial context. */
   freshData(self: object): FreshData;
+  /** Receives each microstep, even if no transition takes its event. */
+  onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
 }
 
 export interface StepperOptions {
@@ -425,12 +427,13 @@ export class MachineStepper {
     }
   }
 
-  #inspect({ type, snapshot, _transitions: transitions = [] }: Inspection): void {
+  #inspect({ type, event, snapshot, _transitions: transitions = [] }: Inspection): void {
     if (type !== '@xstate.microstep') return;
     if (++this.#microsteps > MICROSTEPS_MAX) {
       const advice = "look for a cycle of 'always' transitions, raised events or events to self";
       throw usage(`${this.#where} took ${MICROSTEPS_MAX} transitions in one step; ${advice}`);
     }
+    this.#options.host.onMicrostep?.(event as AnyEventObject, transitions);
     if (transitions.length === 0) return;
     this.#effects?.push({ type: 'microstep', snapshot: snapshot as never, transitions });
   }
