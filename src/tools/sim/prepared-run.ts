@@ -137,10 +137,11 @@ export class PreparedRun {
     });
   }
 
-  /** Runs to the end or past `untilMicros`, and returns the first violation or exception. */
-  runToViolation(untilMicros = Infinity): Violation | undefined {
+  /** Runs to the end or past a limit, and returns the first violation or exception. */
+  runToViolation(untilMicros = Infinity, eventsMax = Infinity): Violation | undefined {
+    const { kernel } = this.sim;
     try {
-      while (this.sim.now <= untilMicros && this.phases.advance());
+      while (kernel.now <= untilMicros && kernel.steps <= eventsMax && this.phases.advance());
     } catch (error) {
       this.sim.violate('exception', messageOf(error));
     }

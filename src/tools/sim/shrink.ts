@@ -22,6 +22,18 @@ const SETUP_EVENTS = 600;
 /** The search ends after this many schedules without a gain, for each choice that is left. */
 const SCHEDULES = 60;
 
+/** A script is cheap to set up. Removing a fault may lengthen its run by a factor and margin. */
+const SCRIPT = { setupEvents: 100, factor: 2, marginEvents: 500 };
+/** The search among a script's variants goes on for longer while more faults than this are left. */
+const FEW_FAULTS = 4;
+const VARIANTS = 200;
+
+/** A run ends at the first of these limits. */
+interface Until {
+  readonly micros?: Micros;
+  readonly events?: number;
+}
+
 export interface RunSize {
   readonly faults: number;
   readonly operations: number;
@@ -55,7 +67,7 @@ interface FailedRun {
 
 /** Returns undefined if the run does not fail. */
 export function shrink(options: RunOptions, eventsMax = EVENTS_MAX): Shrunk | undefined {
-  const { failed } = attempt(options, undefined, Infinity);
+  const { failed } = attempt(options, undefined);
   return failed && new Shrinker(options, failed, eventsMax).search();
 }
 
@@ -64,7 +76,7 @@ function sizeOf(choices: readonly Choice[], nodes: number): RunSize {
   return { faults: count('fault'), operations: count('operation'), nodes };
 }
 
-function attempt(options: RunOptions, filter: ChoiceFilter | undefined, untilMicros: Micros) {
+function attempt(options: RunOptions, filter: ChoiceFilter | undefined, until: Until = {}) {
   const choices: Choice[] = [];
   const prepared = new PreparedRun({
     ...options,
@@ -75,7 +87,7 @@ function attempt(options: RunOptions, filter: ChoiceFilter | undefined, untilMic
       kernel.choices.watcher = (choice) => choices.push(choice);
     },
   });
-  const violation = prepared.runToViolation(untilMicros);
+  const violation = prepared.runToViolation(until.micros, until.events);
   const { nodes, durationMicros, sim } = prepared;
   const shape = { nodes, durationMicros, variant: options.variant ?? 0 };
   const { steps: events, fingerprint } = sim.kernel;
@@ -127,7 +139,7 @@ class Shrinker {
       original.violation.invariant === 'final'
     ) {
       // A check that fails without any operation expects the whole workload.
-      this.#unit = attempt(options, only([]), Infinity).failed ? 'none' : 'source';
+      this.#unit = attempt(options, only([])).failed ? 'none' : 'source';
     }
   }
 
@@ -145,7 +157,7 @@ class Shrinker {
   search(): Shrunk {
     if (!this.#isScripted) this.#searchSchedules();
     this.#reduce(this.#best);
-    if (this.#hasVariants) this.#spend(0.3, () => this.#searchVariants());
+    if (this.#hasVariants) this.#searchVariants();
     const { shape, choices } = this.#best;
     return {
       options: { ...shape, keep: formatKeep(choices) },
@@ -173,15 +185,29 @@ class Shrinker {
     }
   }
 
-  /** Runs other variants of a script, each with fewer faults than the best run has. */
+  /**
+   * Runs other variants of a script. While the best run has many faults, a variant mostly has
+   * the same kinds of faults, and ends no later, because a short run needs few faults.
+   */
   #searchVariants(): void {
-    for (let variant = 1; this.#events < this.#eventsLimit; variant++) {
-      const { faults } = sizeOf(this.#best.choices, 0);
-      if (faults <= 1) return;
-      let left = faults - 1;
-      const percent = this.#random.pick([20, 50, 100]);
-      const filter = (): boolean => this.#random.bernoulli(percent, 100) && left-- > 0;
-      const found = this.#try(this.#best, filter, { variant });
+    const random = this.#random;
+    const start = this.#events;
+    const kindOf = ({ source }: Choice): string => source.split('.')[0] as string;
+    for (let variant = 1; ; variant++) {
+      const { choices, violation } = this.#best;
+      const { faults } = sizeOf(choices, 0);
+      const isFew = faults <= FEW_FAULTS;
+      this.#eventsLimit = start + (isFew ? 0.3 : 2) * this.#eventsMax;
+      if (faults <= 1 || this.#events >= this.#eventsLimit || (isFew && variant > VARIANTS)) return;
+      const kinds = new Set(!isFew && random.bernoulli(2, 3) ? choices.map(kindOf) : []);
+      const percent = random.pick(isFew ? [20, 50, 100] : [20, 50, 100, 100]);
+      let left = isFew ? faults - 1 : faults;
+      const filter: ChoiceFilter = (choice) =>
+        (kinds.size === 0 || kinds.has(kindOf(choice))) &&
+        random.bernoulli(percent, 100) &&
+        left-- > 0;
+      const events = isFew ? undefined : violation.step / random.pick([1, 1, 2]);
+      const found = this.#try(this.#best, filter, { variant }, events);
       if (found !== undefined) this.#reduce(found);
     }
   }
@@ -281,18 +307,25 @@ class Shrinker {
   }
 
   /** Returns the changed run if it fails in the same way, and not much later than `base`. */
-  #try(base: FailedRun, filter: ChoiceFilter, change: Partial<Shape> = {}): FailedRun | undefined {
+  #try(
+    base: FailedRun,
+    filter: ChoiceFilter,
+    change: Partial<Shape> = {},
+    eventsMax = SCRIPT.factor * base.violation.step + SCRIPT.marginEvents,
+  ): FailedRun | undefined {
     if (this.#events >= this.#eventsLimit) return undefined;
     const options = { ...this.#options, ...base.shape, ...change };
     this.#runs++;
-    this.#events += SETUP_EVENTS;
+    this.#events += this.#hasVariants ? SCRIPT.setupEvents : SETUP_EVENTS;
     let outcome: ReturnType<typeof attempt>;
     try {
       outcome = attempt(
         options,
         this.#inUnits(filter),
-        // Such a script limits its own steps, and its virtual time varies widely.
-        this.#hasVariants ? Infinity : 1.25 * base.violation.atMicros + SECOND / 2,
+        // The virtual time of such a script varies widely.
+        this.#hasVariants
+          ? { events: eventsMax }
+          : { micros: 1.25 * base.violation.atMicros + SECOND / 2 },
       );
     } catch (error) {
       // A scenario may refuse to start with so few nodes.
