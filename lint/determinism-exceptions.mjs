@@ -83,6 +83,11 @@ export const EXCEPTIONS = [
     files: ['src/services/durable/xstate/origins.ts', 'src/tools/replicated-sim/fake-globals.ts'],
   },
   {
+    reason: "This file replaces the clocks and the random numbers that a user's system sees.",
+    names: ['Date', 'Math.random', 'globalThis', 'Promise'],
+    files: ['src/tools/system-sim/clock.ts'],
+  },
+  {
     reason: 'These files give each simulated replica a fixed time zone.',
     names: ['Date', 'Intl'],
     files: ['src/tools/replicated-sim/fake-globals.ts', 'src/tools/replicated-sim/time-zone.ts'],

@@ -1,6 +1,7 @@
 /** The definition of a system: its actors, and what the simulator needs to test them. */
 import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'xstate';
 import { usage } from '../../runtime/support/errors.js';
+import type { Model } from '../../runtime/support/history-types.js';
 import { isNear, type NamesOf } from '../../runtime/support/misspelt.js';
 import { isMachine } from '../durable/xstate/internals.js';
 import { APPLICATION } from './addresses.js';
@@ -187,6 +188,10 @@ export interface SystemSource<
   readonly invariant?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** Must become true after the faults stop. */
   readonly eventually?: SystemCheck<M, Memory, FamilyTools<F>>;
+  /** Named conditions, each of which must return true in at least one run of the search. */
+  readonly sometimes?: Readonly<Record<string, SystemCheck<M, Memory, FamilyTools<F>>>>;
+  /** The model that the `call` and `return` events of the actors must fit, such as `models.kv`. */
+  readonly linearizable?: Model<Any>;
   /** Replaces each invoke, by the name of its logic or by its id. */
   readonly stubs?: Readonly<Record<string, SystemStub<Memory, CallbackTools>>>;
 }
@@ -202,6 +207,8 @@ export interface SystemDefinition<M extends Machines = Machines, F extends Machi
   readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
   readonly invariant?: SystemCheck;
   readonly eventually?: SystemCheck;
+  readonly sometimes?: Readonly<Record<string, SystemCheck>>;
+  readonly linearizable?: Model<Any>;
 }
 
 /** Marks a definition. The command line may run from another copy of this package. */
@@ -215,6 +222,8 @@ const SYSTEM_FIELDS: NamesOf<SystemSource> = {
   families: 'object',
   invariant: 'function',
   eventually: 'function',
+  sometimes: 'object',
+  linearizable: 'object',
   memory: 'function',
   stubs: 'object',
   faults: 'object',
@@ -258,6 +267,10 @@ export function defineSystem<
   for (const [name, stub] of Object.entries(config.stubs ?? {})) {
     if (typeof stub !== 'function') throw usage(`the stub '${name}' must be a plain function`);
   }
+  for (const [name, condition] of Object.entries(config.sometimes ?? {})) {
+    if (typeof condition !== 'function') throw usage(`sometimes '${name}' must be a function`);
+  }
+  if ('linearizable' in config) checkModel(config.linearizable);
   checkFaults(config.faults ?? {}, names);
   return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
 }
@@ -280,6 +293,13 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
     throw usage(`${where} has 'keepDeadlines', but stores no timers; add 'persist: true'`);
   }
   assertRunnable(where, actor);
+}
+
+/** Undefined is refused too, because a misspelled `models.vk` would turn the check off. */
+function checkModel(model: Model | undefined): void {
+  if (typeof model?.init === 'function' && typeof model.step === 'function') return;
+  const remedy = "use one of the models of 'conclave/checker', or your own { name, init, step }";
+  throw usage(`'linearizable' is not a model; ${remedy}`);
 }
 
 function checkFaults(faults: SystemFaults, actors: readonly string[]): void {

@@ -6,6 +6,8 @@ import { defineSystem, isSystem, type SystemDefinition } from './define.js';
 
 /** Other kinds of modules export these, so a user may expect that to work for a system too. */
 const FIELDS = ['invariant', 'eventually', 'stubs', 'faults'] as const;
+/** Modules that work may export a helper with one of these names, so only an object is refused. */
+const OBJECT_FIELDS = ['sometimes', 'linearizable'] as const;
 
 /** Returns the default export, or else the only exported system. Undefined if there is none. */
 export function systemOf(module: UserModule): SystemDefinition | undefined {
@@ -22,6 +24,10 @@ export function systemOf(module: UserModule): SystemDefinition | undefined {
   for (const field of FIELDS.filter((it) => !(it in system))) {
     const [name] = exports.find(([it]) => isNear(it, field)) ?? [];
     if (name !== undefined) throw usage(`it exports '${name}'; pass '${field}' to defineSystem`);
+  }
+  for (const field of OBJECT_FIELDS.filter((it) => !(it in system))) {
+    const isExported = exports.some(([name, value]) => name === field && typeof value === 'object');
+    if (isExported) throw usage(`it exports '${field}'; pass '${field}' to defineSystem`);
   }
   return system;
 }

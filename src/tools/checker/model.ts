@@ -3,64 +3,10 @@
  * operation. A history is linearizable if the model accepts some order of its operations that
  * respects real time.
  */
+import type { Model } from '../../runtime/support/history-types.js';
 import { type Operation, type Outcome, outcomeOf } from './operation.js';
 
-/**
- * The sequential specification that a history is checked against. Only `name`, `init` and `step`
- * are required.
- *
- * @example
- * const counter: Model<number> = {
- *   name: 'counter',
- *   init: () => 0,
- *   step: (state, { op, result }) => {
- *     const next = op === 'add' ? state + 1 : state;
- *     return [result === null || result.value === next, next];
- *   },
- * };
- */
-export interface Model<State = unknown> {
-  readonly name: string;
-  /** Returns the initial state of one key. */
-  init(): State;
-  /**
-   * Returns whether the operation could have produced its result in this state, and the next state.
-   * For an operation with an unknown outcome (`result` null, or error `maybe`), accept any state in
-   * which it could take effect. Must not modify `state`.
-   */
-  step(state: State, operation: Operation): readonly [ok: boolean, next: State];
-  /** Identifies a state: states with equal keys are treated as equal. Default: the state's JSON. */
-  key?(state: State): string | number;
-  /**
-   * Assigns an operation to a part. Parts are checked independently. Default: the operation's key.
-   */
-  partition?(operation: Operation): string;
-  /** Classifies an operation's outcome. Default: `outcomeOf`. */
-  outcome?(operation: Operation): Outcome;
-  /** Returns true if the operation never changes the state. This speeds up the search. */
-  isReadOnly?(operation: Operation): boolean;
-  /**
-   * Returns the state's phase: a number that never decreases, such as a version. `pinnedTo` names
-   * the phase in which an operation must run. The search abandons any order that leaves a phase
-   * before all operations of that phase have run.
-   */
-  phase?(state: State): number;
-  /** Returns the phase in which this completed operation must have run, if that is known. */
-  pinnedTo?(operation: Operation): number | undefined;
-  /**
-   * Validates an operation. Returns an error message, or undefined if it is valid for this model.
-   */
-  refuse?(operation: Operation): string | undefined;
-  /** Formats a state for reports. Default: the state's JSON. */
-  describe?(state: State): string;
-  /**
-   * Set to `values` if the state is a string or null and the operations are those of the `kv` model
-   * (`get`, `put`, `append`, `delete`, `cas`). Keys without a `cas` then use a faster search.
-   */
-  readonly search?: 'values';
-  /** The value that a `get` of a missing key may return instead of null; see `withMissing`. */
-  readonly missing?: string;
-}
+export type { Model };
 
 /** Returns the operation's outcome according to the model. */
 export function outcomeIn<State>(model: Model<State>, operation: Operation): Outcome {

@@ -4,51 +4,9 @@
  * and only if `a.return < b.call`.
  */
 import { ConclaveError } from '../../runtime/support/errors.js';
+import type { Operation, OperationResult, Outcome } from '../../runtime/support/history-types.js';
 
-/**
- * The reply that a client received.
- *
- * @example
- * const read: OperationResult = { ok: true, value: 'v' };
- * const timedOut: OperationResult = { ok: false, error: 'maybe' };
- */
-export interface OperationResult {
-  readonly ok: boolean;
-  /** The value that a read returned, or null if the key was missing. */
-  readonly value?: unknown;
-  /** The version or fencing token that the store returned. */
-  readonly version?: number | null;
-  /** The reason for a failure. `maybe` means that the operation may still have taken effect. */
-  readonly error?: string | null;
-}
-
-/**
- * One operation of one client. `call` and `return` are integer nanoseconds from any origin.
- *
- * @example
- * const put: Operation = {
- *   client: 'a', op: 'put', key: 'k', value: 'v', result: { ok: true }, call: 0, return: 10,
- * };
- */
-export interface Operation {
-  readonly client: string;
-  /**
-   * `get`, `put`, `append`, `cas`, `put-if`, `delete`, `acquire`, `release`, or an operation of
-   * your own model.
-   */
-  readonly op: string;
-  readonly key: string;
-  /** The value to write. For `cas`, the expected and the new value as `[old, new]`. */
-  readonly value?: unknown;
-  /** The version that `put-if` expects, or the fencing token that `release` presents. */
-  readonly version?: number | null;
-  /** The reply, or null if none arrived. */
-  readonly result: OperationResult | null;
-  /** When the client sent the request. */
-  readonly call: number;
-  /** When the reply arrived. If null, the operation may take effect any time after its call. */
-  readonly return: number | null;
-}
+export type { Operation, OperationResult, Outcome };
 
 /**
  * An `Operation` whose times may be bigints, for clocks that can exceed 2^53 nanoseconds, such as
@@ -64,17 +22,6 @@ export interface RecordedOperation extends Omit<Operation, 'call' | 'return'> {
   readonly call: number | bigint;
   readonly return: number | bigint | null;
 }
-
-/**
- * What is known about an operation's effect:
- * - `happened`: it took effect between its call and its return, with the recorded result.
- * - `maybe`: it took effect once, at any time after its call, or never.
- * - `nothing`: it had no effect and reveals nothing about the state.
- *
- * @example
- * const outcome: Outcome = outcomeOf(operation);
- */
-export type Outcome = 'happened' | 'maybe' | 'nothing';
 
 /**
  * The default classification: `maybe` if there is no reply or the error is `maybe`, `nothing` after

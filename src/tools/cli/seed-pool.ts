@@ -3,6 +3,7 @@
  * seeds continue. Node aborts the whole process only if an allocation far exceeds the heap limit.
  */
 import { TaskPool } from '../../runtime/host/task-pool.js';
+import type { LoopWatchdog } from './loop-watchdog.js';
 import { crashedRun } from './seed-runs.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
@@ -13,6 +14,7 @@ export interface SeedPoolOptions {
   readonly jobs: number;
   /** Aborts the running seeds, which then reject with the signal's reason. */
   readonly signal: AbortSignal;
+  readonly watchdog?: LoopWatchdog | undefined;
 }
 
 /** Keeps an idle thread alive long enough to receive the next seed. */
@@ -22,8 +24,10 @@ export class SeedPool {
   readonly #create: () => TaskPool<SeedTask, SeedOutcome>;
   #pool: TaskPool<SeedTask, SeedOutcome>;
   readonly #signal: AbortSignal;
+  readonly #watchdog: LoopWatchdog | undefined;
 
-  constructor({ worker, jobs, signal }: SeedPoolOptions) {
+  constructor({ worker, jobs, signal, watchdog }: SeedPoolOptions) {
+    this.#watchdog = watchdog;
     this.#signal = signal;
     this.#create = () =>
       new TaskPool({
@@ -44,7 +48,8 @@ export class SeedPool {
   async run(task: SeedTask): Promise<SeedOutcome> {
     const signal = this.#signal;
     try {
-      return await this.#pool.run(task, { signal });
+      const run = (more: Partial<SeedTask>) => this.#pool.run({ ...task, ...more }, { signal });
+      return await (this.#watchdog?.watch(task.seed, (activity) => run({ activity })) ?? run({}));
     } catch (error) {
       // Piscina rejects aborted tasks with its own error. Throw the signal's reason instead.
       signal.throwIfAborted();

@@ -18,8 +18,10 @@ import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
 import { defaultNodesOf } from '../sim/prepared-run.js';
+import { loadSimulated } from '../system-sim/clock.js';
 import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
+import { ActivityBoard } from './loop-watchdog.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
 import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
 
@@ -48,6 +50,8 @@ const SCENARIO_FIELDS: NamesOf<Scenario> = {
 };
 
 const scenarios = new Map<string, Promise<Scenario>>();
+/** The board of the seed that this thread is running. */
+let board: ActivityBoard | undefined;
 
 /** The entry point for `inspectModule`. Rejects if the module cannot be simulated. */
 export async function inspect(url: string): Promise<SystemSearch | undefined> {
@@ -59,7 +63,7 @@ export async function inspect(url: string): Promise<SystemSearch | undefined> {
 async function loadScenario(url: string): Promise<Scenario> {
   const module = await loadModule(url);
   const system = systemOf(module);
-  if (system !== undefined) return searchScenario(system, locate);
+  if (system !== undefined) return searchScenario(system, { locate, watched });
   if (!isStateMachine(module)) return workflowOrScenario(module);
   refuseMisspeltExports(module, MACHINE_EXPORTS);
   const path = fileURLToPath(url);
@@ -69,6 +73,10 @@ async function loadScenario(url: string): Promise<Scenario> {
     const exports = Object.fromEntries(MACHINE_EXPORTS.map((name) => [name, fresh.named(name)]));
     return { ...exports, create: stateMachineOf(fresh, path) } as MachineModule;
   });
+}
+
+function watched<T>(activity: string, work: () => T): T {
+  return board === undefined ? work() : board.during(activity, work);
 }
 
 function locate(stack: string): string | undefined {
@@ -154,12 +162,18 @@ function refuseMisspeltExports(module: UserModule, fields: readonly string[]): v
 }
 
 /** The worker's entry point. The task's `scenario` is the path of the module. */
-export default async function runModuleSeed(task: SeedTask): Promise<SeedOutcome> {
+export default async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutcome> {
   const name = task.scenario;
   try {
-    const loading = getOrAdd(scenarios, name, () => loadScenario(pathToFileURL(name).href));
+    const loading = getOrAdd(scenarios, name, async () => {
+      const url = pathToFileURL(name).href;
+      // Only a system has an activity. Other kinds of modules have clocks of their own.
+      if (activity !== undefined) await loadSimulated(() => loadModule(url));
+      return loadScenario(url);
+    });
     const scenario = { ...(await loading), name };
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);
+    board = activity && new ActivityBoard(activity);
     return runSeed({ ...task, nodes }, undefined, scenario);
   } finally {
     await flushOutput();

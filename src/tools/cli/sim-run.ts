@@ -16,6 +16,7 @@ import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
 import { printCoverage } from './coverage-text.js';
 import { hanging } from './hanging.js';
+import { LoopWatchdog } from './loop-watchdog.js';
 import { isSameFile } from './named-files.js';
 import type { Output } from './output.js';
 import type { Failed } from './proof/evidence.js';
@@ -27,12 +28,12 @@ import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
 import { printStory, replayCommand, type Spelling, storyWidth } from './sim-story.js';
 import {
-  caveatOf,
   NOT_DETERMINISTIC,
   printPassedSearch,
+  type SearchSummary,
   type SystemSearch,
   searchDefaults,
-  unreachedStates,
+  summaryOf,
 } from './sim-system.js';
 import type { SeedOutcome, SeedTask } from './sim-worker.js';
 
@@ -57,6 +58,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const [module] = invocation.operands;
   refuseToOverwriteSource(values, module);
   const search = module === undefined ? undefined : await checkModule(module, values, signal);
+  const isDefaultSearch = search !== undefined && (values.seed ?? values.seeds) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
@@ -77,11 +79,17 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   if (values.coverage && isAllBugs) {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
-  const run = new SimRun(scenario, range, invocation, search);
+  const run = new SimRun(
+    scenario,
+    range,
+    invocation,
+    search && { ...search, isDefault: isDefaultSearch },
+  );
   const builtIn = values.coverage ? './sim-coverage-worker.js' : './sim-worker.js';
   const worker = module === undefined ? builtIn : './sim-module.js';
   const { jobs, shrink } = values;
-  const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal });
+  const watchdog = search && new LoopWatchdog((message) => output.warn(message));
+  const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal, watchdog });
   const files = { isTraced: trace !== undefined, hasHistory: history !== undefined };
   const runSeed = (seed: number) => pool.run({ ...run.task, ...files, seed });
   const startedMs = performance.now();
@@ -101,6 +109,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     const why = messageOf(error).replace(/^worker exited with code: (\d+)/, EXIT_MESSAGE);
     throw new ConclaveError('APP', `cannot simulate '${module}': ${why}`, { cause: error });
   } finally {
+    run.printDeferredFailures();
     await pool.destroy();
     output.close();
   }
@@ -128,13 +137,16 @@ async function checkModule(
   });
 }
 
+/** The default search is the one without `--seed` and `--seeds`. */
+type Search = SystemSearch & { readonly isDefault: boolean };
+
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class SimRun {
   readonly task: Omit<SeedTask, 'seed'>;
   /** If the scenario is retired, this notice replaces the summary, which would claim a pass. */
   readonly retirement: string | undefined;
   readonly #spelling: Spelling;
-  readonly #search: SystemSearch | undefined;
+  readonly #search: Search | undefined;
   readonly #range: SeedRange;
   readonly #values: SimValues;
   readonly #output: Output;
@@ -155,7 +167,7 @@ class SimRun {
     scenario: string,
     range: SeedRange,
     { values, output, operands }: SimInvocation,
-    search?: SystemSearch,
+    search?: Search,
   ) {
     this.#search = search;
     const { nodes, zoo: bug, keep, variant } = values;
@@ -231,6 +243,16 @@ class SimRun {
     const id = invariantIdOf(invariant);
     const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
+    if (!this.#search?.isDefault) this.#printFailure(this.#failures.at(-1) as Failure);
+  }
+
+  /** In the default search of a system, the story comes first. */
+  printDeferredFailures(): void {
+    if (this.#search?.isDefault) for (const failure of this.#failures) this.#printFailure(failure);
+  }
+
+  #printFailure({ seed, scenario, step, invariant, detail, says, replay }: Failure): void {
+    const id = invariantIdOf(invariant);
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
     this.#output.print(`${this.#output.colours.red(line)} ${this.#output.pasteable(replay)}`);
     this.#output.note(
@@ -260,6 +282,7 @@ class SimRun {
     const lastSeed = firstSeed + (seeds - 1);
     const range = { seeds, firstSeed, lastSeed };
     const coverage = this.#coverage?.report();
+    const summary = this.#search && summaryOf(this.#search, counters, this);
     this.#output.report({
       ...range,
       scenario: this.task.scenario,
@@ -273,10 +296,7 @@ class SimRun {
       ratio,
       traceHash,
       counters,
-      ...(this.#search && {
-        unreached: unreachedStates(counters),
-        caveat: caveatOf(this.#search, counters),
-      }),
+      ...summary,
       ...(coverage && { coverage }),
       ...(this.retirement && { retired: this.retirement }),
     });
@@ -292,8 +312,7 @@ class SimRun {
       this.#output.detail(`${name} ${formatCount(count)}`);
     }
     printInterventions(counters, this.#output);
-    if (this.#search && failures.length === 0)
-      printPassedSearch(this.#search, counters, this.#output);
+    const unmet = summary === undefined ? 0 : this.#printSummary(summary);
     // Report unreached states only for large runs. A small run is expected to miss some.
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       this.#output.print(`never reached: ${unreached.join('; ')}`);
@@ -305,12 +324,25 @@ class SimRun {
     }
     const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
     this.#output.print(
-      `${label}${plural(seeds, 'seed')}, ${plural(failures.length, 'failure')}; ` +
+      `${label}${plural(seeds, 'seed')}, ${plural(failures.length + unmet, 'failure')}; ` +
         `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
         `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
         `trace hash ${traceHash}`,
     );
-    return failures.length === 0 ? 0 : 1;
+    return failures.length + unmet === 0 ? 0 : 1;
+  }
+
+  /** Returns the number of unmet goals that fail the search. */
+  #printSummary(summary: SearchSummary): number {
+    const search = this.#search as Search;
+    const output = this.#output;
+    if (!this.hasFailed) printPassedSearch(search, summary, output);
+    for (const warning of summary.warnings) output.warn(warning);
+    for (const goal of summary.unmet) {
+      if (search.isDefault) output.print(`${output.colours.red('Failure:')} ${goal}`);
+      else output.warn(goal);
+    }
+    return search.isDefault ? summary.unmet.length : 0;
   }
 }
 

@@ -1,20 +1,25 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
 import { usage } from '../../runtime/support/errors.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
-import { SEARCH_SEEDS } from '../system-sim/scenario.js';
-import { FALSY_PASS, REACHED } from '../system-sim/simulated-system.js';
+import { type Counters, FACTS, type Fact, missing, subjectsOf } from '../system-sim/coverage.js';
+import { LONG_RUN, SEARCH_SEEDS } from '../system-sim/scenario.js';
+import { nearestName, type Vocabulary, vocabularyOf } from '../system-sim/vocabulary.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
+import { formatCount, plural } from './quantities.js';
 
 export const NOT_DETERMINISTIC =
-  'The code is not deterministic: look for module variables, I/O, crypto or performance.now(). ' +
+  'The code is not deterministic: look for module variables, I/O, crypto or process.hrtime(). ' +
   'Use Math.random() and Date.now() inside the machines, and memory in the checks.';
+
+const CHECKS = ['invariant', 'eventually', 'sometimes', 'linearizable'] as const;
 
 /** What a search tests, as plain data. */
 export interface SystemSearch {
   readonly faults: readonly string[];
   readonly checks: readonly string[];
+  readonly vocabulary: Vocabulary;
 }
 
 export function searchOf(system: SystemDefinition): SystemSearch {
@@ -23,7 +28,7 @@ export function searchOf(system: SystemDefinition): SystemSearch {
     if (typeof allowed === 'boolean') return allowed ? [kind] : [];
     return allowed.length > 0 ? [`${kind} (${allowed.join(', ')})`] : [];
   });
-  return { faults, checks: (['invariant', 'eventually'] as const).filter((it) => system[it]) };
+  return { faults, checks: CHECKS.filter((it) => system[it]), vocabulary: vocabularyOf(system) };
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -40,34 +45,95 @@ export function searchDefaults({ values, given }: SimInvocation): Partial<SimVal
   };
 }
 
-export function unreachedStates(counters: Readonly<Record<string, number>>): string[] {
-  return Object.keys(counters)
-    .filter((name) => name.startsWith(REACHED) && counters[name] === 0)
-    .map((name) => name.slice(REACHED.length));
+/** What the runs have exercised, in the fields of `--json`. */
+export interface SearchSummary {
+  readonly unreached: readonly string[];
+  /** The types of the events that were sent, but that no transition took. */
+  readonly untaken: readonly string[];
+  readonly uncalledStubs: readonly string[];
+  /** Says that the long runs did not end. */
+  readonly cutShort: string | undefined;
+  /** Says why the checks may have passed without testing anything. */
+  readonly caveat: string | undefined;
+  readonly warnings: readonly string[];
+  /** The goals that no run has reached. They fail the default search. */
+  readonly unmet: readonly string[];
+}
+
+/** A failure ends the search early, so its summary claims no unmet goals. */
+export function summaryOf(
+  search: SystemSearch,
+  counters: Counters,
+  { hasFailed }: { hasFailed: boolean },
+): SearchSummary {
+  const cut = counters[`${FACTS.longRun}cut short`];
+  const steps = formatCount(LONG_RUN.stepsMax);
+  return {
+    unreached: missing(counters, 'state'),
+    untaken: missing(counters, 'event'),
+    uncalledStubs: missing(counters, 'stub'),
+    cutShort: cut
+      ? `Runs were cut short: ${plural(cut, 'long run')} had not ended after ${steps} steps.`
+      : undefined,
+    caveat: caveatOf(search, counters),
+    warnings: warningsOf(search, counters),
+    unmet: hasFailed ? [] : unmetGoals(counters),
+  };
 }
 
 /** A pass means little if nothing was checked, or if the runs never got to the hard part. */
 export function printPassedSearch(
   { faults, checks }: SystemSearch,
-  counters: Readonly<Record<string, number>>,
+  summary: SearchSummary,
   output: Output,
 ): void {
-  const print = (heading: string, items: readonly string[], none: string): void => {
-    output.print(hanging(`${heading}: `, items.join(', ') || none, output.columns));
+  const print = (heading: string, items: readonly string[], none = ''): void => {
+    const text = items.join(', ') || none;
+    if (text !== '') output.print(hanging(`${heading}: `, text, output.columns));
   };
   print('Checks', checks, 'only that no actor throws');
   print('Faults', faults, 'none');
-  print('States never reached', unreachedStates(counters), 'none');
-  const caveat = caveatOf({ faults, checks }, counters);
-  if (caveat !== undefined) output.note(caveat);
+  print('States never reached', summary.unreached, 'none');
+  print('Events sent but never taken', summary.untaken);
+  print('Stubs never called', summary.uncalledStubs);
+  if (summary.cutShort !== undefined) output.print(summary.cutShort);
+  if (summary.caveat !== undefined) output.note(summary.caveat);
 }
 
-/** Says why the checks may have passed without testing anything. */
-export function caveatOf(
-  { checks }: SystemSearch,
-  counters: Readonly<Record<string, number>>,
-): string | undefined {
+function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefined {
   if (checks.length === 0) return "The module has no checks; add 'invariant' or 'eventually'.";
-  if (counters[FALSY_PASS] === undefined) return undefined;
+  if (subjectsOf(counters, 'falsyResult').length === 0) return undefined;
   return "'eventually' returned undefined, null or 0, which passes; return false to fail.";
+}
+
+function warningsOf({ vocabulary }: SystemSearch, counters: Counters): string[] {
+  const unknown = (fact: Fact, noun: string, known: readonly string[]): string[] =>
+    subjectsOf(counters, fact).map((name) => {
+      const nearest = nearestName(name, known);
+      const advice = nearest === undefined ? '' : `; did you mean '${nearest}'?`;
+      return `a check asks for the ${noun} '${name}', which no machine of the system has${advice}`;
+    });
+  return [
+    ...unknown('unknownState', 'state', vocabulary.states),
+    ...unknown('unknownTag', 'tag', vocabulary.tags),
+    ...unknown('unknownEvent', 'event', vocabulary.events),
+    ...subjectsOf(counters, 'unusedCode').map((name) => {
+      const problem =
+        'returned a function, a generator or a promise, which the search does not run';
+      return `${name} ${problem}; return the result directly`;
+    }),
+    ...subjectsOf(counters, 'arrayResult').map((name) => {
+      return `'${name}' returned an array, which always passes; return false or a text to fail`;
+    }),
+  ];
+}
+
+function unmetGoals(counters: Counters): string[] {
+  const remedy = "emit { type: 'call' } and then { type: 'return' } from a client";
+  return [
+    ...missing(counters, 'sometimes').map((name) => `sometimes '${name}' was true in no run`),
+    ...missing(counters, 'call').map(() => {
+      return `linearizable checked nothing, because no call returned a known result; ${remedy}`;
+    }),
+  ];
 }

@@ -36,6 +36,8 @@ export interface SeedTask {
   readonly explain?: 'shrunk' | 'unchanged';
   /** The width of the explanation's story. */
   readonly lineChars?: number;
+  /** The memory of an `ActivityBoard`, in which the run says which code of the user is running. */
+  readonly activity?: SharedArrayBuffer;
 }
 
 export interface Explanation {

@@ -88,6 +88,8 @@ export interface Narrator {
   say(actor: Address, text: string, from?: Address): void;
   /** Reports a change of a shard's state in a group. One step of a replica can make several. */
   shardMoved?(move: ShardMove): void;
+  /** Receives the actors on whose states the coming violation depends. */
+  blame?(actors: readonly Address[]): void;
   afterEvent(): void;
 }
 

@@ -8,9 +8,10 @@ import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
 import { specsOf } from './families.js';
 import { AimedFaults, isFaultSource } from './faults.js';
-import { type RunParts, SimulatedSystem } from './simulated-system.js';
+import { SimulatedSystem } from './simulated-system.js';
 import { SYSTEM_STORY } from './story.js';
 import { assertStubs } from './stubs.js';
+import { type RunTools, SystemRun } from './system-run.js';
 
 /** The default search runs the seeds from 1 to this number. */
 export const SEARCH_SEEDS = 1000;
@@ -18,7 +19,12 @@ export const SEARCH_SEEDS = 1000;
 /** The faults of a seed last for one of these numbers of steps. Short runs give short stories. */
 const FAULT_STEPS = [25, 50, 50, 100, 100, 100, 200, 200, 400, 1000];
 /** Heartbeats can use up those steps, so some seeds go on until the longest timer has fired. */
-const LONG_RUN = { everySeeds: 100, longestDelays: 2, stepsMax: 20_000 };
+const LONG_FAULTS = { everySeeds: 100, longestDelays: 2, stepsMax: 20_000 };
+/**
+ * Three seeds of each thousand continue after the faults, until nothing is left to do. Seeds 904
+ * and 921 enable no fault at all. They come late, because a long run is slow to shrink.
+ */
+export const LONG_RUN = { seeds: [904, 911, 921], stepsMax: 20_000 };
 /** A run continues for this many steps after the faults, so that their late effects can show. */
 const SETTLING_STEPS = 50;
 /** `eventually` fails once the recovery has exceeded all three of these limits. */
@@ -38,17 +44,14 @@ export interface SearchScenario extends Scenario {
 /** A scenario without random faults, for manual ones. Throws `USAGE` if a stub is missing. */
 export function calmScenario(system: SystemDefinition): Scenario {
   return scenarioOf(system, ({ sim }) => {
-    const run = new SimulatedSystem(sim, system, {});
-    return { isDone: () => run.check('eventually') === undefined };
+    const { checks } = new SimulatedSystem(new SystemRun(sim, system, {}));
+    return { isDone: () => checks.problemOf('eventually') === undefined };
   });
 }
 
 /** The scenario of the search. Throws `USAGE` if a stub is missing. */
-export function searchScenario(
-  system: SystemDefinition,
-  locate?: RunParts['locate'],
-): SearchScenario {
-  const scenario = scenarioOf(system, (world) => startSearch(world, system, locate));
+export function searchScenario(system: SystemDefinition, tools: RunTools = {}): SearchScenario {
+  const scenario = scenarioOf(system, (world) => startSearch(world, system, tools));
   return {
     ...scenario,
     isScripted: true,
@@ -86,21 +89,20 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
 }
 
 /** The phases are counted in steps, and end early if no message, timer or invoke is left. */
-function startSearch(
-  { sim, random }: World,
-  system: SystemDefinition,
-  locate: RunParts['locate'],
-): Goal {
+function startSearch({ sim, random }: World, system: SystemDefinition, tools: RunTools): Goal {
   const faultSteps = random.pick(FAULT_STEPS);
   const faults = new AimedFaults(sim, system, random);
-  const run = new SimulatedSystem(sim, system, { faults, locate });
+  const run = new SystemRun(sim, system, tools);
+  const { checks, linearizability } = new SimulatedSystem(run, faults);
   const isIdle = (): boolean => (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
   const longestDelay = (): Micros => Math.max(0, ...faults.delays.values());
-  const isLong = Number(sim.kernel.seed) % LONG_RUN.everySeeds === 0;
+  const seed = Number(sim.kernel.seed);
+  const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
+  const isLongRun = LONG_RUN.seeds.includes(seed % SEARCH_SEEDS);
   const hasFaults = (): boolean => {
     if (faults.steps < faultSteps) return true;
-    if (!isLong || faults.steps >= LONG_RUN.stepsMax) return false;
-    return sim.now < LONG_RUN.longestDelays * longestDelay();
+    if (!hasLongFaults || faults.steps >= LONG_FAULTS.stepsMax) return false;
+    return sim.now < LONG_FAULTS.longestDelays * longestDelay();
   };
   let stopped: { readonly at: Micros; readonly steps: number } | undefined;
   const isOverdue = (steps: number, micros: Micros): boolean => {
@@ -108,7 +110,7 @@ function startSearch(
     const timers = RECOVERY.longestDelays * longestDelay();
     return steps >= RECOVERY_STEPS_MAX || micros >= Math.max(RECOVERY.micros, timers);
   };
-  const isDone = (): boolean => {
+  const recovers = (): boolean => {
     if (stopped === undefined) {
       if (hasFaults() && !isIdle()) return false;
       stopped = { at: sim.now, steps: faults.steps };
@@ -116,13 +118,24 @@ function startSearch(
     }
     const steps = faults.steps - stopped.steps;
     if (steps < SETTLING_STEPS && !isIdle()) return false;
-    const problem = run.check('eventually');
+    const problem = checks.problemOf('eventually');
     if (problem === undefined) return true;
-    if (isIdle()) run.violate('eventually', `${problem}, and no message, timer or invoke is left`);
+    if (isIdle())
+      checks.violate('eventually', `${problem}, and no message, timer or invoke is left`);
     else if (isOverdue(steps, sim.now - stopped.at)) {
-      run.violate('eventually', `${problem}, even ${steps} steps after the faults stopped`);
+      checks.violate('eventually', `${problem}, even ${steps} steps after the faults stopped`);
     }
     return false;
   };
-  return { isDone, counters: () => run.reachedStates() };
+  let hasRecovered = false;
+  const isDone = (): boolean => {
+    hasRecovered ||= recovers();
+    if (!hasRecovered) return false;
+    if (isLongRun && isIdle()) run.coverage.note('longRun', 'ended');
+    else if (isLongRun && faults.steps < LONG_RUN.stepsMax) return false;
+    else if (isLongRun) run.coverage.note('longRun', 'cut short');
+    linearizability?.check();
+    return true;
+  };
+  return { isDone, counters: () => run.coverage.counters() };
 }

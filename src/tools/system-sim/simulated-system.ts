@@ -1,149 +1,82 @@
 /** One run of a user's system in the simulator: its actors, their stubs, and the user's checks. */
-import type { AnyMachineSnapshot, AnyStateNode } from 'xstate';
+import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import { Supervisor } from '../../runtime/host/supervision.js';
-import type { Prng } from '../../runtime/random/prng.js';
-import { messageOf, usage } from '../../runtime/support/errors.js';
+import { usage } from '../../runtime/support/errors.js';
 import { nodesOf } from '../../services/durable/xstate/internals.js';
 import type { SystemNames } from '../../services/system/addresses.js';
-import type {
-  CheckTools,
-  FamilyTools,
-  SystemActor,
-  SystemDefinition,
-} from '../../services/system/define.js';
+import type { SystemActor } from '../../services/system/define.js';
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import { decodeMemberRecord } from '../../services/system/member-log.js';
 import { RESTORED } from '../../services/system/messages.js';
 import { partitionBinding } from '../../services/system/partition.js';
-import { keyOf } from '../../services/system/peers.js';
 import { copiedData } from '../../services/system/plain-data.js';
 import { decodeRecord } from '../../services/system/records.js';
-import type { Effect } from '../../services/system/stepper.js';
 import { loadMembers } from '../../services/system/stored-members.js';
-import { fakeGlobals } from '../replicated-sim/fake-globals.js';
-import { runCheck } from '../sim/run-check.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
+import { Checks } from './checks.js';
+import { EPOCH_MS } from './clock.js';
 import { actorOf, laneOf, simulatedNames, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
+import { isolated } from './isolation.js';
+import { Linearizability } from './linearizability.js';
 import { narrateLosses } from './story.js';
 import { Stubs } from './stubs.js';
-import { causeText, stateText, valueText } from './words.js';
-
-/** `Date.now()` at the start of each run. A round number, so that times are easy to read. */
-const EPOCH_MS = 1_900_000_000_000;
-/** The start of the name of each counter that says whether a run has reached a state. */
-export const REACHED = 'reached: ';
-/** Counts the passes with a result such as undefined, which a `?.` may have given by mistake. */
-export const FALSY_PASS = 'eventually: falsy result';
-
-export interface RunParts {
-  readonly faults?: FaultHooks;
-  /** Returns the file and line of the user's code in a stack trace. */
-  readonly locate?: ((stack: string) => string | undefined) | undefined;
-}
+import type { SystemRun } from './system-run.js';
+import { causeText, eventName, stateText, valueText } from './words.js';
 
 export class SimulatedSystem {
+  readonly checks: Checks;
+  readonly linearizability: Linearizability | undefined;
+  readonly #run: SystemRun;
   readonly #sim: Simulation;
-  readonly #system: SystemDefinition;
-  readonly #specs: ReadonlyMap<string, SystemActor>;
   readonly #names: SystemNames;
-  readonly #parts: RunParts;
-  readonly #tools: CheckTools & FamilyTools;
+  readonly #faults: FaultHooks | undefined;
   readonly #stubs: Stubs;
-  readonly #withGlobals: ReturnType<typeof fakeGlobals>;
-  /** What the checks see: a persistent actor's synced state, and a dead actor's last one. */
-  readonly #snapshots = new Map<Address, AnyMachineSnapshot>();
-  /** The same for the members of each family, by key. */
-  readonly #members = new Map<string, Map<string, AnyMachineSnapshot>>();
   /** The actors whose stored state may yet change by the restart event or an overdue timer. */
   readonly #recovering = new Set<Address>();
-  readonly #reached = new Set<AnyStateNode>();
   #hasStarted = false;
 
-  constructor(sim: Simulation, system: SystemDefinition, parts: RunParts) {
+  constructor(run: SystemRun, faults?: FaultHooks) {
+    const { sim, system } = run;
+    this.#run = run;
     this.#sim = sim;
-    this.#system = system;
-    this.#specs = specsOf(system);
     this.#names = simulatedNames(system);
-    this.#parts = parts;
-    this.#withGlobals = this.#globalsOf(sim.stream('checks'));
-    const memory = this.#withGlobals(system.memory ?? (() => ({})));
-    for (const family of this.#names.families) this.#members.set(family, new Map());
-    this.#tools = {
-      memory,
-      isDown: (name) => !sim.actor(actorOf(name)).isAlive || this.#recovering.has(name),
-      families: Object.fromEntries(this.#members),
-    };
-    this.#stubs = new Stubs({
-      sim,
-      system,
-      memory,
-      faults: parts.faults,
-      globalsOf: (random) => this.#globalsOf(random),
-      errorText: (error) => this.#errorText(error),
-      violate: (problem) => this.violate('exception', problem),
-      // The stub may have changed the memory.
-      onRun: () => this.#checkInvariant(),
+    this.#faults = faults;
+    this.checks = new Checks(run, (name) => {
+      return !sim.actor(actorOf(name)).isAlive || this.#recovering.has(name);
     });
-    if (this.#members.size > 0) sim.splitLinks(laneOf);
-    for (const [name, spec] of this.#specs) this.#spawn(name, spec);
-    this.#hasStarted = true;
-    this.#checkInvariant();
-  }
-
-  /** Returns the problem, or undefined if the check passes or the module has no such check. */
-  check(name: 'invariant' | 'eventually'): string | undefined {
-    const check = this.#system[name];
-    if (check === undefined) return undefined;
-    const actors = Object.fromEntries(this.#snapshots);
-    return runCheck(name, () => {
-      try {
-        const result = this.#withGlobals(() => check(actors, this.#tools));
-        if (name === 'eventually' && !result && result !== false) this.#sim.sometimes(FALSY_PASS);
-        return result;
-      } catch (error) {
-        return `${name} threw: ${this.#errorText(error)}`;
-      }
-    });
-  }
-
-  violate(name: string, problem: string): void {
-    if (this.#sim.violations.length > 0) return;
-    // A second run that does not fail must have another hash, even if its messages are the same.
-    this.#sim.kernel.hash.foldString(name);
-    this.#sim.violate(name, problem);
-  }
-
-  /** Has a 1 for each state that an actor has reached, and a 0 for each other state. */
-  reachedStates(): Record<string, number> {
-    const counters: Record<string, number> = {};
-    const actors = [...this.#specs];
-    for (const machine of new Set(actors.map(([, it]) => it.machine))) {
-      const names = actors.filter(([, it]) => it.machine === machine).map(([name]) => name);
-      for (const state of nodesOf(machine).values()) {
-        if (state.type === 'history' || state.parent === undefined) continue;
-        const name = `${state.path.join('.')} (${names.join(', ')})`;
-        counters[REACHED + name] = Number(this.#reached.has(state));
-      }
+    this.linearizability = system.linearizable && new Linearizability(run, system.linearizable);
+    // A stub may change the memory.
+    const onRun = (): void => this.#check();
+    this.#stubs = new Stubs(run, { memory: this.checks.memory, faults, onRun });
+    if (this.#names.families.size > 0) sim.splitLinks(laneOf);
+    // The input may be a part of the memory, whose changes a restarted actor must not see.
+    for (const [name, spec] of specsOf(system)) {
+      this.#spawn(name, { ...spec, input: isolated(spec.input) });
     }
-    return counters;
+    this.#hasStarted = true;
+    this.#check();
   }
 
   #spawn(name: Address, spec: SystemActor): void {
     const { machine, persist } = spec;
-    const isFamily = this.#members.has(name);
+    const isFamily = this.#names.families.has(name);
     const noteLosses = narrateLosses(this.#sim, name, spec);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
-      this.#noteStates(step);
+      this.#run.coverage.noteStep(step);
+      this.linearizability?.onStep(instance, step, spec);
       // A crash before the first sync would repeat the first step, so the search injects none.
-      if (!persist || !this.#hasStarted) this.#show(instance, step.after as AnyMachineSnapshot);
-      this.#parts.faults?.onStep(name, step);
+      if (!persist || !this.#hasStarted) {
+        this.checks.show(instance, step.after as AnyMachineSnapshot);
+        this.#check();
+      }
+      this.#faults?.onStep(name, step);
     };
     const hostOf = (context: unknown) => this.#hostOf(spec, context as SimPortContext, onStep);
     const binding: ActorBinding = isFamily
@@ -154,48 +87,28 @@ export class SimulatedSystem {
     const { disk } = this.#sim.spawn(name, binding, { observe, turnInputsMax: 1 });
     disk.watch((bytes) => {
       const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
-      if (record.length > 0) this.#show(instance, decodeRecord(record, machine).snapshot);
+      if (record.length === 0) return;
+      const { snapshot } = decodeRecord(record, machine);
+      this.linearizability?.onStored(instance, snapshot);
+      this.checks.show(instance, snapshot);
+      // Other steps may have run since this one, while it waited for the disk.
+      this.#check({ instance, snapshot });
     });
   }
 
-  #show(instance: Address, snapshot: AnyMachineSnapshot): void {
-    const actor = actorOf(instance);
-    const members = this.#members.get(actor);
-    if (members === undefined) this.#snapshots.set(instance, snapshot);
-    else members.set(keyOf(instance), snapshot);
-    // Other steps may have run since this one, while it waited for the disk.
-    const isStored = this.#specs.get(actor)?.persist;
-    this.#checkInvariant(isStored ? { instance, snapshot } : undefined);
-  }
-
   /** `stored` is the state that has just reached a disk, if that is the reason for the check. */
-  #checkInvariant(stored?: { instance: Address; snapshot: AnyMachineSnapshot }): void {
+  #check(stored?: { instance: Address; snapshot: AnyMachineSnapshot }): void {
     if (!this.#hasStarted || this.#sim.violations.length > 0) return;
-    const problem = this.check('invariant');
-    if (problem === undefined) return;
+    const problem = this.checks.problemOf('invariant');
+    if (problem === undefined) {
+      this.checks.updateSometimes();
+      return;
+    }
     if (stored !== undefined) {
       const text = `has stored ${stateText(stored.snapshot)}, which breaks the invariant`;
       this.#sim.narrate(stored.instance, text);
     }
-    this.violate('invariant', problem);
-  }
-
-  #noteStates({ before, after, effects }: Observation): void {
-    const last = after as AnyMachineSnapshot;
-    const passed = (effects as Effect[]).flatMap((it) => ('snapshot' in it ? [it.snapshot] : []));
-    // XState reports no microstep for the initial states.
-    if (before === undefined) passed.push(last.machine.resolveState({ value: {}, context: {} }));
-    for (const { _nodes } of [...passed, last]) for (const it of _nodes) this.#reached.add(it);
-  }
-
-  #errorText(error: unknown): string {
-    const place = this.#parts.locate?.(String(Object(error).stack));
-    return messageOf(error) + (place ? ` (${place})` : '');
-  }
-
-  #globalsOf(random: Prng): ReturnType<typeof fakeGlobals> {
-    const unixMs = (): number => EPOCH_MS + Math.floor(this.#sim.now / 1000);
-    return fakeGlobals(unixMs, () => random.uint32() / 2 ** 32);
+    this.checks.violate('invariant', problem);
   }
 
   #hostOf(
@@ -204,7 +117,8 @@ export class SimulatedSystem {
     onStep: (instance: Address, step: Observation) => void,
   ): PartitionHost {
     const sim = this.#sim;
-    const withGlobals = this.#globalsOf(context.stream('machine'));
+    const run = this.#run;
+    const withGlobals = run.globalsOf(context.stream('machine'));
     const stubRandom = context.stream('stubs');
     this.#noteRestart(spec, context);
     let memberCount = 0;
@@ -218,12 +132,16 @@ export class SimulatedSystem {
       isClosing: () => false,
       freshData: copiedData,
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
+      onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
       run: (name, step, event) => {
+        const activity = event
+          ? `the step of '${name}' for '${eventName(event.type)}'`
+          : `the start of '${name}'`;
         try {
-          return withGlobals(step);
+          return run.watched(activity, () => withGlobals(step));
         } catch (error) {
           sim.narrate(name, `${event === undefined ? 'starts' : causeText(event)}: throws`);
-          this.violate('exception', `${name}: ${this.#errorText(error)}`);
+          run.violate('exception', `${name}: ${run.errorText(error)}`, [name]);
           throw error;
         }
       },
@@ -236,8 +154,8 @@ export class SimulatedSystem {
         throw usage(`${problem}, which a simulation cannot replay; use 'after', or an invoke`);
       },
       // The checks read the steps and the disk instead.
-      publish: (name) => this.#recovering.delete(name) && this.#checkInvariant(),
-      emit: () => {},
+      publish: (name) => this.#recovering.delete(name) && this.#check(),
+      emit: (name, payload) => this.linearizability?.onEmit(name, payload),
       // The exception has already failed the run.
       reportException: () => {},
       publishFailure: () => {},
@@ -258,8 +176,8 @@ export class SimulatedSystem {
   #noteRestart({ machine, persist, keepDeadlines }: SystemActor, context: SimPortContext): void {
     const { name, incarnation } = context;
     if (incarnation === 1) return;
-    if (!persist) this.#members.get(name)?.clear();
-    else if (!this.#members.has(name)) {
+    if (!persist) this.checks.forgetMembers(name);
+    else if (!this.#names.families.has(name)) {
       const isHandled = [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
       if (isHandled || keepDeadlines) this.#recovering.add(name);
     }

@@ -1,26 +1,23 @@
 /** How the story of a failure describes a user's system. */
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
-import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
+import { CREATION } from '../../services/system/instance.js';
 import { FAMILY_TAG } from '../../services/system/partition.js';
 import { senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
-import { type Row, shapeOf, WEIGHT } from '../sim/story/diagram.js';
+import { WEIGHT } from '../sim/story/diagram.js';
 import type { StoryStyle } from '../sim/story/story.js';
 import { actorOf, endsOf } from './families.js';
-import { messageText, stateText, stepText } from './words.js';
-
-/** The faulty step can be any step, so a story has enough lines for all of a typical run. */
-const LINES_MAX = 160;
-/** A stall shows each kind of step this often. */
-const SIMILAR_MAX = 2;
+import { flowOf } from './flow.js';
+import { selectRows } from './influence.js';
+import { messageText, statePhrase, stateText, stepText } from './words.js';
 
 export const SYSTEM_STORY: StoryStyle = {
-  linesMax: LINES_MAX,
+  contextRows: 0,
   isTerse: true,
   columnsChars: 42,
   describer: {
@@ -28,26 +25,18 @@ export const SYSTEM_STORY: StoryStyle = {
     symbolOf: () => '*',
     senderOf: senderIfAny,
     actorOf,
-    stateText: (state) => (isFamily(state) ? '' : stateText(state as AnyMachineSnapshot)),
+    stateText: (state) => (isFamily(state) ? '' : statePhrase(state as AnyMachineSnapshot)),
+    statePhrase: (state) => statePhrase(state as AnyMachineSnapshot),
     faultText: (text) => text,
     describe: (step, delay) => {
-      const weight = WEIGHT.major;
+      // A restart is the end of a fault.
+      const isRestart = step.before === undefined && step.now > 0 && step.event !== CREATION;
+      const weight = isRestart ? WEIGHT.fault : WEIGHT.major;
       if (isFamily(step.after)) return { text: 'restarts', weight, isIdle: step.now === 0 };
-      return { text: stepText(step, delay), weight };
+      return { text: stepText(step, delay), weight, flow: flowOf(step, { isLate: delay !== '' }) };
     },
   },
-  select: (rows, { invariant }) => {
-    const lastFault = rows.findLastIndex(({ weight }) => weight === WEIGHT.fault);
-    const isStall = invariant === 'eventually' && rows.length - lastFault > LINES_MAX;
-    const start = isStall ? lastFault + 1 : rows.length;
-    const stall = foldRepeats(rows.slice(start), shapeOf);
-    // The steps next to a fault or to the violation matter, even if they have occurred before.
-    const key = (row: Row, at: number): string => {
-      const isNear = rows.slice(at, at + 2).some(({ weight }) => weight === WEIGHT.fault);
-      return isNear || at === rows.length - 1 || / → | = /.test(row.text) ? `${at}` : row.text;
-    };
-    return [...foldRepeats(rows.slice(0, start), key), ...stall];
-  },
+  select: selectRows,
 };
 
 /** A family has no state of its own. The steps of its members have rows under their addresses. */
@@ -106,20 +95,4 @@ export function narrateLosses(
     lastStates.set(instance, state);
     for (const it of effects as Effect[]) if (it.type === 'send') unsent.push(textOf(it));
   };
-}
-
-/** Keeps the first rows with each key, and says how many more there are. */
-function foldRepeats(rows: readonly Row[], keyOf: (row: Row, at: number) => string): Row[] {
-  const groups = new Map<string, Row[]>();
-  const groupOf = (row: Row, at: number): Row[] => {
-    return getOrAdd(groups, `${row.actor} ${row.from} ${keyOf(row, at)}`, () => []);
-  };
-  for (const [at, row] of rows.entries()) groupOf(row, at).push(row);
-  return rows.flatMap((row, at) => {
-    const group = groupOf(row, at);
-    const shown = group.slice(0, SIMILAR_MAX);
-    const more = group.length - shown.length;
-    if (more === 0 || row !== shown.at(-1)) return shown.includes(row) ? [row] : [];
-    return [{ ...row, text: `${row.text} (${more} more like this)` }];
-  });
 }

@@ -14,25 +14,20 @@ import type { InvokeListener, Outcome, RunningInvoke } from '../../services/syst
 import type { Invoke } from '../../services/system/records.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
 import { hasOnSnapshot, invokesOf, isPromise } from '../../services/system/supported.js';
-import type { fakeGlobals } from '../replicated-sim/fake-globals.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
-import type { Simulation } from '../sim/simulation.js';
+import { isCode } from './coverage.js';
 import { specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
+import { isolated, isolatedError } from './isolation.js';
+import type { SystemRun } from './system-run.js';
 import { invokeText } from './words.js';
 
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
 const STUB_MICROS_MAX = 5_000;
 
-/** The parts of a run that its stubs need. */
-interface StubRun {
-  readonly sim: Simulation;
-  readonly system: SystemDefinition;
+interface StubParts {
   readonly memory: unknown;
   readonly faults: FaultHooks | undefined;
-  globalsOf(random: Prng): ReturnType<typeof fakeGlobals>;
-  errorText(error: unknown): string;
-  violate(problem: string): void;
   /** Called after each call of a stub's code. */
   onRun(): void;
 }
@@ -50,13 +45,13 @@ interface StubCall {
 /** Throws `USAGE` if an invoke has no stub. */
 export function assertStubs(system: SystemDefinition): void {
   for (const { machine } of specsOf(system).values()) {
-    for (const { id, src } of invokesOf(machine)) stubOf(system, { id, src: String(src) });
+    for (const { id, src } of invokesOf(machine)) stubNameOf(system, { id, src: String(src) });
   }
 }
 
-function stubOf({ stubs = {} }: SystemDefinition, { id, src }: Omit<Invoke, 'input'>): SystemStub {
+function stubNameOf({ stubs = {} }: SystemDefinition, { id, src }: Omit<Invoke, 'input'>): string {
   const found = [id, src].find((name) => Object.hasOwn(stubs, name));
-  if (found !== undefined) return stubs[found] as SystemStub;
+  if (found !== undefined) return found;
   const name = src.startsWith('xstate.') ? id : src;
   const remedy = `add stubs: { '${name}': ({ input }) => result } to defineSystem`;
   throw usage(`the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`);
@@ -65,17 +60,19 @@ function stubOf({ stubs = {} }: SystemDefinition, { id, src }: Omit<Invoke, 'inp
 export class Stubs {
   /** Whether a stub's code is running now. */
   isRunning = false;
-  readonly #run: StubRun;
+  readonly #run: SystemRun;
+  readonly #parts: StubParts;
 
-  constructor(run: StubRun) {
+  constructor(run: SystemRun, parts: StubParts) {
     this.#run = run;
+    this.#parts = parts;
   }
 
   start(call: StubCall): RunningInvoke {
     const { spec, invoke, listener } = call;
     const publish = (context: unknown): void => {
       if (!hasOnSnapshot(spec.machine, invoke)) return;
-      const snapshot = { status: 'active', context, input: invoke.input };
+      const snapshot = { status: 'active', context: isolated(context), input: invoke.input };
       listener.send({ type: `xstate.snapshot.${invoke.id}`, snapshot });
     };
     // XState reports a first snapshot, without a value, for every kind of logic.
@@ -87,19 +84,25 @@ export class Stubs {
   /** As with real I/O, an abort or a crash may or may not prevent the effect. */
   #startPromise(call: StubCall): RunningInvoke {
     const { name, context, invoke, listener, random } = call;
-    const { sim, faults } = this.#run;
+    const { sim } = this.#run;
+    const { faults } = this.#parts;
     const actor = sim.actor(context.name);
     const text = invokeText(invoke);
     const later = (what: string, next: () => void): void => {
       const proceed = faults ? () => faults.onInvoke(context.name, what, next) : next;
       sim.after(random.uniform(1, STUB_MICROS_MAX), proceed);
     };
+    // Real I/O reads its input at once, but the stub runs later.
+    const input = isolated(invoke.input);
     let isAborted = false;
     later(`the start of ${text}`, () => {
       const isAbandoned = isAborted || !actor.isAlive || actor.incarnation !== context.incarnation;
       if (isAbandoned && random.bernoulli(1, 2)) return;
       sim.narrate(name, isAbandoned ? `has abandoned ${text}, but it runs` : `runs ${text}`);
-      const outcome = this.#call(call, () => this.#callStub(call, this.#refusedTools(invoke)));
+      const outcome = this.#call(call, () => {
+        const output = this.#callStub(call, { input, ...this.#refusedTools(invoke) });
+        return isolated(output);
+      });
       if (!isAbandoned) later(`the result of ${text}`, () => listener.settle(outcome));
     });
     const stop = (): void => {
@@ -130,7 +133,7 @@ export class Stubs {
       if (outcome !== undefined && 'error' in outcome) end(outcome);
     };
     const tools: CallbackTools = {
-      sendBack: (event) => isStopped || listener.send(event),
+      sendBack: (event) => isStopped || listener.send(isolated(event)),
       receive: (receiver) => receivers.push(receiver),
       next: (value) => isStopped || next(value),
       complete: () => end({ output: undefined }),
@@ -144,10 +147,10 @@ export class Stubs {
       },
     };
     guarded(() => {
-      cleanup = this.#callStub(call, tools);
+      cleanup = this.#callStub(call, { input: isolated(call.invoke.input), ...tools });
     });
     const send = (event: AnyEventObject): void => {
-      for (const receiver of receivers) guarded(() => receiver(event));
+      for (const receiver of receivers) guarded(() => receiver(isolated(event)));
     };
     return { isPromise: false, send, stop };
   }
@@ -155,39 +158,48 @@ export class Stubs {
   /** An exception alone would pass for a rejection of the promise. */
   #refusedTools({ src }: Invoke): CallbackTools {
     const refuse = (): void => {
-      this.#run.violate(`'${src}' is a promise, so its stub can only return a result, or throw`);
+      this.#run.violate(
+        'exception',
+        `'${src}' is a promise, so its stub can only return a result, or throw`,
+      );
     };
     return { sendBack: refuse, receive: refuse, after: refuse, next: refuse, complete: refuse };
   }
 
-  #callStub({ name, invoke, random }: StubCall, more: CallbackTools): unknown {
-    const { system, memory } = this.#run;
-    const tools = {
-      input: invoke.input,
-      actor: name,
-      memory,
-      random: () => random.uint32() / 2 ** 32,
-    };
-    const output = stubOf(system, invoke)({ ...tools, ...more });
+  #callStub({ name, invoke, random }: StubCall, more: CallbackTools & { input: unknown }): unknown {
+    const { system, coverage } = this.#run;
+    const { memory } = this.#parts;
+    const stubName = stubNameOf(system, invoke);
+    const stub = system.stubs?.[stubName] as SystemStub;
+    coverage.note('stub', stubName);
+    const output = stub({ actor: name, memory, random: () => random.uint32() / 2 ** 32, ...more });
+    // A function is a valid result, or a cleanup.
+    if (typeof output === 'object' && isCode(output)) {
+      coverage.note('unusedCode', `the stub '${stubName}'`);
+    }
     if (output instanceof Promise) {
       output.catch(() => {});
-      this.#run.violate(`the stub of '${invoke.src}' is async; return its result directly`);
+      this.#run.violate(
+        'exception',
+        `the stub of '${invoke.src}' is async; return its result directly`,
+      );
     }
     return output;
   }
 
   /** Runs a part of the user's stub, with the simulated clock and randomness. */
-  #call({ name, random }: StubCall, work: () => unknown): Outcome {
+  #call({ name, invoke, random }: StubCall, work: () => unknown): Outcome {
     const wasRunning = this.isRunning;
     this.isRunning = true;
     try {
-      return { output: this.#run.globalsOf(random)(work) };
+      const activity = `the stub '${stubNameOf(this.#run.system, invoke)}' of '${name}'`;
+      return { output: this.#run.watched(activity, () => this.#run.globalsOf(random)(work)) };
     } catch (error) {
       this.#run.sim.narrate(name, `has a stub that throws: ${this.#run.errorText(error)}`);
-      return { error };
+      return { error: isolatedError(error) };
     } finally {
       this.isRunning = wasRunning;
-      this.#run.onRun();
+      this.#parts.onRun();
     }
   }
 }

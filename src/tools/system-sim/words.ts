@@ -19,7 +19,7 @@ export function valueText(value: unknown): string {
   return text.length > VALUE_CHARS_MAX ? `${text.slice(0, half)}…${text.slice(-half)}` : text;
 }
 
-function fullText(value: unknown, depth: number): string {
+export function fullText(value: unknown, depth = DEPTH_MAX): string {
   if (typeof value === 'string') {
     return /^\p{L}[\p{L}\d_.-]*$/u.test(value) ? value : JSON.stringify(value);
   }
@@ -36,9 +36,13 @@ function fullText(value: unknown, depth: number): string {
   return nameOfPeer(value) ?? `{${fields.join(', ')}}`;
 }
 
-function fieldsText(fields: object): string {
+function fieldList(fields: object): string {
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const text = given.map(([name, value]) => `${name} ${valueText(value)}`).join(', ');
+  return given.map(([name, value]) => `${name} ${valueText(value)}`).join(', ');
+}
+
+function fieldsText(fields: object): string {
+  const text = fieldList(fields);
   return text && `(${text})`;
 }
 
@@ -75,6 +79,13 @@ export function stateText(snapshot: AnyMachineSnapshot): string {
   return `${statesOf(snapshot)} ${fieldsText(snapshot.context)}`.trim() || 'active';
 }
 
+/** The words after a verb such as "starts". They are empty without states and without a context. */
+export function statePhrase(snapshot: AnyMachineSnapshot): string {
+  if (statesOf(snapshot) !== '') return `as ${stateText(snapshot)}`;
+  const fields = fieldList(snapshot.context);
+  return fields && `with ${fields}`;
+}
+
 /** Says what the actor handles. `delay` is empty, or says when a late message was sent. */
 export function causeText(event: AnyEventObject, delay = ''): string {
   const from = senderIfAny(event);
@@ -89,23 +100,39 @@ export function stepText(step: Observation, delay = ''): string {
   const effects = step.effects as readonly Effect[];
   if (before === undefined) {
     const verb = step.event === CREATION ? 'is created' : step.now > 0 ? 'restarts' : 'starts';
-    return [`${verb} as ${stateText(after)}`, ...effectTexts(effects)].join('; ');
+    return [`${verb} ${statePhrase(after)}`.trim(), ...effectTexts(effects)].join('; ');
   }
-  const passed = effects.flatMap((it) => (it.type === 'microstep' ? [statesOf(it.snapshot)] : []));
-  const path = [statesOf(before), ...passed].filter((state, at, all) => state !== all[at - 1]);
+  const passed = effects.flatMap((it) => (it.type === 'microstep' ? [it.snapshot] : []));
   const results = [
-    path.length > 1 ? path.join(' → ') : '',
+    pathText([before, ...passed]),
     changesOf(before.context, after.context).join(', '),
     ...effectTexts(effects),
   ];
   const isGuarded = before._nodes.some((state) => state.transitions.has(step.event.type));
   const reason = isGuarded ? 'no guard passes' : 'ignored';
-  const nothing = `${passed.length > 0 ? 'no change' : reason}${path[0] && ` in ${path[0]}`}`;
+  const states = statesOf(before);
+  const nothing = `${passed.length > 0 ? 'no change' : reason}${states && ` in ${states}`}`;
   return `${causeText(step.event, delay)}: ${results.filter(Boolean).join('; ') || nothing}`;
 }
 
+/** Names the states that a step passes through, without the parallel regions that do not change. */
+function pathText(snapshots: readonly AnyMachineSnapshot[]): string {
+  const leaves = snapshots.map(({ value }) => leavesOf(value));
+  const paths: string[][] = [];
+  for (const [at, after] of leaves.entries()) {
+    const before = leaves[at - 1] ?? after;
+    const left = before.filter((it) => !after.includes(it)).join(' + ');
+    const entered = after.filter((it) => !before.includes(it)).join(' + ');
+    if (left === '') continue;
+    const path = paths.find((it) => it.at(-1) === left);
+    if (path === undefined) paths.push([left, entered]);
+    else path.push(entered);
+  }
+  return paths.map((path) => path.join(' → ')).join(', ');
+}
+
 /** A field that is too long to show is replaced by its changed parts. */
-function changesOf(before: unknown, after: object, path: readonly string[] = []): string[] {
+export function changesOf(before: unknown, after: object, path: readonly string[] = []): string[] {
   return Object.keys({ ...Object(before), ...after }).flatMap((key) => {
     const [old, value] = [before, after].map((it) => Object(it)[key]);
     const text = fullText(value, DEPTH_MAX);

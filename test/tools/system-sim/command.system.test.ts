@@ -1,4 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -10,6 +12,7 @@ import { conclaveHere, runHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
 
 const IMPORTS = `import { defineSystem } from 'conclave/system'; import { createMachine } from 'xstate';`;
+const MAIN = join(ROOT, 'dist/src/cli/main.js');
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
 function sim(t: Test, source: string, ...words: string[]) {
@@ -23,6 +26,7 @@ test("sim: it tells the guide's story by default, and the printed command replay
   const story = `${/```text story=commit.js\n(.*?)```/s.exec(guide)?.[1]}`;
   const found = await conclave(['sim', 'commit.mjs'], { cwd });
   t.match(found, { code: 1, stdout: story });
+  t.match(found.stdout, /^Shrunk.*^Violation.*^SEED=\d+ SCENARIO=commit.mjs STEP=/ms);
   const replay = `${/^Replay: conclave (.*)/m.exec(found.stdout)?.[1]}`.split(' ');
   t.match(await conclave(replay, { cwd }), { code: 1, stdout: story });
 });
@@ -74,6 +78,29 @@ test('sim: an exception has its line, and a failure that does not replay says so
   for (const condition of ['++starts === 20', '++starts > 20']) {
     t.match(await sim(t, throwing(condition)), { code: 1, stderr: /code is not deterministic/ });
   }
+});
+
+test('sim: an unmet condition fails only the default search', async (t) => {
+  const source = `${IMPORTS} const loadedAt = Date.now();
+    const sometimes = { 'the clocks agree': () => Date.now() === loadedAt, never: ({ a }) => a.matches('b') };
+    export default defineSystem({ actors: { a: { machine: createMachine({}) } }, sometimes });`;
+  const stdout = /none\nFailure: sometimes 'never' was true in no run\n1,000 seeds, 1 failure/;
+  t.match(await sim(t, source), { code: 1, stdout, stderr: "asks for the state 'b'" });
+  t.match(await sim(t, source, '--seed', '1'), { code: 0, stderr: "warning: sometimes 'never'" });
+});
+
+test('sim: it names the step of an endless loop', async (t) => {
+  const source = `${IMPORTS} import { existsSync } from 'node:fs';
+    const loop = () => { while (!existsSync(new URL('./stop', import.meta.url))); };
+    const machine = createMachine({ after: { 5: { actions: loop } } });
+    export default defineSystem({ actors: { a: { machine } } });`;
+  const cwd = projectWith(t, { 'a.mjs': source });
+  const child = spawn(process.execPath, [MAIN, 'sim', 'a.mjs', '--seed', '3'], { cwd });
+  t.teardown(() => child.kill());
+  const [warning] = await once(child.stderr, 'data');
+  t.match(`${warning}`, /the step of 'a' for 'after 5' has run for 3 s in seed 3/);
+  writeFileSync(join(cwd, 'stop'), '');
+  t.same(await once(child, 'exit'), [0, null]);
 });
 
 test("sim: a user's Scenario runs, shrinks and replays", async (t) => {

@@ -79,8 +79,8 @@ test('families: the search finds a lost message between two members, and names t
     },
     100,
   );
-  t.match(story, /account#ann is created as.*account#ann gets pay from client/s);
-  t.match(story, /credit from account#ann to account#bob is lost.*account#ann ends as/s);
+  t.match(story, /account#ann is created with.*account#ann gets pay from client/s);
+  t.match(story, /credit from account#ann to account#bob is lost.*account#ann ends with/s);
 });
 
 test('families: messages to two members can overtake each other without a fault', async (t) => {

@@ -13,16 +13,15 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../../viz/model/build-status.js';
 import type { Output } from '../output.js';
+import type { SearchSummary } from '../sim-system.js';
 
 const MAIN = fileURLToPath(new URL('../../../cli/main.js', import.meta.url));
 
 /** The fields of `sim --json` that the playground shows. */
-interface SimReport {
+interface SimReport extends Partial<SearchSummary> {
   readonly error?: { readonly message: string };
   readonly lastSeed: number;
   readonly failures?: readonly { readonly detail: string }[];
-  readonly unreached?: readonly string[];
-  readonly caveat?: string;
   /** The page that `shrunk.link` names. */
   readonly recording?: Buffer;
   readonly shrunk?: {
@@ -89,7 +88,7 @@ async function runSim(file: string, signal: AbortSignal): Promise<SimReport> {
 }
 
 function resultOf(report: SimReport): SystemSearch {
-  const { error, lastSeed, failures, unreached = [], caveat = '', shrunk } = report;
+  const { error, lastSeed, failures, unmet = [], warnings = [], shrunk } = report;
   if (shrunk !== undefined) {
     const { seed, keep, variant, detail, story, replay } = shrunk;
     return {
@@ -102,9 +101,18 @@ function resultOf(report: SimReport): SystemSearch {
   // A failure that does not replay has no story.
   const problem = error?.message ?? failures?.[0]?.detail;
   if (problem !== undefined) return { type: 'stopped', text: `The search has stopped: ${problem}` };
-  const states = unreached.length === 0 ? '' : ` Never reached: ${unreached.join('; ')}.`;
-  return {
-    type: 'passed',
-    text: `No violation in ${lastSeed.toLocaleString('en-US')} runs.${states} ${caveat}`.trim(),
-  };
+  const list = (heading: string, items: readonly string[] = []): string =>
+    items.length === 0 ? '' : `${heading}: ${items.join('; ')}`.replace(/(?<!\?)$/, '.');
+  const sentences = [
+    list('The search has failed', unmet),
+    `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
+    list('Warning', warnings),
+    list('Never reached', report.unreached),
+    list('Events never taken', report.untaken),
+    list('Stubs never called', report.uncalledStubs),
+    report.cutShort,
+    report.caveat,
+  ];
+  const type = unmet.length === 0 ? 'passed' : 'stopped';
+  return { type, text: sentences.filter(Boolean).join(' ') };
 }

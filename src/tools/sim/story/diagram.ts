@@ -20,6 +20,20 @@ export const WEIGHT = {
 export type Fact = readonly [weight: number, text: string];
 export type Facts = Generator<Fact>;
 
+/** How a step is connected with the others. Equal events have equal texts. */
+export interface Flow {
+  /** Equal for two steps that have the same cause and the same results. */
+  readonly signature: string;
+  /** Equal for the steps of a repeated round, which may differ in numbers and in their messages. */
+  readonly kind: string;
+  /** The step's effect apart from its messages and timers. `time` only updates timestamps. */
+  readonly change: 'start' | 'none' | 'time' | 'data';
+  /** Whether the step's message was delayed. */
+  readonly isLate: boolean;
+  readonly received: string;
+  readonly sent: readonly { readonly to: Address; readonly event: string }[];
+}
+
 export interface Description {
   readonly text: string;
   readonly weight: number;
@@ -27,6 +41,9 @@ export interface Description {
   readonly from?: Address | undefined;
   /** The step has no visible consequence, like most ticks of a timer. A story leaves it out. */
   readonly isIdle?: boolean;
+  readonly flow?: Flow | undefined;
+  /** When the message that the step receives was sent. */
+  readonly sentAt?: Micros;
 }
 
 export interface Row extends Description {

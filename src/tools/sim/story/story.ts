@@ -58,6 +58,8 @@ export interface NodeDescriber {
   symbolOf(state: unknown): string;
   /** An empty text means that the node has no state to show. */
   stateText(state: unknown): string;
+  /** Returns the words after a verb such as "crashes". Default: "as" and the state's text. */
+  statePhrase?(state: unknown): string;
   /** Returns the simulator's actor that runs a node. Default: the actor with the node's name. */
   actorOf?(node: Address): Address;
   /** Default: the event's field `from`. */
@@ -83,8 +85,14 @@ export interface StoryStyle {
   readonly columnsChars?: number;
   /** Default: `ROW_CHARS`. */
   readonly rowCharsMax?: number;
-  /** Returns the rows that the story may show. */
-  readonly select?: (rows: readonly Row[], violation: Violation) => readonly Row[];
+  /** Default: `CONTEXT_ROWS`. */
+  readonly contextRows?: number;
+  /** Returns the rows that the story may show. `causes` are those of `Narrator.blame`. */
+  readonly select?: (
+    rows: readonly Row[],
+    violation: Violation,
+    causes?: readonly Address[],
+  ) => readonly Row[];
   /** Replaces the words that introduce the violation in the last sentence. */
   readonly headline?: (violation: Violation) => string;
 }
@@ -142,6 +150,7 @@ class StoryRecorder implements Recorder, Narrator {
   #hasDropped = false;
   /** Whether a node's step causes the violation. Otherwise a wait has run out. */
   #hasFinalStep = false;
+  #causes: readonly Address[] | undefined;
   #isOver = false;
 
   constructor(focus: Focus, finalStep: number, style: StoryStyle) {
@@ -174,7 +183,7 @@ class StoryRecorder implements Recorder, Narrator {
       this.#add(
         actor,
         'X',
-        `${how}${why}${state ? ` as ${this.#stateText(state)}` : ''}`,
+        `${how}${why}${state ? ` ${this.#statePhrase(state)}` : ''}`,
         WEIGHT.fault,
       );
     } else if (body.type === 'restart' && this.#isFinal) {
@@ -188,6 +197,10 @@ class StoryRecorder implements Recorder, Narrator {
 
   say(actor: Address, text: string, from?: Address): void {
     this.#add(actor, '*', text, WEIGHT.major, from);
+  }
+
+  blame(actors: readonly Address[]): void {
+    this.#causes = actors;
   }
 
   step(actor: Address, step: Observation): void {
@@ -226,10 +239,10 @@ class StoryRecorder implements Recorder, Narrator {
     const link = `${from && this.#actorOf(from)} ${this.#actorOf(actor)}`;
     const sentAt = this.#arrived.get(link)?.sentAt.shift() ?? this.#sim.now;
     const delay = this.#sim.now - sentAt < LATE_MICROS ? '' : `, sent at ${millis(sentAt)}`;
-    const { text, weight, isIdle } = describer.describe(step, delay);
+    const { text, weight, isIdle, flow } = describer.describe(step, delay);
     if (describer.stateText(step.after) !== '') this.#states.set(actor, step.after);
     if (isIdle && this.#finalStep !== NO_FINAL_STEP && !this.#isFinal) this.#omitted++;
-    else this.#add(actor, describer.symbolOf(step.after), text, weight, from);
+    else this.#add(actor, describer.symbolOf(step.after), text, weight, from, { flow, sentAt });
   }
 
   #actorOf(node: Address): Address {
@@ -268,7 +281,8 @@ class StoryRecorder implements Recorder, Narrator {
       ...this.#finalStates(suspects),
       `${headline} at ${millis(atMicros)}: ${sentence}.`,
     ];
-    const relevant = this.#style.select?.(this.#rows, violation) ?? this.#relevantRows(problem);
+    const relevant =
+      this.#style.select?.(this.#rows, violation, this.#causes) ?? this.#relevantRows(problem);
     const ranked = rankRows(relevant, suspects, subjects, this.#style.isTerse ? 1 : Infinity);
     // The columns, the legend and the line breaks all depend on which rows are shown.
     const draw = (count: number, width: number): string[] => {
@@ -292,8 +306,8 @@ class StoryRecorder implements Recorder, Narrator {
       ];
     };
     const essential = ranked.filter(({ weight }) => weight === WEIGHT.essential).length;
-    const countMin = essential === 0 ? 0 : essential + CONTEXT_ROWS;
-    let count = linesMax;
+    const countMin = essential === 0 ? 0 : essential + (this.#style.contextRows ?? CONTEXT_ROWS);
+    let count = Math.max(linesMax, countMin);
     while (count > countMin && draw(count, LINE_CHARS).length > linesMax) count--;
     return draw(count, lineChars);
   }
@@ -316,16 +330,26 @@ class StoryRecorder implements Recorder, Narrator {
   #finalStates(suspects: readonly Address[]): string[] {
     if (this.#job !== undefined) return [`coordinator ends with ${jobText(this.#job.context)}`];
     if (!this.#focus.replication && this.#style.describer === undefined) return [];
+    const causes = this.#causes ?? [];
+    const isCause = (name: Address): boolean =>
+      causes.includes(name) || causes.includes(this.#actorOf(name)) || suspects.includes(name);
+    const isCrowded = this.#states.size >= STATES_MAX && causes.length > 0;
     return [...this.#states]
+      .filter(([name]) => !isCrowded || isCause(name))
       .sort(([a], [b]) => Number(suspects.includes(b)) - Number(suspects.includes(a)))
       .slice(0, STATES_MAX)
       .map(([name, state]) => {
-        const status = this.#sim.actor(this.#actorOf(name)).isAlive
-          ? 'ends as'
-          : 'is down, and was';
-        return `${name} ${status} ${this.#stateText(state)}`;
+        const phrase = this.#statePhrase(state);
+        if (this.#sim.actor(this.#actorOf(name)).isAlive) return `${name} ends ${phrase}`.trim();
+        if (this.#style.describer?.statePhrase)
+          return `${name} is down, and crashed ${phrase}`.trim();
+        return `${name} is down, and was ${this.#stateText(state)}`;
       })
       .sort();
+  }
+
+  #statePhrase(state: unknown): string {
+    return this.#style.describer?.statePhrase?.(state) ?? `as ${this.#stateText(state)}`;
   }
 
   #stateText(state: unknown): string {
@@ -380,7 +404,14 @@ class StoryRecorder implements Recorder, Narrator {
     else this.#add(actor, '*', text, WEIGHT.major);
   }
 
-  #add(actor: Address, symbol: string, what: string, weight: number, from?: Address): void {
+  #add(
+    actor: Address,
+    symbol: string,
+    what: string,
+    weight: number,
+    from?: Address,
+    links: Pick<Row, 'flow' | 'sentAt'> = {},
+  ): void {
     if (this.#isOver) return;
     const { rowCharsMax = ROW_CHARS } = this.#style;
     const once = (symbol === '!' ? 'FAULT: ' : '') + oneLine(`${actor} ${what}`, rowCharsMax);
@@ -390,7 +421,7 @@ class StoryRecorder implements Recorder, Narrator {
     this.#repeated = { text: once, count: isRepeat ? this.#repeated.count + 1 : 1 };
     if (isRepeat) this.#rows.pop();
     const text = isRepeat ? `${once} (${this.#repeated.count} times)` : once;
-    this.#rows.push({ atMicros: this.#sim.now, actor, from, symbol, text, weight });
+    this.#rows.push({ atMicros: this.#sim.now, actor, from, symbol, text, weight, ...links });
   }
 
   /** A turn can merge several messages, so this gives the range of their send times. */

@@ -3,7 +3,9 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import * as define from '../../../services/system/define.js';
 import * as peers from '../../../services/system/peers.js';
+import * as checker from '../../checker/public.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
+import { loadSimulated } from '../../system-sim/clock.js';
 import { FAILURE_PAGE, type SystemSearch } from '../model/build-status.js';
 import type { Setup } from '../model/player.js';
 import { loadSystem, SYSTEM, scenarioOf } from '../model/scenarios.js';
@@ -18,6 +20,7 @@ const CHECK_MS = 250;
 
 class SystemHost extends StandInHost {
   override provide(id: string): object | undefined {
+    if (id === 'conclave/checker') return { ...checker };
     if (id !== PACKAGE) return super.provide(id);
     return { ...define, ...peers };
   }
@@ -27,7 +30,7 @@ class SystemHost extends StandInHost {
 export async function installSystem(name: string, bundle: Bundle): Promise<string | undefined> {
   const host = new SystemHost(bundle[0], { xstate: {}, globals: {} });
   try {
-    const exports = Object(await runBundle(bundle, host));
+    const exports = Object(await loadSimulated(() => runBundle(bundle, host)));
     const found = [exports, exports.default, ...Object.values(exports)].find(define.isSystem);
     if (found === undefined) throw new Error('it exports no system');
     loadSystem(name, found);

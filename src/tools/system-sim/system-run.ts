@@ -1,0 +1,51 @@
+/** The services that the stubs and the checks of one simulated run share. */
+import type { Address } from '../../../actors/ports.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import { messageOf } from '../../runtime/support/errors.js';
+import type { SystemDefinition } from '../../services/system/define.js';
+import type { Simulation } from '../sim/simulation.js';
+import { simulatedGlobals, type WithGlobals } from './clock.js';
+import { Coverage } from './coverage.js';
+
+/** The parts of a run that only the command line supplies. */
+export interface RunTools {
+  /** Returns the file and line of the user's code in a stack trace. */
+  readonly locate?: (stack: string) => string | undefined;
+  /** Calls `work`, which is the user's code, so that another thread can report an endless loop. */
+  readonly watched?: <T>(activity: string, work: () => T) => T;
+}
+
+export class SystemRun {
+  readonly sim: Simulation;
+  readonly system: SystemDefinition;
+  readonly coverage: Coverage;
+  readonly watched: NonNullable<RunTools['watched']>;
+  readonly #locate: RunTools['locate'];
+
+  constructor(sim: Simulation, system: SystemDefinition, { locate, watched }: RunTools) {
+    this.sim = sim;
+    this.system = system;
+    this.coverage = new Coverage(system);
+    this.watched = watched ?? ((_, work) => work());
+    this.#locate = locate;
+  }
+
+  globalsOf(random: Prng): WithGlobals {
+    return simulatedGlobals(() => this.sim.now / 1000, random);
+  }
+
+  errorText(error: unknown): string {
+    const place = this.#locate?.(String(Object(error).stack));
+    return messageOf(error) + (place ? ` (${place})` : '');
+  }
+
+  /** `causes` are the actors or families whose states the violation depends on. Default: all. */
+  violate(name: string, problem: string, causes?: readonly Address[]): void {
+    const { sim } = this;
+    if (sim.violations.length > 0) return;
+    if (causes !== undefined) sim.kernel.narrator?.blame?.(causes);
+    // A second run that does not fail must have another hash, even if its messages are the same.
+    sim.kernel.hash.foldString(name);
+    sim.violate(name, problem);
+  }
+}

@@ -1,0 +1,75 @@
+/** Notices when a check asks for a state, a tag or an event that no machine of the system has. */
+import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
+import { leavesOf } from '../../services/durable/definition.js';
+import { nodesOf } from '../../services/durable/xstate/internals.js';
+import type { SystemDefinition } from '../../services/system/define.js';
+import type { Coverage } from './coverage.js';
+import { specsOf } from './families.js';
+
+/** The names that the machines declare. A state is its path, and an event may be a wildcard. */
+export interface Vocabulary {
+  readonly states: readonly string[];
+  readonly tags: readonly string[];
+  readonly events: readonly string[];
+}
+
+export function vocabularyOf(system: SystemDefinition): Vocabulary {
+  const machines = new Set([...specsOf(system).values()].map(({ machine }) => machine));
+  const nodes = [...machines].flatMap((machine) => [...nodesOf(machine).values()]);
+  return {
+    states: nodes.filter(({ parent }) => parent !== undefined).map(({ path }) => path.join('.')),
+    tags: nodes.flatMap(({ tags }) => tags),
+    events: nodes.flatMap(({ transitions }) => [...transitions.keys()]),
+  };
+}
+
+type Methods = Pick<AnyMachineSnapshot, 'matches' | 'hasTag' | 'can'>;
+
+/** Wraps the methods of XState's snapshots, so that they report each unknown name. */
+export function watchedMethods(
+  { matches, hasTag, can }: Methods,
+  { states, tags, events }: Vocabulary,
+  coverage: Coverage,
+): Methods {
+  return {
+    matches(value: StateValue): boolean {
+      if (matches.call(this, value)) return true;
+      for (const path of leavesOf(value ?? {})) {
+        // A backslash escapes a dot in the name of a state.
+        const isKnown = states.includes(path) || states.includes(path.replaceAll('\\', ''));
+        if (!isKnown) coverage.note('unknownState', path);
+      }
+      return false;
+    },
+    hasTag(tag: string): boolean {
+      if (!tags.includes(tag)) coverage.note('unknownTag', tag);
+      return hasTag.call(this, tag);
+    },
+    can(event: AnyEventObject): boolean {
+      const { type } = event;
+      const isWildcard = (it: string) => it.endsWith('*') && `${type}.`.startsWith(it.slice(0, -1));
+      if (!events.includes(type) && !events.some(isWildcard)) coverage.note('unknownEvent', type);
+      return can.call(this, event);
+    },
+  };
+}
+
+/** Returns the known name with the smallest edit distance. A state's parents may be left out. */
+export function nearestName(name: string, known: readonly string[]): string | undefined {
+  const distanceTo = (other: string): number =>
+    Math.min(editDistance(name, other), 0.5 + editDistance(name, other.split('.').at(-1) ?? ''));
+  return known.toSorted((a, b) => distanceTo(a) - distanceTo(b))[0];
+}
+
+function editDistance(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, at) => at);
+  for (let i = 0; i < a.length; i++) {
+    const next = [i + 1];
+    for (let j = 0; j < b.length; j++) {
+      const replaced = (row[j] as number) + Number(a[i] !== b[j]);
+      next.push(Math.min(replaced, (row[j + 1] as number) + 1, (next[j] as number) + 1));
+    }
+    row = next;
+  }
+  return row[b.length] as number;
+}
