@@ -68,6 +68,18 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
       step: /server times out \(after 500\)/,
     },
   },
+  'examples/kv-server.ts': {
+    'a clerk reports a retried put as failed': {
+      edit: ["? 'maybe'", "? 'version'"],
+      step: /is lost.*isRetry = true.*emits return\(error version\).*no order of the calls/,
+    },
+  },
+  'examples/election.ts': {
+    'a server forgets its vote in a restart': {
+      edit: ['assign({ votes: [] })', 'assign({ votes: [], votedFor: null })'],
+      step: /gets conclave.restored:[^:]* votedFor = null/,
+    },
+  },
   'test/fixtures/systems/ring.ts': {
     'the ring forwards weaker candidates': {
       edit: ['=> beats(event, context)', '=> true'],

@@ -1,8 +1,9 @@
 /** The visualizer for a user's system: in the playground, on threads, and as a recorded failure. */
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
+import { ROOT } from '../../docs/documents.js';
 import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { conclave } from '../cli/child.js';
 import { projectWith } from '../cli/user-project.js';
@@ -105,6 +106,17 @@ async function checkPassAndErrors(t: Test, page: Page, save: Save): Promise<void
   await shows(page, '#broken', /Error in the code.*coordinator.*field/);
 }
 
+/** The mistake needs the simulated time of the load, so the browser must repeat that too. */
+async function checkLinearizable(t: Test, page: Page, save: Save): Promise<void> {
+  const example = readFileSync(join(ROOT, 'examples/kv-server.ts'), 'utf8');
+  const broken = example.replace("? 'maybe'", "? (LOADED_AT === 19e11 ? 'version' : 'maybe')");
+  save(`${broken}const LOADED_AT = Date.now();`);
+  await shows(page, '#search', 'no order of the calls');
+  await click(page, 'Show the failure');
+  await shows(page, '#broken', /no order of the calls.*put-if/s);
+  t.notOk(await page.isVisible('#stand-ins'));
+}
+
 async function checkStandIn(page: Page, save: Save): Promise<void> {
   // The browser's stand-in for this import never throws, so only the search sees the failure.
   const asserting = BROKEN_SYSTEM.replace("'too many answers'", "fail('asserted')");
@@ -143,6 +155,7 @@ scaledTest(
     await shows(page, '#broken', 'too many answers');
     await click(page, 'Read its story');
     await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
+    await checkLinearizable(t, page, save);
     if (HAS_REPEATS) await checkStandIn(page, save);
     await stop();
   },
