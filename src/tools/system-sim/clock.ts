@@ -5,6 +5,12 @@ import { fakeGlobals } from '../replicated-sim/fake-globals.js';
 /** `Date.now()` at the start of each run. A round number, so that times are easy to read. */
 export const EPOCH_MS = 1_900_000_000_000;
 
+/**
+ * An actor may store or send an error with its stack. A longer stack than this default would reach
+ * the simulator's caller, which differs between a run and its repetition.
+ */
+const STACK_FRAMES = 10;
+
 /** Calls `run` with the simulated `Date`, `performance.now` and `Math.random`. */
 export type WithGlobals = <T>(run: () => T) => T;
 
@@ -16,11 +22,14 @@ export function simulatedGlobals(elapsedMs: () => number, random: Prng): WithGlo
   const withDate = fakeGlobals(unixMs, () => random.uint32() / 2 ** 32);
   return (run) => {
     const { now } = monotonic;
+    const { stackTraceLimit } = Error;
     monotonic.now = elapsedMs;
+    Error.stackTraceLimit = STACK_FRAMES;
     try {
       return withDate(run);
     } finally {
       monotonic.now = now;
+      Error.stackTraceLimit = stackTraceLimit;
     }
   };
 }

@@ -15,7 +15,7 @@ import { RESTORED } from '../../services/system/messages.js';
 import { partitionBinding } from '../../services/system/partition.js';
 import { copiedData } from '../../services/system/plain-data.js';
 import { decodeRecord } from '../../services/system/records.js';
-import { loadMembers } from '../../services/system/stored-members.js';
+import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
 import { Checks } from './checks.js';
@@ -37,7 +37,7 @@ export class SimulatedSystem {
   readonly #names: SystemNames;
   readonly #faults: FaultHooks | undefined;
   readonly #stubs: Stubs;
-  /** The actors whose stored state may yet change by the restart event or an overdue timer. */
+  /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
   #hasStarted = false;
 
@@ -47,9 +47,7 @@ export class SimulatedSystem {
     this.#sim = sim;
     this.#names = simulatedNames(system);
     this.#faults = faults;
-    this.checks = new Checks(run, (name) => {
-      return !sim.actor(actorOf(name)).isAlive || this.#recovering.has(name);
-    });
+    this.checks = new Checks(run, (name) => this.#isDown(name));
     this.linearizability = system.linearizable && new Linearizability(run, system.linearizable);
     // A stub may change the memory.
     const onRun = (): void => this.#check();
@@ -61,6 +59,13 @@ export class SimulatedSystem {
     }
     this.#hasStarted = true;
     this.#check();
+  }
+
+  /** A family is down while any of its members is. */
+  #isDown(name: Address): boolean {
+    if (!this.#sim.actor(actorOf(name)).isAlive) return true;
+    for (const it of this.#recovering) if (it === name || actorOf(it) === name) return true;
+    return false;
   }
 
   #spawn(name: Address, spec: SystemActor): void {
@@ -79,8 +84,13 @@ export class SimulatedSystem {
       this.#faults?.onStep(name, step);
     };
     const hostOf = (context: unknown) => this.#hostOf(spec, context as SimPortContext, onStep);
+    const load = (records: Iterable<Uint8Array>): StoredMembers => {
+      const members = loadMembers(name, spec, records);
+      if (hasRestartSteps(spec)) for (const it of members.states.keys()) this.#recovering.add(it);
+      return members;
+    };
     const binding: ActorBinding = isFamily
-      ? partitionBinding(spec, hostOf, (records) => loadMembers(name, spec, records))
+      ? partitionBinding(spec, hostOf, load)
       : machineBinding(spec, hostOf);
     const observe = (step: Observation): void => (isFamily ? undefined : onStep(name, step));
     // With one input in each turn, each step of a persistent actor has a record of its own.
@@ -173,13 +183,14 @@ export class SimulatedSystem {
     };
   }
 
-  #noteRestart({ machine, persist, keepDeadlines }: SystemActor, context: SimPortContext): void {
-    const { name, incarnation } = context;
+  #noteRestart(spec: SystemActor, { name, incarnation }: SimPortContext): void {
     if (incarnation === 1) return;
-    if (!persist) this.checks.forgetMembers(name);
-    else if (!this.#names.families.has(name)) {
-      const isHandled = [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
-      if (isHandled || keepDeadlines) this.#recovering.add(name);
-    }
+    if (!spec.persist) this.checks.forgetMembers(name);
+    else if (!this.#names.families.has(name) && hasRestartSteps(spec)) this.#recovering.add(name);
   }
+}
+
+/** Whether the restart event or an overdue timer may change the stored state. */
+function hasRestartSteps({ machine, keepDeadlines = false }: SystemActor): boolean {
+  return keepDeadlines || [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
 }

@@ -3,6 +3,7 @@ import { test } from 'tap';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
 import { ActivityBoard, LoopWatchdog } from '../../../src/tools/cli/loop-watchdog.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
+import { simulateVerified } from '../../../src/tools/sim/verified.js';
 import { EPOCH_MS, loadSimulated } from '../../../src/tools/system-sim/clock.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { NONE, search, x } from './runs.js';
@@ -88,6 +89,23 @@ test('checks: remembered data stays as it was, and each run starts with fresh me
   const world = { ends: 0 };
   const eventually = (_: unknown, { memory }: any) => ++memory.world.ends === 1;
   t.same(search({ actors, memory: () => ({ world }), eventually }, { seeds: 2 }).failures, []);
+});
+
+test('stubs: a stored error is the same in a repeated run, whatever the stack limit', async (t) => {
+  const machine = x.setup({ actors: { call: x.fromPromise(async () => {}) } }).createMachine({
+    context: {},
+    invoke: { src: 'call', onError: keep((event) => event.error) },
+  });
+  const call = (): never => {
+    throw new Error('503');
+  };
+  const system = defineSystem({ actors: { a: { machine, persist: true } }, stubs: { call } });
+  // The TypeScript compiler sets this limit when it loads.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 100;
+  const { violations } = simulateVerified({ scenario: searchScenario(system), seed: 64 });
+  Error.stackTraceLimit = stackTraceLimit;
+  t.same(violations, []);
 });
 
 test('clock: a module loads at the start of the simulated time, and then follows it', async (t) => {

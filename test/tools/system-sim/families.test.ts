@@ -101,18 +101,21 @@ test('families: a check never sees a restarted actor as up before its restart ev
     initial: 'leader',
     states: { leader: { on: { 'conclave.restored': 'follower' } }, follower: {} },
   });
-  const { failures } = search(
-    {
-      actors: { a: { machine: leader, persist: true } },
-      invariant: ({ a }: any, { isDown, memory }: any) => {
-        memory.hasCrashed ||= isDown('a');
-        if (!memory.hasCrashed || isDown('a')) return true;
-        return a.value;
-      },
-    },
-    200,
-  );
-  t.same(failures, ['follower']);
+  const spec = { machine: leader, persist: true };
+  const start = x.createMachine({
+    entry: ['b', 'c'].map((key) => x.sendTo(member('a', key), { type: 'go' })),
+  });
+  const family = { actors: { start: { machine: start } }, families: { a: spec } };
+  for (const system of [{ actors: { a: spec } }, family]) {
+    const invariant = ({ a }: any, { isDown, memory, families }: any) => {
+      const snapshots = a ? new Map([['a', a]]) : families.a;
+      if (isDown('a')) memory.crashed = [...snapshots.keys()];
+      if (!memory.crashed?.length || isDown('a')) return true;
+      return [...new Set(memory.crashed.map((key: string) => snapshots.get(key).value))].join();
+    };
+    const faults = { ...NONE, crash: ['a'] };
+    t.same(search({ ...system, faults, invariant }, 200).failures, ['follower']);
+  }
 });
 
 test('stubs: a callback receives events and sends its own, until the machine stops it', async (t) => {
