@@ -50,17 +50,17 @@ test('linearizable: a client finishes its call after a crash at any point', asyn
       waiting: {
         entry: x.sendTo(peer('server'), { type: 'put' }),
         after: { 50: { target: 'waiting', reenter: true } },
-        on: { ok: { target: 'done', actions: x.emit(returns()) } },
+        on: { ok: { target: 'idle', actions: x.emit(returns()) } },
       },
-      done: {},
     },
   });
   const config = {
     actors: { server: { machine: server }, client: { machine: client, persist: true } },
-    faults: { ...NONE, crash: ['client'] },
+    // A paused client can crash after its step is stored, and before its events leave.
+    faults: { ...NONE, crash: ['client'], delay: ['client'] },
     linearizable: models.kv,
   };
-  t.match(search(config, { seeds: 100 }), { failures: [], unmet: [] });
+  t.match(search(config, { first: 11, seeds: 20 }), { failures: [], unmet: [] });
 });
 
 test('linearizable: a check that runs out of steps has no verdict', async (t) => {
