@@ -20,7 +20,7 @@ import {
 import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
-import { APPLICATION, memberAddress, partitionsOf, threadNames } from './addresses.js';
+import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from './addresses.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import { requireSystem } from './load.js';
@@ -180,6 +180,11 @@ function runningSystem(opened: OpenSystem): RunningSystem {
   const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
     return async (name, options) => {
       if (method === 'restart' && references.closed !== undefined) throw references.closed;
+      const { family = '' } = memberOf(String(name)) ?? {};
+      if (names.families.has(family)) {
+        const message = `cannot ${method} one member; pass the name of its family, '${family}'`;
+        throw new ConclaveError('NO_SUCH_ACTOR', message);
+      }
       const placed = names.families.has(name) ? partitionsOf(name) : [name];
       await Promise.all(placed.map((it) => system[method](it, options)));
     };

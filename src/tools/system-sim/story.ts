@@ -32,7 +32,9 @@ export const SYSTEM_STORY: StoryStyle = {
       // A restart is the end of a fault.
       const isRestart = step.before === undefined && step.now > 0 && step.event !== CREATION;
       const weight = isRestart ? WEIGHT.fault : WEIGHT.major;
-      if (isFamily(step.after)) return { text: 'restarts', weight, isIdle: step.now === 0 };
+      if (isFamily(step.after)) {
+        return { text: isRestart ? 'restarts' : 'starts', weight, isIdle: !isRestart };
+      }
       return { text: stepText(step, delay), weight, flow: flowOf(step, { isLate: delay !== '' }) };
     },
   },

@@ -45,16 +45,22 @@ interface StubCall {
 /** Throws `USAGE` if an invoke has no stub. */
 export function assertStubs(system: SystemDefinition): void {
   for (const { machine } of specsOf(system).values()) {
-    for (const { id, src } of invokesOf(machine)) stubNameOf(system, { id, src: String(src) });
+    for (const { id, src } of invokesOf(machine)) {
+      if (stubNameOf(system, { id, src: String(src) }) !== undefined) continue;
+      const logic = catalogOf(machine).get(String(src)) as AnyActorLogic;
+      const example = isPromise(logic) ? '({ input }) => result' : '({ sendBack, after }) => {}';
+      const name = String(src).startsWith('xstate.') ? id : src;
+      const remedy = `add stubs: { '${name}': ${example} } to defineSystem`;
+      throw usage(`the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`);
+    }
   }
 }
 
-function stubNameOf({ stubs = {} }: SystemDefinition, { id, src }: Omit<Invoke, 'input'>): string {
-  const found = [id, src].find((name) => Object.hasOwn(stubs, name));
-  if (found !== undefined) return found;
-  const name = src.startsWith('xstate.') ? id : src;
-  const remedy = `add stubs: { '${name}': ({ input }) => result } to defineSystem`;
-  throw usage(`the invoke '${name}' has no stub, and a simulation does no real I/O; ${remedy}`);
+function stubNameOf(
+  { stubs = {} }: SystemDefinition,
+  { id, src }: Omit<Invoke, 'input'>,
+): string | undefined {
+  return [id, src].find((name) => Object.hasOwn(stubs, name));
 }
 
 export class Stubs {
@@ -169,7 +175,7 @@ export class Stubs {
   #callStub({ name, invoke, random }: StubCall, more: CallbackTools & { input: unknown }): unknown {
     const { system, coverage } = this.#run;
     const { memory } = this.#parts;
-    const stubName = stubNameOf(system, invoke);
+    const stubName = stubNameOf(system, invoke) as string;
     const stub = system.stubs?.[stubName] as SystemStub;
     coverage.note('stub', stubName);
     const output = stub({ actor: name, memory, random: () => random.uint32() / 2 ** 32, ...more });

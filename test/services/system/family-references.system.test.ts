@@ -97,6 +97,7 @@ test('families: a member fails alone, but an unhandled rejection restarts the th
     code: 'ACTOR_FAILED',
     cause: { name: 'SyntaxError' },
   });
+  await t.rejects(system.restart('order#a'), /one member; pass the name of its family, 'order'/);
   await order.get('b').send(add, FOREVER);
   t.same(
     (await order.list(FOREVER)).map(({ status }: never) => status),
