@@ -15,13 +15,19 @@ export function outcomeIn<State>(model: Model<State>, operation: Operation): Out
 
 /** Returns the key that identifies a state, using JSON if the model does not define one. */
 export function stateKey<State>(model: Model<State>, state: State): string | number {
-  return model.key === undefined ? (JSON.stringify(state) ?? 'undefined') : model.key(state);
+  return model.key === undefined ? jsonOf(state) : model.key(state);
 }
 
 export function describeState<State>(model: Model<State>, state: State): string {
-  return model.describe === undefined
-    ? (JSON.stringify(state) ?? 'undefined')
-    : model.describe(state);
+  return model.describe === undefined ? jsonOf(state) : model.describe(state);
+}
+
+/** Plain JSON would turn every map and set into `{}`, so that different states had one key. */
+function jsonOf(state: unknown): string {
+  const listed = (_: string, it: unknown) =>
+    it instanceof Map || it instanceof Set ? [...it] : it;
+  const text = JSON.stringify(state) ?? 'undefined';
+  return text.includes('{}') ? JSON.stringify(state, listed) : text;
 }
 
 // ---- Supports stores that return a string, such as '', when a missing key is read.

@@ -28,7 +28,9 @@ export function searchOf(system: SystemDefinition): SystemSearch {
     if (typeof allowed === 'boolean') return allowed ? [kind] : [];
     return allowed.length > 0 ? [`${kind} (${allowed.join(', ')})`] : [];
   });
-  return { faults, checks: CHECKS.filter((it) => system[it]), vocabulary: vocabularyOf(system) };
+  const hasConditions = Object.keys(system.sometimes ?? {}).length > 0;
+  const checks = CHECKS.filter((it) => (it === 'sometimes' ? hasConditions : system[it]));
+  return { faults, checks, vocabulary: vocabularyOf(system) };
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -67,16 +69,16 @@ export function summaryOf(
   { hasFailed }: { hasFailed: boolean },
 ): SearchSummary {
   const cut = counters[`${FACTS.longRun}cut short`];
-  const steps = formatCount(LONG_RUN.stepsMax);
+  const limit = `${formatCount(LONG_RUN.stepsMax)} steps (fewer if contexts are large)`;
   return {
     unreached: missing(counters, 'state'),
     untaken: missing(counters, 'event'),
     uncalledStubs: missing(counters, 'stub'),
     cutShort: cut
-      ? `Runs were cut short: ${plural(cut, 'long run')} had not ended after ${steps} steps.`
+      ? `Runs were cut short: ${plural(cut, 'long run')} reached the limit of ${limit}.`
       : undefined,
     caveat: caveatOf(search, counters),
-    warnings: warningsOf(search, counters),
+    warnings: [...warningsOf(search, counters), ...(hasFailed ? [] : uncheckedCalls(counters))],
     unmet: hasFailed ? [] : unmetGoals(counters),
   };
 }
@@ -126,6 +128,14 @@ function warningsOf({ vocabulary }: SystemSearch, counters: Counters): string[] 
       return `'${name}' returned an array, which always passes; return false or a text to fail`;
     }),
   ];
+}
+
+/** If no call at all has a result, `unmetGoals` says so. */
+function uncheckedCalls(counters: Counters): string[] {
+  if (missing(counters, 'call').length > 0) return [];
+  return missing(counters, 'operation').map((name) => {
+    return `linearizable checked no ${name}, because none returned a known result`;
+  });
 }
 
 function unmetGoals(counters: Counters): string[] {

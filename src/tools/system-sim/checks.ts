@@ -10,7 +10,7 @@ import { runCheck } from '../sim/run-check.js';
 import type { WithGlobals } from './clock.js';
 import { isCode } from './coverage.js';
 import { actorOf } from './families.js';
-import { SnapshotCopy } from './isolation.js';
+import { SnapshotCopy, StableCopies } from './snapshot-copy.js';
 import { Sometimes } from './sometimes.js';
 import type { SystemRun } from './system-run.js';
 import { vocabularyOf, watchedMethods } from './vocabulary.js';
@@ -20,6 +20,7 @@ const memoryResets = new WeakMap<SystemDefinition, ReturnType<typeof resetData>>
 
 export class Checks {
   readonly memory: unknown;
+  readonly copies = new StableCopies();
   readonly #run: SystemRun;
   readonly #isDown: (name: Address) => boolean;
   readonly #withGlobals: WithGlobals;
@@ -49,7 +50,7 @@ export class Checks {
   show(instance: Address, snapshot: AnyMachineSnapshot): void {
     const { system, coverage } = this.#run;
     this.#methods ??= watchedMethods(snapshot, vocabularyOf(system), coverage);
-    const copy = new SnapshotCopy(snapshot, this.#methods);
+    const copy = new SnapshotCopy(snapshot, this.#methods, this.copies);
     const members = this.#members.get(actorOf(instance));
     if (members === undefined) this.#snapshots.set(instance, copy);
     else members.set(keyOf(instance), copy);

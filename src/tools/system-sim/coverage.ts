@@ -21,6 +21,8 @@ export const FACTS = {
   sometimes: 'sometimes: ',
   /** The only subject is `finished`. */
   call: 'linearizable: ',
+  /** The subject is an operation and its client, such as `'get' of 'a'`. */
+  operation: 'result of: ',
   /** The subject is `ended` or `cut short`. */
   longRun: 'long run: ',
   unknownState: 'unknown state: ',

@@ -1,5 +1,4 @@
 /** Copies the data that passes between the actors and the user's stubs and checks. */
-import type { AnyMachineSnapshot } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import { senderIfAny, withSender } from '../../services/system/peers.js';
 
@@ -16,6 +15,8 @@ export function isolated<T>(value: T, copies = new Map<object, object>()): T {
     if (known !== undefined) return known;
     const copy = shallowCopy(part);
     if (copy === part) return part;
+    // An array can have named fields too, such as the groups of a match.
+    if (Array.isArray(copy)) Object.assign(copy, part);
     copies.set(part, copy);
     unfilled.push(copy);
     return copy;
@@ -36,7 +37,7 @@ export function isolatedError(error: unknown): unknown {
 }
 
 /** Returns the value itself if it is not plain data. */
-function shallowCopy(value: object): object {
+export function shallowCopy(value: object): object {
   const prototype = Object.getPrototypeOf(value);
   if (prototype === Array.prototype) return (value as unknown[]).slice();
   if (prototype === Object.prototype) {
@@ -52,7 +53,7 @@ function shallowCopy(value: object): object {
   return Array.isArray(value) ? value : copyData(value);
 }
 
-function replaceParts(copy: object, copyOf: (part: unknown) => unknown): void {
+export function replaceParts(copy: object, copyOf: (part: unknown) => unknown): void {
   if (Array.isArray(copy)) {
     for (let at = 0; at < copy.length; at++) {
       if (typeof copy[at] === 'object') copy[at] = copyOf(copy[at]);
@@ -68,56 +69,5 @@ function replaceParts(copy: object, copyOf: (part: unknown) => unknown): void {
     const fields = copy as Record<string, unknown>;
     for (const key in fields)
       if (typeof fields[key] === 'object') fields[key] = copyOf(fields[key]);
-  }
-}
-
-/** Lists the direct contents of a copy. */
-function partsOf(copy: object): readonly unknown[] {
-  if (Array.isArray(copy)) return copy;
-  if (copy instanceof Map) return [...copy.keys(), ...copy.values()];
-  if (copy instanceof Set) return [...copy];
-  const isDate = typeof (copy as { getTime?: unknown }).getTime === 'function';
-  return isDate ? [copy.valueOf()] : Object.values(copy);
-}
-
-/**
- * The copy of a snapshot that the checks get. Most checks change nothing, so the copy is reused
- * until a check does change it, for example with `sort()`.
- */
-export class SnapshotCopy {
-  readonly #source: AnyMachineSnapshot;
-  readonly #methods: object;
-  #copy: AnyMachineSnapshot | undefined;
-  /** Each object in the copy, with the contents that it had at first. */
-  #contents: (readonly [object, readonly unknown[]])[] = [];
-
-  /** `methods` replace those of the snapshot. */
-  constructor(source: AnyMachineSnapshot, methods: object) {
-    this.#source = source;
-    this.#methods = methods;
-  }
-
-  get(): AnyMachineSnapshot {
-    if (this.#copy !== undefined && this.#isIntact()) return this.#copy;
-    const source = this.#source;
-    const copies = new Map<object, object>();
-    this.#copy = Object.assign({ ...source }, this.#methods, {
-      context: isolated(source.context, copies),
-      output: isolated(source.output, copies),
-      value: isolated(source.value, copies),
-      tags: new Set(source.tags),
-    });
-    this.#contents = [];
-    for (const object of copies.values()) this.#contents.push([object, partsOf(object).slice()]);
-    return this.#copy;
-  }
-
-  #isIntact(): boolean {
-    for (const [object, before] of this.#contents) {
-      const parts = partsOf(object);
-      if (parts.length !== before.length) return false;
-      for (let at = 0; at < parts.length; at++) if (!Object.is(parts[at], before[at])) return false;
-    }
-    return true;
   }
 }

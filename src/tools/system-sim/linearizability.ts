@@ -10,6 +10,7 @@ import { describeOperation } from '../checker/describe.js';
 import type { Model } from '../checker/model.js';
 import { millis } from '../sim/choices.js';
 import { type Call, CallHistory, isHistoryEvent } from './call-history.js';
+import { actorOf } from './families.js';
 import type { SystemRun } from './system-run.js';
 import { causeText, eventText } from './words.js';
 
@@ -114,9 +115,12 @@ export class Linearizability {
       }
       if (typeof call !== 'object') return;
       this.#times[call.index] = [...(this.#times[call.index] ?? []), this.#run.sim.now];
+      const operation = `'${call.op}' of '${actorOf(actor)}'`;
+      this.#run.coverage.expect('operation', operation);
       if (call.result === null) continue;
       if (this.#withModel(() => this.#history.isConclusive(call))) {
         this.#run.coverage.note('call', 'finished');
+        this.#run.coverage.note('operation', operation);
       }
       this.#hasUncheckedReturn = true;
       const { length } = this.#history.state.calls;

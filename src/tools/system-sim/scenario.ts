@@ -22,9 +22,10 @@ const FAULT_STEPS = [25, 50, 50, 100, 100, 100, 200, 200, 400, 1000];
 const LONG_FAULTS = { everySeeds: 100, longestDelays: 2, stepsMax: 20_000 };
 /**
  * Three seeds of each thousand continue after the faults, until nothing is left to do. Seeds 904
- * and 921 enable no fault at all. They come late, because a long run is slow to shrink.
+ * and 921 enable no fault at all. They come late, because a long run is slow to shrink. Each step
+ * copies or stores a whole context, so `workMax` ends a run with a growing one after a few seconds.
  */
-export const LONG_RUN = { seeds: [904, 911, 921], stepsMax: 20_000 };
+export const LONG_RUN = { seeds: [904, 911, 921], stepsMax: 20_000, workMax: 20_000_000 };
 /** A run continues for this many steps after the faults, so that their late effects can show. */
 const SETTLING_STEPS = 50;
 /** `eventually` fails once the recovery has exceeded all three of these limits. */
@@ -93,7 +94,8 @@ function startSearch({ sim, random }: World, system: SystemDefinition, tools: Ru
   const faultSteps = random.pick(FAULT_STEPS);
   const faults = new AimedFaults(sim, system, random);
   const run = new SystemRun(sim, system, tools);
-  const { checks, linearizability } = new SimulatedSystem(run, faults);
+  const simulated = new SimulatedSystem(run, faults);
+  const { checks, linearizability } = simulated;
   const isIdle = (): boolean => (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
   const longestDelay = (): Micros => Math.max(0, ...faults.delays.values());
   const seed = Number(sim.kernel.seed);
@@ -131,8 +133,9 @@ function startSearch({ sim, random }: World, system: SystemDefinition, tools: Ru
   const isDone = (): boolean => {
     hasRecovered ||= recovers();
     if (!hasRecovered) return false;
+    const mayGoOn = faults.steps < LONG_RUN.stepsMax && simulated.work < LONG_RUN.workMax;
     if (isLongRun && isIdle()) run.coverage.note('longRun', 'ended');
-    else if (isLongRun && faults.steps < LONG_RUN.stepsMax) return false;
+    else if (isLongRun && mayGoOn) return false;
     else if (isLongRun) run.coverage.note('longRun', 'cut short');
     linearizability?.check();
     return true;

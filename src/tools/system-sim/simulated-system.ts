@@ -40,6 +40,7 @@ export class SimulatedSystem {
   /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
   #hasStarted = false;
+  #storedBytes = 0;
 
   constructor(run: SystemRun, faults?: FaultHooks) {
     const { sim, system } = run;
@@ -59,6 +60,11 @@ export class SimulatedSystem {
     }
     this.#hasStarted = true;
     this.#check();
+  }
+
+  /** Grows with the time that the run has spent on large contexts. */
+  get work(): number {
+    return this.checks.copies.work + this.#storedBytes;
   }
 
   /** A family is down while any of its members is. */
@@ -98,6 +104,7 @@ export class SimulatedSystem {
     disk.watch((bytes) => {
       const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
       if (record.length === 0) return;
+      this.#storedBytes += record.length;
       const { snapshot } = decodeRecord(record, machine);
       this.linearizability?.onStored(instance, snapshot);
       this.checks.show(instance, snapshot);

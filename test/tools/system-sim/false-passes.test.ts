@@ -5,12 +5,20 @@ import { ActivityBoard, LoopWatchdog } from '../../../src/tools/cli/loop-watchdo
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
 import { simulateVerified } from '../../../src/tools/sim/verified.js';
 import { EPOCH_MS, loadSimulated } from '../../../src/tools/system-sim/clock.js';
+import { isolated } from '../../../src/tools/system-sim/isolation.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { NONE, search, x } from './runs.js';
 
 const keep = (read: (event: any) => unknown) => ({
   actions: x.assign({ row: ({ event }: any) => read(event) }),
 });
+
+/** An actor that appends to its log forever. */
+function growing(entry = (): object => ({})) {
+  const actions = x.assign({ log: ({ context }: any) => [...context.log, entry()] });
+  const states = { on: { after: { 1: { target: 'on', reenter: true, actions } } } };
+  return { a: { machine: x.createMachine({ context: { log: [] }, initial: 'on', states }) } };
+}
 
 test("stubs: an actor does not see later changes of a stub's data", async (t) => {
   const cases = {
@@ -89,6 +97,68 @@ test('checks: remembered data stays as it was, and each run starts with fresh me
   const world = { ends: 0 };
   const eventually = (_: unknown, { memory }: any) => ++memory.world.ends === 1;
   t.same(search({ actors, memory: () => ({ world }), eventually }, { seeds: 2 }).failures, []);
+});
+
+test('checks: unchanged and frozen objects keep their identity', async (t) => {
+  const frozen = Object.freeze({ name: 'leader' });
+  const plain = { name: 'leader' };
+  const machine = x.createMachine({
+    entry: x.assign({ frozen: () => frozen, plain: () => plain }),
+  });
+  const invariant = ({ a, b }: any) =>
+    `${a.context.frozen === frozen} ${a.context.plain === b.context.plain}`;
+  t.match(search({ actors: { a: { machine }, b: { machine } }, invariant }).failures, [
+    /true true/,
+  ]);
+  const keepsLog = ({ a }: any, { memory }: any) => {
+    const isKept = (memory.log ?? []).every((it: unknown, at: number) => it === a.context.log[at]);
+    memory.log = a.context.log;
+    return isKept;
+  };
+  t.same(search({ actors: growing(), invariant: keepsLog }).failures, []);
+});
+
+test('checks: they see each change in place, also in cyclic data', async (t) => {
+  const cyclic = () => {
+    const node: any = { n: 0 };
+    return Object.assign(node, { child: { node } });
+  };
+  const cases: [() => unknown, (it: any) => unknown, (it: any) => unknown][] = [
+    [() => ({ deep: { n: 0 } }), (it) => it.deep.n++, (it) => it.deep.n],
+    [() => ({ x: 1 }), (it) => delete Object.assign(it, { y: 1 }).x, (it) => it.y],
+    [() => new ArrayBuffer(1), (it) => new Uint8Array(it).fill(1), (it) => new Uint8Array(it)[0]],
+    [() => new Float64Array(1), (it) => it[0]++, (it) => it[0]],
+    [() => new Date(0), (it) => it.setTime(1), (it) => it.getTime()],
+    [() => Object.freeze(new Set()), (it) => it.add(1), (it) => it.size],
+    [() => Object.freeze([[]]), (it) => it[0].push(1), (it) => it[0].length],
+    [cyclic, (it) => it.n++, (it) => it.child.node.n],
+  ];
+  for (const [create, change, read] of cases) {
+    const machine = x.createMachine({
+      context: () => ({ it: create() }),
+      after: { 1: { actions: ({ context }: any) => change(context.it) } },
+    });
+    const actors = { a: { machine } };
+    const invariant = ({ a }: any) => read(a.context.it) !== 1;
+    t.equal(search({ actors, invariant }).failures.length, 1, `sees ${change}`);
+    const changes = ({ a }: any) => !read(a.context.it) && [change(a.context.it)].length > 0;
+    const idle = x.createMachine({ context: () => ({ it: create() }), after: { 1: {} } });
+    t.same(search({ actors: { a: { machine: idle } }, invariant: changes }).failures, []);
+  }
+});
+
+test('stubs: a match keeps its groups', async (t) => {
+  t.equal(isolated('id=7'.match(/id=(?<id>\d)/))?.groups?.['id'], '7');
+});
+
+test('long runs: a growing context ends the run early', async (t) => {
+  let longest = 0;
+  const invariant = ({ a }: any) => {
+    longest = a.context.log.length;
+  };
+  const actors = growing(() => new Uint8Array(1000));
+  t.match(search({ actors, invariant }, { first: 904 }).cutShort, /cut short/);
+  t.ok(longest > 100 && longest < 2000, `${longest} steps`);
 });
 
 test('stubs: a stored error is the same in a repeated run, whatever the stack limit', async (t) => {

@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
 import { defineSystem, peer, sender } from '../../../src/services/system/index.js';
+import { stateKey } from '../../../src/tools/checker/model.js';
 import { models } from '../../../src/tools/checker/public.js';
 import { CallHistory } from '../../../src/tools/system-sim/call-history.js';
 import { NONE, search, x } from './runs.js';
@@ -28,6 +29,19 @@ test('linearizable: a call without a known result may take effect later', async 
   t.same(searchEvents([put('1'), returns({ error: 'maybe' }), ...reads]).failures, []);
   t.equal(searchEvents([put('1'), returns({ error: 'full' }), ...reads]).failures.length, 1);
   t.match(searchEvents([put('1'), returns({ error: 'maybe' })]).unmet, [/checked nothing/]);
+});
+
+test('linearizable: a warning names an operation that never has a result', async (t) => {
+  const events = [put('1'), returns(), GET, { type: 'retrun', value: 'garbage' }];
+  t.match(searchEvents(events).warnings, [/checked no 'get' of 'a'/]);
+  t.same(searchEvents([...events, returns({ value: '1' })]).warnings, []);
+});
+
+test('linearizable: a model can keep its state in a map', async (t) => {
+  const keyOf = (value: string) =>
+    stateKey({} as never, { cells: new Map([['k', new Set([value])]]) });
+  t.not(keyOf('1'), keyOf('2'));
+  t.equal(keyOf('1'), keyOf('1'));
 });
 
 test('linearizable: a malformed event or model is an error', async (t) => {
