@@ -144,7 +144,9 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       this.#state = after as SnapshotFrom<M>;
       this.#observe(before, event, after, effects);
     });
-    if (this.#driver === undefined) this.#stepper = createStepper(definition.machine);
+    if (this.#driver === undefined) {
+      this.#stepper = definition.stepper?.(this.#ports) ?? createStepper(definition.machine);
+    }
   }
 
   /** The machine's current snapshot. Do not modify it. */
