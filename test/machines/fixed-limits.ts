@@ -109,6 +109,7 @@ const DIAGNOSTICS = `
   src/services/mapreduce/output-line.ts QUOTED_UNITS_MAX
   src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
+  src/services/replicated/structured-writer.ts ERROR_TEXT_CHARS
 `;
 
 /** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. */
