@@ -61,3 +61,6 @@ export function sleep(delayMs: number, { signal, ref = true }: SleepOptions = {}
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
+
+/** The longest delay of a timer. Node.js would fire a longer one at once. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;

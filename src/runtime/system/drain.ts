@@ -7,14 +7,12 @@
 import type { Address } from '../../../actors/ports.js';
 import type { ActorThread } from '../host/actor-thread.js';
 import type { ThreadRouter } from '../router/thread-router.js';
-import { clearTimeout, performance, setTimeout, sleep } from '../support/timers.js';
+import { clearTimeout, performance, setTimeout, sleep, TIMER_MS_MAX } from '../support/timers.js';
 
 /** The pause after a round in which an actor was busy. */
 const BUSY_PAUSE_MS = 2;
 /** At the timeout, a thread counts as busy if it has not answered for this long. */
 const BLOCKED_MS = 50;
-/** Node.js would fire a longer timer at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 interface DrainedSystem {
   threads(): Iterable<ActorThread>;

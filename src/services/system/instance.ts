@@ -16,7 +16,13 @@ import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host
 import { assertEvent, RESTORED, type SystemMessage } from './messages.js';
 import type { Outbox } from './outbox.js';
 import { hideSender, withSender } from './peers.js';
-import { type ActorState, decodeRecord, encodeRecord, type Invoke } from './records.js';
+import {
+  type ActorState,
+  decodeRecord,
+  encodeRecord,
+  type Invoke,
+  isSameBytes,
+} from './records.js';
 import { type Effect, MachineStepper, type Step } from './stepper.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
@@ -399,10 +405,4 @@ export class MachineInstance {
       this.#handle(sender === undefined ? copy : withSender(copy, sender));
     });
   }
-}
-
-function isSameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
-  if (a.length !== b?.length) return false;
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
-  return true;
 }

@@ -172,3 +172,9 @@ function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): Conc
   const remedy = 'Run the code that wrote it, or use another data directory';
   return new ConclaveError(code, `cannot load the stored state: ${reason}. It is kept. ${remedy}`);
 }
+
+export function isSameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
+  if (a.length !== b?.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
+}

@@ -10,7 +10,7 @@ import { failureError } from '../../runtime/host/failure.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
-import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { clearTimeout, setTimeout, TIMER_MS_MAX } from '../../runtime/support/timers.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -23,9 +23,6 @@ import type { MemberStatus } from './host.js';
 import { decodeMessage, type SystemMessage } from './messages.js';
 import type { CallOptions, SystemOptions } from './options.js';
 import { decodeRecord } from './records.js';
-
-/** Node.js would fire a longer timer at once, so a longer timeout means none. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Gets a snapshot, undefined for a key without a member, or the reason why there is neither. */
 type Offer = (snapshot: AnyMachineSnapshot | undefined | Error) => void;

@@ -4,7 +4,7 @@ import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
-import { encodeSnapshot } from '../../services/system/records.js';
+import { encodeSnapshot, isSameBytes } from '../../services/system/records.js';
 import type { Effect } from '../../services/system/stepper.js';
 import { describeOperation } from '../checker/describe.js';
 import type { Model } from '../checker/model.js';
@@ -67,9 +67,7 @@ export class Linearizability {
   onStored(actor: Address, snapshot: AnyMachineSnapshot): void {
     if (!this.#unstored.get(actor)?.length) return;
     const stored = encodeSnapshot(snapshot);
-    this.#countUpTo(actor, ({ snapshot: bytes }) => {
-      return bytes.length === stored.length && bytes.every((byte, at) => byte === stored[at]);
-    });
+    this.#countUpTo(actor, (step) => isSameBytes(step.snapshot, stored));
   }
 
   /** A step that changes nothing has no write, and its events leave without one. */
