@@ -55,8 +55,8 @@ export const EXCEPTIONS = [
     files: [
       'src/services/durable/instance/local-state.ts',
       'src/services/durable/record/history.ts',
-      'src/services/replicated/structured-reader.ts',
-      'src/services/replicated/structured-writer.ts',
+      'src/runtime/structured/structured-reader.ts',
+      'src/runtime/structured/structured-writer.ts',
     ],
   },
   {
@@ -74,7 +74,7 @@ export const EXCEPTIONS = [
     files: [
       'src/runtime/gateway/frames.ts',
       'src/runtime/support/misspelt.ts',
-      'src/services/replicated/structured-format.ts',
+      'src/runtime/structured/structured-format.ts',
     ],
   },
   {

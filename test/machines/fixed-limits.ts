@@ -48,7 +48,7 @@ const INPUT_LIMITS = `
   src/services/redis/store/keyspace/session-table.ts REPLY_BYTES_MAX SESSIONS_MAX
   src/services/redis/store/parts.ts PARTS_BYTES_MAX WHOLE_BYTES_MAX
   src/services/redis/store/reply.ts DEPTH_MAX
-  src/services/replicated/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
+  src/runtime/structured/structured.ts LIST_LENGTH_MAX SET_SIZE_MAX
   src/store/remote/client-protocol.ts REQUEST_BYTES_MAX
 `;
 
@@ -109,7 +109,7 @@ const DIAGNOSTICS = `
   src/services/mapreduce/output-line.ts QUOTED_UNITS_MAX
   src/services/redis/protocol/error-counts.ts CODES_MAX CODE_BYTES_MAX
   src/services/redis/store/errors.ts QUOTED_BYTES_MAX
-  src/services/replicated/structured-writer.ts ERROR_TEXT_CHARS
+  src/runtime/structured/structured-writer.ts ERROR_TEXT_CHARS
 `;
 
 /** `conclave sim` omits preallocation, Lua, tracking, slow subscribers and large lock owners. */
@@ -156,7 +156,7 @@ const NOT_LIMITS = `
   src/services/redis/store/keyspace/item.ts WORD
   src/services/redis/store/strings/long-double.ts DECIMAL_EXPONENT_MAX EXPONENT_MAX TEXT_LENGTH_MAX
   src/services/redis/store/strings/long-double.ts EXPONENT_MIN
-  src/services/replicated/structured.ts MARKED_BYTES_MAX
+  src/runtime/structured/structured.ts MARKED_BYTES_MAX
 `;
 
 /** Returns one item for each name, with its file. */

@@ -20,7 +20,7 @@ const SHARDS = ['shards', 'shards', 'shards', 'redis'];
 /** The first matching pattern applies. A scenario that is listed twice runs twice as many seeds. */
 const PLANS: readonly (readonly [file: RegExp, scenarios: readonly string[]])[] = [
   // The durable scenario needs a workflow. The system tests run it with their own workflows.
-  [/^(src\/services|machines)\/durable\//, []],
+  [/^((src\/services|machines)\/durable|src\/runtime\/xstate)\//, []],
   [/^actors\/durable\//, SHARDS],
   [/^(machines|actors)\/raft\/|\/log-cache/, RAFT],
   [/^src\/runtime\/storage\//, ['raft', 'kv', 'raft', 'servers']],

@@ -9,7 +9,7 @@ const CHANGED = [
   'machines/**/*.ts',
   'actors/{client,durable,kv,mover,raft,rsm,shards}/**/*.ts',
   'actors/log-cache.ts',
-  'src/{runtime/storage,services/durable,store/clients,store/remote}/**/*.ts',
+  'src/{runtime/storage,runtime/xstate,services/durable,store/clients,store/remote}/**/*.ts',
 ];
 /** The registry of size limits, through which the simulator configures a run. */
 export const LIMITS = 'machines/limits.ts';

@@ -1,4 +1,5 @@
 /** The types that connect a user's machines, the XState adapter and the host. */
+
 import type {
   AnyActorLogic,
   AnyEventObject,
@@ -7,6 +8,7 @@ import type {
   StateValue,
   StateValueFrom,
 } from 'xstate';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { Creation } from './record/address.js';
 import type { Constants } from './record/constants.js';
 
@@ -212,13 +214,4 @@ export const RETRYING_PROMISE = '\n';
 /** The paths under which the store counts and lists the instances in a state. */
 export function indexPathsOf(value: StateValue, prefix: string | false): readonly string[] {
   return leavesOf(prefix ? { [prefix]: value } : value);
-}
-
-/** The paths of the active leaf states, such as `shipping.packed`. */
-export function leavesOf(value: StateValue): readonly string[] {
-  if (typeof value === 'string') return [value];
-  return Object.entries(value).flatMap(([name, inner]) => {
-    const leaves = leavesOf(inner ?? {});
-    return leaves.length === 0 ? [name] : leaves.map((leaf) => `${name}.${leaf}`);
-  });
 }

@@ -5,13 +5,14 @@ import { HISTORY_BYTES_MAX, HISTORY_STEPS_MAX, keyOf } from '../../../actors/dur
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { catalogOf, isMachine, machinesIn } from '../../runtime/xstate/internals.js';
 import type { Definition, Migrate } from './definition.js';
 import type { HostSettings, RetryPolicy } from './ports.js';
 import type { Creation } from './record/address.js';
 import { type CommittedStep, DEFAULT_HISTORY, type HistoryOptions } from './record/history.js';
 import { copyOf, warnOnce } from './record/values.js';
+import { constantsOf } from './xstate/adapter.js';
 import { hasPlainActions } from './xstate/declared-actions.js';
-import { catalogOf, constantsOf, isMachine, machinesIn } from './xstate/internals.js';
 import { checkUnnamedInvokes } from './xstate/invoke-usage.js';
 import { isPromiseLogic } from './xstate/jobs.js';
 import type { StepRequest } from './xstate/pending-calls.js';

@@ -6,11 +6,11 @@
 
 import type { ScarceResource } from '../../../actors/rsm/shortage.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
+import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
+import { STRUCTURED } from '../../runtime/structured/structured-format.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { UserModule } from '../../runtime/support/user-module.js';
 import { shortageError } from '../../store/replicas/shortage.js';
-import { decodeStructured, encodeStructured } from './structured.js';
-import { STRUCTURED } from './structured-format.js';
 
 /**
  * A state machine for `startReplicated`. It must be deterministic: every replica applies the same

@@ -5,9 +5,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ApplyContext, ReadContext } from '../../../actors/rsm/state-machine.js';
+import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { PlainMachine, type UserStateMachine } from './plain-machine.js';
-import { decodeStructured, encodeStructured } from './structured.js';
 
 /**
  * The query that runs the check. No encoded question of a user is empty. The result is a

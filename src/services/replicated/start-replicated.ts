@@ -4,6 +4,7 @@
  */
 
 import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import { encodeStructured, NotCloneable } from '../../runtime/structured/structured.js';
 import {
   type Abortable,
   abortableCall,
@@ -33,7 +34,6 @@ import type { AdminOptions, ShardAdmin } from '../../store/topology/shard-admin.
 import { CodeRecord, codeTagOf, hashOf } from './code-record.js';
 import { closeWithSnapshot, snapshotWholeLog } from './last-snapshot.js';
 import { FORCE_REMEDY, FORCED, resultOf } from './plain-machine.js';
-import { encodeStructured, NotCloneable } from './structured.js';
 import type { UserReplicaInput } from './user-replica.js';
 
 const ACTOR = 'replicated';

@@ -5,7 +5,7 @@
 import type { AnyStateMachine } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
-import { nodesOf } from '../durable/xstate/internals.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 
 /** Returns the argument of each `assign` in the machine that is an object. */
 export function assignmentsOf(machine: AnyStateMachine): Record<string, unknown>[] {

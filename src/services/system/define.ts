@@ -3,7 +3,7 @@ import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'x
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
 import { isNear, type NamesOf } from '../../runtime/support/misspelt.js';
-import { isMachine } from '../durable/xstate/internals.js';
+import { isMachine } from '../../runtime/xstate/internals.js';
 import { APPLICATION } from './addresses.js';
 import { assertRunnable } from './supported.js';
 

@@ -17,7 +17,7 @@ import type {
 } from 'xstate';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { withContext } from '../../../machines/steady-step.js';
-import { type Action, nodesOf, type System } from '../durable/xstate/internals.js';
+import { type Action, nodesOf, type System } from '../../runtime/xstate/internals.js';
 import { withSelection } from './machine-overrides.js';
 import { planOf } from './state-plans.js';
 

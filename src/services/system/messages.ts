@@ -4,7 +4,7 @@
  *     MARK | kind | length of the label | label | event
  *
  * The label is the start of the event's type. It comes first because the live view sees only the
- * first bytes of a payload. The event is in the format of `replicated/structured.ts`.
+ * first bytes of a payload. The event is in the format of `runtime/structured/`.
  *
  * The router knows neither the members of a family, nor by which name an actor was addressed. Such
  * a message has a `Route` at its end:
@@ -15,8 +15,8 @@ import type { AnyEventObject } from 'xstate';
 import { encodeInPool } from '../../../actors/codec/positional.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
+import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
-import { decodeStructured, encodeStructured } from '../replicated/structured.js';
 import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
 
 /** These identify the formats. Another version needs another mark. */

@@ -1,6 +1,6 @@
 /** Finds the plain data inside a user's value, and keeps an actor's initial data unchanged. */
 import { copyData } from '../../../actors/copy-data.js';
-import { builtInClassOf } from '../replicated/structured-writer.js';
+import { builtInClassOf } from '../../runtime/structured/structured-writer.js';
 
 /**
  * Returns the data as it was before any action changed it. One start uses one such function.

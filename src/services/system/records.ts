@@ -6,17 +6,17 @@ import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate
 import { encodeInPool } from '../../../actors/codec/positional.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { RECORD_BYTES_MAX } from '../../runtime/storage/log/actor-log.js';
+import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import { leavesOf } from '../durable/definition.js';
-import { nodesOf } from '../durable/xstate/internals.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import {
   historyOf,
   isSameState,
+  leavesOf,
   orderOf,
   type SnapshotData,
   snapshotOf,
-} from '../durable/xstate/snapshots.js';
-import { decodeStructured, encodeStructured } from '../replicated/structured.js';
+} from '../../runtime/xstate/snapshots.js';
 import { LOSSLESS } from './messages.js';
 
 const RECORD_VERSION = 1;

@@ -8,7 +8,7 @@
 import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
-import type { Action, Actor, Inspection } from '../durable/xstate/internals.js';
+import type { Action, Actor, Inspection } from '../../runtime/xstate/internals.js';
 import type { SystemNames } from './addresses.js';
 import type { SystemActor } from './define.js';
 import { type ActorScope, transition } from './fast-path.js';

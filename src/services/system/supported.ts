@@ -6,8 +6,7 @@ import type { AnyActorLogic, AnyStateMachine, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
-import { catalogOf, kindOf, nodesOf } from '../durable/xstate/internals.js';
-import { XSTATE_VERSION } from '../durable/xstate/probe.js';
+import { catalogOf, kindOf, nodesOf, XSTATE_VERSION } from '../../runtime/xstate/internals.js';
 import type { Invoke } from './records.js';
 
 const USE_FAMILY =

@@ -5,7 +5,7 @@ import {
   type AnyStateMachine,
   createEmptyActor,
 } from 'xstate';
-import { type Actor, catalogOf, newActor } from '../durable/xstate/internals.js';
+import { type Actor, catalogOf, newActor } from '../../runtime/xstate/internals.js';
 import type { InvokeListener, RunningInvoke } from './host.js';
 import type { Invoke } from './records.js';
 import { hasOnSnapshot, isPromise } from './supported.js';

@@ -11,11 +11,12 @@ import {
   type View,
 } from '../../../actors/durable/protocol.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { InstanceCounts } from '../../services/durable/api/counts.js';
 import type { DelegatedCall } from '../../services/durable/api/delegation.js';
 import type { DeployReport } from '../../services/durable/api/queries.js';
 import type { InstanceTimes, ListedView } from '../../services/durable/api/stored-instances.js';
-import { describeRetry, leavesOf } from '../../services/durable/definition.js';
+import { describeRetry } from '../../services/durable/definition.js';
 import {
   eventSetAside,
   lacksHandler,

@@ -1,7 +1,7 @@
 /** Runs a workflow's `invariant` or `finalCheck`, and identifies its failure for the shrinker. */
 import type { AnyMachineSnapshot } from 'xstate';
 import { idOf, machineOf } from '../../../actors/durable/protocol.js';
-import { leavesOf } from '../../services/durable/definition.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { changesOf, failedCondition } from '../replicated-sim/fingerprint.js';
 import { runCheck } from '../sim/run-check.js';
 import type { Check, SimulatedInstance } from './workflow.js';

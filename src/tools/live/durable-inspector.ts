@@ -5,9 +5,10 @@ import { chartModel } from '../../runtime/chart-model/extract.js';
 import type { ChartModel } from '../../runtime/chart-model/model.js';
 import { codeOf, messageOf, usage } from '../../runtime/support/errors.js';
 import { performance } from '../../runtime/support/timers.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { DurableRef } from '../../services/durable/api/durable-ref.js';
 import type { InstanceTimes } from '../../services/durable/api/stored-instances.js';
-import { describeRetry, leavesOf } from '../../services/durable/definition.js';
+import { describeRetry } from '../../services/durable/definition.js';
 import type { Machines } from '../../services/durable/options.js';
 import {
   type HistoryStep,

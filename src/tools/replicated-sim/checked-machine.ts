@@ -7,9 +7,9 @@
 import { decode, encode } from '../../../actors/codec/positional.js';
 import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rsm/state-machine.js';
 import { Prng } from '../../runtime/random/prng.js';
+import { decodeStructured } from '../../runtime/structured/structured.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { PlainMachine, type UserStateMachine } from '../../services/replicated/plain-machine.js';
-import { decodeStructured } from '../../services/replicated/structured.js';
 import type { Simulation } from '../sim/simulation.js';
 import { fakeGlobals } from './fake-globals.js';
 import { changesOf, failedCondition } from './fingerprint.js';

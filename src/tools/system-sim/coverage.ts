@@ -4,7 +4,7 @@
  */
 import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
-import { nodesOf } from '../../services/durable/xstate/internals.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messages.js';

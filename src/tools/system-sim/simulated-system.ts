@@ -5,7 +5,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import { Supervisor } from '../../runtime/host/supervision.js';
 import { usage } from '../../runtime/support/errors.js';
-import { nodesOf } from '../../services/durable/xstate/internals.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemNames } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
 import type { PartitionHost } from '../../services/system/host.js';

@@ -3,7 +3,7 @@ import type { AnyActorLogic, AnyEventObject } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
-import { catalogOf } from '../../services/durable/xstate/internals.js';
+import { catalogOf } from '../../runtime/xstate/internals.js';
 import type {
   CallbackTools,
   SystemActor,

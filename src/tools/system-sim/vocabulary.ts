@@ -1,7 +1,7 @@
 /** Notices when a check asks for a state, a tag or an event that no machine of the system has. */
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
-import { leavesOf } from '../../services/durable/definition.js';
-import { nodesOf } from '../../services/durable/xstate/internals.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { Coverage } from './coverage.js';
 import { specsOf } from './families.js';

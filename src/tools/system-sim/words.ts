@@ -1,7 +1,7 @@
 /** Describes the states, events and steps of a user's machines, with the user's own names. */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
-import { leavesOf } from '../../services/durable/definition.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { CREATION } from '../../services/system/instance.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';

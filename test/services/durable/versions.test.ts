@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { test } from 'tap';
 import { type AnyStateMachine, assign, createMachine } from 'xstate';
-import { XSTATE_VERSION } from '../../../src/services/durable/xstate/probe.js';
+import { XSTATE_VERSION } from '../../../src/runtime/xstate/internals.js';
 import { TestCluster } from './test-cluster.js';
 
 const Machine = createMachine({}).constructor as new (config: object) => AnyStateMachine;

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { test } from 'tap';
+import { encodeStructured } from '../../../src/runtime/structured/structured.js';
 import { PlainMachine, resultOf } from '../../../src/services/replicated/plain-machine.js';
-import { encodeStructured } from '../../../src/services/replicated/structured.js';
 import Notes from '../../fixtures/notes.js';
 
 const CONTEXT = { index: 1, timeMicros: 0 };

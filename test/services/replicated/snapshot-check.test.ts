@@ -1,10 +1,10 @@
 import { test } from 'tap';
+import { encodeStructured } from '../../../src/runtime/structured/structured.js';
 import { resultOf, type UserStateMachine } from '../../../src/services/replicated/plain-machine.js';
 import {
   CHECK_SNAPSHOT,
   SnapshotCheckedMachine,
 } from '../../../src/services/replicated/snapshot-check.js';
-import { encodeStructured } from '../../../src/services/replicated/structured.js';
 
 class Counter {
   total = 0;

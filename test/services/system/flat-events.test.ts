@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
-import { encodeStructured } from '../../../src/services/replicated/structured.js';
+import { encodeStructured } from '../../../src/runtime/structured/structured.js';
 import { FLAT_BYTES_MAX, writeFlatEvent } from '../../../src/services/system/flat-events.js';
 import {
   decodeMessage,

@@ -2,7 +2,7 @@
 import type { AnyEventObject } from 'xstate';
 import { machineOf, READ, shardOf, type View } from '../../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../runtime/support/errors.js';
-import { leavesOf } from '../definition.js';
+import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import type { DraftOptions } from '../instance/draft.js';
 import { messageWouldBlock } from '../instance-errors.js';
 import type { ShardReader } from '../ports.js';
@@ -10,9 +10,9 @@ import { ADDRESS } from '../record/address.js';
 import { headerOf, stateOf } from '../record/header.js';
 import { storedAddressOf } from '../record/values.js';
 import { ActorTree } from '../xstate/actor-tree.js';
+import type { Actor } from '../xstate/adapter.js';
 import { futureStatesOf } from '../xstate/future-states.js';
 import { remoteHandlersOf } from '../xstate/handlers.js';
-import type { Actor } from '../xstate/internals.js';
 import { reasonToKeep } from '../xstate/kept-events.js';
 import { type DelayedMessage, delayedMessagesOf, loadTree } from '../xstate/record.js';
 

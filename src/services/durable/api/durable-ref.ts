@@ -14,9 +14,10 @@ import type {
 import { idOf, machineOf, READ, shardOf, type View } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, usage } from '../../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import { type RequestOptions, withCloseReason } from '../../../store/clients/base-client.js';
 import { IN_INSTANCE, refuseConditions } from '../../../store/clients/conditions.js';
-import { leavesOf, type PromiseRetry } from '../definition.js';
+import type { PromiseRetry } from '../definition.js';
 import { type Backend, call, limited, query, readerOf } from '../host/calls.js';
 import type { Subscriber } from '../instance/subscribers.js';
 import {

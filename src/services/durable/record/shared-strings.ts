@@ -4,7 +4,7 @@
  * They write each copy again and may then exceed their limit, so it needs cluster version 6.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import { STRUCTURED } from '../../replicated/structured-format.js';
+import { STRUCTURED } from '../../../runtime/structured/structured-format.js';
 import { encode } from './values.js';
 
 type Row = readonly unknown[];

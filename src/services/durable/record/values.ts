@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesOf, stringOf } from '../../../../actors/codec/byte-strings.js';
 import { encodeInPool } from '../../../../actors/codec/positional.js';
-import { decodeStructured, encodeStructured } from '../../replicated/structured.js';
+import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
 import { ADDRESS, type Address, addressOf } from './address.js';
 import { type Class, type Constants, isPlain } from './constants.js';
 

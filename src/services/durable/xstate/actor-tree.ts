@@ -5,22 +5,17 @@
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import { payloadOf } from '../../../../actors/durable/messages.js';
 import { idOf } from '../../../../actors/durable/protocol.js';
+import { isRunning, machineSnapshotOf } from '../../../runtime/xstate/internals.js';
+import { isSameState } from '../../../runtime/xstate/snapshots.js';
 import type { Job, LocalEvent, Signal } from '../definition.js';
 import { ADDRESS } from '../record/address.js';
 import { decode, encode, rebind } from '../record/values.js';
+import type { Actor, Snapshot, System } from './adapter.js';
 import { DEFERRED, START_CHILD, startChild } from './deferred.js';
 import { retimeDelays } from './delays.js';
-import {
-  type Actor,
-  isRunning,
-  machineSnapshotOf,
-  type Snapshot,
-  type System,
-} from './internals.js';
 import { IsolatedSystem, type StoredMessage } from './isolated-system.js';
 import { attemptOf, backOff, endBackoff, JOB_UPDATE, PlaceholderJob, RETRY } from './jobs.js';
 import type { StoredEvent } from './kept-events.js';
-import { isSameState } from './snapshots.js';
 import { detachTimers, isSetAside, type Timer } from './timers.js';
 
 /** @internal */

@@ -1,6 +1,6 @@
 /** Describes the work that states declare, so that a later deploy can tell what it has changed. */
 import type { AnyStateNode, StateValue } from 'xstate';
-import { digestOf } from './internals.js';
+import { digestOf } from './adapter.js';
 import { usageDigestsOf } from './invoke-usage.js';
 
 /** The timers and actors that the active states declare. A record stores them for comparison. */

@@ -1,6 +1,6 @@
 /** Finds the plain actions of a machine without running it. */
 import type { AnyStateMachine } from 'xstate';
-import { machinesIn, nodesOf } from './internals.js';
+import { machinesIn, nodesOf } from '../../../runtime/xstate/internals.js';
 
 /** The actions that `enqueueActions` chooses are unknown until it runs, which gives `maybe`. */
 export function hasPlainActions(root: AnyStateMachine): 'yes' | 'maybe' | 'no' {

@@ -3,7 +3,8 @@
  * `onDone` and `always` transitions. A load holds no lock, so it adds them as overdue timers.
  */
 import type { AnyActorLogic, AnyStateMachine, AnyStateNode } from 'xstate';
-import { type Actor, catalogOf, childrenOf, machineSnapshotOf, newActor } from './internals.js';
+import { catalogOf, childrenOf, machineSnapshotOf } from '../../../runtime/xstate/internals.js';
+import { type Actor, newAdaptedActor } from './adapter.js';
 
 /** The fields of such a timer. */
 export const DEFERRED = { id: 'conclave.upgrade', startMicros: 0, delayMicros: 0 };
@@ -18,7 +19,7 @@ export function startChild(parent: Actor, id: string): void {
   const definition = nodes.flatMap((it) => it.invoke).find((it) => it.id === id);
   if (definition === undefined || childrenOf(parent)[id] !== undefined) return;
   const { src, systemId, input, onSnapshot } = definition;
-  const child = newActor(logicOf(parent, definition), {
+  const child = newAdaptedActor(logicOf(parent, definition), {
     ...{ id, src: String(src), parent, systemId, syncSnapshot: onSnapshot !== undefined },
     input: typeof input === 'function' ? input(argumentsOf(parent)) : input,
   });

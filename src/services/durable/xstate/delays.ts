@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import type { AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { machineSnapshotOf } from '../../../runtime/xstate/internals.js';
 import { describeAction, describeGuard } from './descriptions.js';
-import { machineSnapshotOf } from './internals.js';
 import { deadlineOf, microsOf, type Timer } from './timers.js';
 
 export interface Delay {

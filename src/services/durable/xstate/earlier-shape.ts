@@ -6,9 +6,9 @@
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import { idOf, machineOf } from '../../../../actors/durable/protocol.js';
+import { isMachine, kindOf, nodesOf } from '../../../runtime/xstate/internals.js';
 import { ADDRESS, addressOf } from '../record/address.js';
 import { isPlain } from '../record/constants.js';
-import { isMachine, kindOf, nodesOf } from './internals.js';
 import { essenceOfSource } from './source-digest.js';
 
 /** The hash of a part of a state, and the hash of the source text of that part's functions. */

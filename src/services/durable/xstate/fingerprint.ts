@@ -1,9 +1,9 @@
 /** Hashes the parts of a definition that decide how a stored instance is upgraded. */
 import { createHash } from 'node:crypto';
+import { catalogOf, machinesIn, nodesOf } from '../../../runtime/xstate/internals.js';
 import type { Definition } from '../definition.js';
 import { declarationsOf } from './declarations.js';
 import { delaysOf } from './delays.js';
-import { catalogOf, machinesIn, nodesOf } from './internals.js';
 
 export interface Fingerprint {
   /** A change may move instances to other states. */

@@ -1,6 +1,7 @@
 /** Finds the states that an actor may enter without a call or a message. It runs no user code. */
 import type { AnyMachineSnapshot, AnyStateNode, StateValue } from 'xstate';
-import { type Actor, isMachine, machineSnapshotOf } from './internals.js';
+import { isMachine, machineSnapshotOf } from '../../../runtime/xstate/internals.js';
+import type { Actor } from './adapter.js';
 import { handles } from './later-deploys.js';
 import type { Timer } from './timers.js';
 

@@ -7,11 +7,12 @@ import { inspect } from 'node:util';
 import type { AnyStateMachine, AnyTransitionDefinition } from 'xstate';
 import { machineOf } from '../../../../actors/durable/protocol.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { isMachine, nodesOf } from '../../../runtime/xstate/internals.js';
 import type { Definition } from '../definition.js';
 import type { Address } from '../record/address.js';
+import type { Actor } from './adapter.js';
 import { describeGuard } from './descriptions.js';
 import { hashOf } from './earlier-shape.js';
-import { type Actor, isMachine, nodesOf } from './internals.js';
 import { handles } from './later-deploys.js';
 import { pathOfState, shapeOf, stampOf } from './shape.js';
 

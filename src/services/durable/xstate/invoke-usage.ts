@@ -6,9 +6,10 @@
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { nodesOf } from '../../../runtime/xstate/internals.js';
 import { isPlain } from '../record/constants.js';
 import { warnOnce } from '../record/values.js';
-import { digestOf, nodesOf } from './internals.js';
+import { digestOf } from './adapter.js';
 
 interface InvokeConfig {
   readonly id?: string | undefined;

@@ -12,34 +12,36 @@ import {
   toObserver,
 } from 'xstate';
 import { idOf } from '../../../../actors/durable/protocol.js';
+import {
+  catalogOf,
+  isInTransition,
+  isMachine,
+  isRunning,
+  kindOf,
+  STOPPED,
+} from '../../../runtime/xstate/internals.js';
 import { type Definition, type Effect, jobKeyOf, type Signal } from '../definition.js';
 import type { Dialect } from '../dialect.js';
 import { ADDRESS, type Address, addressOf } from '../record/address.js';
 import type { Constants } from '../record/constants.js';
 import { type Convert, encode, flattener, reviver } from '../record/values.js';
-import { localHandlersOf, remoteHandlersOf } from './handlers.js';
 import {
   type Actor,
   type ActorOptions,
-  catalogOf,
   type Inspection,
-  isInTransition,
-  isMachine,
-  isRunning,
-  kindOf,
-  newActor,
+  newAdaptedActor,
   originalOf,
   type Snapshot,
-  STOPPED,
   type System,
-} from './internals.js';
+} from './adapter.js';
+import { localHandlersOf, remoteHandlersOf } from './handlers.js';
+import { heldSnapshotOf, restoreHeldSnapshot } from './held-snapshots.js';
 import { placeholderFor } from './jobs.js';
 import type { RolledBackDeploys, StepComparison } from './later-deploys.js';
 import type { Listener, Observers } from './observers.js';
 import { Origins } from './origins.js';
 import { ActionRunner } from './plain-actions.js';
 import { checkXState } from './probe.js';
-import { heldSnapshotOf, restoreHeldSnapshot } from './snapshots.js';
 import type { StepRecorder } from './step-recorder.js';
 import { forgetExited } from './stored-delays.js';
 import { schedulerOf, type Timer } from './timers.js';
@@ -221,7 +223,7 @@ export class IsolatedSystem {
   }
 
   protected newActor(logic: AnyActorLogic, options: ActorOptions): Actor {
-    return newActor(logic, { ...options, inspect: this.#inspect });
+    return newAdaptedActor(logic, { ...options, inspect: this.#inspect });
   }
 
   /** XState reports each actor before the actor has a state, and reports each microstep. */

@@ -5,7 +5,7 @@
 import type { AnyActorLogic, AnyEventObject } from 'xstate';
 import type { Job, JobSupervisor, RunningJob, Signal } from '../definition.js';
 import { ADDRESS } from '../record/address.js';
-import { type Actor, newActor, type Snapshot, type System } from './internals.js';
+import { type Actor, newAdaptedActor, type Snapshot, type System } from './adapter.js';
 
 /** The event that copies the real actor's snapshot to the placeholder. */
 export const JOB_UPDATE = 'xstate.durable.update';
@@ -156,7 +156,7 @@ export class PlaceholderJob implements Job {
     const parent = Object.create(placeholder._parent as Actor, { system: { value: system } });
     // As in XState, custom logic continues from its last stored snapshot.
     const snapshot = { ...placeholder._snapshot };
-    const actor = newActor(this.logic, { id, input, parent, snapshot });
+    const actor = newAdaptedActor(this.logic, { id, input, parent, snapshot });
     actor.idempotencyKey = this.idempotencyKey;
     actor[ADDRESS] = placeholder[ADDRESS];
     let last = actor._snapshot;

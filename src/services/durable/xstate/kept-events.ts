@@ -4,8 +4,15 @@
  * If an event carries no handlers, the host consults the shapes of the later deploys instead.
  */
 import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
+import {
+  isMachine,
+  isRunning,
+  machineSnapshotOf,
+  nodesOf,
+} from '../../../runtime/xstate/internals.js';
 import type { Definition } from '../definition.js';
 import type { HandlerChange } from '../instance-errors.js';
+import type { Actor } from './adapter.js';
 import {
   decodeHandlers,
   EMPTY,
@@ -17,7 +24,6 @@ import {
   type OwnHandler,
   type SentHandlers,
 } from './handlers.js';
-import { type Actor, isMachine, isRunning, machineSnapshotOf, nodesOf } from './internals.js';
 import { handles, isUnknown, type LaterDeploy } from './later-deploys.js';
 import { pathOfState, type Shape, shapeOf, stampOf } from './shape.js';
 

@@ -3,13 +3,8 @@
  * deploy has written, the process may take a step only if the step's structure is unchanged.
  */
 import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine, AnyStateNode } from 'xstate';
-import {
-  type Actor,
-  type Inspection,
-  isMachine,
-  isRunning,
-  machineSnapshotOf,
-} from './internals.js';
+import { isMachine, isRunning, machineSnapshotOf } from '../../../runtime/xstate/internals.js';
+import type { Actor, Inspection } from './adapter.js';
 import {
   type LogicShape,
   type OwnShape,

@@ -4,8 +4,9 @@
  * committed steps.
  */
 import type { AnyEventObject, Observer, Subscription } from 'xstate';
+import { STOPPED } from '../../../runtime/xstate/internals.js';
 import { type Convert, isEquivalent } from '../record/values.js';
-import { type Actor, originalOf, type Snapshot, STOPPED } from './internals.js';
+import { type Actor, originalOf, type Snapshot } from './adapter.js';
 
 /** The parts of an `ActorTree` that this module uses. */
 interface ObservedTree {

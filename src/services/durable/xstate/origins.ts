@@ -5,18 +5,10 @@
  */
 import type { AnyActorLogic, AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { messageOf } from '../../../runtime/support/errors.js';
+import { isMachine, isRunning, kindOf } from '../../../runtime/xstate/internals.js';
 import { ADDRESS } from '../record/address.js';
 import { type Convert, isEquivalent, warnOnce } from '../record/values.js';
-import {
-  type Actor,
-  digestOf,
-  isMachine,
-  isRunning,
-  kindOf,
-  type Origin,
-  type Snapshot,
-  type Transition,
-} from './internals.js';
+import { type Actor, digestOf, type Origin, type Snapshot, type Transition } from './adapter.js';
 
 /** The parts of an `ActorTree` that this module uses. */
 export interface OriginTree {

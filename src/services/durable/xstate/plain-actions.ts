@@ -1,5 +1,5 @@
 /** Runs a machine's plain actions inside their step, or turns them into effects of the commit. */
-import type { Action } from './internals.js';
+import type { Action } from '../../../runtime/xstate/internals.js';
 import type { Observers } from './observers.js';
 
 /** The built-in actions that change only the actor tree. */

@@ -4,10 +4,15 @@
  */
 import type { AnyStateMachine } from 'xstate';
 import { messageOf, usage } from '../../../runtime/support/errors.js';
-import { type Actor, childrenOf, isRunning, newActor, nodesOf, STOPPED } from './internals.js';
-
-/** The oldest version that package.json admits. */
-export const XSTATE_VERSION = '5.33.3';
+import {
+  type Actor,
+  childrenOf,
+  isRunning,
+  newActor,
+  nodesOf,
+  STOPPED,
+  XSTATE_VERSION,
+} from '../../../runtime/xstate/internals.js';
 
 const ACTOR_MEMBERS = [
   ...['src', 'logic', 'systemId', 'options', '_parent', '_syncSnapshot', '_snapshot', '_deferred'],

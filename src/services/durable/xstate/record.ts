@@ -8,6 +8,17 @@ import type { AnyActorLogic, AnyMachineSnapshot, AnyStateMachine } from 'xstate'
 import { idOf, type View } from '../../../../actors/durable/protocol.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import {
+  catalogOf,
+  childrenOf,
+  isMachine,
+  isRunning,
+  kindOf,
+  machineSnapshotOf,
+  RUNNING,
+  STOPPED,
+} from '../../../runtime/xstate/internals.js';
+import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
 import type { PromiseRetry } from '../definition.js';
 import { suspended } from '../instance-errors.js';
 import { ADDRESS, type Address } from '../record/address.js';
@@ -15,26 +26,12 @@ import { headerOf, isSkippable, stateOf, suspensionOf } from '../record/header.j
 import { encodeSharing } from '../record/shared-strings.js';
 import { decode, displayed, encode, storedAddressOf, warnOnce } from '../record/values.js';
 import { ActorTree } from './actor-tree.js';
+import { type Actor, type Origin, originalOf, type Snapshot } from './adapter.js';
 import { declarationsOf, sourcesOfInvoke } from './declarations.js';
 import { delaysOf } from './delays.js';
 import { migrationOf } from './fingerprint.js';
-import {
-  type Actor,
-  catalogOf,
-  childrenOf,
-  isMachine,
-  isRunning,
-  kindOf,
-  machineSnapshotOf,
-  type Origin,
-  originalOf,
-  RUNNING,
-  type Snapshot,
-  STOPPED,
-} from './internals.js';
 import type { TreeOptions } from './isolated-system.js';
 import { shapeOf, stampOf } from './shape.js';
-import { historyOf, orderOf } from './snapshots.js';
 import { isSetAside, type Timer, type TimerSchedule } from './timers.js';
 import { type MachineState, Upgrade } from './upgrade.js';
 

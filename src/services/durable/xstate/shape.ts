@@ -6,11 +6,11 @@
  */
 import type { AnyActorLogic, AnyStateNode } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { catalogOf, isMachine, kindOf, nodesOf } from '../../../runtime/xstate/internals.js';
 import type { Definition } from '../definition.js';
 import { isTransient } from './declarations.js';
 import { AFTER, delaysOf, shortestFirst, targetsOfDelay } from './delays.js';
 import { earlierShapeOf, hashOf, ON, type Part, sorted } from './earlier-shape.js';
-import { catalogOf, isMachine, kindOf, nodesOf } from './internals.js';
 
 export interface StateShape {
   /** A hash of the type, regions, invokes and targets of delays. Release 0.4.0 stores none. */

@@ -11,7 +11,7 @@ import {
   type StepDetails,
   type StoredTransition,
 } from '../record/history.js';
-import type { Snapshot } from './internals.js';
+import type { Snapshot } from './adapter.js';
 
 /** A step is truncated above this share of `maxBytes`, so that it cannot evict all other steps. */
 const STEP_SHARE_MAX = 1 / 4;

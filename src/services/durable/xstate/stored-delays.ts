@@ -5,7 +5,9 @@
  * it leaves the state, so that a later deploy does not start that timer again.
  */
 import type { AnyStateNode, AnyTransitionDefinition, StateValue } from 'xstate';
-import { leavesOf } from '../definition.js';
+import { machineSnapshotOf, nodesOf } from '../../../runtime/xstate/internals.js';
+import { leavesOf } from '../../../runtime/xstate/snapshots.js';
+import type { Actor, RetiredDelay } from './adapter.js';
 import {
   type DelayPairs,
   doubtsOf,
@@ -16,7 +18,6 @@ import {
   type StoredDelay,
 } from './delay-pairs.js';
 import { AFTER, type Delay, delaysOf } from './delays.js';
-import { type Actor, machineSnapshotOf, nodesOf, type RetiredDelay } from './internals.js';
 import { pathOfState } from './shape.js';
 import type { Timer } from './timers.js';
 

@@ -1,6 +1,6 @@
 /** An instance's timers. They are data in its record, and count from the time of a commit. */
 import type { AnyEventObject } from 'xstate';
-import type { Actor, System } from './internals.js';
+import type { Actor, System } from './adapter.js';
 
 export interface Timer {
   readonly number: number;

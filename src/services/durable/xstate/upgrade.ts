@@ -12,8 +12,17 @@ import type {
 } from 'xstate';
 import { idOf } from '../../../../actors/durable/protocol.js';
 import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
-import { leavesOf } from '../definition.js';
+import {
+  childrenOf,
+  isRunning,
+  kindOf,
+  machineSnapshotOf,
+  nodesOf,
+  STOPPED,
+} from '../../../runtime/xstate/internals.js';
+import { leavesOf, type SnapshotData, snapshotOf } from '../../../runtime/xstate/snapshots.js';
 import type { ActorTree } from './actor-tree.js';
+import type { Actor } from './adapter.js';
 import {
   completedOf,
   type Declarations,
@@ -33,22 +42,12 @@ import {
   startChild,
 } from './deferred.js';
 import { delaysOf } from './delays.js';
-import {
-  type Actor,
-  childrenOf,
-  isRunning,
-  kindOf,
-  machineSnapshotOf,
-  nodesOf,
-  STOPPED,
-} from './internals.js';
 import { confirmOrigin } from './origins.js';
-import { type SnapshotData, snapshotOf } from './snapshots.js';
 import { adaptDelays, type StoredDelays } from './stored-delays.js';
 import { timedMigrate } from './timed-migrate.js';
 import { microsOf, type Timer } from './timers.js';
 
-export interface MachineState extends Declarations, SnapshotData, StoredDelays {
+export interface MachineState extends Declarations, SnapshotData<Actor>, StoredDelays {
   readonly version: string | undefined;
 }
 

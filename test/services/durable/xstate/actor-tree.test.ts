@@ -1,11 +1,9 @@
 /** The actors, timers and history of an instance that is restored before every step. */
 import { test } from 'tap';
 import { instanceRef } from '../../../../src/entry/durable.js';
+import { catalogOf } from '../../../../src/runtime/xstate/internals.js';
 import { decode, encode } from '../../../../src/services/durable/record/values.js';
-import {
-  catalogOf,
-  digestOf as logicDigestOf,
-} from '../../../../src/services/durable/xstate/internals.js';
+import { digestOf as logicDigestOf } from '../../../../src/services/durable/xstate/adapter.js';
 import { usageDigestsOf } from '../../../../src/services/durable/xstate/invoke-usage.js';
 import { isRejection } from '../../../../src/services/durable/xstate/jobs.js';
 import { Observers } from '../../../../src/services/durable/xstate/observers.js';

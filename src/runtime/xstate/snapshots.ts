@@ -1,54 +1,14 @@
 /** Converts the snapshots of machines to data and back. */
-import {
-  type AnyMachineSnapshot,
-  type AnyStateMachine,
-  type AnyStateNode,
-  matchesState,
-  type StateValue,
-} from 'xstate';
-import { leavesOf } from '../definition.js';
-import { type Actor, isMachine, isRunning, nodesOf } from './internals.js';
+import type { AnyMachineSnapshot, AnyStateMachine, AnyStateNode, StateValue } from 'xstate';
+import { type Actor, nodesOf } from './internals.js';
 
-export interface SnapshotData {
+export interface SnapshotData<A extends Actor = Actor> {
   readonly value: StateValue;
   readonly context: unknown;
-  readonly children: Readonly<Record<string, Actor>>;
+  readonly children: Readonly<Record<string, A>>;
   readonly history: readonly (readonly [id: string, states: readonly string[]])[];
   /** The ids of the active states in XState's order, or empty if `value` determines them. */
   readonly order: readonly string[];
-}
-
-/** A snapshot that a context or an event holds, for example after an `onSnapshot`. */
-interface HeldSnapshot extends SnapshotData {
-  /** An actor that runs the snapshot's machine. */
-  readonly actor: Actor | undefined;
-  readonly result: object;
-  readonly tags: ReadonlySet<string>;
-}
-
-export function heldSnapshotOf(
-  snapshot: AnyMachineSnapshot,
-  actors: Iterable<Actor>,
-): HeldSnapshot {
-  const { value, context, children, tags, status, output, error, machine } = snapshot;
-  const all = [...actors];
-  const users = all.filter(({ logic }) => isMachine(logic) && logic.root.machine === machine);
-  // A restore may not find the logic of a stopped actor. However, the children of a failed actor
-  // keep running, and their origins are restored before any later actor exists.
-  const hasOrigins = (parent: Actor) => all.some((it) => it._parent === parent && it.origin);
-  const actor = users.find((it) => isRunning(it) || hasOrigins(it)) ?? users[0];
-  const states = { value, history: historyOf(snapshot), order: orderOf(snapshot._nodes) };
-  return { actor, ...states, context, children, tags, result: { status, output, error } };
-}
-
-/** Without its machine, as in another instance, a snapshot lacks `can` and `getMeta`. */
-export function restoreHeldSnapshot(held: HeldSnapshot): unknown {
-  const { actor, value, context, children, tags, result } = held;
-  const snapshot = isMachine(actor?.logic) ? snapshotOf(actor.logic, held) : undefined;
-  if (snapshot !== undefined) return Object.assign(snapshot, result);
-  const matches = (state: StateValue): boolean => matchesState(state, value);
-  const hasTag = (tag: string): boolean => tags.has(tag);
-  return { ...result, value, context, children, tags, matches, hasTag, _nodes: [] };
 }
 
 export function historyOf({ historyValue }: AnyMachineSnapshot): SnapshotData['history'] {
@@ -109,4 +69,13 @@ function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMac
 
 export function isSameState(a: StateValue, b: StateValue): boolean {
   return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
+}
+
+/** The paths of the active leaf states, such as `shipping.packed`. */
+export function leavesOf(value: StateValue): readonly string[] {
+  if (typeof value === 'string') return [value];
+  return Object.entries(value).flatMap(([name, inner]) => {
+    const leaves = leavesOf(inner ?? {});
+    return leaves.length === 0 ? [name] : leaves.map((leaf) => `${name}.${leaf}`);
+  });
 }

@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { test } from 'tap';
 import { encode } from '../../../actors/codec/positional.js';
-import { decodeStructured, encodeStructured } from '../../../src/services/replicated/structured.js';
+import { decodeStructured, encodeStructured } from '../../../src/runtime/structured/structured.js';
 
 const copy = (value: unknown) => decodeStructured(encodeStructured(value, { isStrict: true }));
 const lenient = (value: unknown) => decodeStructured(encodeStructured(value, { isStrict: false }));
