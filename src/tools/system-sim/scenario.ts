@@ -37,7 +37,7 @@ const SHRINK_EVENTS_MAX = 400_000;
 
 export interface SearchScenario extends Scenario {
   /** A recording of the run includes the charts and the messages. */
-  readonly isUserSystem: true;
+  readonly recordsMachines: true;
   readonly storyStyle: StoryStyle;
   readonly shrinkEventsMax: number;
 }
@@ -57,7 +57,7 @@ export function searchScenario(system: SystemDefinition, tools: RunTools = {}): 
     ...scenario,
     isScripted: true,
     hasVariants: true,
-    isUserSystem: true,
+    recordsMachines: true,
     isSource: isFaultSource,
     storyStyle: SYSTEM_STORY,
     shrinkEventsMax: SHRINK_EVENTS_MAX,

@@ -1,5 +1,6 @@
 import { test } from 'tap';
 import type { TraceEvent } from '../../../src/runtime/trace/record.js';
+import { USER_SYSTEM } from '../../../src/tools/viz/model/describer.js';
 import { emptyPlayer } from '../../../src/tools/viz/model/live-player.js';
 import { Pacing, stepVisibly } from '../../../src/tools/viz/model/pacing.js';
 
@@ -18,7 +19,7 @@ function recordedRun() {
     { at: HOUR, ...step },
   ];
   const player = emptyPlayer();
-  player.recording.isUserSystem = true;
+  player.recording.describer = USER_SYSTEM;
   player.addEvents(
     events.map((it, seq) => ({ ...it, seq, actor: 'a' }) as TraceEvent),
     0,

@@ -17,7 +17,8 @@ const PAYLOAD_BYTES_MAX = 4_096;
 /** The trace has the format of worker threads, which the visualizer shows without a rerun. */
 export function recordRun(options: RunOptions): Trace {
   const recorder = new MemoryRecorder(EVENTS_MAX);
-  const isUserSystem = typeof options.scenario === 'object' && 'isUserSystem' in options.scenario;
+  const recordsMachines =
+    typeof options.scenario === 'object' && 'recordsMachines' in options.scenario;
   const machines = new Map<Address, AnyStateMachine>();
   /** The payload of the message whose `send` event comes next. */
   let payload: string | undefined;
@@ -26,7 +27,7 @@ export function recordRun(options: RunOptions): Trace {
   };
   const watch = (sim: Simulation): void => {
     const { kernel } = sim;
-    if (isUserSystem) {
+    if (recordsMachines) {
       sim.watchSends((envelope) => {
         payload = btoa(String.fromCharCode(...envelope.payload.subarray(0, PAYLOAD_BYTES_MAX)));
       });
@@ -34,7 +35,7 @@ export function recordRun(options: RunOptions): Trace {
     const say = (actor: string, text: string): void => sim.mark(`${actor} ${text}`.trim());
     kernel.choices.watcher = ({ actor, text }) => {
       if (text === '') return;
-      if (isUserSystem) record(sim.now, actor, { type: 'fault', fault: text });
+      if (recordsMachines) record(sim.now, actor, { type: 'fault', fault: text });
       else say(actor, text);
     };
     kernel.narrator = {
@@ -44,7 +45,7 @@ export function recordRun(options: RunOptions): Trace {
         // The trace has no place for the members of a family.
         if (!sim.actorNames().includes(actor)) return;
         const { value, context, machine } = after as AnyMachineSnapshot;
-        if (isUserSystem) machines.set(actor, machine);
+        if (recordsMachines) machines.set(actor, machine);
         const { incarnation } = sim.actor(actor);
         const state = { value, context: plainCopy(context) ?? null, machine: machine.id };
         kernel.record(actor, { type: 'state', incarnation, ...state });
@@ -54,7 +55,10 @@ export function recordRun(options: RunOptions): Trace {
   const prepared = new PreparedRun({ ...options, recorder: { record }, isOpen: false, watch });
   prepared.runToViolation();
   const header = prepared.header(undefined);
-  const marked = { ...header.options, ...(isUserSystem && { systemActors: [...machines.keys()] }) };
+  const marked = {
+    ...header.options,
+    ...(recordsMachines && { systemActors: [...machines.keys()] }),
+  };
   // Each actor's first sample that is kept has its chart.
   const events = recorder.events().map((event) => {
     const machine = machines.get(event.actor);

@@ -55,10 +55,7 @@ const TASK_COLOURS = { map: 1, reduce: 3 } as const;
 
 export function sceneOf(moment: Moment, subject: Subject, workerTasks: readonly string[]): Scene {
   if (subject.type === 'shard') return shardScene(moment, subject.shard);
-  if (subject.type === 'actor') {
-    const build = moment.recording.isUserSystem ? machineScene : actorScene;
-    return build(moment, subject.actor, subject.isSelected);
-  }
+  if (subject.type === 'actor') return actorScene(moment, subject.actor, subject.isSelected);
   return taskScene(moment, subject.task === undefined ? workerTasks : [subject.task]);
 }
 
@@ -91,7 +88,8 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
 }
 
 /** Shows one machine of a user's system. A machine without an id is named after its actors. */
-function machineScene({ recording, position }: Moment, actor: Address, isSelected: boolean): Scene {
+export function machineScene({ recording, position }: Moment, subject: Subject): Scene {
+  const { actor = '', isSelected = false } = subject.type === 'actor' ? subject : {};
   const chart = recording.chartOf(actor);
   const colour = chartColourOf(recording, actor);
   const peers = recording.actors.filter((name) => recording.chartOf(name) === chart);

@@ -25,7 +25,7 @@ export function chartOfActor(
   actor: Address,
 ): ChartSource | undefined {
   const recorded = recording.chartOf(actor);
-  if (recorded !== undefined || recording.isUserSystem) return recorded;
+  if (recorded !== undefined || !recording.describer.protocolOf(actor)) return recorded;
   const { snapshot, remains, value } = recording.stateOf(actor, position);
   const { machine } = (snapshot ?? remains ?? {}) as { machine?: Partial<AnyStateMachine> };
   // A user's Raft may have the same id as a built-in chart.

@@ -9,13 +9,13 @@ import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { messageText } from '../../labs/own/own-story.js';
 import { decodeUserMessage } from '../../labs/user-raft.js';
 import { WEIGHT } from '../../sim/story/diagram.js';
-import { type EventGroup, eventText, groupOf } from './describe.js';
+import type { EventGroup } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';
 import { familyOf, ROUTINE, textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import type { Recording } from './recording.js';
-import { flightText, transitionText } from './system-text.js';
+import { flightText } from './system-text.js';
 import { listText } from './words.js';
 
 export interface EventRow {
@@ -77,7 +77,7 @@ function gather(
     endFold();
     rows.push({
       at,
-      group: groupIn(recording, event),
+      group: groupIn(recording, event) as EventGroup,
       actorName: recording.nameOf(event.actor),
       text: sentenceOf(recording, event, at),
       count: 1,
@@ -87,10 +87,10 @@ function gather(
   return rows;
 }
 
-function groupIn({ ownSteps, isUserSystem }: Recording, event: TraceEvent): EventGroup {
-  if (event.type === 'transition' && isUserSystem) return 'steps';
+function groupIn({ ownSteps, describer }: Recording, event: TraceEvent): EventGroup | undefined {
   const step = ownSteps.of(event);
-  if (step === undefined || groupOf(event) === 'steps') return groupOf(event);
+  const group = describer.groupOf(event);
+  if (step === undefined || group === 'steps') return group;
   if (step.weight > WEIGHT.routine) return 'steps';
   return step.from === undefined ? 'every step' : 'messages';
 }
@@ -113,12 +113,11 @@ function foldOf({ events, flights }: Recording, places: readonly number[]): Even
 
 function isWanted(recording: Recording, event: TraceEvent, at: number, filter: RowFilter): boolean {
   const { groups, actor, words } = filter;
-  if (!groups.has(groupIn(recording, event)) || isLostAtOnce(recording, event, at)) return false;
+  const group = groupIn(recording, event);
+  if (group === undefined || !groups.has(group) || isLostAtOnce(recording, event, at)) return false;
   // The row of the step that handles the message covers its delivery.
   if (event.type === 'deliver' && recording.flights.find(event.message, at + 1)?.isOwn)
     return false;
-  // The row of the step already names the new state.
-  if (event.type === 'state' && recording.isUserSystem) return false;
   if (actor !== undefined && event.actor !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
@@ -139,9 +138,9 @@ function sentenceOf(recording: Recording, event: TraceEvent, at: number): string
 }
 
 function read(recording: Recording, event: TraceEvent, at: number): string {
-  if (event.type === 'transition' && recording.isUserSystem) return transitionText(event);
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
-    const { text = eventText(event), from } = recording.ownSteps.of(event) ?? {};
+    const { text = recording.describer.eventText(event), from } =
+      recording.ownSteps.of(event) ?? {};
     return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }
   const flight = recording.flights.find(event.message, at + 1);

@@ -7,15 +7,16 @@ import { isCoordinator, isWorker, outcomeOf } from './tasks.js';
 /** Restores all links, resumes the paused actors, and restarts the crashed ones. */
 export function healingActions({ recording, position }: Moment): SimAction[] {
   const job = coordinatorAt({ recording, position });
-  const hasEnded = !recording.isUserSystem && outcomeOf(job) !== undefined;
-  const needsWorkers = recording.isSimulated && !recording.isUserSystem && !hasEnded;
+  const hasEnded = outcomeOf(job) !== undefined;
+  const needsWorkers = recording.isSimulated && !hasEnded;
+  const workers = recording.builtInActors.filter(isWorker);
   const actions = recording.actors.flatMap((actor): SimAction[] => {
     const state = recording.stateOf(actor, position);
     // A restart would begin the finished job again.
     if (hasEnded && isCoordinator(actor) && hasCrashed(state)) return [];
     // A worker exits if its coordinator is gone for too long, or has finished an earlier job.
     const hasExited =
-      isWorker(actor) && (state.value === 'orphaned' || state.value === 'dismissed');
+      workers.includes(actor) && (state.value === 'orphaned' || state.value === 'dismissed');
     if (hasCrashed(state) || (hasExited && needsWorkers)) return [{ type: 'restart', actor }];
     return state.status === 'paused' ? [{ type: 'resume', actor }] : [];
   });

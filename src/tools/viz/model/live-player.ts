@@ -3,12 +3,14 @@
  * keeps the recent past, which the user can browse while new events keep arriving. The present is
  * shown with a short delay, so that the events of all threads have arrived and are in order.
  */
+
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
 import { isSystemActor } from '../../../runtime/trace/samples.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
 import { HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
+import { USER_SYSTEM } from './describer.js';
 import { type Flight, isLostAtOnce, isRare } from './flights.js';
 import { isJobActor } from './groups.js';
 import { type ActionType, Playback } from './playback.js';
@@ -73,16 +75,18 @@ export class LivePlayer extends Playback {
     this.#options = options;
     this.#isFollowing = options.line !== undefined;
     const { systemActors } = options.header.options;
-    if (Array.isArray(systemActors)) this.recording.declareSystem(systemActors.map(String));
+    if (!Array.isArray(systemActors)) return;
+    this.recording.describer = USER_SYSTEM;
+    this.recording.declareActors(systemActors.map(String));
   }
 
   /** Adds new events. `now` is the system's current time. */
   addEvents(events: readonly TraceEvent[], now: Micros): void {
     const isFirst = this.recording.length === 0;
     // The header of `visualize` or of a trace file does not say what kind of actors will start.
-    this.recording.isUserSystem ||= events.some(
-      (it) => it.type === 'state' && isSystemActor(it.shown),
-    );
+    if (events.some((it) => it.type === 'state' && isSystemActor(it.shown))) {
+      this.recording.describer = USER_SYSTEM;
+    }
     for (const event of events) this.recording.add(event);
     this.#reportedAt = now;
     const ahead = now - this.#options.now() * 1000;

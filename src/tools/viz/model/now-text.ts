@@ -33,9 +33,6 @@ export function nowText(
   workload?: string,
   actors = moment.recording.actors,
 ): string {
-  if (moment.recording.isUserSystem) {
-    return [workload ?? lastStepText(moment) ?? [], faultsOf(moment, actors)].flat().join('; ');
-  }
   if (actors.length === 0) return '';
   const broken = brokenAt(moment);
   if (broken?.isLabCheck) return 'A check of the test has failed.';
@@ -58,6 +55,11 @@ export function nowText(
     replicationText(moment, leaders) ??
     actorsText(moment, actors);
   return sentence([activity, ...faultsOf(moment, actors)].join('; '));
+}
+
+/** Like `nowText`, for a user's system. */
+export function systemNowText(moment: Moment): string {
+  return [lastStepText(moment) ?? [], faultsOf(moment, moment.recording.actors)].flat().join('; ');
 }
 
 function lastStepText({ recording, position }: Moment): string | undefined {
@@ -177,7 +179,7 @@ function faultsOf(moment: Moment, actors: readonly Address[]): string[] {
   const faults = ['down', 'paused', 'stalled', 'unreachable'].flatMap((fault) => {
     const names = actors.filter((_, at) => all[at] === fault).map(recording.nameOf);
     if (names.length === 0) return [];
-    const noun = recording.isUserSystem ? 'actors' : 'nodes';
+    const noun = recording.describer.noun.many;
     const subject = names.length > NAMES_MAX ? `${names.length} ${noun}` : listText(names);
     return `${subject} ${names.length === 1 ? 'is' : 'are'} ${fault}`;
   });

@@ -70,7 +70,7 @@ export abstract class Playback {
 
   /** True if playback follows the run's steps instead of its clock; see `pacing.ts`. */
   get isPaced(): boolean {
-    return this.recording.isUserSystem;
+    return this.recording.describer.timeline === 'steps';
   }
 
   get isAtEnd(): boolean {

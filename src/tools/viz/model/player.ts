@@ -3,6 +3,7 @@
  * so far. An action in the past forks the run: the simulation is repeated up to that moment from
  * its seed and earlier actions, and all later events are discarded.
  */
+
 import type { Micros } from '../../../../actors/ports.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
 import { labOf } from '../../labs/course.js';
@@ -15,6 +16,7 @@ import {
   SimulationSession,
 } from '../../sim/index.js';
 import type { PicturedRun } from '../../sim/pictures.js';
+import { USER_SYSTEM } from './describer.js';
 import type { Mark, MarkKind } from './marks.js';
 import { type ActionType, Playback } from './playback.js';
 import {
@@ -66,7 +68,7 @@ export class Player extends Playback {
     super();
     this.setup = setup;
     this.test = testOf(setup.scenario);
-    this.recording.isUserSystem = isSystemScenario(setup.scenario);
+    if (isSystemScenario(setup.scenario)) this.recording.describer = USER_SYSTEM;
     this.#session = this.#open();
     if (driven !== undefined) this.#drive(driven);
     this.toEnd();
@@ -102,7 +104,7 @@ export class Player extends Playback {
   override get title(): string {
     const { scenario, seed, isCalm, bug, keep } = this.setup;
     const faults = isCalm === true ? '' : ` · ${keep === undefined ? 'faults on' : 'shrunk'}`;
-    if (this.recording.isUserSystem) return `${loadedSystem()?.name} · seed ${seed}${faults}`;
+    if (isSystemScenario(scenario)) return `${loadedSystem()?.name} · seed ${seed}${faults}`;
     const extra = bug === undefined ? '' : ' · injected bug';
     if (this.test) return `Lab ${labOf(this.test).id} · ${this.test.name} · seed ${seed}${extra}`;
     const name = isOwnScenario(scenario) ? loadedRaft()?.name : scenario;
@@ -142,7 +144,7 @@ export class Player extends Playback {
 
   override stepForward(): boolean {
     // After its job has ended, a scenario's own timers run forever without an event.
-    const limit = this.recording.isUserSystem ? Infinity : this.#session.now + JUMP_MICROS;
+    const limit = this.isPaced ? Infinity : this.#session.now + JUMP_MICROS;
     while (this.position >= this.recording.length && this.#session.now < limit)
       if (!this.extend()) break;
     return super.stepForward();
@@ -235,7 +237,7 @@ export class Player extends Playback {
 
   #step(): boolean {
     // A step without an event would end the run, but a restart can still wake an idle system.
-    if (this.recording.isUserSystem && this.#session.nextAt() === undefined) return false;
+    if (this.isPaced && this.#session.nextAt() === undefined) return false;
     const goesOn = this.#session.step();
     this.#recordUntraced();
     return goesOn;

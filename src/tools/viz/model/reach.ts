@@ -6,7 +6,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { type Configuration, isQuorum, votersOf } from '../../../../machines/raft/configuration.js';
 import { termAt } from '../../../../machines/raft/log-metadata.js';
 import type { ActorState } from './actor-state.js';
-import { groupPrefix, isJobActor } from './groups.js';
+import { groupPrefix } from './groups.js';
 import { keptLogOf, type RaftNode, raftNodeOf } from './raft-node.js';
 import type { Recording } from './recording.js';
 import { isCoordinator } from './tasks.js';
@@ -19,7 +19,7 @@ export interface Moment {
 }
 
 export function coordinatorAt({ recording, position }: Moment): ActorState {
-  return recording.stateOf(recording.actors.find(isCoordinator) ?? '', position);
+  return recording.stateOf(recording.builtInActors.find(isCoordinator) ?? '', position);
 }
 
 export function nodeAt({ recording, position }: Moment, name: Address): RaftNode | undefined {
@@ -64,8 +64,9 @@ export function canCommit(moment: Moment, names: readonly Address[]): boolean {
 /** True if the actor can send to no other actor. A live job has a network of its own. */
 export function isIsolated({ recording, position }: Moment, actor: Address): boolean {
   const cuts = recording.linksAt(position).filter(({ isCut, from }) => isCut && from === actor);
+  const { protocolOf } = recording.describer;
   const others = recording.actors.filter((it) => {
-    return it !== actor && (recording.isUserSystem || isJobActor(it) === isJobActor(actor));
+    return it !== actor && protocolOf(it) === protocolOf(actor);
   });
   return cuts.length > 0 && others.every((other) => cuts.some(({ to }) => to === other));
 }

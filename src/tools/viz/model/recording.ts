@@ -20,12 +20,12 @@ import type { ShardMove } from '../../sim/kernel.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
-import { eventText, violationText } from './describe.js';
+import { violationText } from './describe.js';
+import { type ActorDescriber, BUILT_IN } from './describer.js';
 import { Entries } from './entries.js';
 import { FaultLinks } from './fault-links.js';
-import { faultText } from './fault-text.js';
 import { type Flight, Flights } from './flights.js';
-import { groupPrefix, shortName } from './groups.js';
+import { groupPrefix } from './groups.js';
 import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
@@ -38,7 +38,7 @@ import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
 import { actorMoves, taskMoves } from './step-moves.js';
 import { StepScale } from './step-scale.js';
-import { abbreviate, eventTypeOf } from './system-text.js';
+import { eventTypeOf } from './system-text.js';
 import { isCoordinator, isWorker } from './tasks.js';
 import { ThreadShards } from './thread-shards.js';
 import { Track } from './track.js';
@@ -52,7 +52,6 @@ interface RecordedData {
   readonly readAt: number;
 }
 
-const NAME_CHARS_MAX = 13;
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 export class Recording implements Recorder {
@@ -62,9 +61,8 @@ export class Recording implements Recorder {
   readonly servers = new Servers();
   readonly moves = new Moves();
   readonly ownSteps = new OwnSteps();
-  /** True for a module of `defineSystem`, whose names and states have no built-in meaning. */
-  isUserSystem = false;
-  /** Filled only for a user's system. */
+  describer: ActorDescriber = BUILT_IN;
+  /** Filled only if the describer's timeline is in steps. */
   readonly stepScale = new StepScale();
   readonly #eventTypes = new Map<string, number>();
   /** The charts that actors on threads have reported. */
@@ -96,19 +94,18 @@ export class Recording implements Recorder {
   /** Set while a fork repeats the simulation, so that events are not recorded twice. */
   isMuted = false;
 
-  /** Marks the run as a user's system, whose actors are listed in this order. */
-  declareSystem(actors: readonly Address[]): void {
-    this.isUserSystem = true;
+  /** Lists these actors in this order, even before they have started. */
+  declareActors(actors: readonly Address[]): void {
     for (const actor of actors) this.#tracks.set(actor, new Track());
   }
 
   /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
-    // In a user's system, the search's faults and the log lines have no trace events of their own.
+    const { isNarrated } = this.describer;
     sim.kernel.narrator = {
       say: (actor, text) => {
-        if (this.isUserSystem) this.record(sim.now, actor, { type: 'mark', text });
+        if (isNarrated) this.record(sim.now, actor, { type: 'mark', text });
       },
       step: (_, step) => {
         this.#step = step;
@@ -119,7 +116,7 @@ export class Recording implements Recorder {
       },
       afterEvent: () => {},
     };
-    if (this.isUserSystem) {
+    if (isNarrated) {
       sim.kernel.choices.watcher = ({ actor, text: fault }) => {
         if (fault !== '') this.record(sim.now, actor, { type: 'fault', fault });
       };
@@ -163,14 +160,18 @@ export class Recording implements Recorder {
     return [...this.#tracks.keys()];
   }
 
+  /** The actors that run one of Conclave's own protocols. */
+  get builtInActors(): readonly Address[] {
+    return this.actors.filter((actor) => this.#isBuiltIn(actor));
+  }
+
   /** The clients: names that send or receive messages but are not actors. */
   get endpoints(): readonly Address[] {
     return this.#names.filter((name) => !this.#tracks.has(name));
   }
 
   /** Returns the display name of an actor or a client. */
-  readonly nameOf = (name: Address): string =>
-    this.isUserSystem ? abbreviate(name, NAME_CHARS_MAX) : shortName(name);
+  readonly nameOf = (name: Address): string => this.describer.nameOf(name);
 
   record(at: Micros, actor: Address, body: TraceBody): void {
     if (this.isMuted) return;
@@ -182,7 +183,7 @@ export class Recording implements Recorder {
     this.#events.push(event);
     this.#steps.push(this.#sim?.kernel.steps ?? this.#events.length);
     const position = this.#events.length;
-    if (this.isUserSystem) this.stepScale.note(event, position);
+    if (this.describer.timeline === 'steps') this.stepScale.note(event, position);
     if (event.type === 'send' || event.type === 'deliver' || event.type === 'drop') {
       for (const name of [event.from, event.to]) this.#addName(name);
       const flight = this.flights.event(event, position);
@@ -322,10 +323,18 @@ export class Recording implements Recorder {
     return [flights, marks, moves, this.stepScale, ...untraced, ...this.#tracks.values()];
   }
 
+  #isBuiltIn(actor: Address): boolean {
+    return this.describer.protocolOf(actor) !== undefined;
+  }
+
+  #isJobCoordinator(actor: Address): boolean {
+    return isCoordinator(actor) && this.#isBuiltIn(actor);
+  }
+
   #sent(flight: Flight): void {
     if (this.#sim !== undefined) flight.payload = this.#leaving;
     else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
-    if (this.isUserSystem) {
+    if (!this.#isBuiltIn(flight.from)) {
       const types = this.#eventTypes;
       flight.eventType = getOrAdd(types, eventTypeOf(flight), () => types.size + 1);
       return;
@@ -354,6 +363,8 @@ export class Recording implements Recorder {
 
   #happened(event: TraceEvent, position: number): void {
     const { actor } = event;
+    const fault = this.describer.faultTitle(event, this.#events.at(-2));
+    if (fault !== undefined) this.#mark('fault', event, position, fault.trim());
     switch (event.type) {
       case 'spawn':
       case 'restart':
@@ -366,10 +377,6 @@ export class Recording implements Recorder {
         });
         break;
       case 'exit':
-        // The search's crashes have no `fault` event.
-        if (this.isUserSystem && this.#events.at(-2)?.type !== 'fault') {
-          this.#mark('fault', event, position, `${actor} ${eventText(event)}`);
-        }
         this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
         break;
@@ -395,12 +402,11 @@ export class Recording implements Recorder {
         break;
       case 'violation':
         // The simulator reports a user's exception a second time, in the words of built-in actors.
-        if (this.isUserSystem && this.marks.before(position, 'violation')) break;
+        if (!this.#isBuiltIn(actor) && this.marks.before(position, 'violation')) break;
         this.#mark('violation', event, position, violationText(event));
         break;
       case 'fault':
         if (this.#sim !== undefined) this.flights.noteFault(event, position);
-        this.#mark('fault', event, position, this.#faultTitle(event));
         if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
           this.#links.set(position, this.#faultLinks.views([...this.actors, ...this.endpoints]));
         }
@@ -412,12 +418,6 @@ export class Recording implements Recorder {
         break;
       default:
     }
-  }
-
-  #faultTitle({ actor, fault, detail }: Extract<TraceEvent, { type: 'fault' }>): string {
-    return (
-      this.isUserSystem ? `${actor} ${faultText(fault, detail)}` : `${fault} ${actor}`
-    ).trim();
   }
 
   #serverChanged(event: ServerEvent, position: number): void {
@@ -441,7 +441,7 @@ export class Recording implements Recorder {
     const remains = last ?? before?.remains;
     this.#set(actor, position, { status: 'down', hasStopped, value: null, snapshot, remains });
     this.entries.forgetProposals(actor);
-    if (this.isSimulated || this.isUserSystem || !isCoordinator(actor)) return;
+    if (this.isSimulated || !this.#isJobCoordinator(actor)) return;
     // A killed worker ends with its job. The next job has a new worker of the same name.
     for (const worker of this.actors.filter(isWorker)) {
       if (this.stateOf(worker, position).status === 'down')
@@ -456,11 +456,11 @@ export class Recording implements Recorder {
     this.ownSteps.recorded(event);
     const step = this.#step as Observation;
     for (const move of actorMoves(event, step)) this.moves.noteStep(actor, position, move);
-    if (isCoordinator(actor) && !this.isUserSystem) {
+    if (this.#isJobCoordinator(actor)) {
       for (const [task, move] of taskMoves(step)) this.moves.noteStep(task, position, move);
     }
-    this.moves.noteSnapshot(actor, position, this.isUserSystem ? { value: to } : snapshot);
-    if (this.isUserSystem && !this.#charts.has(actor)) {
+    this.moves.noteSnapshot(actor, position, this.#isBuiltIn(actor) ? snapshot : { value: to });
+    if (!this.#isBuiltIn(actor) && !this.#charts.has(actor)) {
       const { machine } = snapshot as AnyMachineSnapshot;
       this.#noteChart(actor, machine.id, JSON.stringify(chartModel(machine)));
     }
@@ -492,7 +492,7 @@ export class Recording implements Recorder {
     if (state !== undefined && state.status === 'down' && from !== null) return;
     this.moves.noteStep(actor, position, event);
     // A built-in actor's role must agree with its context, so both change with the next sample.
-    const change = this.isUserSystem ? { value: to } : {};
+    const change = this.#isBuiltIn(actor) ? {} : { value: to };
     const isNew = from === null || state === undefined;
     this.#set(actor, position, isNew ? { value: to, status: 'up' } : change);
   }
@@ -507,7 +507,7 @@ export class Recording implements Recorder {
     }
     this.#addName(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
-    this.moves.noteSnapshot(actor, position, this.isUserSystem ? { value } : snapshot);
+    this.moves.noteSnapshot(actor, position, this.#isBuiltIn(actor) ? snapshot : { value });
     const status = before.status === 'down' ? 'up' : before.status;
     const lifecycle = { status, hasStopped: false, incarnation };
     this.#set(actor, position, {
@@ -534,8 +534,8 @@ export class Recording implements Recorder {
     before: Role | undefined,
     snapshot: { readonly value: StateValue },
   ): void {
-    if (this.isUserSystem) return;
     const { actor } = event;
+    if (!this.#isBuiltIn(actor)) return;
     const node = raftNodeOf(snapshot);
     const isLeader = (node?.role ?? roleOf(snapshot.value)) === 'leader';
     if (before !== undefined && isLeader && before !== 'leader') {

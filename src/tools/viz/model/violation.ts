@@ -61,8 +61,8 @@ function read(event: Violation, moment: Moment): Broken {
   const { recording, position } = moment;
   const named = namesIn(event.detail, recording.actors);
   const clash = named.map((name) => clashOf(moment, name)).find((it) => it !== undefined);
-  const id = recording.isUserSystem ? undefined : invariantIdOf(event.invariant);
-  const known = INVARIANTS.get(id ?? '');
+  const isBuiltIn = recording.builtInActors.length > 0;
+  const known = isBuiltIn ? INVARIANTS.get(invariantIdOf(event.invariant) ?? '') : undefined;
   // For a user's Raft, the banner has the same words as `conclave lab`.
   const isOwn = logAt(moment, recording.actors[0] ?? '')?.own !== undefined;
   const paper = isOwn ? paperRuleOf(event.invariant) : undefined;
@@ -75,9 +75,9 @@ function read(event: Violation, moment: Moment): Broken {
     isLimit: event.invariant === TOOL_LIMIT,
     rule: paper === undefined ? (known?.says ?? '') : `${paper.says} (${paper.source})`,
     // A user's text may start with an actor's name, which must keep its case.
-    happened: recording.isUserSystem
-      ? event.detail
-      : ((isOwn ? undefined : clash?.text) ?? sentence(event.detail)),
+    happened: isBuiltIn
+      ? ((isOwn ? undefined : clash?.text) ?? sentence(event.detail))
+      : event.detail,
     nodes: [...new Set([...entries.map(({ actor }) => actor), ...named])],
     entries,
   };

@@ -18,7 +18,6 @@ import {
   peersOf,
   quorumText,
 } from './reach.js';
-import { statusText } from './system-text.js';
 import { countText, listText, sentence, timeText } from './words.js';
 
 /** How many of a node's transitions are searched for the point where it stepped down. */
@@ -30,7 +29,6 @@ const REFUSAL_MICROS = 1_000_000;
 export function whyNode(moment: Moment, actor: Address, time: Micros): string {
   const { recording, position } = moment;
   const state = recording.stateOf(actor, position);
-  if (recording.isUserSystem) return `${actor}: ${statusText(state)}`;
   const node = raftNodeOf(state.snapshot);
   if (state.status === 'down') return downText(moment, actor);
   if (state.status === 'paused') {

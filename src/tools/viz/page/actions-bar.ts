@@ -15,6 +15,7 @@ import { focusedGroup, isAboutJob, isKeyValueLab, leaderOf, liveTabOf } from './
 import { isJobRunning, jobActions } from './job-actions.js';
 import { actBothWays, linkActions, lossOfAll } from './link-actions.js';
 import { messageActions, nextMessageButton } from './message-actions.js';
+import { presentationOf } from './presentation.js';
 import {
   ask,
   gidOf,
@@ -26,8 +27,6 @@ import {
   write,
 } from './shard-actions.js';
 
-/** Longer than any election timeout. */
-const JUMP_MICROS = 10_000_000;
 /** CSS classes that are added one at a time until the buttons fit. */
 const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
 const KILL_LEADER = 'kill the leader';
@@ -144,7 +143,7 @@ function keyOf(app: App): string {
     recording.actors.length,
     player.refusalOf('kill'),
     hasRaftNodes(app),
-    recording.isUserSystem,
+    presentationOf(app).bodyClass,
     focusedGroup(app).prefix,
     isAboutJob(app),
     liveTabOf(app),
@@ -255,7 +254,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
     h(
       'span',
       { class: 'hint' },
-      `Click ${app.player.recording.isUserSystem ? 'an actor' : 'a node'}${target} or a link, or`,
+      `Click ${app.player.recording.describer.noun.one}${target} or a link, or`,
     ),
     ...(isAboutJob(app) ? jobActions(app) : []),
     ...(canMove ? [moveButton(app)] : []),
@@ -268,7 +267,7 @@ function systemActions(app: App): (HTMLElement | string)[] {
       : []),
     ...runJobButton(app),
     healButton(app),
-    ...(app.level || app.simulated?.recording.isUserSystem ? [nextMessageButton(app)] : []),
+    ...(app.level || app.simulated?.isPaced ? [nextMessageButton(app)] : []),
   ];
 }
 
@@ -303,7 +302,7 @@ function hasRaftNodes({ player }: App): boolean {
 }
 
 function canAsk({ player }: App): boolean {
-  return !player.recording.isUserSystem && player.refusalOf('ask') === undefined;
+  return player.recording.builtInActors.length > 0 && player.refusalOf('ask') === undefined;
 }
 
 function canPropose(app: App): boolean {
@@ -399,5 +398,5 @@ export function makeLeader(app: App, target: string): void {
 }
 
 export function timeOut(app: App, actor: string): void {
-  app.act({ type: 'jump', actor, micros: JUMP_MICROS });
+  app.act(presentationOf(app).timeoutOf(actor));
 }

@@ -260,7 +260,8 @@ export class App {
     this.isPlaying = false;
     const { player } = this;
     const stepOnce = (): boolean => (direction > 0 ? player.stepForward() : player.stepBack());
-    const hasMoved = player.recording.isUserSystem ? stepVisibly(player, direction) : stepOnce();
+    const isInSteps = player.recording.describer.timeline === 'steps';
+    const hasMoved = isInSteps ? stepVisibly(player, direction) : stepOnce();
     const end = this.story?.isScripted
       ? 'This part ends here. Press Next.'
       : 'There are no more events.';

@@ -1,28 +1,24 @@
 /** Shows one statechart of a run, with a badge for each instance and the last arrow taken. */
 
-import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
+import { statesOf } from '../../../runtime/chart-model/model.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { OverviewArrow } from '../../charts/overview.js';
 import { activePaths } from '../../charts/taken.js';
 import { hasCrashed } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
-import { type Scene, type Subject, sceneOf } from '../model/chart-scene.js';
+import type { Scene, Subject } from '../model/chart-scene.js';
 import { lastTaken } from '../model/last-taken.js';
-import type { ChartSource, Recording } from '../model/recording.js';
+import type { ChartSource } from '../model/recording.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
-import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
 import { placeBadges } from './badges.js';
-import type { Chart } from './chart-drawings.js';
 import { ChartViewer } from './chart-viewer.js';
 import { button, h, setText } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 const NO_CHART =
   'This trace has no statechart for the actor. Record the trace again to add it. If the machine ' +
   'is too large for a trace (about 100 states), draw it with "conclave charts".';
-
-/** A user's chart with at most this many states, including its root, lists its events in them. */
-const UNFOLDED_STATES_MAX = 4;
 
 export class ChartSheet {
   readonly element: HTMLElement;
@@ -81,10 +77,10 @@ export class ChartSheet {
     const scene = this.#sceneOf(subject);
     const { chart, title, instances, changes } = scene;
     // The chart of a user's machine reserves space for as many badges as it has actors.
-    const badges = this.#app.player.recording.isUserSystem ? instances.length : 0;
+    const { recording, position } = this.#app.player;
+    const badges = recording.builtInActors.length > 0 ? 0 : instances.length;
     if (chart !== this.#chart || badges !== this.#badges) this.#load(chart);
     this.#badges = badges;
-    const { recording, position } = this.#app.player;
     const down = instances
       .filter(({ name, value }) => value === null && hasCrashed(recording.stateOf(name, position)))
       .map(({ label }) => label);
@@ -111,6 +107,7 @@ export class ChartSheet {
     const coordinator = recording.actors.find(isCoordinator) ?? '';
     const attempts = actor === undefined ? [] : this.#attempts.at(recording, coordinator, position);
     const latest = attempts.findLast(({ worker }) => worker === actor);
+    const { sceneOf } = presentationOf(this.#app);
     return sceneOf(this.#app.player, this.#subject, latest === undefined ? [] : [latest.task]);
   }
 
@@ -121,7 +118,7 @@ export class ChartSheet {
     try {
       if (source === undefined) this.#viewer.showMessage('');
       else {
-        const chart = chartOf(source, this.#app.player.recording);
+        const chart = presentationOf(this.#app).chartOf(source, this.#app.player.recording);
         // The charts of a user's system share the pane's width by their sizes.
         this.element.style.setProperty(
           '--share',
@@ -157,30 +154,4 @@ export class ChartSheet {
     if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
     if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });
   }
-}
-
-/** Uses the template of a built-in chart (`build/chart-templates.mjs`). Throws for invalid JSON. */
-function chartOf({ id, text }: ChartSource, recording: Recording): Chart {
-  if (recording.isUserSystem) {
-    const names = recording.actors.filter((name) => recording.chartOf(name)?.text === text);
-    const badges = badgeAreaFor(names.map(recording.nameOf));
-    const model: ChartModel = JSON.parse(text ?? '');
-    const foldEvents = statesOf(model.root).length > UNFOLDED_STATES_MAX;
-    const layoutOptions = (isNarrow: boolean) => ({
-      ...layoutOptionsOf('', isNarrow),
-      badges,
-      foldEvents,
-    });
-    return { model, layoutOptions };
-  }
-  const templates = [...document.querySelectorAll<HTMLTemplateElement>('template[data-chart]')];
-  const built = templates.find(({ dataset }) => {
-    return dataset['chart'] === id && (text ?? dataset['model']) === dataset['model'];
-  });
-  return {
-    model: JSON.parse(text ?? built?.dataset['model'] ?? ''),
-    code: built && JSON.parse(built.dataset['code'] ?? ''),
-    prebuilt: built?.content.children,
-    layoutOptions: (isNarrow) => layoutOptionsOf(id, isNarrow),
-  };
 }

@@ -26,10 +26,10 @@ export function subjectOf(app: App): Subject {
   return { type: 'actor', actor: chosenActor(app), isSelected: false };
 }
 
-/** Returns at least one subject. A user's system has one for each of its machines. */
-export function subjectsOf(app: App): Subject[] {
+/** Returns a subject for each machine of a user's system, and at least one. */
+export function machineSubjectsOf(app: App): Subject[] {
   const { selection, player } = app;
-  const groups = player.recording.isUserSystem ? actorsByChart(player.recording) : [];
+  const groups = actorsByChart(player.recording);
   if (groups.length === 0) return [subjectOf(app)];
   return groups.map((names) => {
     const selected = names.find((it) => selection.type === 'actor' && selection.actor === it);

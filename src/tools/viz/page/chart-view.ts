@@ -2,11 +2,13 @@
  * Shows the statechart of the selection next to the charts that the user has pinned. For a user's
  * system, shows the charts of all machines.
  */
+
 import type { Subject } from '../model/chart-scene.js';
 import type { App, View } from './app.js';
 import { ChartSheet } from './chart-sheet.js';
-import { subjectOf, subjectsOf } from './chart-subject.js';
+import { subjectOf } from './chart-subject.js';
 import { button, byId, h } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 /** The pane has no space for more pinned charts. */
 const PINNED_MAX = 3;
@@ -45,7 +47,7 @@ export class ChartView implements View {
 
   drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
-    const subjects = subjectsOf(app);
+    const subjects = presentationOf(app).chartSubjects(app);
     for (const sheet of this.#machines.splice(subjects.length)) sheet.element.remove();
     // Add all sheets before any is drawn, because a chart's layout depends on its sheet's size.
     while (this.#machines.length < subjects.length) {

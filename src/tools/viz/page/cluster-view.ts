@@ -8,15 +8,14 @@ import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
 import { operationRate } from '../model/throughput.js';
 import type { Traffic } from '../model/traffic.js';
-import { ActorCard } from './actor-card.js';
 import type { App, View } from './app.js';
-import { layoutCluster, layoutLiveGroup, type Place } from './cluster-layout.js';
+import { layoutLiveGroup, type Place } from './cluster-layout.js';
 import { familyColour, HOLLOW, LOST_SHAPE, SHAPES, termColour } from './colours.js';
 import { s, set, setText } from './dom.js';
 import { ALL_CLIENTS, actorsShown, leaderOf, liveTabOf } from './focus.js';
 import { Islands } from './islands.js';
-import { NodeFigure } from './node-figure.js';
 import { pictureTypeOf } from './picture-view.js';
+import { type ActorFigure, presentationOf } from './presentation.js';
 import { bandOf, inflowOf, loadLabel, trafficShown } from './traffic-layer.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
@@ -47,7 +46,7 @@ export class ClusterView implements View {
   /** The rate in the box of a live group's clients. */
   readonly #load = s('text', { y: 13 });
   #places: ReadonlyMap<string, Place> = new Map();
-  readonly #figures = new Map<string, NodeFigure | ActorCard>();
+  readonly #figures = new Map<string, ActorFigure>();
   readonly #lines = new Map<string, SVGGElement>();
   #pool: SVGGElement[] = [];
   #flights: readonly Flight[] = [];
@@ -94,7 +93,8 @@ export class ClusterView implements View {
     const { player } = app;
     const { recording, position } = player;
     const actors = actorsShown(app);
-    const names = [actors, recording.endpoints, recording.isUserSystem, liveTabOf(app)].join('|');
+    const { bodyClass } = presentationOf(app);
+    const names = [actors, recording.endpoints, bodyClass, liveTabOf(app)].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
@@ -128,14 +128,15 @@ export class ClusterView implements View {
   }
 
   #arrange(app: App): void {
-    const { endpoints, isUserSystem } = app.player.recording;
+    const { recording } = app.player;
+    const { endpoints } = recording;
+    const presentation = presentationOf(app);
     const actors = actorsShown(app);
     const isLive = liveTabOf(app) !== undefined;
     const size = app.isLesson ? lessonSize(this.#size) : this.#size;
-    const groups = isUserSystem ? new Map([['', actors]]) : undefined;
     const layout = isLive
       ? layoutLiveGroup(actors, ALL_CLIENTS, size)
-      : layoutCluster(actors, endpoints, size, groups);
+      : presentation.layout(recording, size);
     const places = new Map(layout.places);
     for (const name of isLive ? endpoints : []) places.set(name, places.get(ALL_CLIENTS) as Place);
     this.#places = places;
@@ -146,12 +147,7 @@ export class ClusterView implements View {
     this.#figures.clear();
     this.#nodes.replaceChildren();
     for (const [at, name] of actors.entries()) {
-      const figure = new (isUserSystem ? ActorCard : NodeFigure)(
-        app,
-        name,
-        at + 1,
-        this.#place(name),
-      );
+      const figure = new presentation.Figure(app, name, at + 1, this.#place(name));
       this.#figures.set(name, figure);
       this.#nodes.append(figure.element);
     }

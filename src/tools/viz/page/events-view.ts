@@ -1,9 +1,11 @@
 /** Lists the events around the moment shown, filtered by category and search words. */
+
 import { EVENT_GROUPS, type EventGroup } from '../model/describe.js';
 import { type EventRow, type RowFilter, rowsAround } from '../model/event-rows.js';
 import { timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { checkbox, h } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 const ROWS = { before: 70, after: 30 };
 const DEFAULT_GROUPS: readonly EventGroup[] = ['steps', 'messages', 'faults', 'remarks'];
@@ -51,8 +53,7 @@ export class EventsView implements View {
     const key = `${position} ${recording.length} ${actor}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
-    const examples = recording.isUserSystem ? 'an actor, an event' : 'n3, leader, vote';
-    this.#search.placeholder = `search: ${examples}, lost …`;
+    this.#search.placeholder = `search: ${presentationOf(app).searchExamples}, lost …`;
     const all = rowsAround({ recording, position }, this.#filter(actor), ROWS);
     // The current row is the last one before the position.
     const now = all.findLastIndex(({ at }) => at < position);

@@ -12,12 +12,12 @@ export const ALL_CLIENTS = 'all clients';
 /** Returns the tabs of a system on threads. A simulation or a user's own actors have none. */
 export function liveTabsOf({ player }: App): LiveTab[] {
   const { recording } = player;
-  if (!(player instanceof LivePlayer) || player.header.host === 'sim' || recording.isUserSystem)
-    return [];
+  if (!(player instanceof LivePlayer) || player.header.host === 'sim') return [];
+  const actors = recording.builtInActors;
   const end = { recording, position: recording.length };
-  const runs = (id: string) => recording.actors.some((it) => chartOfActor(end, it)?.id === id);
+  const runs = (id: string) => actors.some((it) => chartOfActor(end, it)?.id === id);
   const tabs: LiveTab[] = [];
-  if (recording.actors.some(isReplicaOfStore) || runs('raft')) tabs.push('raft');
+  if (actors.some(isReplicaOfStore) || runs('raft')) tabs.push('raft');
   if (player.line?.hasJob || runs('job')) tabs.push('job');
   if (recording.shardsAt(end.position) !== undefined) tabs.push('store');
   return tabs;
@@ -42,9 +42,9 @@ export function focusedGroup(app: App): {
   readonly prefix: string;
   readonly names: readonly string[];
 } {
-  const { actors, isUserSystem } = app.player.recording;
-  const groups = groupsOf(actors);
-  if (isUserSystem || groups.size < 2) return { prefix: '', names: actors };
+  const { actors, builtInActors } = app.player.recording;
+  const groups = groupsOf(builtInActors);
+  if (groups.size < 2) return { prefix: '', names: actors };
   const isRemembered = liveTabOf(app) !== undefined && app.selection.type !== 'shard';
   const chosen = isRemembered ? app.liveChoice.group : chosenPrefix(app);
   const stores = [...groups.keys()].filter((prefix) => /^g\d+n$/.test(prefix));
@@ -58,9 +58,8 @@ export function isAboutJob(app: App): boolean {
   if (tab !== undefined) return tab === 'job';
   const { player, selection } = app;
   const { recording, position } = player;
-  const coordinator = recording.actors.find(isCoordinator);
-  if (coordinator === undefined || recording.isUserSystem || selection.type === 'shard')
-    return false;
+  const coordinator = recording.builtInActors.find(isCoordinator);
+  if (coordinator === undefined || selection.type === 'shard') return false;
   // A user's own actor may have the same name as a job's coordinator.
   if (chartOfActor(player, coordinator)?.id !== 'job') return false;
   if (selection.type === 'task') return true;

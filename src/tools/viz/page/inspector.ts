@@ -1,17 +1,15 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
 
-import { plainCopy } from '../../../runtime/trace/plain-copy.js';
 import type { OwnState } from '../../labs/own/own-state.js';
 import { brief } from '../../labs/own/plain-data.js';
-import { stateText } from '../model/describe.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
-import { statesText } from '../model/system-text.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
 import { button, factRow, h } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 /** The label for each replication mode of a follower. The normal mode has none. */
 const MODES = {
@@ -79,20 +77,19 @@ export class Inspector implements View {
     const state = recording.stateOf(actor, position);
     const node = raftNodeOf(state.snapshot);
     const context = (state.snapshot as { context?: unknown } | undefined)?.context;
-    const describe = recording.isUserSystem ? statesText : stateText;
+    const { contextData, opensContext } = presentationOf(app);
     const facts = [
       ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
-      ['state', state.value === null ? '' : describe(state.value)],
+      ['state', state.value === null ? '' : recording.describer.stateText(state.value)],
       ...(node === undefined ? [] : node.own ? ownFacts(node.own, context) : raftFacts(node)),
     ] as const satisfies readonly Fact[];
-    // A user's context may have maps, big integers and cycles.
-    const shown = recording.isUserSystem && context ? plainCopy(context) : context;
+    const shown = context && contextData(context);
     const text = shown === undefined ? '' : JSON.stringify(shown, replacer, 2);
     const key = `actor ${actor} ${JSON.stringify(facts)} ${text.length} ${text}`;
     if (key === this.#drawn) return;
     this.#drawn = key;
-    const isOpen = this.#element.querySelector('details')?.open ?? recording.isUserSystem;
+    const isOpen = this.#element.querySelector('details')?.open ?? opensContext;
     this.#element.replaceChildren(
       h('h3', {}, actor),
       table(facts),

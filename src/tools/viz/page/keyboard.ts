@@ -117,7 +117,8 @@ export function listen(app: App, stories: StoryView, showHelp: () => void): void
     else if (/^[1-9]$/.test(event.key)) chooseNode(app, Number(event.key));
     else {
       const run = KEYS[event.key] ?? KEYS[event.key.toLowerCase()];
-      if (run === undefined || (app.player.recording.isUserSystem && isRaftKey(event.key))) return;
+      const hasRaft = app.player.recording.builtInActors.length > 0;
+      if (run === undefined || (isRaftKey(event.key) && !hasRaft)) return;
       run(app);
     }
     event.preventDefault();

@@ -75,7 +75,7 @@ export function showMoment(app: App, hash: string): boolean {
     app.isPlaying = false;
     // A user's invariant fails during a step, whose other events follow the violation.
     const mark = app.player.jumpForward('violation');
-    if (mark === undefined || app.player.recording.isUserSystem) app.player.toEnd();
+    if (mark === undefined || app.player.isPaced) app.player.toEnd();
     app.changed();
     return true;
   }

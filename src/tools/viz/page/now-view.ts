@@ -1,11 +1,11 @@
 /** Shows the sentence below the cluster that says what is happening, or that a server is gone. */
 
 import { type ConnectionState, LivePlayer } from '../model/live-player.js';
-import { nowText } from '../model/now-text.js';
 import { loadText } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { h, setText } from './dom.js';
 import { actorsShown, liveTabOf } from './focus.js';
+import { presentationOf } from './presentation.js';
 import { trafficShown } from './traffic-layer.js';
 
 const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
@@ -28,6 +28,7 @@ export function nowView(cluster: HTMLElement): View {
       const isStore = app.picture?.type === 'store' || liveTabOf(app) === 'store';
       const workload = isStore ? 'no shard is moving' : traffic && loadText(traffic);
       const isIdle = app.simulated?.isPaced && !player.isOver && player.nextAt === undefined;
+      const { nowText } = presentationOf(app);
       if (isIdle) setText(paragraph, IDLE);
       else setText(paragraph, outage ?? nowText(player, workload, actorsShown(app)));
     },

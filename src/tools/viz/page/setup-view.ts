@@ -6,6 +6,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { isSameEvent } from '../../../runtime/trace/record.js';
 import { formatTrace, readTrace } from '../../../runtime/trace/trace-file.js';
 import { readDriven, SCENARIOS, type Setting } from '../../sim/index.js';
+import { USER_SYSTEM } from '../model/describer.js';
 import { LivePlayer } from '../model/live-player.js';
 import { initialSetup, Player, type Setup } from '../model/player.js';
 import { isOwnScenario, isSystemScenario, SYSTEM, scenarioOf } from '../model/scenarios.js';
@@ -58,7 +59,8 @@ export class SetupView implements View {
       label.classList.toggle('real', isReal);
     }
     // Without the user's code, a new run could only be one of the built-in scenarios.
-    this.#title.disabled = app.player.recording.isUserSystem && app.simulated === undefined;
+    this.#title.disabled =
+      app.player.recording.describer === USER_SYSTEM && app.simulated === undefined;
     // Only simulated runs can be shared as links.
     this.#share.hidden = app.simulated === undefined;
   }
@@ -218,7 +220,7 @@ export function showEmbeddedTrace(app: App, text: string): void {
   player.addEvents(events, 0);
   player.toEnd();
   app.show(player);
-  if (player.recording.isUserSystem) return;
+  if (player.isPaced) return;
   app.setSpeed(0.01);
   byId('tab-events').click();
 }

@@ -125,7 +125,7 @@ export class SpaceTimeView implements View {
     const { recording, position, time } = app.player;
     this.#rows = this.#rowsOf(app);
     this.#follow.hidden = this.#axis.isFollowing;
-    const steps = recording.isUserSystem ? recording.stepScale : undefined;
+    const steps = recording.describer.timeline === 'steps' ? recording.stepScale : undefined;
     this.#axis.set(time, this.#size.width, steps);
     if (steps === undefined) this.#drawAxis(pen);
     else drawStepTimes(pen, this.#axis, app.player, this.#size.height - AXIS);

@@ -1,15 +1,16 @@
 /** The statistics tab: plots, totals and the result of the linearizability check. */
+
 import type { Histories } from '../../sim/index.js';
 import { SLOT_MICROS, Stats } from '../model/stats.js';
 import type { App, View } from './app.js';
 import { button, factRow, h, setText } from './dom.js';
 import { plot, type Series } from './plot.js';
+import { presentationOf } from './presentation.js';
 
 const SECOND = 1_000_000;
 const NANOS = 1000;
 /** Maximum number of event markers in a plot. More would hide the curve. */
 const MARKS_MAX = 60;
-const RAFT_ONLY: readonly unknown[] = ['elections', 'commits'];
 
 export class StatsView implements View {
   #stats: Stats;
@@ -54,7 +55,8 @@ export class StatsView implements View {
       return at <= position && (kind === 'election' || kind === 'fault' || kind === 'violation');
     });
     const shown = marks.slice(-MARKS_MAX).map((mark) => ({ ...mark, at: mark.at - startTime }));
-    const applies = (name: unknown) => !recording.isUserSystem || !RAFT_ONLY.includes(name);
+    const { hiddenStats } = presentationOf(app);
+    const applies = (name: unknown) => !hiddenStats.some((it) => it === name);
     const series = seriesOf(this.#stats, time).filter(({ name }) => applies(name));
     if (histories !== undefined) series.push(latencyOf(histories, startTime, app.player.time));
     this.#plots.replaceChildren(...series.map((one) => plot(one, time, shown)));

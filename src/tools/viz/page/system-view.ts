@@ -1,13 +1,16 @@
 /** Switches the page to the layout for a user's system, and lists each actor's context. */
+
 import { chartColourOf } from '../model/chart-source.js';
 import { fieldsOf, statusText } from '../model/system-text.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
 import { button, byId, h } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 export class SystemView implements View {
   readonly #rows = h('tbody');
   #drawn = '';
+  #bodyClass: string | undefined;
 
   constructor(app: App, pane: HTMLElement) {
     const replay = (): void => {
@@ -22,19 +25,23 @@ export class SystemView implements View {
   }
 
   reset(app: App): void {
-    if (app.player.recording.isUserSystem) app.setSpeed(1);
+    const { speed } = presentationOf(app);
+    if (speed !== undefined) app.setSpeed(speed);
     this.draw(app);
   }
 
-  draw({ player: { recording } }: App): void {
-    const { classList } = document.body;
-    if (classList.contains('user-system') === recording.isUserSystem) return;
-    classList.toggle('user-system');
-    byId('logs').ariaLabel = recording.isUserSystem ? 'Context' : 'Logs';
+  draw(app: App): void {
+    const { bodyClass, dataLabel } = presentationOf(app);
+    if (bodyClass === this.#bodyClass) return;
+    if (this.#bodyClass !== undefined) document.body.classList.remove(this.#bodyClass);
+    document.body.classList.add(bodyClass);
+    this.#bodyClass = bodyClass;
+    byId('logs').ariaLabel = dataLabel;
   }
 
   drawThrottled({ player: { recording, position } }: App): void {
-    if (!recording.isUserSystem) return;
+    // The built-in protocols show their logs instead.
+    if (recording.builtInActors.length > 0) return;
     const rows = recording.actors.map((actor) => {
       const state = recording.stateOf(actor, position);
       const { context } = Object(state.snapshot ?? state.remains);

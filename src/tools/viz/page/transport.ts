@@ -48,8 +48,9 @@ export class Transport implements View {
       oninput: () => {
         const { startTime, endTime, recording } = app.player;
         const share = Number(this.#scrub.value) / SCRUB_STEPS;
-        if (recording.isUserSystem) app.seekPosition(Math.round(share * recording.length));
-        else app.seek(startTime + share * (endTime - startTime));
+        if (recording.describer.timeline === 'steps') {
+          app.seekPosition(Math.round(share * recording.length));
+        } else app.seek(startTime + share * (endTime - startTime));
       },
     });
     this.#speed = h('input', {
@@ -122,13 +123,13 @@ export class Transport implements View {
   }
 }
 
-/** Returns a moment's place on the scrubber, which counts events for a user's system. */
+/** Returns a moment's place on the scrubber, which counts events in a timeline of steps. */
 function shareOf(
   { recording, startTime, endTime }: Playback,
   position: number,
   at: number,
 ): number {
-  if (recording.isUserSystem) return position / Math.max(1, recording.length);
+  if (recording.describer.timeline === 'steps') return position / Math.max(1, recording.length);
   return endTime === startTime ? 1 : (at - startTime) / (endTime - startTime);
 }
 

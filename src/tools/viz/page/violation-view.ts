@@ -1,13 +1,9 @@
 /** The banner for an invariant violation: the invariant's name, its rule and what happened. */
+
 import type { Broken } from '../model/violation.js';
 import type { App, View } from './app.js';
 import { h } from './dom.js';
-
-const SYSTEM_TITLES: ReadonlyMap<string, string> = new Map([
-  ['invariant', 'The invariant is violated.'],
-  ['eventually', '“eventually” does not become true.'],
-  ['exception', 'Error in the code.'],
-]);
+import { presentationOf } from './presentation.js';
 
 export class BrokenView implements View {
   readonly #element = h('section', {
@@ -32,11 +28,7 @@ export class BrokenView implements View {
     if (broken === undefined) return;
     const { rule, happened } = broken;
     this.#element.replaceChildren(
-      h(
-        'b',
-        {},
-        (app.player.recording.isUserSystem && SYSTEM_TITLES.get(broken.name)) || titleOf(broken),
-      ),
+      h('b', {}, presentationOf(app).violationTitles.get(broken.name) ?? titleOf(broken)),
       h('span', {}, rule),
       h('span', { class: 'happened' }, happened),
     );

@@ -2,12 +2,13 @@
  * Explains the selected node, entry, link or message in a sentence. The sentence replaces the
  * legend, so that the layout does not shift.
  */
+
 import { linkText } from '../model/reach.js';
 import { whyEntry } from '../model/why-entry.js';
 import { whyMessage } from '../model/why-message.js';
-import { whyNode } from '../model/why-node.js';
 import type { App, View } from './app.js';
 import { h, set, setText } from './dom.js';
+import { presentationOf } from './presentation.js';
 
 export function whyView(cluster: HTMLElement, logs: HTMLElement): View {
   const explainSelection = explanationBox(cluster.querySelector('.legend') as HTMLElement);
@@ -22,10 +23,11 @@ export function whyView(cluster: HTMLElement, logs: HTMLElement): View {
   };
 }
 
-function textOf({ selection, player }: App): string {
+function textOf(app: App): string {
+  const { selection, player } = app;
   switch (selection.type) {
     case 'actor':
-      return whyNode(player, selection.actor, player.time);
+      return presentationOf(app).explainActor(player, selection.actor);
     case 'link':
       return linkText(player, selection.from, selection.to);
     case 'message':
