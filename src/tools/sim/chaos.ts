@@ -185,7 +185,7 @@ export class Chaos {
   #groupProcesses(): readonly (readonly Address[])[] {
     const { actors, servers } = this.#targets;
     if (servers !== undefined) return servers;
-    if (this.#plan.bernoulli(1, 2)) return actors.map((name) => [name]);
+    if (this.#plan.bernoulli(1, 2) || actors.length === 0) return actors.map((name) => [name]);
     const processes: Address[][] = actors.map(() => []);
     const count = this.#plan.uniform(1, actors.length);
     for (const name of actors) processes[this.#plan.below(count)]?.push(name);

@@ -98,3 +98,12 @@ test('chaos: it does not restart an actor that has another supervisor', (t) => {
   t.notOk(sim.actor('client-1').isAlive);
   t.end();
 });
+
+test('chaos: the targets may have no actors, so that only the network fails', (t) => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const { sim, chaos } = makeRun(seed, { actors: [] });
+    sim.runFor(SECOND);
+    t.same(chaos.stop(), [], `seed ${seed}`);
+  }
+  t.end();
+});
