@@ -7,7 +7,7 @@ import { inspectModule } from '../../runtime/loader/inspect.js';
 import { hasDisplay } from '../../runtime/platform/system.js';
 import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { untilAborted } from '../../runtime/support/aborted.js';
-import { usage } from '../../runtime/support/errors.js';
+import { hasCode, usage } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { partitionsOf } from '../../services/system/addresses.js';
 import { startSystem } from '../../services/system/index.js';
@@ -21,7 +21,15 @@ import { openBrowser } from './serve-page.js';
 import { SystemLog } from './system-log.js';
 import type { ModuleNames } from './system-module.js';
 
-export async function runSystem(invocation: RunInvocation): Promise<ExitCode> {
+/** A signal is the normal way to stop the command, even before the actors have started. */
+export function runSystem(invocation: RunInvocation): Promise<ExitCode> {
+  return loadAndRun(invocation).catch((error: unknown) => {
+    if (invocation.signal.aborted && hasCode(error, 'INTERRUPTED')) return 0;
+    throw error;
+  });
+}
+
+async function loadAndRun(invocation: RunInvocation): Promise<ExitCode> {
   const { operands, values, output, signal } = invocation;
   const [file = ''] = operands;
   output.isJsonLines = true;
@@ -101,7 +109,12 @@ async function runActors(
     supervision: {},
     shareThreads: values.shareThreads,
     ...(values.threads !== undefined && { threads: values.threads }),
-    onEvent: (event) => log.event(event),
+    onEvent: (event) => {
+      // The signal kills the threads that are still starting, which is not a fault.
+      const isCancelled =
+        signal.aborted && event.type === 'exited' && event.death.cause === 'killed';
+      if (!isCancelled) log.event(event);
+    },
     onSnapshot: (actor, snapshot) => log.snapshot(actor, snapshot),
     onEmit: (actor, event) => log.emitted(actor, event),
     beforeStart: (system) =>

@@ -74,3 +74,18 @@ test('run keeps a family running, and finishes its messages at the end', async (
   t.match(stdout, /node#20 +over.*Last states:\n +a +over\n +node +20 members: 20 over/s);
   t.notMatch(stderr, /have finished/);
 });
+
+test('run stops cleanly on Ctrl-C while the module loads, or while the threads start', async (t) => {
+  const places = { process: 'isMainThread', threads: '!isMainThread' };
+  for (const [name, condition] of Object.entries(places)) {
+    const cwd = projectWith(t, {
+      'app.mjs': `${systemWith('{}')}
+      import { writeFileSync } from 'node:fs';
+      import { isMainThread } from 'node:worker_threads';
+      if (${condition}) await new Promise(() => setInterval(() => writeFileSync('loading', ''), 1));`,
+    });
+    const killWhen = { exists: `${cwd}/loading`, signal: 'SIGINT' } as const;
+    const ended = await conclave(['run', 'app.mjs', '--no-http'], { cwd, killWhen });
+    t.match(ended, { code: 0, stdout: /^$/, stderr: /^(Starting .*\n)?(stopping; .*\n)?$/ }, name);
+  }
+});
