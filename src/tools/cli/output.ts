@@ -6,12 +6,16 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { setTimeout } from '../../runtime/support/timers.js';
 import { type Colours, coloursFor } from './colours.js';
 import { escapeMessage } from './control-characters.js';
 import { describeFailure, stackOf } from './failures.js';
 import { isOpenAs } from './named-files.js';
 import { pasteable } from './pasteable.js';
 import { Progress } from './progress.js';
+
+/** A command that stops within this time does not offer a second interrupt. */
+const SLOW_STOP_MS = 1_000;
 
 /** The output options, which every command shares. */
 export interface OutputSettings {
@@ -156,13 +160,13 @@ export class Output {
     else if (!this.settings.quiet) this.log(this.#message(text));
   }
 
-  /** Reports the first signal, which starts a clean shutdown. */
+  /** Reports the first signal, which starts a clean shutdown. Only a log reports it at once. */
   interrupted(): void {
     const text = 'stopping; interrupt again to exit immediately';
     // Overwrite the `^C` that the terminal has echoed.
     if (this.#streams.stderr.isTTY && !this.settings.quiet) this.#streams.stderr.write('\r');
     if (this.#redirection) this.#redirection.interrupted(text);
-    else this.note(text);
+    else setTimeout(() => this.note(text), SLOW_STOP_MS).unref();
   }
 
   /** Logs a line to standard error if `--verbose` is set. */

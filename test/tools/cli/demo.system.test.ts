@@ -38,7 +38,7 @@ test('demo: npm start runs it, and the job and the store survive killed threads'
   };
   const options = { entry: START, env, onStdout: visitor };
   const ended = await conclave(['--json', '--keep'], options);
-  t.match(ended, { code: 0, signal: null, stderr: /^stopping; .*\n$/ });
+  t.match(ended, { code: 0, signal: null, stderr: /^(stopping; .*\n)?$/ });
   const [page, entry] = (await visits[0]) ?? [];
   t.equal(page, 200, 'the visualiser was up');
   t.match(entry, /^\$\d+\r\n\d+ \S+\r\n$/, 'and the store, with the index');

@@ -2,6 +2,8 @@ import { EventEmitter } from 'node:events';
 import { test } from 'tap';
 import { Interruption } from '../../../src/tools/cli/interruption.js';
 import { isRunByNpm } from '../../../src/tools/cli/npm-shell.js';
+import { Output } from '../../../src/tools/cli/output.js';
+import { until } from '../../until.js';
 
 function listening(hasTerminal = true) {
   let nowMs = 1000;
@@ -82,4 +84,14 @@ test('signals: closed output aborts without an exit code', (t) => {
   t.equal(interruption.exitCode, undefined);
   t.match(interruption.signal.reason, { code: 'INTERRUPTED' });
   t.end();
+});
+
+test('signals: only a command that is slow to stop offers a second interrupt', async (t) => {
+  const lines: string[] = [];
+  const stream = { write: (text: string) => lines.push(text) } as never;
+  const settings = { json: false, quiet: false, verbose: false, plain: true };
+  new Output({ stdout: stream, stderr: stream, env: {} }, settings).interrupted();
+  t.same(lines, []);
+  await until(() => lines.length > 0);
+  t.match(lines, [/interrupt again/]);
 });
