@@ -24,6 +24,7 @@ import type {
 import type { ExitCode } from './command.js';
 import type { MapReduceInvocation } from './commands/mapreduce.js';
 import { escapeControls } from './control-characters.js';
+import { previewOf } from './mapreduce-preview.js';
 import { warnOfSkipped } from './mapreduce-skipped.js';
 import type { Output } from './output.js';
 import { formatBytes, formatCount, formatDuration, plural } from './quantities.js';
@@ -82,6 +83,11 @@ export async function runMapReduce(invocation: MapReduceInvocation): Promise<Exi
   warnOfSkipped(output, 'the job', { count, examples });
   for (const warning of report.warnings ?? []) output.warn(warning);
   output.narrate(summaryOf(report, output));
+  const lines = output.isTerminal ? previewOf(report.files, output.columns) : [];
+  for (const line of lines) output.narrate(line);
+  const rest = report.reduce.pairsOut - lines.length;
+  if (lines.length > 0 && rest > 0)
+    output.narrate(output.colours.dim(`  … ${formatCount(rest)} more`));
   return 0;
 }
 
