@@ -101,7 +101,9 @@ function makeActorBundle() {
     const load = (url) => modules[Object.keys(modules).find((it) => url.endsWith(it))]();
     export default (boot) => runThread(boot, async (url) => UserModule.of((await load(url)).actor));
   `;
-  return bundleInChunks(optionsOf('actors', entry, [withThreadCode]));
+  // These actors load no user code, and thus need no compiler.
+  const withoutCompiler = externalLazyImports(/^(?!\.\/(sources|typescript)\.js$)/);
+  return bundleInChunks(optionsOf('actors', entry, [withThreadCode, withoutCompiler]));
 }
 
 /** Keeps these files out of the bundle. */

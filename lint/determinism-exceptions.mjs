@@ -118,11 +118,6 @@ export const EXCEPTIONS = [
     files: ['src/runtime/support/aborted.ts'],
   },
   {
-    reason: 'Only a real replica calls `loadStateMachine`.',
-    names: ['Promise', 'UserModule'],
-    files: ['src/services/replicated/plain-machine.ts'],
-  },
-  {
     reason: 'Only a real replica has the shared counter that shows that its thread runs.',
     names: ['Atomics', 'periodically'],
     files: ['src/store/replicas/thread/wake-ups.ts'],

@@ -9,9 +9,9 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Failure, failureError } from '../../src/runtime/host/failure.js';
-import { startFailure } from '../../src/runtime/host/start-failure.js';
 import { SENDS_SIGNALS } from '../../src/runtime/platform/system.js';
 import { ConclaveError } from '../../src/runtime/support/errors.js';
+import { startFailure } from '../../src/runtime/support/start-failure.js';
 import { killGroup, removeLeftovers } from './leftovers.js';
 import type { BenchmarkReport, RunSettings } from './runner.js';
 

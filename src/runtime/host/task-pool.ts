@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import type { MessagePort, Worker } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { ConclaveError, messageOf } from '../support/errors.js';
-import { startFailure } from './start-failure.js';
+import { startFailure } from '../support/start-failure.js';
 
 type PiscinaOptions = NonNullable<ConstructorParameters<typeof Piscina>[0]>;
 

@@ -6,6 +6,7 @@
 
 import { dirname } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
+import { importOrCompile } from '../loader/load.js';
 import { LinkPolicy } from '../router/link-policy.js';
 import { LinkTable } from '../router/link-table.js';
 import { Directory } from '../router/thread-directory.js';
@@ -15,7 +16,7 @@ import { diskJournal } from '../storage/journal/disk-journal.js';
 import type { ThreadJournal } from '../storage/journal/thread-journal.js';
 import { messageOf } from '../support/errors.js';
 import { nextTurn, performance, setImmediate } from '../support/timers.js';
-import { UserModule } from '../support/user-module.js';
+import type { UserModule } from '../support/user-module.js';
 import type { Interest } from '../trace/event-ring.js';
 import { joinProcessClock, SystemClock } from './clock.js';
 import {
@@ -47,7 +48,7 @@ type Load = (url: string) => Promise<UserModule>;
 /** The Piscina task. It never resolves, and ends when the thread is terminated. */
 export default async function runThread(
   boot: ThreadBoot,
-  load: Load = UserModule.load,
+  load: Load = importOrCompile,
 ): Promise<never> {
   const thread = new ThreadMain(boot, load);
   await thread.start();

@@ -4,9 +4,9 @@
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { startFailure } from '../host/start-failure.js';
 import { interrupted, onAbort } from '../support/aborted.js';
 import { ConclaveError, type ErrorCode, usage } from '../support/errors.js';
+import { startFailure } from '../support/start-failure.js';
 import { clearTimeout, setTimeout } from '../support/timers.js';
 import {
   type InspectMessage,

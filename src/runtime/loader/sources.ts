@@ -6,6 +6,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Jiti } from 'jiti';
 import { codeOf } from '../support/errors.js';
 import { localPath, MODULE_FILE, TYPESCRIPT_FILE } from '../support/user-module.js';
+import { detectEncoding, NotTextError } from '../text/detect-encoding.js';
 import { ASSET } from './assets.js';
 import type { SyntaxNode, SyntaxPath } from './syntax.js';
 import { jitiFor } from './typescript.js';
@@ -13,6 +14,9 @@ import { jitiFor } from './typescript.js';
 // The inner URL keeps bundlers from resolving the folder as a module.
 const CONCLAVE_ROOT = fileURLToPath(new URL('../../../', new URL(import.meta.url)));
 
+const TEXT_FILE = /\.([cm]?[jt]sx?|json)$/;
+/** A module that is valid UTF-8 may contain a NUL character, but not among its first bytes. */
+const MARK_BYTES = 4;
 /** Node.js throws these errors for a file that only the compiler can load. */
 const UNSUPPORTED_FILE = /^ERR_(UNKNOWN_FILE_EXTENSION|UNSUPPORTED_.*TYPE|IMPORT_A\w+_MISSING)/;
 const UNRESOLVED_IMPORT = /^ERR_(MODULE_NOT_FOUND|UNSUPPORTED_DIR_IMPORT)$/;
@@ -77,6 +81,16 @@ export function needsCompiler(entry: string, error: unknown): boolean {
   });
 }
 
+/** Explains a failed load, if the module or a file that it imports is not in UTF-8. */
+export function encodingErrorIn(entry: string): Error | undefined {
+  const paths: string[] = [];
+  sourcesOf(entry, (path) => paths.push(path));
+  return paths
+    .filter((it) => TEXT_FILE.test(it))
+    .map(encodingErrorOf)
+    .find(Boolean);
+}
+
 function parse(
   jiti: Jiti,
   file: SourceFile,
@@ -111,11 +125,31 @@ function importedBy(node: SyntaxNode): SyntaxNode | null | undefined {
   return node.importKind === 'type' ? undefined : node.source;
 }
 
-/** Returns an empty text for a file that cannot be read. Loading the module reports that error. */
-export function sourceText(path: string): string {
+/** Returns an error for a file in UTF-16 or UTF-32, which neither Node.js nor a compiler reads. */
+export function encodingErrorOf(path: string): Error | undefined {
   try {
-    return readFileSync(path, 'utf8');
+    const { encoding } = detectEncoding(sourceBytes(path).subarray(0, MARK_BYTES));
+    if (encoding === 'utf-8') return undefined;
+    return new Error(`${path} is encoded as ${encoding.toUpperCase()}; save it as UTF-8`);
+  } catch (error) {
+    if (!(error instanceof NotTextError)) throw error;
+    return new Error(`${path} is not UTF-8; ${error.message}`);
+  }
+}
+
+/** Also decodes UTF-16, so that a search by content finds such a file, and its load explains. */
+export function sourceText(path: string): string {
+  const bytes = sourceBytes(path);
+  const mark = bytes.toString('hex', 0, 2);
+  if (mark !== 'fffe' && mark !== 'feff') return bytes.toString('utf8');
+  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : 'utf-16be').decode(bytes);
+}
+
+/** Returns no bytes for a file that cannot be read. Loading the module reports that error. */
+function sourceBytes(path: string): Buffer {
+  try {
+    return readFileSync(path);
   } catch {
-    return '';
+    return Buffer.alloc(0);
   }
 }

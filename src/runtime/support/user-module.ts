@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { withoutSlashBeforeDrive } from '../platform/system.js';
-import { codeOf, messageOf } from './errors.js';
+import { codeOf } from './errors.js';
 
 const RELATIVE = /^\.\.?[\\/]/;
 export const MODULE_FILE = /\.([cm]?[jt]s|tsx)$/;
@@ -129,23 +129,14 @@ function isClass(value: object): boolean {
   return own.writable === false || methods.some((name) => name !== 'constructor');
 }
 
-/** Adds advice to the errors that Node.js throws for missing files and TypeScript modules. */
+/** Adds advice to the error that Node.js throws for a missing file. */
 function explained(url: string, error: unknown): unknown {
   const path = localPath(url);
-  if (path === undefined) return error;
-  const [code = '', message] = [codeOf(error), messageOf(error)];
-  if (code === 'ERR_MODULE_NOT_FOUND' && !existsSync(path)) {
-    const where = 'a relative path starts at the current directory';
-    return new Error(
-      `there is no file ${path}; ${where}, so use new URL('./a.js', import.meta.url) for a ` +
-        'file next to your program',
-      {
-        cause: error,
-      },
-    );
-  }
-  const isRefused = error instanceof SyntaxError || code.startsWith('ERR_');
-  if (!TYPESCRIPT_FILE.test(path) || !isRefused || /find package/.test(message)) return error;
-  const advice = `compile it to JavaScript first; Node.js ${process.version} does not run it`;
-  return new Error(`${advice}: ${message}`, { cause: error });
+  if (path === undefined || codeOf(error) !== 'ERR_MODULE_NOT_FOUND' || existsSync(path))
+    return error;
+  const where = 'a relative path starts at the current directory';
+  const message =
+    `there is no file ${path}; ${where}, so use new URL('./a.js', import.meta.url) for a ` +
+    'file next to your program';
+  return new Error(message, { cause: error });
 }

@@ -33,7 +33,8 @@ import {
   hasCodeRecord,
   wouldReplayWithOtherCode,
 } from '../replicated/code-record.js';
-import { loadStateMachine, PlainMachine } from '../replicated/plain-machine.js';
+import { loadStateMachine } from '../replicated/load-machine.js';
+import { PlainMachine } from '../replicated/plain-machine.js';
 
 /**
  * The data that a stopped server has, and the data that it lacks.

@@ -9,7 +9,7 @@ import type { ApplyContext, ReadContext, StateMachine } from '../../../actors/rs
 import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
 import { STRUCTURED } from '../../runtime/structured/structured-format.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import { UserModule } from '../../runtime/support/user-module.js';
+import type { UserModule } from '../../runtime/support/user-module.js';
 import { shortageError } from '../../store/replicas/shortage.js';
 
 /**
@@ -118,22 +118,7 @@ export function resultOf(bytes: Uint8Array): unknown {
   throw new ConclaveError('APP', `the state machine refused it: ${String(value)}`);
 }
 
-/**
- * Imports a user's module. It may export an instance instead of a factory, because each replica
- * loads the module in its own thread. Throws `APP` if the module exports no state machine.
- */
-export async function loadStateMachine(module: string): Promise<() => UserStateMachine> {
-  let exported: UserModule;
-  try {
-    exported = await UserModule.load(module);
-  } catch (cause) {
-    const message = `the state machine ${module} cannot be loaded: ${messageOf(cause)}`;
-    throw new ConclaveError('APP', message, { cause });
-  }
-  return stateMachineOf(exported, module);
-}
-
-/** Like `loadStateMachine`, for a module that is already loaded. */
+/** Throws `APP` if the module exports no state machine. */
 export function stateMachineOf(exported: UserModule, module: string): () => UserStateMachine {
   const machine = exported.whole((it) => typeof it['apply'] === 'function');
   if (machine === undefined) {

@@ -1,4 +1,5 @@
 /** A replica of a user's state machine, which is imported in the replica's thread. */
+
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { ApplyContext, MemoryUse, ReadContext } from '../../../actors/rsm/state-machine.js';
@@ -9,12 +10,8 @@ import { performance } from '../../runtime/support/timers.js';
 import { contentReplica } from '../../store/replicas/thread/content-replica.js';
 import { heapLimitBytes, oldBytes } from '../../store/replicas/thread/memory-gauge.js';
 import { CODE_TAG_BYTES, codeTagOf, hashOf } from './code-record.js';
-import {
-  encodeFailure,
-  loadStateMachine,
-  resultOf,
-  type UserStateMachine,
-} from './plain-machine.js';
+import { loadStateMachine } from './load-machine.js';
+import { encodeFailure, resultOf, type UserStateMachine } from './plain-machine.js';
 import { CHECK_SNAPSHOT, SnapshotCheckedMachine } from './snapshot-check.js';
 
 export interface UserReplicaInput {

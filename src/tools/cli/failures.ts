@@ -1,12 +1,12 @@
 /** Converts any error into an exit code, a stable error code and a message for the user. */
 
-import { startFailure } from '../../runtime/host/start-failure.js';
 import {
   ConclaveError,
   codeOf,
   messageOf,
   messageWithRemedy,
 } from '../../runtime/support/errors.js';
+import { startFailure } from '../../runtime/support/start-failure.js';
 
 export interface Failure {
   /** A code from `ERROR_CODES`, or an operating system code such as `ENOSPC`. */

@@ -7,11 +7,11 @@
 import { randomBytes } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
 import { processClock } from '../../runtime/host/clock.js';
-import { startFailure } from '../../runtime/host/start-failure.js';
 import { bundle } from '../../runtime/platform/bundle.js';
 import { HAS_SOCKET_FILES } from '../../runtime/platform/system.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { assertFree } from '../../runtime/support/listening.js';
+import { startFailure } from '../../runtime/support/start-failure.js';
 import { clearInterval, setInterval, setTimeout } from '../../runtime/support/timers.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import { threadsHeader } from '../../runtime/system/trace-writer.js';

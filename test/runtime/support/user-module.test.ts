@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { transformSync } from 'esbuild';
@@ -7,7 +6,7 @@ import typescript from 'typescript';
 import { moduleUrl, UserModule } from '../../../src/runtime/support/user-module.js';
 import { loadApp } from '../../../src/services/mapreduce/app-loader.js';
 import { loadService } from '../../../src/services/raft/service.js';
-import { loadStateMachine } from '../../../src/services/replicated/plain-machine.js';
+import { loadStateMachine } from '../../../src/services/replicated/load-machine.js';
 
 const { ModuleKind, ScriptTarget } = typescript;
 const tsc = (source: string, target = ScriptTarget.ES2022): string => {
@@ -116,10 +115,8 @@ test('modules: paths resolve from the current folder, and URLs and packages are 
 test('modules: a module that Node.js cannot load gets advice', async (t) => {
   const directory = t.testdir({ 'none.cjs': 'throw new Error("its own")' });
   const at = (name: string): string => pathToFileURL(join(directory, name)).href;
-  writeFileSync(join(directory, 'enum.ts'), 'enum Kind { A }; export default Kind;');
   await t.rejects(UserModule.load(at('gone.js')), {
     message: /there is no file .*gone\.js; .*URL/,
   });
-  await t.rejects(UserModule.load(at('enum.ts')), { message: /^compile it to JavaScript first/ });
   await t.rejects(UserModule.load(at('none.cjs')), { message: 'its own' });
 });

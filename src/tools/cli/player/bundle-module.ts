@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { ASSET } from '../../../runtime/loader/assets.js';
 import { ProjectLayout } from '../../../runtime/loader/project-layout.js';
 import { ImportResolver } from '../../../runtime/loader/resolver.js';
-import { isLibrary } from '../../../runtime/loader/sources.js';
+import { encodingErrorOf, isLibrary } from '../../../runtime/loader/sources.js';
 import { licenseNotices } from '../../bundling/license-notices.js';
 import { type Bundle, type BundledFile, CONCLAVE_ID, XSTATE_ID } from '../../viz/play/bundle.js';
 import { type CompiledFile, compileFile } from './compile-file.js';
@@ -66,15 +66,18 @@ class Bundler {
         isEntry: at === 0 && !skipsWatch,
         isAsync: mayAwait && isOwn,
       };
+      // A distant file may need a plugin of the user's compiler.
+      const isNear = at === 0 || (isOwn && Object.values(files[0]?.imports ?? {}).includes(at));
+      const mustCompile = isNear || !hasStandIns;
+      const encodingError = mustCompile && encodingErrorOf(path);
+      if (encodingError) throw encodingError;
       const compiled = compileFile({ ...job, source: readFileSync(path, 'utf8') });
       if (compiled.hasTopLevelAwait && !mayAwait) return await this.bundle({ mayAwait: true });
       let { code, error } = compiled;
       if (error !== undefined) {
         const message = `${basename(path)}:${error.line}: ${error.message}`;
         const cause = { message: error.message, stack: `at ${path}:${error.line}` };
-        // A distant file may need a plugin of the user's compiler.
-        const isNear = at === 0 || (isOwn && Object.values(files[0]?.imports ?? {}).includes(at));
-        if (isNear || !hasStandIns) throw new Error(message, { cause });
+        if (mustCompile) throw new Error(message, { cause });
         code = `throw new SyntaxError(${JSON.stringify(message)})`;
       }
       const imports = this.#importsOf(compiled, job);

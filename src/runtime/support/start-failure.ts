@@ -2,7 +2,7 @@
  * Explains why a thread or process could not be started, and what to do about it. Node.js reports
  * only the system error's name, often without saying what it was starting.
  */
-import { messageOf } from '../support/errors.js';
+import { messageOf } from './errors.js';
 
 /** Advice for each known error, matched against the error's code and message. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
