@@ -1,9 +1,9 @@
 /** Spells the commands in a message so that they work in the shell that started this process. */
-import { COMMAND_GROUPS } from './overview.js';
+import { LISTED_COMMANDS } from './overview.js';
 
 /** The npm scripts of a clone that run the `conclave` command. */
 const CLONE_SCRIPTS = ['start', 'playground', 'bench', 'lab', 'charts', 'soak'];
-const FIRST_WORDS = [...Object.values(COMMAND_GROUPS).flat(), '--help', '<command>'].join('|');
+const FIRST_WORDS = [...LISTED_COMMANDS, 'help', '--help', '<command>'].join('|');
 /** A command starts a line, or follows a quote or a colon. The group captures its arguments. */
 const COMMAND = new RegExp(
   `(?<=^ *|'|: )conclave(?= (?:${FIRST_WORDS})(?![\\w.-])([^'\n]*))`,

@@ -6,12 +6,18 @@
 
 import { Command, CommanderError, Option } from 'commander';
 import { type ConclaveError, usage } from '../../runtime/support/errors.js';
-import type { Colours } from './colours.js';
 import type { CommandSpec } from './command.js';
 import { hanging } from './hanging.js';
 import { longFlag } from './options.js';
 import type { OutputSettings } from './output.js';
-import { COMMAND_GROUPS, mainUses, SHARED_OPTIONS } from './overview.js';
+import {
+  firstScreen,
+  fullHelp,
+  HELP_OPTION,
+  type HelpStyle,
+  SHARED_OPTIONS,
+  VERSION_OPTION,
+} from './overview.js';
 
 /** A parsed command line. */
 export type Request =
@@ -27,12 +33,9 @@ export type Request =
   /** The help or the version, to be printed before exiting. */
   | { readonly kind: 'text'; readonly text: string };
 
-export interface ProgramOptions {
+export interface ProgramOptions extends HelpStyle {
   readonly specs: readonly CommandSpec[];
   readonly version: string;
-  readonly colours: Colours;
-  /** Width of the help, in columns. */
-  readonly columns: number;
 }
 
 const NOTE_COLUMNS = 80;
@@ -45,8 +48,9 @@ export function parseCommandLine(words: readonly string[], options: ProgramOptio
   const program = baseProgram(options, (more) => {
     text += more;
   });
-  const order = Object.values(COMMAND_GROUPS).flat();
-  for (const spec of specs.toSorted((a, b) => order.indexOf(a.name) - order.indexOf(b.name))) {
+  program.helpInformation = () =>
+    words.includes('--all') ? fullHelp(options, specs) : firstScreen(options);
+  for (const spec of specs) {
     const command = addCommand(program, spec);
     command.action(() => {
       request = requestOf(spec, command);
@@ -76,13 +80,8 @@ export function asksForJson(words: readonly string[]): boolean {
 
 function baseProgram(options: ProgramOptions, write: (text: string) => void): Command {
   const program = new Command('conclave')
-    .description(
-      'Raft, a sharded key/value store and MapReduce, built from actors and statecharts.\n\n' +
-        `${options.colours.bold('Start here:')}\n${mainUses()}`,
-    )
-    .usage('[command] [options]')
-    .version(options.version, '-v, --version', 'print the version')
-    .helpOption('-h, --help', 'print this help')
+    .version(options.version, ...VERSION_OPTION)
+    .helpOption(...HELP_OPTION)
     .helpCommand(false)
     .enablePositionalOptions()
     .exitOverride()
@@ -92,23 +91,17 @@ function baseProgram(options: ProgramOptions, write: (text: string) => void): Co
       getOutHelpWidth: () => options.columns,
       getOutHasColors: () => options.colours.isColorSupported,
     })
-    .configureHelp({
-      styleTitle: (title) => options.colours.bold(title),
-      subcommandTerm: (command) => command.name(),
-    });
+    .configureHelp({ styleTitle: (title) => options.colours.bold(title) });
   for (const [flags, text] of SHARED_OPTIONS) program.option(flags, text);
-  return program.addHelpText(
-    'after',
-    "\n'conclave <command> --help' shows the options of a command.",
-  );
+  return program;
 }
 
 function addHelpCommand(program: Command): void {
   program
     .command('help')
-    .helpGroup('Help:')
     .description('print the help of a command')
-    .argument('[command]', 'the command (default: list all commands)')
+    .argument('[command]', 'the command (default: list the main commands)')
+    .option('--all', 'describe all commands and the shared options (default: off)')
     .action((name: string | undefined) => {
       if (name === undefined) program.help();
       const command = program.commands.find((candidate) => candidate.name() === name);
@@ -121,11 +114,7 @@ function addCommand(program: Command, spec: CommandSpec): Command {
   const command = program
     .command(spec.name)
     .description([sentence(spec.summary), spec.first ?? []].flat().join(' '))
-    .summary(spec.summary)
     .usage(spec.usage);
-  for (const [heading, names] of Object.entries(COMMAND_GROUPS)) {
-    if (names.includes(spec.name)) command.helpGroup(heading);
-  }
   for (const [form, text] of Object.entries(spec.operands)) command.argument(form, text);
   for (const { flags, text, shown, parse } of Object.values(spec.options)) {
     const [flag = '', opposite] = flags;
@@ -197,7 +186,7 @@ function usageErrorOf(
   else parts.push(`the commands are ${specs.map(({ name }) => name).join(', ')}`);
   const help =
     spec === undefined
-      ? "'conclave --help' says what each command does"
+      ? "'conclave help --all' says what each command does"
       : `'conclave ${spec.name} --help' shows every option`;
   return usage(`${parts.join('; ')}\n${help}`);
 }

@@ -33,7 +33,7 @@ export type ChartsInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const charts = {
   name: 'charts',
-  summary: "draw the system's statecharts, or your own XState machines",
+  summary: "draw your own XState machines, or Conclave's, as diagrams",
   usage: '[name…] [options]',
   operands: {
     '[name...]': 'built-in charts, or .js, .ts, .vue or .json files (default: all built-in charts)',

@@ -11,7 +11,7 @@ export type PlaygroundInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const playground = {
   name: 'playground',
-  summary: 'simulate a cluster in the browser, and reload it when you edit the code',
+  summary: 'step through your own actors, or a Raft, in a browser; reload on each edit',
   usage: '[file] [options]',
   operands: {
     '[file]': "a module of defineSystem, or your own Raft: a Go folder, or a file from 'lab init'",

@@ -39,8 +39,8 @@ export type RunInvocation = Invocation<ValuesOf<typeof options>>;
 export const run = {
   name: 'run',
   summary: 'run your own statecharts as actors on threads, and watch them live',
-  usage: '<module> [options]',
-  operands: { '<module>': 'a .ts or .js file that exports the result of defineSystem' },
+  usage: '<file> [options]',
+  operands: { '<file>': 'a .ts or .js file that exports the result of defineSystem' },
   options,
   notes: [
     'Each named actor runs on its own thread, with real timers, disks and invokes. The ' +

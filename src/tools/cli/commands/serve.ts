@@ -4,7 +4,7 @@ import { serveOptions as options } from '../serve-options.js';
 
 export const serve = {
   name: 'serve',
-  summary: 'run a replicated server for Redis clients, clerks or durable statecharts',
+  summary: 'run a replicated server for Redis clients, key/value clients or durable statecharts',
   usage: '[options]',
   operands: {},
   options,

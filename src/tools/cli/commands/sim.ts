@@ -112,7 +112,7 @@ export type SimInvocation = Invocation<SimValues>;
 
 export const sim = {
   name: 'sim',
-  summary: 'run the system in the deterministic simulator, with faults',
+  summary: 'search your own actors, or Conclave, for bugs under simulated faults',
   usage: '[module] [options]',
   operands: {
     '[module]':

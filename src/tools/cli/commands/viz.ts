@@ -37,7 +37,7 @@ export type VizInvocation = Invocation<ValuesOf<typeof options>>;
 
 export const viz = {
   name: 'viz',
-  summary: 'open the visualizer: step through a cluster, or play your own XState machine',
+  summary: 'send events to one XState machine, or step through a cluster, in a browser',
   usage: '[file…] [options]',
   operands: { '[file...]': 'files with machines to play, or a folder to search; reloads on save' },
   options,
