@@ -141,12 +141,15 @@ function losses(results: Results): string {
   return all.length === 0 ? NO_RESULTS : markdownTable(figureTable(all));
 }
 
-/** The README's rows beyond the headlines: the step, the title and the name of the row. */
+/**
+ * The README's rows beyond the headlines: the step, the title and the name of the row. The manual
+ * shows only the headlines of the overview, so these come from the steps whose tables it shows.
+ */
 const FURTHER_ROWS = [
-  [OVERVIEW, 'Idle memory', 'idle, memory'],
   ['store', "Writes, 50 of the store's own clients¹", 'put, 50 connections'],
   ['regions', 'Writes, 50 clients, 20 ms round trip²', 'SET, 50 clients, pipeline 1'],
   ['regions', 'Reads, 50 clients, 20 ms round trip²', 'GET, 50 clients, pipeline 1'],
+  ['cluster', 'Idle memory³', 'idle, memory'],
 ] as const;
 
 /** Returns the README's table, and the commands that it comes from. */
@@ -158,16 +161,14 @@ function summary(results: Results): string {
     return reportsOf(results, step).flatMap((report) => figureOf(report, title, name));
   });
   const link = (text: string, id: string): string => `[${text}](docs/start/benchmarks.md#${id})`;
-  const warning = warningOf(
-    results,
-    FURTHER_ROWS.map(([step]) => step),
-  );
+  const warning = warningOf(results, [OVERVIEW, ...FURTHER_ROWS.map(([step]) => step)]);
   const conditions = [
     `${warning}Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
       `their clients share ${machine.cores} cores.`,
     'Writes have 256 bytes, and are synced to disk. The tuned etcd has short election timeouts.',
     `¹ From ${link('`bench store`', 'the-stores-own-client')}. ` +
-      `² From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}.`,
+      `² From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +
+      `³ From ${link('`bench throughput`', 'three-servers-compared-with-etcd')}.`,
     `See ${link('all losses', 'where-conclave-loses')}, the ${link('settings', 'overview')} and ` +
       `the ${link('method', 'method')}.`,
   ];

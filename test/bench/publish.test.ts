@@ -43,6 +43,22 @@ test('bench:publish: the README has at most four lines of conditions', async (t)
   t.ok(prose.length <= 4, prose.join('\n'));
 });
 
+test('bench:publish: the README and the manual take idle memory from one run', async (t) => {
+  const results = loadResults();
+  // Two runs may agree by accident, so give the rows of each run a value of their own.
+  for (const [at, { benchmarks }] of [...results.values()].entries()) {
+    for (const row of benchmarks.flatMap(({ rows }) => rows)) {
+      if (row.name === 'etcd: idle, memory') Object.assign(row, { median: at + 1 });
+    }
+  }
+  const [readme, manual] = ['summary', 'losses'].map((name) => {
+    const passage = withResults(`<!-- results: ${name} -->\n<!-- end -->`, results);
+    return /Idle memory.*?(\d+ MB).*(etcd: [\d.]+ MB)/.exec(passage)?.slice(1);
+  });
+  t.ok(readme);
+  t.same(readme, manual);
+});
+
 /** The names of the published rows that are compared with no other system, by benchmark. */
 const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   amplification: /^(filling|overwriting), /,

@@ -40,6 +40,12 @@ test("sim: it tells the README's story, and prints the replay command of a clone
   t.match(found.stdout, /^Replay: npm start -- sim pay.mjs --seed /m);
 });
 
+test("sim: the README's fix passes", async (t) => {
+  const draft = `${examplesOf(read('README.md')).files.get('pay.js')}`;
+  const cwd = projectWith(t, { 'pay.mjs': draft.replace(/(settled: .*)count, /, '$1') });
+  t.match(await conclave(['sim', 'pay.mjs'], { cwd }), { code: 0 });
+});
+
 test('sim: a story fits a narrow terminal', async (t) => {
   const source = `${examplesOf(read('docs/guides/actors.md')).files.get('commit.js')}`;
   const file = join(projectWith(t, { 'a.mjs': source }), 'a.mjs');
