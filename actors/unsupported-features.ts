@@ -95,7 +95,9 @@ function sourceOf(value: unknown): string {
 function refuse(state: AnyStateNode, feature: string): never {
   const instead = ALTERNATIVES[feature] ?? USE_EFFECT;
   const where = [state.machine.id, ...state.path].join('.');
-  const problem = `defineActor: the state '${where}' uses '${feature}'. An actor cannot run that.`;
-  const message = `${problem} Instead, ${instead}.`;
+  const message =
+    `defineActor: the state '${where}' uses '${feature}', which this low-level API cannot run. ` +
+    `For an ordinary XState machine, use defineSystem of 'conclave/system'. ` +
+    `With defineActor, ${instead}.`;
   throw Object.assign(new TypeError(message), { code: 'USAGE' });
 }

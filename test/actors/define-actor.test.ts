@@ -45,6 +45,7 @@ test('defineActor: a feature that would not run is refused, with state and alter
   for (const [inner, advice] of cases) {
     const message = new RegExp(`state 'm\\.outer\\.inner' uses .*${advice.source}`);
     t.throws(() => define(inner), { code: 'USAGE', message }, advice.source);
+    t.throws(() => define(inner), /defineSystem of 'conclave\/system'/);
   }
   const context = ({ spawn }: { spawn: (logic: unknown) => unknown }) => ({ ref: spawn(child) });
   t.throws(() => define({}, { context }), /state 'm' uses 'spawn'/);
