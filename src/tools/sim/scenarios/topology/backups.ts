@@ -82,7 +82,12 @@ export class Backups {
     });
   }
 
-  /** A failed query ends the attempt. Its captures are released after `ATTEMPT_MS`. */
+  /**
+   * A failed query ends the attempt. During the faults, its captures are released only after
+   * `ATTEMPT_MS`, like those of a slow reader. Afterwards a refused attempt releases them at once,
+   * as a real backup does. Otherwise overlapping attempts could each hold the last free capture of
+   * one group, and keep refusing each other.
+   */
   *#attempt(process: Process): Coroutine {
     const { sim, shards, bug } = this.#cluster;
     const startedAt = sim.now;
@@ -94,6 +99,7 @@ export class Backups {
       asked.clear();
     };
     process.loop.after(ATTEMPT_MS, release);
+    const onRefusal = startedAt >= this.#healedAt ? release : undefined;
     const ports: CutPorts<Group, Wait> = {
       groups: () => this.#groups(process),
       askAll: (groups, operation, tokens = []) =>
@@ -103,7 +109,7 @@ export class Backups {
           for (const [at, group] of groups.entries()) {
             asked.add(group);
             process.loop.after(operation === 'keepAlive' ? 0 : this.#random.below(delayMs), () => {
-              ask(group, { operation, id, number: tokens[at] ?? 0 }, (body) => {
+              const done = (body: Uint8Array): void => {
                 bodies.set(group, body);
                 // Writes between two captures are the ones that can make the cut inconsistent.
                 if (operation === 'capture' && bodies.size < groups.length) {
@@ -111,7 +117,8 @@ export class Backups {
                 }
                 if (bodies.size === groups.length)
                   resume(groups.flatMap((it) => bodies.get(it) ?? []));
-              });
+              };
+              ask(group, { operation, id, number: tokens[at] ?? 0 }, done, onRefusal);
             });
           }
         }),
@@ -199,10 +206,16 @@ function* fetchShard(group: Group, id: string, shard: number): Coroutine<Uint8Ar
 }
 
 /** Calls `done` only if the query succeeds. Any reply to `keepAlive` shows that a leader exists. */
-function ask({ client }: Group, query: BackupQuery, done: (body: Uint8Array) => void): void {
+function ask(
+  { client }: Group,
+  query: BackupQuery,
+  done: (body: Uint8Array) => void,
+  onRefusal?: () => void,
+): void {
   client.requestWithin('read', encodeBackupQuery(query), QUERY_MS, (outcome) => {
     const reply = outcome.ok ? decodeBackupReply(outcome.result) : undefined;
     if (reply === undefined) return;
     if (reply.status === 'ok' || query.operation === 'keepAlive') done(reply.body.slice());
+    else onRefusal?.();
   });
 }
