@@ -175,6 +175,12 @@ test('page: links, traces and other scenarios', inChromium, async (t) => {
 
 test('page: a story can be stepped forward and back', inChromium, async (t) => {
   const page = await open(t, `${PAGE}#story=figure-8-without`);
+  const parts: unknown[] = [];
+  for (const key of ['Shift+ArrowRight', 'PageDown', 'ArrowRight', 'PageUp', 'Shift+ArrowLeft']) {
+    await page.keyboard.press(key);
+    parts.push(await page.evaluate('conclave.story.at'));
+  }
+  t.same(parts, [1, 2, 2, 1, 0], 'the keyboard turns the pages, and → alone only steps');
   const next = page.locator('#story-next');
   for (let part = 1; part < 5; part++) {
     await page.locator('.story .source', { hasText: `part ${part} of 5` }).waitFor();

@@ -73,6 +73,7 @@ const KEYS: Readonly<Record<string, Key>> = {
 export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['Space', 'play or pause'],
   ['← →', 'step one event back or forward; in a lesson, one part'],
+  ['Shift+← →, PgUp, PgDn', 'in a story, go to the previous or next part'],
   ['Home, End', 'go to the start or the end of the run'],
   ['[ ]', 'halve or double the speed'],
   ['E, Shift+E', 'go to the next or previous election'],
@@ -83,7 +84,7 @@ export const KEY_HELP: readonly (readonly [string, string])[] = [
   ['K', 'kill or restart the selected node'],
   ['P', 'pause or resume the node'],
   ['I', 'isolate or reconnect the node'],
-  ['T', 'expire the node’s timers'],
+  ['T', 'expire the node’s timers; in your own system, fire the next one'],
   ['C, R', 'propose a command; read (on a shard: write; read)'],
   ['A, L', 'add or remove the node as a member; make it the leader'],
   ['X', 'cut the selected link'],
@@ -111,9 +112,9 @@ export function listen(app: App, stories: StoryView, showHelp: () => void): void
     if (event.key === 'Escape' && document.querySelector(':popover-open') !== null) return;
     // Space activates a focused button. Clicked buttons lose the focus (see pointer-focus.ts).
     if (event.key === ' ' && target.closest('button, a, summary') !== null) return;
+    const turn = storyTurnOf(app, event);
     if (event.key === '?') showHelp();
-    else if (app.isLesson && event.key === 'ArrowLeft') stories.turn(app, -1);
-    else if (app.isLesson && event.key === 'ArrowRight') stories.turn(app, 1);
+    else if (turn !== undefined) stories.turn(app, turn);
     else if (/^[1-9]$/.test(event.key)) chooseNode(app, Number(event.key));
     else {
       const run = KEYS[event.key] ?? KEYS[event.key.toLowerCase()];
@@ -123,6 +124,17 @@ export function listen(app: App, stories: StoryView, showHelp: () => void): void
     }
     event.preventDefault();
   });
+}
+
+/** The arrow keys step through the events, except with Shift or in a lesson. */
+function storyTurnOf(
+  { story, isLesson }: App,
+  { key, shiftKey }: KeyboardEvent,
+): 1 | -1 | undefined {
+  const arrowsTurn = isLesson || shiftKey;
+  if (story === undefined) return undefined;
+  if (key === 'PageUp' || (arrowsTurn && key === 'ArrowLeft')) return -1;
+  return key === 'PageDown' || (arrowsTurn && key === 'ArrowRight') ? 1 : undefined;
 }
 
 function chooseNode(app: App, digit: number): void {
