@@ -48,7 +48,7 @@ export async function serveFile(
   // The random path keeps other users of this machine from reading the code.
   const token = randomBytes(16).toString('hex');
   const contents = new Map<string, Content>();
-  let code: Pick<OwnCodeData, 'code' | 'system'> | undefined;
+  let code: Compiled | undefined;
   const search = new BackgroundSearch(file, output);
   let builds = 0;
   const build = async (): Promise<FileChanges> => {
@@ -56,7 +56,7 @@ export async function serveFile(
     const changes = isGo ? new FileChanges() : changesOf(file);
     let error: BuildStatus['error'];
     try {
-      code = await compile(file, changes, signal);
+      code = await compile(file, code, changes, signal);
       output.note(builds++ === 0 ? `Watching ${file}.` : `Reloaded ${file}.`);
     } catch (cause) {
       if (signal.aborted) return changes;
@@ -96,9 +96,18 @@ export async function serveFile(
   return 0;
 }
 
-async function compile(file: string, changes: FileChanges, signal: AbortSignal) {
+type Compiled = Pick<OwnCodeData, 'code' | 'system'>;
+
+async function compile(
+  file: string,
+  previous: Compiled | undefined,
+  changes: FileChanges,
+  signal: AbortSignal,
+) {
   if (isGoPath(file)) return { code: await buildForPage(file, changes, signal) };
-  if (!importsSystem(file)) return { code: await compileRaft(file) };
+  if (sourceText(resolve(file)).trim() === '') throw usage(`${file} is empty`);
+  // A system that has lost its import is a draft of that system, and not a Raft.
+  if (!previous?.system && !importsSystem(file)) return { code: await compileRaft(file) };
   // A real load reports a mistake with its line, and survives an endless loop.
   await inspectModule(pathToFileURL(file).href, {
     inspector: new URL('./system-inspector.js', import.meta.url),

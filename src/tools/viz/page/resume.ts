@@ -1,7 +1,9 @@
 /** Carries the open run across a reload of the playground, and repeats it on the edited code. */
+
 import { BEFORE_RELOAD } from '../model/build-status.js';
 import { Player, type Setup } from '../model/player.js';
 import { type RepeatableRun, repeatableRun, rerun } from '../model/rerun.js';
+import { isSystemScenario, loadedSystem } from '../model/scenarios.js';
 import type { SharedMoment } from '../model/shared-moment.js';
 import { STORIES } from '../stories/index.js';
 import { LevelPlayer } from '../stories/level.js';
@@ -55,7 +57,10 @@ export function saveRunBeforeReload(app: App): void {
 /** Only for a page that reloads. Any other copy may be in a frame that has no access to storage. */
 export function savedRun(): SavedRun | undefined {
   const text = sessionStorage.getItem(KEY);
-  return text === null ? undefined : JSON.parse(text);
+  const saved: SavedRun | undefined = text === null ? undefined : JSON.parse(text);
+  // An edit can turn a Raft into a system, which cannot repeat the Raft's run.
+  const isPossible = loadedSystem() === undefined || isSystemScenario(saved?.setup.scenario);
+  return isPossible ? saved : undefined;
 }
 
 /** Whether a save has reloaded this tab. */
