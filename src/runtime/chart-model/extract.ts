@@ -57,16 +57,17 @@ export function isMachine(value: unknown): value is AnyStateMachine {
   return typeof getInitialSnapshot === 'function' && root?.transitions instanceof Map;
 }
 
+/** Lists a state's transitions in the order of `StateModel.transitions`. */
+export function transitionsOf(node: AnyStateNode): AnyTransitionDefinition[] {
+  return [...(node.always ?? []), ...[...node.transitions.values()].flat()];
+}
+
 function stateModel(node: AnyStateNode, key: string): StateModel {
   const { config } = node;
   // `node.entry` and `node.exit` also hold the actions with which XState implements `after`.
   const [entry, exit] = [listOf(config.entry).map(callOf), listOf(config.exit).map(callOf)];
   const initialCalls = listOf((config.initial as Fields | undefined)?.['actions']).map(callOf);
   const invocations = node.invoke.map((_, at) => invocationOf(node, at));
-  const always = (node.always ?? []).map((it) => transitionModel(node, it, undefined));
-  const onEvents = [...node.transitions.values()].flat().map((it) => {
-    return transitionModel(node, it, it.eventType);
-  });
   const isRoot = node.parent === undefined;
   return {
     path: pathOf(node.path),
@@ -79,7 +80,9 @@ function stateModel(node: AnyStateNode, key: string): StateModel {
     exit: exit.map(({ name }) => name),
     initial: node.type === 'compound' ? node.initial.target[0]?.key : undefined,
     states: Object.values(node.states).map((child) => stateModel(child, child.key)),
-    transitions: [...always, ...onEvents],
+    transitions: transitionsOf(node).map((it) => {
+      return transitionModel(node, it, node.always?.includes(it) ? undefined : it.eventType);
+    }),
     ...(!isRoot && config.id !== undefined && { id: config.id }),
     ...(entry.some(isDetailed) && { entryCalls: entry }),
     ...(exit.some(isDetailed) && { exitCalls: exit }),

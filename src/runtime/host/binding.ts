@@ -5,6 +5,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
+import type { Observation } from '../../../actors/actor.js';
 import type { AnyActorDefinition } from '../../../actors/define-actor.js';
 import type {
   Address,
@@ -58,6 +59,19 @@ export interface ThreadContext {
   onChannel(listener: (port: MessagePort) => void): void;
   /** Registers a function that gives observers a small summary of the ports, as plain data. */
   onShow(show: () => unknown): void;
+  /**
+   * Tells observers that the summary of `onShow` has changed between the actor's own steps. The
+   * cause may be the step of a machine that the actor runs under another name.
+   *
+   * @internal
+   */
+  shownChanged(name?: Address, step?: Omit<Observation, 'now'>): void;
+  /**
+   * Whether the system has an observer now.
+   *
+   * @internal
+   */
+  isObserved(): boolean;
   /**
    * Registers a function that returns the messages to send while a long task blocks this shared
    * thread. It may be called in the middle of a turn, so it may only queue inputs.

@@ -235,6 +235,11 @@ export class LocalActor implements Mailbox, Resident {
       onShow: (show) => {
         this.#show = show;
       },
+      shownChanged: (name, step) => {
+        if (name !== undefined && step !== undefined) options.observer.stepped(name, step);
+        options.observer.resample(setup.name);
+      },
+      isObserved: () => options.observer.isOn,
       onBlocked: (keepalives) => {
         this.#keepalives = keepalives;
       },

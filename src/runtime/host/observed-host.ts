@@ -5,7 +5,7 @@
 import type { ActorHost, Observation } from '../../../actors/actor.js';
 import type { ActorPorts, Address, Input, Micros } from '../../../actors/ports.js';
 import { payloadBytes } from '../router/payload.js';
-import { stateValue, type ThreadObserver } from './thread-observer.js';
+import type { ThreadObserver } from './thread-observer.js';
 
 export function observedHost(
   host: ActorHost<ActorPorts>,
@@ -15,12 +15,9 @@ export function observedHost(
   const { storage, logger } = host.ports;
   const now = (): Micros => host.clock.now();
   let persisted = 0;
-  const observe = ({ before, event, after }: Observation): void => {
-    const from = before === undefined ? null : stateValue(before);
-    const to = stateValue(after);
-    observer.record(now(), name, { type: 'transition', event: event.type, from, to });
-    // A step that does not change the state keeps the same value object.
-    if (from !== to || observer.samplesEachStep(name)) observer.moved(name, after);
+  const observe = (step: Observation): void => {
+    const hasMoved = observer.stepped(name, step);
+    if (hasMoved || observer.samplesEachStep(name)) observer.moved(name, step.after);
   };
   const record = (at: Micros, inputs: readonly Input[]): void => {
     for (const input of inputs) {

@@ -9,6 +9,7 @@ import type { AnyStateMachine } from 'xstate';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { performance } from '../support/timers.js';
 import { plainCopy } from '../trace/plain-copy.js';
+import { readableCopy } from '../trace/readable-copy.js';
 import type { StateValue, TraceBody } from '../trace/record.js';
 import { isSystemActor, type Sample, withChart } from '../trace/samples.js';
 
@@ -69,6 +70,11 @@ export class StateSampler {
     return this.#actor.state() !== this.#sampled;
   }
 
+  /** Allows a sample of an unchanged snapshot, within the usual rate limits. */
+  invalidate(): void {
+    this.#sampled = undefined;
+  }
+
   /** Forces the next sample even if nothing has changed, for a new observer. */
   forget(): void {
     this.#sampled = undefined;
@@ -106,15 +112,15 @@ export class StateSampler {
     const startedMs = performance.now();
     const { incarnation } = this.#actor;
     const shown = plainCopy(this.#actor.shown());
+    this.isSystemActor = isSystemActor(shown);
     const body: Sample = {
       type: 'state',
       incarnation,
       machine: machine.id,
       value,
-      context: plainCopy(context) ?? null,
+      context: (this.isSystemActor ? readableCopy : plainCopy)(context) ?? null,
       ...(shown !== undefined && { shown }),
     };
-    this.isSystemActor = isSystemActor(shown);
     const since = this.isSystemActor ? Math.max(this.#readyAt, now - BURST.micros) : now;
     const tookMicros = (performance.now() - startedMs) * 1000;
     // One slow sample usually means that the thread was preempted, not that the state is large.

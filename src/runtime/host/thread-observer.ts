@@ -4,6 +4,7 @@
  * Observing therefore never blocks a message, and its cost is bounded.
  */
 
+import type { Observation } from '../../../actors/actor.js';
 import type { Address, DropReason, Micros, Outgoing } from '../../../actors/ports.js';
 import type { FrameHeader } from '../router/frame.js';
 import type { ThreadRouter } from '../router/thread-router.js';
@@ -72,6 +73,24 @@ export class ThreadObserver implements Recorder {
   /** Whether steps that change only the actor's context are sampled too. */
   samplesEachStep(actor: Address): boolean {
     return this.#samplers.get(actor)?.isSystemActor === true;
+  }
+
+  /** Records the step of an actor or a member. Returns true if its state has changed. */
+  stepped(name: Address, { before, event, after, effects }: Omit<Observation, 'now'>): boolean {
+    const from = before === undefined ? null : stateValue(before);
+    const to = stateValue(after);
+    const body = { type: 'transition', event: event.type, from, to } as const;
+    this.#ring?.record(this.#options.now(), name, body, effects);
+    this.#arm();
+    // A step that does not change the state keeps the same value object.
+    return from !== to;
+  }
+
+  /** Samples the actor again soon, although its own snapshot has not changed. */
+  resample(actor: Address): void {
+    if (!this.isOn) return;
+    this.#samplers.get(actor)?.invalidate();
+    this.#arm();
   }
 
   /** Samples an actor's state after a transition. */
@@ -155,6 +174,6 @@ export class ThreadObserver implements Recorder {
 }
 
 /** The state value of a machine's snapshot. */
-export function stateValue(snapshot: unknown): StateValue {
+function stateValue(snapshot: unknown): StateValue {
   return (snapshot as { value: StateValue }).value;
 }

@@ -6,11 +6,13 @@
  * Frequent events are stored as rows of numbers, with their strings interned per batch. Rare events
  * are kept as objects in a separate list.
  */
+import type { Observation } from '../../../actors/actor.js';
 import { codeOfKind, kindOfCode, type MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, DropReason, Micros, Rpc } from '../../../actors/ports.js';
 import { copyPayload } from '../router/payload.js';
 import { fullAddresses } from '../router/server-address.js';
-import type { Recorder, StateValue, TraceBody } from './record.js';
+import type { Recorder, StateValue, TakenTransitions, TraceBody } from './record.js';
+import { takenOf } from './taken.js';
 
 /** An event that has no sequence number yet. */
 export type UnplacedEvent = TraceBody & { readonly at: Micros; readonly actor: Address };
@@ -44,12 +46,14 @@ export interface Interest {
 /** Keeps all events but no payloads. */
 export const ALL_EVENTS: Interest = { perSlot: Number.POSITIVE_INFINITY, payloadBytes: 0 };
 
+type Word = StateValue | readonly TakenTransitions[];
+
 /** A batch of events as plain data, which can be posted to another thread. */
 export interface EventBatch {
   /** `ROW` numbers per event. */
   readonly rows: Float64Array<ArrayBuffer>;
-  /** The interned names and state values. Rows refer to them by index. */
-  readonly words: readonly StateValue[];
+  /** The interned names, state values and transitions. Rows refer to them by index. */
+  readonly words: readonly Word[];
   /** The rare events as objects. An `OTHER` row marks the position of each. */
   readonly others: readonly UnplacedEvent[];
   /** The message payloads, concatenated. */
@@ -62,6 +66,7 @@ export interface EventBatch {
  * `record` for the other rows.
  */
 const ROW = 10;
+const TAKEN_COLUMN = 6;
 const SLOT_MICROS = 100_000;
 /** A slot with more than `LIGHT_LOAD_FACTOR * perSlot` events counts as heavy load. */
 const LIGHT_LOAD_FACTOR = 8;
@@ -107,7 +112,7 @@ export class EventRing implements Recorder {
   readonly #rows: Float64Array<ArrayBuffer>;
   readonly #payloads: Uint8Array<ArrayBuffer>;
   #payloadBytes = 0;
-  readonly #words = new Map<StateValue, number>();
+  readonly #words = new Map<Word, number>();
   #others: UnplacedEvent[] = [];
   #count = 0;
   #lostCount = 0;
@@ -135,7 +140,8 @@ export class EventRing implements Recorder {
     return this.#count === 0;
   }
 
-  record(at: Micros, actor: Address, body: TraceBody): void {
+  /** `effects` are those of a transition. They are examined only if the event is kept. */
+  record(at: Micros, actor: Address, body: TraceBody, effects?: Observation['effects']): void {
     // A step that does not change the state keeps the same value object.
     const isMove = body.type === 'transition' && body.from !== body.to;
     if (!this.#claim(at, isMove ? 'move' : FREQUENT.has(body.type) ? 'frequent' : 'rare')) return;
@@ -143,6 +149,8 @@ export class EventRing implements Recorder {
       case 'transition': {
         const from = body.from === null ? NONE : this.#word(body.from);
         this.#add(TRANSITION, at, actor, this.#word(body.event), from, this.#word(body.to));
+        const taken = effects && takenOf(effects);
+        this.#rows[(this.#count - 1) * ROW + TAKEN_COLUMN] = taken ? this.#word(taken) : NONE;
         break;
       }
       case 'timerSet':
@@ -259,7 +267,7 @@ export class EventRing implements Recorder {
    * Interns a name or state value and returns its index. State values are compared by identity,
    * which works because an unchanged state value is the same object.
    */
-  #word(word: StateValue): number {
+  #word(word: Word): number {
     let place = this.#words.get(word);
     if (place === undefined) {
       place = this.#words.size;
@@ -351,7 +359,9 @@ function eventAt({ rows, words }: EventBatch, row: number): UnplacedEvent {
   switch (rows[row]) {
     case TRANSITION: {
       const from = b === NONE ? null : (words[b] as StateValue);
-      return { at, actor, type: 'transition', event: word, from, to: words[c] as StateValue };
+      const taken = words[rows[row + TAKEN_COLUMN] as number] as TakenTransitions[] | undefined;
+      const to = words[c] as StateValue;
+      return { at, actor, type: 'transition', event: word, from, to, ...(taken && { taken }) };
     }
     case TIMER_SET:
       return { at, actor, type: 'timerSet', timer: word, deadline: b };

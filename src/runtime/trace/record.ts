@@ -10,10 +10,11 @@ import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { Address, DropReason, LogLevel, Micros, Rpc } from '../../../actors/ports.js';
 
 /**
- * The version that each host writes. Version 2 adds `chart` to `state` events. The simulator does
- * not write that field, so earlier releases can still open its traces.
+ * The version that each host writes. Version 2 adds `chart` to `state` events, and version 3 adds
+ * `taken` to `transition` events. The simulator writes neither field, so earlier releases can still
+ * open its traces.
  */
-export const TRACE_VERSIONS = { sim: 1, threads: 2 } as const;
+export const TRACE_VERSIONS = { sim: 1, threads: 3 } as const;
 
 /**
  * The active states of a statechart: a state's name, or an object of child states by parent.
@@ -23,6 +24,13 @@ export const TRACE_VERSIONS = { sim: 1, threads: 2 } as const;
  * const nested: StateValue = { role: { leader: 'serving' } };
  */
 export type StateValue = string | { readonly [region: string]: StateValue };
+
+/** One microstep: the transitions that a machine took at once, and the states that they led to. */
+export interface TakenTransitions {
+  readonly to: StateValue;
+  /** The path of each transition's source state, and its index in `StateModel.transitions`. */
+  readonly transitions: readonly (readonly [source: string, index: number])[];
+}
 
 export type ExitReason = 'stopped' | 'killed' | 'failed';
 
@@ -72,6 +80,8 @@ export type TraceBody =
       readonly event: string;
       readonly from: StateValue | null;
       readonly to: StateValue;
+      /** For an actor of `defineSystem`, the transitions that the step took, in order. */
+      readonly taken?: readonly TakenTransitions[];
     }
   /**
    * A periodic sample of the actor's state as bounded plain data, on threads only. `machine` names
@@ -130,7 +140,7 @@ export type TraceEvent = TraceBody & {
 /** The first line of a trace file. */
 export interface TraceHeader {
   readonly trace: 'conclave';
-  readonly version: 1 | 2;
+  readonly version: 1 | 2 | 3;
   /** The host that produced the trace. */
   readonly host: 'sim' | 'threads';
   /** The seed in decimal, or null for a run on threads without a seed. */

@@ -23,3 +23,33 @@ export function withChart(sample: Sample, machine: AnyStateMachine): Sample {
     return sample;
   }
 }
+
+/** The members of a family, or of one of its partitions, in the `members` of a sample's `shown`. */
+export interface MemberCounts {
+  readonly total: number;
+  /** The members that have crashed too often to restart. */
+  readonly failed: number;
+  /** The number of members in each state, by its path. */
+  readonly states: Readonly<Record<string, number>>;
+}
+
+export const NO_MEMBERS: MemberCounts = { total: 0, failed: 0, states: {} };
+
+/** Returns undefined unless the sample's `shown` is that of a family. */
+export function membersIn(shown: unknown): MemberCounts | undefined {
+  const { members } = Object(shown);
+  return isSystemActor(shown) && members ? { ...NO_MEMBERS, ...members } : undefined;
+}
+
+export function sumOfCounts(partitions: readonly MemberCounts[]): MemberCounts {
+  const sum = { total: 0, failed: 0 };
+  const states = new Map<string, number>();
+  for (const members of partitions) {
+    sum.total += members.total;
+    sum.failed += members.failed;
+    for (const [path, count] of Object.entries(members.states)) {
+      states.set(path, (states.get(path) ?? 0) + count);
+    }
+  }
+  return { ...sum, states: Object.fromEntries(states) };
+}

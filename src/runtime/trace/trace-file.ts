@@ -33,13 +33,20 @@ const isRecord: Check = (value) =>
 const isOneOf = (...options: readonly unknown[]): Check => {
   return (value) => options.includes(value);
 };
-const isKnownVersion = isOneOf(...Object.values(TRACE_VERSIONS));
+const isKnownVersion = isOneOf(TRACE_VERSIONS.sim, 2, TRACE_VERSIONS.threads);
 const isStateValue: Check = (value) =>
   isString(value) || (isRecord(value) && Object.values(value as object).every(isStateValue));
 /** Accepts an absent field. JSON has no undefined, so a field that is present is always checked. */
 const optional = (check: Check): Check => {
   return (value) => value === undefined || check(value);
 };
+
+const isListOf = (check: Check): Check => {
+  return (value) => Array.isArray(value) && value.every(check);
+};
+const isTransitions = isListOf((it) => Array.isArray(it) && isString(it[0]) && isCount(it[1]));
+const isMicrostep: Check = (it) =>
+  isStateValue(Object(it).to) && isTransitions(Object(it).transitions);
 
 const MESSAGE: Fields = {
   message: isCount,
@@ -71,6 +78,7 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
     event: isString,
     from: (value) => value === null || isStateValue(value),
     to: isStateValue,
+    taken: optional(isListOf(isMicrostep)),
   },
   state: {
     incarnation: isCount,
@@ -83,7 +91,7 @@ const BODIES: Readonly<Record<TraceBody['type'], Fields>> = {
   },
   server: {
     isReached: isOneOf(true, false),
-    actors: (value) => Array.isArray(value) && value.every(isString),
+    actors: isListOf(isString),
   },
   write: { token: isCount, sizeBytes: isCount },
   persisted: { upTo: isCount },

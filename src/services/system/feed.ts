@@ -2,8 +2,10 @@
  * The protocol by which an actor's thread reports to the application. It uses a channel and not the
  * router, so that snapshots stay readable during injected network faults.
  */
+
 import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
+import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { MemberStatus } from './host.js';
 
 /** The shared counters of one actor or partition, across its incarnations. */
@@ -17,7 +19,11 @@ export interface FeedCounters {
 /** `name` is the name of the actor, or the address of a member. */
 export type FeedRequest =
   /** The first request on each channel. Until it arrives, the thread reports every change. */
-  | { readonly type: 'open'; readonly watched: readonly Address[] | 'all' }
+  | {
+      readonly type: 'open';
+      readonly watched: readonly Address[] | 'all';
+      readonly isSampled: boolean;
+    }
   | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
   | { readonly type: 'read'; readonly id: number; readonly name: Address }
   | { readonly type: 'list'; readonly id: number };
@@ -29,7 +35,16 @@ export type ReportedState =
   | { readonly failed: Failure }
   | undefined;
 
+/** In a sampled feed, this follows the last state of an interval with omissions, and the stop. */
+export interface FeedSummary {
+  /** The number of states that were not reported. */
+  readonly omitted: number;
+  /** Only at the stop of a partition. */
+  readonly members?: MemberCounts | undefined;
+}
+
 export type Report =
+  | ({ readonly type: 'summary' } & FeedSummary)
   /** The first report. Its shared counter has the number of reports that are not yet received. */
   | { readonly type: 'opened'; readonly backlog: Int32Array }
   | { readonly type: 'emitted'; readonly name: Address; readonly payload: Uint8Array }

@@ -1,8 +1,10 @@
 /** The services that differ between a thread and the simulator. Each incarnation has its own. */
+
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
+import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { Invoke } from './records.js';
 import type { Step, StepperHost } from './stepper.js';
 
@@ -66,6 +68,8 @@ export interface MemberQueries {
    */
   read(name: Address, answer: (state: PublishedState | Error | undefined) => void): void;
   list(answer: (members: readonly MemberStatus[]) => void): void;
+  /** Counts the members for an observer, including steps that are not on disk yet. */
+  count?(): MemberCounts;
 }
 
 /** The host of one partition of a family. */

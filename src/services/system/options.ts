@@ -1,4 +1,5 @@
 /** The types of `startSystem`: its options, the running system, and references to actors. */
+
 import type {
   AnyEventObject,
   AnyMachineSnapshot,
@@ -10,6 +11,7 @@ import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/syste
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { SystemDefinition } from './define.js';
+import type { FeedSummary } from './feed.js';
 
 type StorageOption = 'dataDir' | 'fsync';
 type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';
@@ -39,6 +41,13 @@ export interface SystemOptions
    * @internal
    */
   readonly beforeStart?: (system: ActorSystem) => unknown;
+  /**
+   * With this listener, `onSnapshot` gets only a sample of the snapshots of a busy actor or family,
+   * which then keeps its speed.
+   *
+   * @internal
+   */
+  readonly onSummary?: (name: string, summary: FeedSummary) => void;
   /** @internal The actors' threads print to standard error instead of standard output. */
   readonly redirectsOutput?: boolean;
 }

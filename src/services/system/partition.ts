@@ -2,13 +2,16 @@
  * Runs the members of a family whose keys hash to one partition. To the router, the log and the
  * supervisor, the partition is a single actor. It supervises its members itself.
  */
-import { createMachine, initialTransition } from 'xstate';
+
+import { type AnyStateNode, createMachine, initialTransition } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
+import { pathOf } from '../../runtime/chart-model/paths.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import type { MemberCounts } from '../../runtime/trace/samples.js';
 import { KEY_LENGTH_MAX, memberAddress, memberOf } from './addresses.js';
 import type { SystemFamily } from './define.js';
 import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
@@ -79,6 +82,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const [snapshot] = initialTransition(
       createMachine({ id: this.context.name, tags: FAMILY_TAG }),
     );
+    // Observers draw the chart of the snapshot's machine.
+    Object.assign(snapshot, { machine: this.spec.machine });
     this.onStep(undefined, { type: 'boot' }, snapshot, []);
     this.#startStoredSoon();
   }
@@ -107,6 +112,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       });
       this.outbox.whenStored(() => answer(members));
     });
+  }
+
+  count(): MemberCounts {
+    const counts = new Map<AnyStateNode, number>();
+    for (const member of this.#members.values()) {
+      const snapshot = member.snapshot ?? this.#unstarted.get(member)?.snapshot;
+      for (const state of snapshot?._nodes ?? []) counts.set(state, (counts.get(state) ?? 0) + 1);
+    }
+    const states = Object.fromEntries([...counts].map(([{ path }, it]) => [pathOf(path), it]));
+    return { total: this.#members.size, failed: this.#failures.size, states };
   }
 
   observe({ name }: MachineInstance, ...step: Parameters<StepListener>): void {

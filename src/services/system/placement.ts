@@ -40,7 +40,8 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
       const kind = partition === undefined ? 'actor' : 'family';
       throw usage(`the ${kind} '${name}' has 'persist', so startSystem needs a dataDir`);
     }
-    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit });
+    const onSummary = options.onSummary?.bind(undefined, name);
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary });
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
     placements.set(partition === undefined ? name : partitionName(name, partition.index), {

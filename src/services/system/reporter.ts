@@ -1,8 +1,10 @@
 /** The thread's end of the protocol in `feed.ts`, for one incarnation. */
+
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { Address } from '../../../actors/ports.js';
 import type { ThreadContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
+import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -13,6 +15,11 @@ import {
 } from './feed.js';
 import type { MemberQueries, PublishedState } from './host.js';
 import { encodeSnapshot } from './records.js';
+
+/** A sampled feed reports this many states in each interval, and then only the last one. */
+const SAMPLING = { count: 250, intervalMs: 500 };
+
+type Change = readonly [number: number, name: Address, state: PublishedState | Error | undefined];
 
 export class Reporter {
   /** A partition replaces these. By default, a read gets the last published state. */
@@ -27,6 +34,11 @@ export class Reporter {
   /** The reports of the first step, which precedes the channel. */
   readonly #early: Report[] = [];
   #watched: Set<Address> | 'all' = 'all';
+  #isSampled = false;
+  /** The number of states in this interval, and the last of those that were not reported. */
+  #sampleCount = 0;
+  #omitted: Change | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #requested = 0;
   #state: PublishedState | Error | undefined;
 
@@ -44,8 +56,17 @@ export class Reporter {
     this.#receiveRequests();
     this.#state = state;
     const number = (Atomics.add(this.#counters.published, 0, 1) + 1) | 0;
-    if (this.#watched !== 'all' && !this.#watched.has(name)) return;
-    this.post({ type: 'changed', number, name, state: reported(state) });
+    const isWatched = this.#watched === 'all' || this.#watched.has(name);
+    if (isWatched || (this.#isSampled && this.#takesSample()))
+      this.#postChange([number, name, state]);
+    else if (this.#isSampled) this.#omitted = [number, name, state];
+  }
+
+  /** Ends a sampled feed with the last state, or with the counts of the members. */
+  stop(): void {
+    if (!this.#isSampled) return;
+    this.#endInterval();
+    this.post({ type: 'summary', omitted: 0, members: this.queries.count?.() });
   }
 
   post(report: Report): void {
@@ -56,6 +77,26 @@ export class Reporter {
     Atomics.add(this.#backlog, 0, 1);
     this.#port.postMessage(report);
     while (Atomics.wait(this.#backlog, 0, BACKLOG_MAX) === 'ok');
+  }
+
+  #postChange([number, name, state]: Change): void {
+    this.post({ type: 'changed', number, name, state: reported(state) });
+  }
+
+  #takesSample(): boolean {
+    this.#timer ??= setTimeout(() => this.#endInterval(), SAMPLING.intervalMs).unref();
+    return ++this.#sampleCount <= SAMPLING.count;
+  }
+
+  #endInterval(): void {
+    clearTimeout(this.#timer);
+    if (this.#omitted !== undefined) {
+      this.#postChange(this.#omitted);
+      this.post({ type: 'summary', omitted: this.#sampleCount - SAMPLING.count - 1 });
+    }
+    this.#timer = undefined;
+    this.#omitted = undefined;
+    this.#sampleCount = 0;
   }
 
   /** A message can overtake an earlier request to watch its step, because they use two ports. */
@@ -71,6 +112,7 @@ export class Reporter {
   #handle(request: FeedRequest): void {
     if (request.type === 'open') {
       this.#watched = request.watched === 'all' ? 'all' : new Set(request.watched);
+      this.#isSampled = request.isSampled;
     } else if (request.type === 'read') {
       const { id, name } = request;
       this.queries.read(name, (state) => this.post({ type: 'read', id, state: reported(state) }));

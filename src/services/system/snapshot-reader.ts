@@ -15,6 +15,7 @@ import {
   BACKLOG_MAX,
   type FeedCounters,
   type FeedRequest,
+  type FeedSummary,
   type Report,
   type ReportedState,
   sharedCounters,
@@ -41,7 +42,9 @@ interface Query {
   fail(error: unknown): void;
 }
 
-type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] };
+type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] } & {
+  readonly onSummary?: ((summary: FeedSummary) => void) | undefined;
+};
 
 export class SnapshotReader {
   readonly counters: FeedCounters = { requested: sharedCounters(), published: sharedCounters() };
@@ -72,8 +75,9 @@ export class SnapshotReader {
       if (Atomics.sub(backlog, 0, 1) === BACKLOG_MAX) Atomics.notify(backlog, 0);
       this.#receive(report);
     });
-    const watched = this.#listeners.onSnapshot ? 'all' : [...this.#watchers.keys()];
-    this.#request({ type: 'open', watched });
+    const isSampled = this.#listeners.onSummary !== undefined;
+    const watched = this.#listeners.onSnapshot && !isSampled ? 'all' : [...this.#watchers.keys()];
+    this.#request({ type: 'open', watched, isSampled });
     for (const { request } of this.#queries.values()) this.#request(request);
   }
 
@@ -178,7 +182,8 @@ export class SnapshotReader {
   #receive(report: Report): void {
     const { onEmit, onSnapshot } = this.#listeners;
     if (report.type === 'opened') return;
-    if (report.type === 'emitted') {
+    if (report.type === 'summary') this.#listeners.onSummary?.(report);
+    else if (report.type === 'emitted') {
       onEmit?.(report.name, (decodeMessage(report.payload) as SystemMessage).event);
     } else if (report.type === 'changed') {
       const { name, number, state } = report;

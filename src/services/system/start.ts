@@ -53,6 +53,7 @@ const OPTIONS: NamesOf<SystemOptions> = {
   onEvent: 0,
   onSnapshot: 0,
   onEmit: 0,
+  onSummary: 0,
   beforeStart: 0,
   redirectsOutput: 0,
   signal: 0,
@@ -74,7 +75,7 @@ export function start(options: SystemOptions): Promise<RunningSystem> {
 
 async function open(options: SystemOptions): Promise<RunningSystem> {
   const { module, supervision, limits, threads, shareThreads, ...others } = options;
-  const { onSnapshot, onEmit, beforeStart, redirectsOutput, ...rest } = others;
+  const { onSnapshot, onEmit, onSummary, beforeStart, redirectsOutput, ...rest } = others;
   const url = urlOf(module);
   const definition = await load(url);
   const placements = place(definition, options);

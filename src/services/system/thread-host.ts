@@ -69,6 +69,7 @@ export function threadHost(
   const thread = context.thread as ThreadContext;
   const { supervision, system } = input;
   const reporter = new Reporter(thread, input.feed);
+  context.onStop(() => reporter.stop());
   const report = boundedReports(context);
   const reportException: MachineHost['reportException'] = (name, problem, error) => {
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
@@ -80,9 +81,12 @@ export function threadHost(
           data
     : resetData(assignmentsOf(spec.machine));
   // The visualizer recognizes a user's system by this mark.
-  thread.onShow(() => ({ type: 'system' }));
+  thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
   return {
     ...memberCounter(input, reporter),
+    observe: (name, before, event, after, effects) => {
+      if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
+    },
     names,
     supervisor: new Supervisor(supervision, input.crashLog),
     newSupervisor: () => new Supervisor(supervision),
@@ -98,10 +102,14 @@ export function threadHost(
         reportException(name, `the cleanup of '${invoke.id}' threw`, error);
       }),
     checkLateSend: () => {},
-    publish: (name, state) => reporter.publish(name, state),
+    publish: (name, state) => {
+      if (state === undefined) thread.shownChanged();
+      reporter.publish(name, state);
+    },
     publishFailure: (name, error) => {
       const fields = { name, error: describeFailure(error.cause), isFinal: true };
       report('error', STEP_FAILED_EVENT, error.message, fields);
+      thread.shownChanged();
       reporter.publish(name, error);
     },
     emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),

@@ -1,5 +1,7 @@
 /** The output of `conclave run`: state changes, emitted events and crashes, at a bounded rate. */
+
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { isInside } from '../../runtime/chart-model/paths.js';
 import {
   type LogLine,
   MODULE_LOADED_EVENT,
@@ -10,12 +12,14 @@ import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { describeLoadFailure } from '../../runtime/loader/diagnosis.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { clearInterval, setInterval } from '../../runtime/support/timers.js';
+import { type MemberCounts, sumOfCounts } from '../../runtime/trace/samples.js';
 import { memberOf, ownerOf } from '../../services/system/addresses.js';
-import { eventText, statesOf, stateText } from '../system-sim/words.js';
+import type { FeedSummary } from '../../services/system/feed.js';
+import { eventText, stateText } from '../system-sim/words.js';
 import { escapeControls } from './control-characters.js';
 import { editedSources } from './edited-sources.js';
 import type { Output } from './output.js';
-import { plural, tally } from './quantities.js';
+import { plural } from './quantities.js';
 import type { ModuleNames } from './system-module.js';
 
 /** Each kind of line has a token bucket, so that a flood of steps hides no emitted event. */
@@ -23,15 +27,25 @@ const LINES = { burst: 200, perSecond: 20 };
 /** The last lines of this many actors and members are remembered. */
 const PRINTED_MAX = 10_000;
 
+/** The column of names grows with the addresses of members, up to this width. */
+const NAME_CHARS_MAX = 32;
+
+interface LogListeners {
+  /** Called when all actors have finished, or when one has failed for good. */
+  onEnd(reason: string): void;
+  /** Receives an exception of an actor or a family, with its file and line. */
+  onException(actor: string, text: string): void;
+}
+
 export class SystemLog {
   readonly #file: string;
   readonly #names: ModuleNames;
   readonly #editedSources: () => string[];
   readonly #output: Output;
-  readonly #onEnd: (reason: string) => void;
+  readonly #listeners: LogListeners;
   readonly #snapshots = new Map<string, AnyMachineSnapshot>();
-  /** The active states of each member. Its whole snapshot would double the family's memory. */
-  readonly #memberStates = new Map<string, string>();
+  /** The counts that each partition of a family reports when it stops. */
+  readonly #memberCounts = new Map<string, MemberCounts[]>();
   /** The last news of each family, which each of its partitions brings. */
   readonly #familyNews = new Map<string, string>();
   /** The last line about each actor's state, which is not repeated. */
@@ -42,15 +56,16 @@ export class SystemLog {
   /** A negative number counts the omitted lines. */
   readonly #tokens = { steps: LINES.burst, events: LINES.burst };
   readonly #timer = setInterval(() => this.#refill(), 1000).unref();
+  #nameChars: number;
   #startedMs: number | undefined;
 
-  /** `onEnd` is called when all actors have finished, or when one has failed for good. */
-  constructor(file: string, names: ModuleNames, output: Output, onEnd: (reason: string) => void) {
+  constructor(file: string, names: ModuleNames, output: Output, listeners: LogListeners) {
     this.#file = file;
     this.#names = names;
     this.#editedSources = editedSources(file);
     this.#output = output;
-    this.#onEnd = onEnd;
+    this.#listeners = listeners;
+    this.#nameChars = Math.max(...[...names.actors, ...names.families].map((it) => it.length));
   }
 
   get hasFailed(): boolean {
@@ -59,12 +74,16 @@ export class SystemLog {
 
   snapshot(actor: string, snapshot: AnyMachineSnapshot): void {
     const { actors, families } = this.#names;
-    const isMember = memberOf(actor) !== undefined;
-    if (isMember) this.#memberStates.set(actor, statesOf(snapshot));
-    else this.#snapshots.set(actor, snapshot);
+    if (memberOf(actor) === undefined) this.#snapshots.set(actor, snapshot);
     if (this.#tokens.steps <= 0 || this.#printState(actor, snapshot)) this.#tokens.steps--;
     if (snapshot.status !== 'done' || this.#finished.has(actor) || families.length > 0) return;
-    if (this.#finished.add(actor).size === actors.length) this.#onEnd('All actors have finished.');
+    if (this.#finished.add(actor).size === actors.length)
+      this.#listeners.onEnd('All actors have finished.');
+  }
+
+  summary(name: string, { omitted, members }: FeedSummary): void {
+    if (omitted > 0) this.#tokens.steps = Math.min(0, this.#tokens.steps) - omitted;
+    if (members) this.#memberCounts.set(name, [...(this.#memberCounts.get(name) ?? []), members]);
   }
 
   emitted(actor: string, event: AnyEventObject): void {
@@ -96,11 +115,12 @@ export class SystemLog {
       this.#report({ type: 'last', actor, ...fieldsOf(snapshot) });
     }
     for (const family of this.#names.families) {
-      const members = [...this.#memberStates].filter(([it]) => it.startsWith(`${family}#`));
-      const states = tally(members.map(([, state]) => state));
-      const counts = [...states].flatMap(([state, count]) => (state ? `${count} ${state}` : []));
-      const text = [plural(members.length, 'member'), counts.join(', ')].filter(Boolean).join(': ');
-      this.#output.print(this.#line(family, text));
+      const { total, states: all } = sumOfCounts(this.#memberCounts.get(family) ?? []);
+      const isLeaf = (path: string) => !Object.keys(all).some((it) => isInside(it, path));
+      const states = Object.entries(all).filter(([path]) => isLeaf(path));
+      const counts = states.flatMap(([state, count]) => (state ? `${count} ${state}` : []));
+      const text = [plural(total, 'member'), counts.join(', ')].filter(Boolean).join(': ');
+      this.#output.print(this.#line(family, this.#memberCounts.has(family) ? text : 'down'));
       this.#report({ type: 'lastMembers', family, states: Object.fromEntries(states) });
     }
   }
@@ -122,7 +142,7 @@ export class SystemLog {
       const { name, error, isFinal } = fields as { name: string; error: Failure; isFinal?: true };
       if (isFinal) this.#failed.add(name);
       this.#report({ type: 'crash', actor: name, message: error.message });
-      this.#warnOfException(name === actor ? `${actor}: ${message}` : message, error.stack);
+      this.#warnOfException(actor, name === actor ? `${actor}: ${message}` : message, error.stack);
     } else {
       const isProblem = level === 'warn' || level === 'error';
       this.#output[isProblem ? 'warn' : 'detail'](actor === '' ? message : `${actor}: ${message}`);
@@ -130,8 +150,10 @@ export class SystemLog {
   }
 
   /** Adds the file and the line. */
-  #warnOfException(message: string, stack = ''): void {
-    this.#output.warn(describeLoadFailure(this.#file, { type: 'failed', message, stack }));
+  #warnOfException(actor: string, message: string, stack = ''): void {
+    const text = describeLoadFailure(this.#file, { type: 'failed', message, stack });
+    this.#output.warn(text);
+    this.#listeners.onException(actor, text);
   }
 
   #exited({ actor, death, restartInMs }: Extract<SystemEvent, { type: 'exited' }>): void {
@@ -143,10 +165,10 @@ export class SystemLog {
     }
     const message = messageOf(death.error);
     this.#report({ type: 'crash', actor, message });
-    this.#warnOfException(`${actor} crashed: ${message}`, death.error?.stack);
+    this.#warnOfException(actor, `${actor} crashed: ${message}`, death.error?.stack);
     if (restartInMs !== undefined) return;
     this.#failed.add(actor);
-    this.#onEnd(`The actor '${actor}' will not restart.`);
+    this.#listeners.onEnd(`The actor '${actor}' will not restart.`);
   }
 
   /** After omitted steps, also prints the current states, because no further step may follow. */
@@ -181,9 +203,8 @@ export class SystemLog {
   }
 
   #line(actor: string, text: string): string {
-    const { actors, families } = this.#names;
-    const width = Math.max(...[...actors, ...families].map((it) => it.length));
-    const name = escapeControls(actor.padEnd(width));
+    this.#nameChars = Math.max(this.#nameChars, Math.min(actor.length, NAME_CHARS_MAX));
+    const name = escapeControls(actor.padEnd(this.#nameChars));
     return `  ${this.#output.colours.bold(name)}  ${escapeControls(text)}`;
   }
 

@@ -1,4 +1,5 @@
 /** Runs `conclave run`: starts a user's system with the live visualizer, and prints its steps. */
+
 import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -9,8 +10,8 @@ import { removeTree } from '../../runtime/storage/files/held-files.js';
 import { untilAborted } from '../../runtime/support/aborted.js';
 import { hasCode, usage } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
-import { partitionsOf } from '../../services/system/addresses.js';
 import { startSystem } from '../../services/system/index.js';
+import type { RunningSystem } from '../../services/system/options.js';
 import { DEFAULT_HTTP_PORT, LivePage } from '../live/live-page.js';
 import { livesOf } from '../live/visualize.js';
 import type { ExitCode } from './command.js';
@@ -20,6 +21,7 @@ import { plural } from './quantities.js';
 import { openBrowser } from './serve-page.js';
 import { SystemLog } from './system-log.js';
 import type { ModuleNames } from './system-module.js';
+import { answerRequest } from './system-requests.js';
 
 /** A signal is the normal way to stop the command, even before the actors have started. */
 export function runSystem(invocation: RunInvocation): Promise<ExitCode> {
@@ -86,9 +88,12 @@ async function runActors(
   const isWatched = page !== undefined && (output.isTerminal || values.open === true);
   const { keep = isWatched, open = isWatched && hasDisplay(), durationSeconds } = values;
   const ended = new AbortController();
-  const log = new SystemLog(file, names, output, (reason) => {
-    output.note(keep ? `${reason} Press Ctrl-C to stop.` : reason);
-    if (!keep) ended.abort();
+  const log = new SystemLog(file, names, output, {
+    onEnd: (reason) => {
+      output.note(keep ? `${reason} Press Ctrl-C to stop.` : reason);
+      if (!keep) ended.abort();
+    },
+    onException: (actor, text) => page?.reportException(actor, text),
   });
   const { actors, families } = names;
   const counts = [
@@ -96,11 +101,12 @@ async function runActors(
     families.length > 0 && `${families.length} ${families.length === 1 ? 'family' : 'families'}`,
   ];
   output.note(`Starting ${counts.filter(Boolean).join(' and ')}. Press Ctrl-C to stop.`);
-  const systemActors = [...actors, ...families.flatMap(partitionsOf)];
+  const systemActors = [...actors, ...families];
   // The module also loads in this thread, and its output must stay out of the JSON lines.
   const redirectsOutput = output.settings.json;
   if (redirectsOutput) globalThis.console = new console.Console(process.stderr);
-  const running = await startSystem({
+  let running: RunningSystem | undefined;
+  running = await startSystem({
     module: pathToFileURL(file),
     dataDir,
     redirectsOutput,
@@ -116,9 +122,16 @@ async function runActors(
       if (!isCancelled) log.event(event);
     },
     onSnapshot: (actor, snapshot) => log.snapshot(actor, snapshot),
+    onSummary: (name, summary) => log.summary(name, summary),
     onEmit: (actor, event) => log.emitted(actor, event),
     beforeStart: (system) =>
-      page?.show({ title: basename(file), system, lives: livesOf(system), systemActors }),
+      page?.show({
+        title: basename(file),
+        system,
+        lives: livesOf(system),
+        systemActors,
+        askSystem: (request) => answerRequest(running, request),
+      }),
   });
   if (open && page !== undefined) openBrowser(page.address);
   const timer =

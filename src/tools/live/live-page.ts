@@ -57,6 +57,8 @@ export interface Shown extends ShownSystem {
   readonly administer?: (words: readonly string[]) => Promise<string>;
   /** Runs a demo MapReduce job. Resolves with a one-line summary. */
   readonly runJob?: () => Promise<string>;
+  /** Answers the requests of `viz/live/system-requests.ts`. Only `conclave run` has it. */
+  readonly askSystem?: (request: ScenarioRequest) => Promise<string>;
 }
 
 /** A system being shown. `stop` ends the observation and is set while a browser is connected. */
@@ -70,6 +72,7 @@ const ENTRY = new URL('./live-entry.cjs', import.meta.url);
 /** Events are forwarded at this interval, to reduce thread wake-ups. */
 const PASS_MS = 50;
 const HEAP_MB_MAX = 192;
+const EXCEPTION_CHARS_MAX = 4_000;
 const RETRY_MS = 500;
 const CLOSE_MS_MAX = 1_000;
 
@@ -134,6 +137,14 @@ export class LivePage {
       this.#systems.delete(watched);
       void watched.stop?.();
     };
+  }
+
+  /** Shows an exception at its actor. Traces have no exceptions that an actor survives. */
+  reportException(actor: string, text: string): void {
+    const at = this.#shown?.system.now() ?? 0;
+    const message = text.slice(0, EXCEPTION_CHARS_MAX);
+    this.#outbox.add(batchOf([{ at, actor, type: 'log', level: 'error', message }]));
+    this.#passSoon();
   }
 
   /** Kills the visualizer's thread. It is restarted with the same address. */
@@ -209,12 +220,13 @@ export class LivePage {
     }, RETRY_MS).unref();
   }
 
-  #exhibit({ title, system, commands, runJob, servers, systemActors }: Shown): void {
+  #exhibit({ title, system, commands, runJob, servers, systemActors, askSystem }: Shown): void {
     const { epochMicros } = system;
     const hasJob = runJob !== undefined;
     const lateMicros = servers === undefined ? 0 : LATE_MICROS;
     const header = { ...threadsHeader(system), ...(systemActors && { options: { systemActors } }) };
-    const exhibit = { title, header, epochMicros, lateMicros, commands, hasJob };
+    const takesEvents = askSystem !== undefined;
+    const exhibit = { title, header, epochMicros, lateMicros, commands, hasJob, takesEvents };
     this.#send({ type: 'exhibit', exhibit });
     if (this.#options.hasHistory) this.#startObserving();
   }
@@ -320,6 +332,7 @@ export class LivePage {
   }
 
   async #ask(request: ScenarioRequest): Promise<string> {
+    if (this.#shown?.askSystem !== undefined) return this.#shown.askSystem(request);
     if (request.type === 'job') return this.#runJob();
     const words = adminWordsFor(request)?.map(String);
     const administer = this.#shown?.administer;

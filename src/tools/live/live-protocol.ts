@@ -42,6 +42,8 @@ export interface Exhibit {
   readonly commands: CommandPort | undefined;
   /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
+  /** See `Hello.takesEvents`. */
+  readonly takesEvents: boolean;
 }
 
 export type ToLive =

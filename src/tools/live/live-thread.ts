@@ -175,7 +175,7 @@ class LiveThread {
     const browser = this.#browsers.get(number);
     if (!this.#waiting.delete(number) || browser === undefined) return;
     if (this.#exhibit === undefined) return;
-    const { title, header, hasJob, commands } = this.#exhibit;
+    const { title, header, hasJob, commands, takesEvents } = this.#exhibit;
     const refusal = this.#boot.allowFaults ? null : NO_FAULTS;
     const { hasHistory } = this.#boot;
     const known = this.#history?.events() ?? this.#roster.events(this.#now);
@@ -190,6 +190,7 @@ class LiveThread {
         refusal,
         hasJob,
         hasHistory,
+        takesEvents,
         hasCommands: commands !== undefined,
       },
       { type: 'events', now: this.#now, events: [...known, ...wrong] },

@@ -8,6 +8,8 @@ const KEPT = new Set<TraceBody['type']>(['state', 'exit', 'server', 'pause', 're
 
 export class Roster {
   readonly #last = new Map<Address, Map<TraceBody['type'], TraceEvent>>();
+  /** The last error of each actor, which stays after a restart. */
+  readonly #errors = new Map<Address, TraceEvent>();
 
   update(events: readonly TraceEvent[]): void {
     for (const event of events) {
@@ -16,6 +18,7 @@ export class Roster {
         // The server is unreachable, so the stored state of its actors is out of date. Discard it.
         for (const actor of event.actors) this.#last.set(actor, new Map());
       }
+      if (event.type === 'log' && event.level === 'error') this.#errors.set(event.actor, event);
       if (KEPT.has(event.type)) this.#keep(event);
     }
   }
@@ -26,11 +29,13 @@ export class Roster {
 
   forget(): void {
     this.#last.clear();
+    this.#errors.clear();
   }
 
   /** Returns the kept events, all with the timestamp `at`. */
   events(at: Micros): readonly TraceEvent[] {
     const all = [...this.#last.values()].flatMap((events) => [...events.values()]);
+    all.push(...this.#errors.values());
     return all.sort((a, b) => a.seq - b.seq).map((event) => ({ ...event, at }));
   }
 

@@ -1,9 +1,11 @@
 /** Applies the visualizer's faults to a running system. Only that system's actors are affected. */
+
 import type { Address } from '../../../actors/ports.js';
 import { type LinkSettings, PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import type { Network } from '../../runtime/router/network.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { TraceBody } from '../../runtime/trace/record.js';
+import { ownerOf } from '../../services/system/addresses.js';
 import { EVERYBODY, type SimAction } from '../sim/actions.js';
 
 /** The actors that may be killed, and the operations that kill and restart them. */
@@ -21,7 +23,10 @@ export async function applyAction(
 ): Promise<void> {
   const { network } = system;
   if ('actor' in action && !lives.nodes.includes(action.actor)) {
-    throw new RangeError(`there is no actor '${action.actor}'`);
+    const partitions = lives.nodes.filter((it) => ownerOf(it) === action.actor);
+    if (partitions.length === 0) throw new RangeError(`there is no actor '${action.actor}'`);
+    await Promise.all(partitions.map((actor) => applyAction(system, lives, { ...action, actor })));
+    return;
   }
   switch (action.type) {
     case 'kill':
@@ -44,8 +49,9 @@ export async function applyAction(
     case 'lose':
       return set(network, action, { dropPpm: action.ppm });
     case 'partition':
-      for (const name of action.groups.flat()) known(network, name);
-      return network.partition(action.groups);
+      return network.partition(
+        action.groups.map((it) => it.flatMap((name) => known(network, name))),
+      );
     case 'heal':
       network.heal();
       return network.setAll(PLAIN_LINK);
@@ -74,14 +80,18 @@ function forLinks(
   change: (from: Address, to: Address) => void,
 ): void {
   const { names } = network;
-  const froms = link.from === EVERYBODY ? names : [known(network, link.from)];
-  const tos = link.to === EVERYBODY ? names : [known(network, link.to)];
-  for (const from of froms) for (const to of tos) if (from !== to) change(from, to);
+  const froms = link.from === EVERYBODY ? names : known(network, link.from);
+  const tos = link.to === EVERYBODY ? names : known(network, link.to);
+  for (const from of froms) {
+    for (const to of tos) if (ownerOf(from) !== ownerOf(to)) change(from, to);
+  }
 }
 
-function known(network: Network, name: Address): Address {
-  if (!network.names.includes(name)) throw new RangeError(`there is no actor or client '${name}'`);
-  return name;
+/** Returns the name itself, or the partitions of the family that has it. */
+function known(network: Network, name: Address): Address[] {
+  const names = network.names.filter((it) => it === name || ownerOf(it) === name);
+  if (names.length === 0) throw new RangeError(`there is no actor or client '${name}'`);
+  return names;
 }
 
 /** Returns fault events that reproduce the current state of the links. */

@@ -139,6 +139,11 @@ export class Incarnation {
     return this.#actor.state;
   }
 
+  /** When the actor's next timer is due, on its own clock. */
+  get deadline(): Micros | undefined {
+    return this.#deadline;
+  }
+
   get heldCount(): number {
     return this.#actor.heldCount ?? 0;
   }

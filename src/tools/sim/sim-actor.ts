@@ -227,6 +227,16 @@ export class SimActor implements Receiver, DiskOwner {
     this.#current?.rearm();
   }
 
+  /**
+   * The time until the actor's next timer, on its own clock. Undefined if it has no timer.
+   *
+   * @internal
+   */
+  get nextTimerMicros(): Micros | undefined {
+    const deadline = this.#current?.deadline;
+    return deadline === undefined ? undefined : Math.max(0, deadline - this.clock.now());
+  }
+
   /** Returns the recording of the current incarnation, if `isRecorded` is set. */
   recording(): ActorRecording | undefined {
     return this.#current?.recording();

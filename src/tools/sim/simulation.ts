@@ -220,6 +220,15 @@ export class Simulation {
     this.#wire.deliverLate(message, envelope);
   }
 
+  /**
+   * Sends a copy of an earlier message as a new one, which can be dropped or delayed on its own.
+   *
+   * @internal
+   */
+  resend(envelope: Envelope): void {
+    this.#wire.send(envelope.from, envelope.incarnation, envelope);
+  }
+
   /** Loses the message with this id in the trace, unless it has already arrived. */
   dropMessage(message: number): void {
     this.#wire.drop(message);

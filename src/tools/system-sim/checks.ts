@@ -78,6 +78,11 @@ export class Checks {
     });
   }
 
+  /** The conditions of `sometimes` that have been true. */
+  get reached(): ReadonlySet<string> {
+    return this.#sometimes.reached;
+  }
+
   violate(name: 'invariant' | 'eventually', problem: string): void {
     this.#run.violate(name, problem, [...(this.#reads.get(name) ?? [])]);
   }

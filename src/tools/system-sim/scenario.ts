@@ -45,8 +45,8 @@ export interface SearchScenario extends Scenario {
 /** A scenario without random faults, for manual ones. Throws `USAGE` if a stub is missing. */
 export function calmScenario(system: SystemDefinition): Scenario {
   return scenarioOf(system, ({ sim }) => {
-    const { checks } = new SimulatedSystem(new SystemRun(sim, system, {}));
-    return { isDone: () => checks.problemOf('eventually') === undefined };
+    const simulated = new SimulatedSystem(new SystemRun(sim, system, {}));
+    return { simulated, isDone: () => simulated.checks.problemOf('eventually') === undefined };
   });
 }
 
@@ -64,7 +64,10 @@ export function searchScenario(system: SystemDefinition, tools: RunTools = {}): 
   };
 }
 
-type Goal = Pick<ScenarioRun, 'isDone' | 'counters'>;
+/** The runs of both scenarios have the simulated system, whose checks the playground shows. */
+export type SystemScenarioRun = ScenarioRun & { readonly simulated: SimulatedSystem };
+
+type Goal = Pick<SystemScenarioRun, 'isDone' | 'counters' | 'simulated'>;
 
 function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Scenario {
   assertStubs(system);
@@ -140,5 +143,5 @@ function startSearch({ sim, random }: World, system: SystemDefinition, tools: Ru
     linearizability?.check();
     return true;
   };
-  return { isDone, counters: () => run.coverage.counters() };
+  return { simulated, isDone, counters: () => run.coverage.counters() };
 }

@@ -186,6 +186,9 @@ export class SimulatedSystem {
         const step = { now: sim.now, before, event, after, effects };
         sim.kernel.narrator?.step(name, step);
         onStep(name, step);
+        if (sim.kernel.recorder === undefined) return;
+        const [from = null, to] = [before, after].map((it) => Object(it).value);
+        sim.kernel.record(name, { type: 'transition', event: event.type, from, to });
       },
     };
   }

@@ -1,6 +1,8 @@
 /** Describes the states, events and steps of a user's machines, with the user's own names. */
+
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
+import { builtInText } from '../../runtime/trace/readable-copy.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { CREATION } from '../../services/system/instance.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
@@ -33,7 +35,7 @@ export function fullText(value: unknown, depth = DEPTH_MAX): string {
   if ('toJSON' in value && typeof value.toJSON === 'function') return inner(value.toJSON());
   const entries = value instanceof Map ? [...value] : Object.entries(value);
   const fields = entries.map(([key, part]) => `${String(key)}: ${inner(part)}`);
-  return nameOfPeer(value) ?? `{${fields.join(', ')}}`;
+  return nameOfPeer(value) ?? builtInText(value) ?? `{${fields.join(', ')}}`;
 }
 
 function fieldList(fields: object): string {

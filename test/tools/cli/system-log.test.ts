@@ -12,9 +12,10 @@ test('a flood of steps is counted, and hides neither an emitted event nor the la
   const stream = { write: (text: string) => lines.push(text) } as never;
   const settings = { json: false, quiet: false, verbose: false, plain: true };
   const output = new Output({ stdout: stream, stderr: stream, env: {} }, settings);
-  const log = new SystemLog('app.ts', { actors: ['a'], families: [] }, output, () =>
-    t.fail('the actor has not finished'),
-  );
+  const log = new SystemLog('app.ts', { actors: ['a'], families: [] }, output, {
+    onEnd: () => t.fail('the actor has not finished'),
+    onException: () => {},
+  });
   const machine = createMachine({});
   for (let n = 1; n <= 900; n++)
     log.snapshot('a', machine.resolveState({ value: {}, context: { n } }));
@@ -44,7 +45,10 @@ test('after an edit, a restart names the error in the file, or the edited code',
   const file = relative('.', join(folder, 'app.js'));
   const written = statSync(join(folder, 'part.js')).ctimeMs;
   await until(() => Date.now() > written);
-  const log = new SystemLog(file, { actors: ['a'], families: [] }, output, () => {});
+  const log = new SystemLog(file, { actors: ['a'], families: [] }, output, {
+    onEnd: () => {},
+    onException: () => {},
+  });
   const loaded = { type: 'log', event: 'module_loaded', actor: 'a', level: 'debug' } as never;
   log.event(loaded);
   t.same(lines, []);

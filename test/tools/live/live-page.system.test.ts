@@ -54,6 +54,8 @@ test('live page: a client with the token sees the actors and can inject faults',
   await later.until(({ events }) => events.find((it) => it.type === 'state' && it.actor === 'b'));
   t.match(await line.do(5, { type: 'heal' }), { isError: false });
   t.ok(system.network.isUp('a', 'b'));
+  const request = { type: 'send', actor: 'a', key: '', event: 'go', fields: '' };
+  t.match(await line.do(60, { type: 'ask', request }), { isError: true, text: /does not accept/ });
   t.match(await line.do(6, { type: 'kill', actor: 'watcher' }), {
     isError: true,
     text: /no actor/,

@@ -5,9 +5,9 @@ import type { TraceBody, TraceHeader } from '../../../src/runtime/trace/record.j
 import { OperationLog } from '../../../src/tools/viz/live/operation-log.js';
 import { Attempts } from '../../../src/tools/viz/model/attempts.js';
 import { failoverOf } from '../../../src/tools/viz/model/failover.js';
-import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
+import { emptyPlayer, LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { workerText } from '../../../src/tools/viz/model/picture-text.js';
-import { Player } from '../../../src/tools/viz/model/player.js';
+import { DEFAULT_SETUP, Player } from '../../../src/tools/viz/model/player.js';
 import { raftNodeOf } from '../../../src/tools/viz/model/raft-node.js';
 import { Recording } from '../../../src/tools/viz/model/recording.js';
 import { operationRate } from '../../../src/tools/viz/model/throughput.js';
@@ -188,4 +188,51 @@ test('live player: a gap between samples does not raise the rate', async (t) => 
   recording.record(0, 'g1n1', replica('leader', 0));
   recording.record(7_000_000, 'g1n1', replica('leader', 700));
   t.equal(operationRate({ recording, position: 2, time: 7_000_000 }, recording.actors), 100);
+});
+
+test('live player: the replay of a log does not count as operations', async (t) => {
+  const recording = new Recording();
+  const log = {
+    firstIndex: 1,
+    lastIndex: 9_200,
+    baseTerm: 0,
+    runs: [
+      [1, 1],
+      [2, 9_000],
+    ],
+  };
+  const node = Object(new Player(DEFAULT_SETUP).recording.stateOf('n1', Infinity).snapshot).context;
+  const context = { ...node, currentTerm: 2, log: { ...node.log, ...log } };
+  // The replica replays as a follower, and goes on as the leader until it reaches its own term.
+  const samples = [
+    ['follower', 0],
+    ['leader', 4_000],
+    ['leader', 9_000],
+    ['leader', 9_150],
+  ] as const;
+  for (const [at, [role, appliedIndex]] of samples.entries()) {
+    const sample = replica(role, appliedIndex) as Extract<TraceBody, { type: 'state' }>;
+    const shown = { ...Object(sample.shown), appliedIndex };
+    recording.record(at * 500_000, 'g1n1', { ...sample, context, shown });
+  }
+  t.equal(operationRate({ recording, position: 4, time: 1_500_000 }, recording.actors), 300);
+});
+
+test('live player: the partitions of a family are one actor with their sum', async (t) => {
+  const player = emptyPlayer();
+  const { recording } = player;
+  const add = (partition: number, body: TraceBody): void =>
+    player.addEvents([{ at: 0, seq: 0, actor: `room partition ${partition}`, ...body }], 0);
+  const members = { total: 2, failed: 0, states: { open: 2 } };
+  for (const it of [1, 2])
+    add(it, { ...SAMPLE, machine: 'room', value: {}, shown: { type: 'system', members } });
+  const room = () => recording.stateOf('room', recording.length);
+  t.same(recording.actors, ['room']);
+  t.same(room().members, { total: 4, failed: 0, states: { open: 4 } });
+  for (const it of [1, 2]) add(it, KILLED);
+  t.equal(recording.marks.all.length, 1);
+  add(1, { type: 'restart', incarnation: 2 });
+  t.equal(room().status, 'down');
+  add(2, { type: 'restart', incarnation: 2 });
+  t.equal(room().status, 'up');
 });

@@ -1,60 +1,17 @@
 /** The visualizer for a user's system: in the playground, on threads, and as a recorded failure. */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
 import { ROOT } from '../../docs/documents.js';
 import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { conclave } from '../cli/child.js';
-import { projectWith } from '../cli/user-project.js';
 import { AWKWARD_SYSTEM, BROKEN_SYSTEM } from './awkward-system.js';
 import { inChromium, openBrowser, openPage } from './chromium.js';
 import { advance, click } from './controls.js';
+import { project, serve, shows } from './served-system.js';
 
 tap.setTimeout(300_000);
-
-const shows = (page: Page, selector: string, hasText: string | RegExp) =>
-  page.locator(selector, { hasText }).first().waitFor();
-
-function project(t: Test, source: string) {
-  const cwd = projectWith(t, { 'app.ts': source });
-  mkdirSync(join(cwd, 'tmp'));
-  return { cwd, env: { TMPDIR: join(cwd, 'tmp') } };
-}
-
-/** Opens the command's page once its output matches. `stop` interrupts the command. */
-async function serve(t: Test, line: string, ready: RegExp) {
-  const options = project(t, AWKWARD_SYSTEM);
-  let interrupt = (): void => {};
-  let announce = (_text: string): void => {};
-  const printed = new Promise<string>((resolve) => {
-    announce = resolve;
-  });
-  const ended = conclave(line.split(' '), {
-    ...options,
-    onStdout: (text, kill) => {
-      interrupt = () => kill('SIGINT');
-      if (ready.test(text)) announce(text);
-    },
-  });
-  t.teardown(() => interrupt());
-  const text = await Promise.race([
-    printed,
-    ended.then((it) => Promise.reject(new Error(it.stderr))),
-  ]);
-  const page = await openPage(t, await openBrowser(t), /http:\S+/.exec(text)?.[0]);
-  const stop = async (): Promise<void> => {
-    await page.close();
-    interrupt();
-    t.equal((await ended).code, 0);
-    const left = readdirSync(options.env.TMPDIR).filter((it) =>
-      /^conclave-(run|play|sim)/.test(it),
-    );
-    t.same(left, [], 'no temporary directory is left');
-  };
-  const save = (source: string): void => writeFileSync(join(options.cwd, 'app.ts'), source);
-  return { page, stop, save };
-}
 
 /** Checks the page at the end of the protocol. */
 async function checkViews(t: Test, page: Page): Promise<void> {
@@ -138,6 +95,7 @@ scaledTest(
       t,
       'playground app.ts --port 0 --no-open',
       /http:.*\n/,
+      AWKWARD_SYSTEM,
     );
     await page.click('[data-do="next message"]');
     await shows(page, '.message text', 'ping');
@@ -165,7 +123,12 @@ test(
   'the live view shows a protocol that ended before the browser connected',
   inChromium,
   async (t) => {
-    const { page, stop } = await serve(t, 'run app.ts --keep --http-port 0', /served/);
+    const { page, stop } = await serve(
+      t,
+      'run app.ts --keep --http-port 0',
+      /served/,
+      AWKWARD_SYSTEM,
+    );
     await checkViews(t, page);
     await page.reload();
     await killAndHeal(page);

@@ -66,7 +66,10 @@ export function workingReplicaBinding(
         logBytes: () => log.sizeBytes,
       });
       const { machine, selfCheck, watcherCount, ...work } = create(context, probe);
-      context.thread?.onShow(() => machine.show?.());
+      context.thread?.onShow(() => {
+        const shown = machine.show?.();
+        return shown && { ...shown, appliedIndex: replicated.lastApplied };
+      });
       const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);
       let allowanceBytes = 0;

@@ -1,11 +1,15 @@
 /** Records a run with its actors' states, for a visualizer that cannot run the scenario itself. */
 
 import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import type { Observation } from '../../../../actors/actor.js';
 import type { Address } from '../../../../actors/ports.js';
 import { plainCopy } from '../../../runtime/trace/plain-copy.js';
+import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import { MemoryRecorder, type Recorder, TRACE_VERSIONS } from '../../../runtime/trace/record.js';
-import { withChart } from '../../../runtime/trace/samples.js';
+import { NO_MEMBERS, withChart } from '../../../runtime/trace/samples.js';
+import { takenOf } from '../../../runtime/trace/taken.js';
 import type { Trace } from '../../../runtime/trace/trace-file.js';
+import { FAMILY_TAG } from '../../../services/system/partition.js';
 import { PreparedRun, type RunOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 
@@ -22,8 +26,12 @@ export function recordRun(options: RunOptions): Trace {
   const machines = new Map<Address, AnyStateMachine>();
   /** The payload of the message whose `send` event comes next. */
   let payload: string | undefined;
+  /** The step whose `transition` event comes next. */
+  let step: Observation | undefined;
   const record: Recorder['record'] = (at, actor, body) => {
-    recorder.record(at, actor, body.type === 'send' && payload ? { ...body, payload } : body);
+    const taken = body.type === 'transition' && step && takenOf(step.effects);
+    const more = body.type === 'send' ? payload && { payload } : taken && { taken };
+    recorder.record(at, actor, { ...body, ...more });
   };
   const watch = (sim: Simulation): void => {
     const { kernel } = sim;
@@ -41,14 +49,20 @@ export function recordRun(options: RunOptions): Trace {
     kernel.narrator = {
       say,
       afterEvent: () => {},
-      step: (actor, { after }) => {
-        // The trace has no place for the members of a family.
+      step: (address, observation) => {
+        step = observation;
+        const snapshot = observation.after as AnyMachineSnapshot;
+        const { value, machine } = snapshot;
+        // The address of a member starts with the name of its family.
+        const [actor = ''] = address.split('#');
         if (!sim.actorNames().includes(actor)) return;
-        const { value, context, machine } = after as AnyMachineSnapshot;
         if (recordsMachines) machines.set(actor, machine);
+        const context = (recordsMachines ? readableCopy : plainCopy)(snapshot.context) ?? null;
+        const isFamily = recordsMachines && snapshot.hasTag(FAMILY_TAG);
+        const shown = isFamily && { shown: { type: 'system', members: NO_MEMBERS } };
         const { incarnation } = sim.actor(actor);
-        const state = { value, context: plainCopy(context) ?? null, machine: machine.id };
-        kernel.record(actor, { type: 'state', incarnation, ...state });
+        const state = { value, context, machine: machine.id, ...shown };
+        kernel.record(address, { type: 'state', incarnation, ...state });
       },
     };
   };

@@ -33,6 +33,8 @@ export interface Hello {
   readonly hasCommands: boolean;
   /** True if the first events are the system's recent past, and not only its current state. */
   readonly hasHistory?: boolean;
+  /** True if the user can send events to the actors, and look up the members of families. */
+  readonly takesEvents?: boolean;
 }
 
 export type ToPage =

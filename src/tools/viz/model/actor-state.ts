@@ -1,6 +1,8 @@
 /** The state of an actor at one position in a recording. */
+
 import type { Micros } from '../../../../actors/ports.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import type { MemberCounts } from '../../../runtime/trace/samples.js';
 
 export interface ActorState {
   readonly status: 'up' | 'paused' | 'down';
@@ -18,6 +20,10 @@ export interface ActorState {
   readonly remains: unknown;
   /** How far the actor's clock is ahead of the system clock. */
   readonly clockAheadMicros: Micros;
+  /** Set for a family. */
+  readonly members?: MemberCounts;
+  /** The last exception, even if the actor has restarted since. */
+  readonly exception?: string;
 }
 
 export const NOT_STARTED: ActorState = {

@@ -2,6 +2,7 @@
 
 import type { Address } from '../../../../actors/ports.js';
 import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
+import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
@@ -11,6 +12,7 @@ import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import { coordinatorAt, type Moment } from './reach.js';
 import type { ChartSource, Recording } from './recording.js';
 import type { Move } from './step-moves.js';
+import { numberText } from './system-text.js';
 import { shortTaskName, tasksOf } from './tasks.js';
 
 /** The actor, task or shard whose chart is shown. */
@@ -28,6 +30,8 @@ export interface Instance {
   readonly label: string;
   /** Null while the instance is down or starting. */
   readonly value: StateValue | null;
+  /** For the count of a family's members in one state, that state's path. It replaces `value`. */
+  readonly path?: string;
   /** The index of the badge's colour: a term, a group id, or a kind of task. 0 is grey. */
   readonly colour: number;
   readonly isSelected: boolean;
@@ -39,6 +43,8 @@ export interface Scene {
   readonly instances: readonly Instance[];
   /** The latest state changes of the selected instances, or of all of them. Newest first. */
   readonly changes: readonly Change[];
+  /** For a user's machine, its actors and families. The chart reserves space for their badges. */
+  readonly actors?: readonly Address[];
 }
 
 export interface Change extends Move {
@@ -46,10 +52,14 @@ export interface Change extends Move {
   readonly position: number;
   /** The simulator step that made the change. Undefined for a sample. */
   readonly step: number | undefined;
+  /** True if the chart must not show a guard that it has only inferred. */
+  readonly isExact: boolean;
 }
 
 /** The number of changes per instance that are searched for one that the drawing shows. */
 const CHANGES_MAX = 24;
+/** A title lists at most this many actors. */
+const NAMED_MAX = 3;
 /** Badge colours for map and reduce tasks, which match the Gantt chart. */
 const TASK_COLOURS = { map: 1, reduce: 3 } as const;
 
@@ -87,19 +97,51 @@ function actorScene(moment: Moment, actor: Address, isSelected: boolean): Scene 
   return { chart, title: isSelected ? own : all, instances, changes };
 }
 
-/** Shows one machine of a user's system. A machine without an id is named after its actors. */
+/** Shows one machine of a user's system. */
 export function machineScene({ recording, position }: Moment, subject: Subject): Scene {
   const { actor = '', isSelected = false } = subject.type === 'actor' ? subject : {};
   const chart = recording.chartOf(actor);
   const colour = chartColourOf(recording, actor);
   const peers = recording.actors.filter((name) => recording.chartOf(name) === chart);
-  const instances = peers.map((name): Instance => {
+  const actors = peers.map((name): Instance => {
     const { value } = recording.stateOf(name, position);
     const label = recording.nameOf(name);
     return { name, label, value, colour, isSelected: isSelected && name === actor };
   });
-  const title = chart === undefined || chart.id === ANONYMOUS_ID ? peers.join(', ') : chart.id;
-  return { chart, title, instances, changes: changesOf(recording, instances, position) };
+  const instances = actors.flatMap((it) => {
+    const { members } = recording.stateOf(it.name, position);
+    if (members === undefined || it.value === null) return [it];
+    const counts = Object.entries(members.states).filter(([, count]) => count > 0);
+    return counts.map(([path, count]) => ({ ...it, path, label: countLabel(it.label, count) }));
+  });
+  const title = machineTitle(recording, peers);
+  return {
+    chart,
+    title,
+    instances,
+    changes: changesOf(recording, actors, position),
+    actors: peers,
+  };
+}
+
+/** The badge for the members of a family that are in one state. */
+export function countLabel(family: string, count: number): string {
+  return `${numberText(count)} × ${family}`;
+}
+
+/** `actors` run one machine. A machine without an id is named after them. */
+export function machineTitle(recording: Recording, actors: readonly Address[]): string {
+  const { id = ANONYMOUS_ID } = recording.chartOf(actors[0] ?? '') ?? {};
+  if (id !== ANONYMOUS_ID) return id;
+  return actors.length > NAMED_MAX
+    ? `${actors[0]} and ${actors.length - 1} more`
+    : actors.join(', ');
+}
+
+/** Returns the paths of the states in which the instance has a badge. The root's path is empty. */
+export function pathsOf({ value, path }: Instance): string[] {
+  if (path !== undefined) return [path];
+  return value === null ? [] : ['', ...activePaths(value)];
 }
 
 function taskScene({ recording, position }: Moment, selected: readonly string[]): Scene {
@@ -138,12 +180,16 @@ function changesOf(
 ): Change[] {
   const selected = instances.filter(({ isSelected }) => isSelected);
   const changes: Change[] = [];
+  // The guards of a user's machine are unknown, so two states do not show which one was true.
+  const isExact = recording.builtInActors.length === 0;
   for (const { name, label } of selected.length > 0 ? selected : instances) {
     let left = CHANGES_MAX;
     for (const [at, move] of recording.moves.before(name, position)) {
-      if (move.from === null || move.to === null || left-- === 0) break;
+      // The start of an actor counts only if it took eventless transitions.
+      if ((move.from === null && !move.taken) || move.to === null || left-- === 0) break;
       const step = recording.isSimulated ? recording.stepOf(at) : undefined;
-      changes.push({ ...move, label, position: at, step });
+      changes.push({ ...move, label: move.member ?? label, position: at, step, isExact });
+      if (move.from === null) break;
     }
   }
   return changes.sort((a, b) => b.position - a.position);

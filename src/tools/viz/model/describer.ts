@@ -2,8 +2,10 @@
  * Names and describes the actors of a run. A run shows either Conclave's own protocols or a user's
  * system, and each of these subjects has one describer. `page/presentation.ts` says how to draw it.
  */
+
 import type { Address } from '../../../../actors/ports.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
+import { memberOf } from '../../../services/system/addresses.js';
 import { type EventGroup, eventText, groupOf, stateText } from './describe.js';
 import { faultText } from './fault-text.js';
 import { isJobActor, shortName } from './groups.js';
@@ -20,6 +22,8 @@ export interface ActorDescriber {
   protocolOf(actor: Address): 'raft' | 'mapreduce' | undefined;
   /** Returns the display name of an actor or a client. */
   nameOf(name: Address): string;
+  /** Returns the actor that is drawn for an address: the family for a member's. */
+  actorOf(address: Address): Address;
   stateText(value: StateValue): string;
   /** Describes an event that is not about a message. */
   eventText(event: TraceEvent): string;
@@ -35,6 +39,7 @@ export const BUILT_IN: ActorDescriber = {
   isNarrated: false,
   protocolOf: (actor) => (isJobActor(actor) ? 'mapreduce' : 'raft'),
   nameOf: shortName,
+  actorOf: (address) => address,
   stateText,
   eventText,
   groupOf,
@@ -50,6 +55,7 @@ export const USER_SYSTEM: ActorDescriber = {
   isNarrated: true,
   protocolOf: () => undefined,
   nameOf: (name) => abbreviate(name, NAME_CHARS_MAX),
+  actorOf: (address) => memberOf(address)?.family ?? address,
   stateText: statesText,
   eventText: (event) => (event.type === 'transition' ? transitionText(event) : eventText(event)),
   groupOf: (event) => {

@@ -118,7 +118,7 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   // The row of the step that handles the message covers its delivery.
   if (event.type === 'deliver' && recording.flights.find(event.message, at + 1)?.isOwn)
     return false;
-  if (actor !== undefined && event.actor !== actor) return false;
+  if (actor !== undefined && recording.describer.actorOf(event.actor) !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
   const actorName = `${event.actor} ${shortName(event.actor)}`;

@@ -9,10 +9,11 @@ import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
 import { isSystemActor } from '../../../runtime/trace/samples.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
-import { HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
+import { type BrowserRequest, HEARTBEAT_MS, REAL_LINKS } from '../live/protocol.js';
 import { USER_SYSTEM } from './describer.js';
 import { type Flight, isLostAtOnce, isRare } from './flights.js';
 import { isJobActor } from './groups.js';
+import { PartitionMerger } from './partitions.js';
 import { type ActionType, Playback } from './playback.js';
 import { isCoordinator } from './tasks.js';
 import { countText } from './words.js';
@@ -37,9 +38,11 @@ export interface LiveConnection {
   /** True if the user can start a demo MapReduce job. */
   readonly hasJob: boolean;
   readonly hasCommands: boolean;
+  /** See `Hello.takesEvents`. */
+  readonly takesEvents?: boolean;
   readonly act: (action: SimAction) => void;
-  /** Sends a command line to the store as an ordinary client. Resolves with the reply. */
-  readonly command: (line: string) => Promise<CommandReply>;
+  /** Sends a command line or an action. Resolves with the reply or an error, and never rejects. */
+  readonly request: (request: BrowserRequest) => Promise<CommandReply>;
 }
 
 export interface CommandReply {
@@ -66,6 +69,7 @@ export class LivePlayer extends Playback {
   #reportedAt: Micros = 0;
   #isFollowing: boolean;
   readonly #operations = new OperationLog();
+  readonly #partitions = new PartitionMerger();
   #histories: Histories | undefined;
   /** When the last client operation was received, on the browser's clock. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
@@ -87,7 +91,10 @@ export class LivePlayer extends Playback {
     if (events.some((it) => it.type === 'state' && isSystemActor(it.shown))) {
       this.recording.describer = USER_SYSTEM;
     }
-    for (const event of events) this.recording.add(event);
+    for (const event of events) {
+      const merged = this.#partitions.merge(event);
+      if (merged !== undefined) this.recording.add(merged);
+    }
     this.#reportedAt = now;
     const ahead = now - this.#options.now() * 1000;
     // The fastest delivery gives the best estimate. A large jump (a clock change or a reconnect)

@@ -18,8 +18,8 @@ export class Moves {
 
   /** Records a transition of an actor or a task. */
   noteStep(name: string, position: number, move: Move): void {
-    const { from, to, isReentered } = move;
-    if (isReentered || !isSameValue(from, to)) this.#trackOf(name).append(position, move);
+    const { from, to, isReentered, taken } = move;
+    if (isReentered || taken || !isSameValue(from, to)) this.#trackOf(name).append(position, move);
   }
 
   /** Records an actor's snapshot. On threads, the steps that led to it may have been dropped. */
@@ -85,6 +85,6 @@ export function copyName(shard: number, gid: number): string {
   return `shard ${shard} in group ${gid}`;
 }
 
-function isSameValue(a: StateValue | null, b: StateValue | null): boolean {
+export function isSameValue(a: StateValue | null, b: StateValue | null): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

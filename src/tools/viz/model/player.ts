@@ -28,6 +28,7 @@ import {
   scenarioOf,
   testOf,
 } from './scenarios.js';
+import type { ControlledRun } from './system-controls.js';
 
 /** The options that define a run, apart from the user's actions. */
 export type Setup = Pick<
@@ -243,8 +244,13 @@ export class Player extends Playback {
     return goesOn;
   }
 
-  /** Records the state that changes without a trace event: link faults, data and shards. */
+  /** Records the state that changes without a trace event: link faults, checks, data and shards. */
   #recordUntraced(session = this.#session): void {
+    const { checks, isMuted } = this.recording;
+    const states = isMuted ? undefined : (session.run as ControlledRun).checkStates?.();
+    if (states && JSON.stringify(states) !== JSON.stringify(checks.last)) {
+      checks.set(this.recording.length, states);
+    }
     this.recording.recordLinks();
     this.recording.noteData(session.run.data?.());
     this.recording.notePicture((session.run as PicturedRun).picture?.());

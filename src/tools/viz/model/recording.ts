@@ -14,6 +14,8 @@ import type { Address, Micros } from '../../../../actors/ports.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
+import { membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
+import { FAMILY_TAG } from '../../../services/system/partition.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { ShardMove } from '../../sim/kernel.js';
@@ -29,6 +31,7 @@ import { groupPrefix } from './groups.js';
 import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
+import { type MemberState, Members } from './members.js';
 import { Moves } from './moves.js';
 import { OwnSteps } from './own-steps.js';
 import { isProbeTraffic } from './probes.js';
@@ -36,8 +39,9 @@ import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
-import { actorMoves, taskMoves } from './step-moves.js';
+import { actorMove, taskMoves } from './step-moves.js';
 import { StepScale } from './step-scale.js';
+import type { CheckState } from './system-controls.js';
 import { eventTypeOf } from './system-text.js';
 import { isCoordinator, isWorker } from './tasks.js';
 import { ThreadShards } from './thread-shards.js';
@@ -61,6 +65,9 @@ export class Recording implements Recorder {
   readonly servers = new Servers();
   readonly moves = new Moves();
   readonly ownSteps = new OwnSteps();
+  readonly members = new Members();
+  /** The checks of a user's system. Only the playground runs them. */
+  readonly checks = new Track<readonly CheckState[]>();
   describer: ActorDescriber = BUILT_IN;
   /** Filled only if the describer's timeline is in steps. */
   readonly stepScale = new StepScale();
@@ -188,7 +195,8 @@ export class Recording implements Recorder {
       for (const name of [event.from, event.to]) this.#addName(name);
       const flight = this.flights.event(event, position);
       if (flight !== undefined) this.#sent(flight);
-    } else this.#happened(event, position);
+    } else if (this.describer.actorOf(event.actor) === event.actor) this.#happened(event, position);
+    else this.#happenedToMember(event, position);
   }
 
   /** Records the simulator's link faults if they have changed. */
@@ -318,9 +326,9 @@ export class Recording implements Recorder {
 
   /** The data that is indexed by position. */
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
-    const { flights, marks, moves } = this;
-    const untraced = [this.#links, this.#shards, this.#data, this.#pictures];
-    return [flights, marks, moves, this.stepScale, ...untraced, ...this.#tracks.values()];
+    const { flights, marks, moves, members } = this;
+    const untraced = [this.#links, this.#shards, this.#data, this.#pictures, this.checks];
+    return [flights, marks, moves, members, this.stepScale, ...untraced, ...this.#tracks.values()];
   }
 
   #isBuiltIn(actor: Address): boolean {
@@ -379,6 +387,7 @@ export class Recording implements Recorder {
       case 'exit':
         this.#exited(actor, event.reason === 'stopped', position);
         if (this.#sim === undefined) this.flights.receiverDied(actor, event.at, position);
+        if (event.reason === 'failed') this.#threw(actor, position, event.error);
         break;
       case 'server':
         this.#serverChanged(event, position);
@@ -412,12 +421,35 @@ export class Recording implements Recorder {
         }
         break;
       case 'log':
+        if (event.level === 'error') this.#threw(actor, position, event.message);
         if (event.fields?.['outcome'] !== undefined) {
           this.#mark('answer', event, position, event.message);
         }
         break;
       default:
     }
+  }
+
+  #happenedToMember(event: TraceEvent, position: number): void {
+    const { actor: member } = event;
+    const family = this.describer.actorOf(member);
+    const step = this.#sim && this.#step;
+    const note = (state: MemberState): void => {
+      const before = this.stateOf(family, position);
+      const members = this.members.note(member, position, state, before);
+      if (members !== before.members) this.#set(family, position, { members });
+    };
+    if (event.type === 'state') note(event);
+    if (event.type !== 'transition') return;
+    this.moves.noteStep(family, position, { ...(step ? actorMove(event, step) : event), member });
+    if (step) note(step.after as MemberState);
+  }
+
+  /** `conclave run` reports a crash a second time, with its file and line. That report stays. */
+  #threw(actor: Address, position: number, exception: string | undefined): void {
+    const known = this.#tracks.get(actor)?.last?.exception;
+    if (this.#isBuiltIn(actor) || !exception || known?.includes(exception)) return;
+    this.#set(actor, position, { exception });
   }
 
   #serverChanged(event: ServerEvent, position: number): void {
@@ -455,7 +487,7 @@ export class Recording implements Recorder {
     const clock = sim.actor(actor).clock.now();
     this.ownSteps.recorded(event);
     const step = this.#step as Observation;
-    for (const move of actorMoves(event, step)) this.moves.noteStep(actor, position, move);
+    this.moves.noteStep(actor, position, actorMove(event, step));
     if (this.#isJobCoordinator(actor)) {
       for (const [task, move] of taskMoves(step)) this.moves.noteStep(task, position, move);
     }
@@ -464,6 +496,7 @@ export class Recording implements Recorder {
       const { machine } = snapshot as AnyMachineSnapshot;
       this.#noteChart(actor, machine.id, JSON.stringify(chartModel(machine)));
     }
+    if (isFamily(snapshot)) this.#set(actor, position, { members: NO_MEMBERS });
     const previous = this.#tracks.get(actor)?.last?.snapshot;
     const own = isOwnSnapshot(previous) ? previous.ownRaft : undefined;
     if (isOwnSnapshot(snapshot))
@@ -500,6 +533,9 @@ export class Recording implements Recorder {
   #sampled(event: Extract<TraceEvent, { type: 'state' }>, position: number): void {
     const { actor, incarnation, machine, value, context, shown, clockAheadMicros = 0 } = event;
     const before = this.#tracks.get(actor)?.last ?? NOT_STARTED;
+    const members = membersIn(shown);
+    // A partition may report while another one keeps the family down.
+    if (members !== undefined) this.#set(actor, position, { members });
     // Ignore stale samples, unless the actor stopped normally: a new actor may then reuse its name.
     if (!before.hasStopped) {
       if (incarnation < before.incarnation) return;
@@ -507,7 +543,10 @@ export class Recording implements Recorder {
     }
     this.#addName(actor);
     const snapshot = { value, context, machine: { id: machine }, shown };
-    this.moves.noteSnapshot(actor, position, this.#isBuiltIn(actor) ? snapshot : { value });
+    // The moves of a family are those of its members.
+    if (members === undefined) {
+      this.moves.noteSnapshot(actor, position, this.#isBuiltIn(actor) ? snapshot : { value });
+    }
     const status = before.status === 'down' ? 'up' : before.status;
     const lifecycle = { status, hasStopped: false, incarnation };
     this.#set(actor, position, {
@@ -523,7 +562,7 @@ export class Recording implements Recorder {
       before.value === null ? undefined : roleOf(before.value),
       snapshot,
     );
-    const shards = this.#threadShards.note(actor, shown, roleOf(value) === 'leader');
+    const shards = this.#threadShards.note(actor, snapshot);
     if (shards !== undefined) this.#setShards(position, shards);
   }
 
@@ -583,6 +622,10 @@ export class Recording implements Recorder {
     this.#shards.set(position, overview);
     this.moves.noteShards(position, overview, this.#shardMoves.splice(0));
   }
+}
+
+function isFamily(snapshot: unknown): boolean {
+  return (snapshot as Partial<AnyMachineSnapshot>).tags?.has?.(FAMILY_TAG) === true;
 }
 
 /** Identifies a chart. Two sources of the same chart are the same object. */

@@ -9,14 +9,12 @@ import { textOf } from './message-text.js';
 import type { Player } from './player.js';
 
 export interface RepeatableRun extends DrivenRun {
-  /** Describes each dropped or delayed message, by its number. An edit changes those numbers. */
+  /** Describes each message that an action names, by its number. An edit changes those numbers. */
   readonly messages: Readonly<Record<number, string>>;
 }
 
 export function repeatableRun({ session, recording }: Player): RepeatableRun {
-  const chosen = session.actions.flatMap(({ action }) =>
-    'message' in action ? action.message : [],
-  );
+  const chosen = session.actions.map(({ action }) => messageIn(action));
   const flights = recording.flights.all.filter(({ message }) => chosen.includes(message));
   const messages = Object.fromEntries(flights.map((it) => [it.message, describe(it)]));
   return { ...session.driven, messages };
@@ -39,19 +37,28 @@ export function rerun(player: Player, { actions, end, messages }: RepeatableRun)
   return refused;
 }
 
-/** Aims a drop or a delay at the same message in the new run. Throws if that is not in flight. */
+/** Aims an action at the same message in the new run. Throws if that is not in flight. */
 function renumbered(
   { recording: { flights }, position }: Player,
   action: SimAction,
   messages: RepeatableRun['messages'],
 ): SimAction {
-  if (!('message' in action)) return action;
+  const chosen = messageIn(action);
+  if (chosen === undefined) return action;
   const alike = flights.all.filter((it) => {
-    return !flights.hasEnded(it, position) && describe(it) === messages[action.message];
+    return !flights.hasEnded(it, position) && describe(it) === messages[chosen];
   });
-  const found = alike.find(({ message }) => message === action.message) ?? alike.at(-1);
+  const found = alike.find(({ message }) => message === chosen) ?? alike.at(-1);
   if (found === undefined) throw new RangeError('the message is not in flight');
-  return { ...action, message: found.message };
+  const { message } = found;
+  if (action.type === 'ask') return { ...action, request: { ...action.request, message } };
+  return { ...action, message } as SimAction;
+}
+
+/** Returns the number of the message that the action drops, delays or duplicates. */
+function messageIn(action: SimAction): number | undefined {
+  if (action.type !== 'ask') return 'message' in action ? action.message : undefined;
+  return action.request.type === 'duplicate' ? Number(action.request['message']) : undefined;
 }
 
 function describe(flight: Flight): string {

@@ -1,4 +1,5 @@
 /** The scenarios that the visualizer can run: the built-in ones, and those of a user's code. */
+
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import {
@@ -14,6 +15,7 @@ import { OWN_RAFT } from '../../labs/own/own-bed.js';
 import { isGoCode, type UserCode, userRaft } from '../../labs/user-raft.js';
 import type { Scenario } from '../../sim/index.js';
 import { calmScenario, searchScenario } from '../../system-sim/scenario.js';
+import { withControls } from './system-controls.js';
 
 interface LoadedRaft {
   /** The name of the user's file. */
@@ -58,7 +60,8 @@ function systemScenario(name: string): Scenario {
     const advice = "start 'conclave playground' with its file";
     throw new ConclaveError('INPUT', `this run needs your own system; ${advice}`);
   }
-  return { ...(name === SYSTEM.calm ? calmScenario : searchScenario)(system.definition), name };
+  const scenario = (name === SYSTEM.calm ? calmScenario : searchScenario)(system.definition);
+  return { ...withControls(scenario, system.definition), name };
 }
 
 /** True for a scenario that runs a user's Raft or system. */

@@ -7,8 +7,8 @@ import type { AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
 import type { Observation } from '../../../../actors/actor.js';
 import type { JobContext, JobEvent } from '../../../../machines/mapreduce/job-state.js';
 import type { TaskState } from '../../../../machines/mapreduce/task.js';
-import type { StateValue } from '../../../runtime/trace/record.js';
-import type { Effect } from '../../../services/system/stepper.js';
+import type { StateValue, TakenTransitions } from '../../../runtime/trace/record.js';
+import { takenOf } from '../../../runtime/trace/taken.js';
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
 import { raftNodeOf } from './raft-node.js';
 
@@ -24,19 +24,17 @@ export interface Move {
   readonly isReentered?: boolean;
   /** A more exact cause than the label of the arrow. */
   readonly reason?: string;
+  /** The exact transitions. Without them, the chart infers the arrows from the states. */
+  readonly taken?: readonly TakenTransitions[];
+  /** In the history of a family, the address of the member that has moved. */
+  readonly member?: string;
 }
 
-/** `whole` is the step as the trace has it. Only a user's actors report microsteps. */
-export function actorMoves(whole: Move, step: Observation): Move[] {
-  if (whole.from === null) return [whole];
-  const microsteps = (step.effects as readonly Effect[]).filter((it) => it.type === 'microstep');
-  if (microsteps.length === 0) return [{ ...whole, isReentered: repeatsElection(step) }];
-  return microsteps.map(({ snapshot, transitions }, at) => ({
-    from: microsteps[at - 1]?.snapshot.value ?? whole.from,
-    to: snapshot.value,
-    event: transitions[0]?.eventType,
-    isReentered: transitions.some(hasTarget),
-  }));
+/** `whole` is the step as the trace has it. Only a user's actors report their transitions. */
+export function actorMove(whole: Move, step: Observation): Move {
+  const taken = takenOf(step.effects);
+  if (taken !== undefined) return { ...whole, taken };
+  return whole.from === null ? whole : { ...whole, isReentered: repeatsElection(step) };
 }
 
 function hasTarget({ target }: AnyTransitionDefinition): boolean {

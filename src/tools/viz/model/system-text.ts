@@ -2,7 +2,9 @@
 
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
+import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
+import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import { decodeMessage, labelOf } from '../../../services/system/messages.js';
 import { eventName, eventText, stateText, valueText } from '../../system-sim/words.js';
 import type { ActorState } from './actor-state.js';
@@ -14,10 +16,30 @@ export function statesText(value: StateValue): string {
   return stateText({ value, context: {} } as AnyMachineSnapshot);
 }
 
-export function statusText({ status, value, incarnation, hasStopped }: ActorState): string {
+export function statusText({
+  status,
+  value,
+  incarnation,
+  hasStopped,
+  members,
+}: ActorState): string {
   if (status === 'down' && incarnation > 0) return hasStopped ? 'stopped' : 'down';
   if (value === null) return 'starting';
-  return status === 'paused' ? `paused in ${statesText(value)}` : statesText(value);
+  if (members === undefined) return (status === 'paused' ? 'paused in ' : '') + statesText(value);
+  const count = `${numberText(members.total)} ${members.total === 1 ? 'member' : 'members'}`;
+  return status === 'paused' ? `paused with ${count}` : count;
+}
+
+export function numberText(count: number): string {
+  return count.toLocaleString('en-US');
+}
+
+/** Lists the number of a family's members in each state. */
+export function memberFieldsOf({ states, failed }: MemberCounts): Field[] {
+  const counts = [...Object.entries(states), ['crashed for good', failed] as const];
+  return counts
+    .filter(([path, count]) => path && count)
+    .map(([path, it]) => [path, numberText(it)]);
 }
 
 export function transitionText(step: Extract<TraceEvent, { type: 'transition' }>): string {
@@ -27,9 +49,10 @@ export function transitionText(step: Extract<TraceEvent, { type: 'transition' }>
   return `${eventName(step.event)}: ${from === to ? `stays in ${to}` : `${from} → ${to}`}`;
 }
 
-/** Lists the fields of a context or an event. */
-export function fieldsOf(value: unknown): Field[] {
-  return Object.entries(value ?? {}).map(([name, field]) => [name, valueText(field)]);
+/** Lists the fields of a context or an event, from the result of `readableCopy`. */
+export function fieldsOf(copy: unknown): Field[] {
+  if (copy === null) return [['context', 'not recorded']];
+  return Object.entries(copy ?? {}).map(([name, field]) => [name, valueText(field)]);
 }
 
 /** A busy system records some messages without their payload, and a large one only in part. */
@@ -40,17 +63,23 @@ export function eventTypeOf({ payload }: Flight): string {
 export function eventFieldsOf({ payload }: Flight): Field[] {
   const message = payload && decodeMessage(payload);
   if (message === undefined) return [['fields', 'not recorded']];
-  return fieldsOf(message.event).filter(([name]) => name !== 'type');
+  return fieldsOf(readableCopy(message.event)).filter(([name]) => name !== 'type');
 }
 
 /** For example `vote(ok true)`, as in the story of a failure. */
 export function flightText(flight: Flight): string {
   const message = flight.payload && decodeMessage(flight.payload);
-  return message ? eventText(message.event) : `${eventTypeOf(flight)}(…)`;
+  if (!message) return `${eventTypeOf(flight)}(…)`;
+  return eventText({ ...Object(readableCopy(message.event)), type: message.event.type });
 }
 
 /** Shortens the middle of a name, because the names of peers usually differ at the end. */
 export function abbreviate(name: Address, length: number): string {
   const end = Math.min(4, Math.floor(length / 2));
   return name.length <= length ? name : `${name.slice(0, length - end - 1)}…${name.slice(-end)}`;
+}
+
+/** Returns an actor's context as bounded data. A sample from a thread already has that form. */
+export function contextData(context: unknown, { isSimulated }: { isSimulated: boolean }): unknown {
+  return isSimulated ? readableCopy(context) : context;
 }

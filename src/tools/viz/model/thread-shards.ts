@@ -3,26 +3,35 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { ShownController } from '../../../../actors/shards/controller-machine.js';
 import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
+import { termAt } from '../../../../machines/raft/log-metadata.js';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { ShardsOverview } from '../../../../machines/shards/overview.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+import { raftNodeOf, roleOf } from './raft-node.js';
 
 type Shown = ShownController | ShownGroup;
+
+interface ReplicaSample {
+  readonly value: StateValue;
+  readonly shown?: unknown;
+}
 
 export class ThreadShards {
   #controller: ShownController | undefined;
   readonly #groups = new Map<GroupId, ShownGroup>();
   readonly #servers = new Map<GroupId, readonly Address[]>();
+  /** The replicas whose latest sample passes `servesClients`. */
+  readonly #serving = new Set<Address>();
   /** The latest sample of each replica. */
   readonly #samples = new Map<Address, ShownGroup>();
   /** The operations on each shard, under all of its leaders. */
   readonly #operations: number[] = [];
 
   /** Applies a sample and returns the new overview, if any. A leader's sample takes precedence. */
-  note(actor: Address, value: unknown, isLeader: boolean): ShardsOverview | undefined {
-    const shown = value as Shown | undefined;
+  note(actor: Address, sample: ReplicaSample): ShardsOverview | undefined {
+    const shown = sample.shown as Shown | undefined;
     if (shown?.type === 'controller') this.#updateController(shown);
-    else if (shown?.type !== 'group' || !this.#updateGroup(actor, shown, isLeader))
-      return undefined;
+    else if (shown?.type !== 'group' || !this.#updateGroup(actor, shown, sample)) return undefined;
     return this.#view();
   }
 
@@ -35,10 +44,12 @@ export class ThreadShards {
     for (const { gid, servers } of newest.groups) this.#servers.set(gid, servers);
   }
 
-  #updateGroup(actor: Address, shown: ShownGroup, isLeader: boolean): boolean {
+  #updateGroup(actor: Address, shown: ShownGroup, sample: ReplicaSample): boolean {
+    const isLeader = roleOf(sample.value) === 'leader';
     const { gid, configuration } = shown;
     const known = this.#groups.get(gid);
-    const before = this.#samples.get(actor)?.shards;
+    const before = this.#serving.delete(actor) ? this.#samples.get(actor)?.shards : undefined;
+    if (servesClients(sample)) this.#serving.add(actor);
     this.#samples.set(actor, shown);
     // A leader that is cut off, or has just restarted, can be behind the other replicas.
     const newest = known?.configuration ?? -1;
@@ -78,6 +89,18 @@ export class ThreadShards {
       }),
     };
   }
+}
+
+/**
+ * Whether the replica's counters grow only through clients from this sample on. A replica also
+ * counts the entries that it replays, and a leader has done so once it applies one of its own term.
+ */
+export function servesClients(sample: unknown): boolean {
+  const { value, shown } = Object(sample);
+  if (roleOf(value) !== 'leader') return false;
+  const node = raftNodeOf(sample);
+  if (node === undefined) return true;
+  return termAt(node.context.log, shown?.appliedIndex ?? node.commitIndex) === node.term;
 }
 
 type Counter = Pick<ShownGroup['shards'][number], 'shard' | 'operations'>;

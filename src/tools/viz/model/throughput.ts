@@ -4,7 +4,7 @@ import type { ShownGroup } from '../../../../actors/shards/group-machine.js';
 import type { ActorState } from './actor-state.js';
 import { raftNodeOf, roleOf } from './raft-node.js';
 import type { Moment } from './reach.js';
-import { operationsSince } from './thread-shards.js';
+import { operationsSince, servesClients } from './thread-shards.js';
 
 /** The number of operations between two samples of a leader. */
 export interface LoadInterval {
@@ -35,7 +35,8 @@ export function loadSince(
         // A sleeping leader is not sampled, so its last sample can be much older than the load.
         const wasAsleep = raftNodeOf(state.snapshot)?.context.isAsleep;
         const start = wasAsleep ? Math.max(from, to - WINDOW_MICROS) : from;
-        intervals.push({ from: start, to, count: operationsBetween(state, later) });
+        const count = operationsBetween(state, later);
+        if (servesClients(state.snapshot)) intervals.push({ from: start, to, count });
       }
       if (recording.timeOf(at) < since) break;
       later = roleOf(state.value) === 'leader' ? state : undefined;

@@ -26,6 +26,7 @@ import {
   shardsOf,
   write,
 } from './shard-actions.js';
+import { sendButton } from './system-actions.js';
 
 /** CSS classes that are added one at a time until the buttons fit. */
 const TIGHTER = ['keyless', 'tight', 'hintless'] as const;
@@ -225,6 +226,7 @@ function actorActions(app: App, actor: string): HTMLElement[] {
   const hasRequests = canPropose(app) && !isKeyValueLab(app);
   return [
     h('b', { class: 'subject' }, actor),
+    ...sendButton(app, actor),
     action(status === 'down' ? 'restart' : 'kill', 'K', toggleKilled),
     action(status === 'paused' ? 'resume' : 'pause', 'P', togglePause),
     action(isIsolated(app.player, actor) ? 'reconnect' : 'isolate', 'I', toggleIsolation),
@@ -398,5 +400,9 @@ export function makeLeader(app: App, target: string): void {
 }
 
 export function timeOut(app: App, actor: string): void {
-  app.act(presentationOf(app).timeoutOf(actor));
+  const refusal = app.player.refusalOf('jump');
+  if (refusal !== undefined) app.notify(refusal);
+  else app.act(presentationOf(app).timeoutOf(actor));
+  // A paced run shows the timer's step at once, even during a pause.
+  if (app.simulated?.isPaced) app.simulated.advance(0);
 }

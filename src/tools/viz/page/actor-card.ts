@@ -1,58 +1,121 @@
-/** Draws one actor of a user's system in the cluster, as a card with its name and its state. */
+/** Draws an actor or a family of a user's system as a card with its name and its state. */
+
+import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
+import type { Size } from '../../charts/geometry.js';
 import type { ActorState } from '../model/actor-state.js';
 import { chartColourOf } from '../model/chart-source.js';
+import type { Recording } from '../model/recording.js';
 import { abbreviate, statusText } from '../model/system-text.js';
 import type { App } from './app.js';
-import { boxOf, type Place } from './cluster-layout.js';
+import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
 import { asButton, s, set, setText } from './dom.js';
+import { textWidth } from './text-width.js';
 
-const HEIGHT = 40;
-/** The average widths of a letter. */
-const LETTER = { name: 7.6, state: 6.6 };
+const HEIGHT = 36;
+/** A longer name or state is cut. */
+const WIDTH = { min: 72, max: 200, padding: 14 };
+const STATE_PIXELS = 11;
+
+/** Returns the size at which a card holds any name and any state, so that it never changes. */
+export function cardSizeOf(recording: Recording): Size {
+  const { actors, endpoints, length } = recording;
+  const charts = new Set(actors.flatMap((it) => recording.chartOf(it)?.text ?? []));
+  const states = [...charts].flatMap(stateKeysOf);
+  if (actors.some((it) => recording.stateOf(it, length).members)) states.push('10,000 members');
+  const widths = [
+    ...[...actors, ...endpoints].map((it) => textWidth(it)),
+    ...states.map((it) => textWidth(it, STATE_PIXELS)),
+  ];
+  const width = Math.ceil(Math.max(...widths) + WIDTH.padding);
+  return { width: Math.min(WIDTH.max, Math.max(WIDTH.min, width)), height: HEIGHT };
+}
+
+function stateKeysOf(chart: string): string[] {
+  try {
+    return statesOf((JSON.parse(chart) as ChartModel).root)
+      .slice(1)
+      .map(({ key }) => key);
+  } catch {
+    // A trace file may have a malformed chart, which the chart pane reports.
+    return [];
+  }
+}
 
 export class ActorCard {
   readonly element: SVGGElement;
   readonly #actor: string;
-  readonly #width: number;
-  readonly #state = s('text', { y: 13, class: 'term' });
+  readonly #textWidth: number;
+  readonly #state = s('text', { y: 12, class: 'term' });
   readonly #title = s('title');
+  #status = '';
 
-  constructor(app: App, actor: string, digit: number, place: Place) {
+  constructor(app: App, actor: string, digit: number, { x, y, card }: Place) {
+    const size = card as Size;
     this.#actor = actor;
-    this.#width = boxOf(place).width;
+    this.#textWidth = size.width - WIDTH.padding / 2;
     const frame = (name: string, margin: number): SVGElement => {
-      const [width, height] = [this.#width + 2 * margin, HEIGHT + 2 * margin];
-      const corner = { x: -width / 2, y: -height / 2, rx: 10 + margin };
+      const [width, height] = [size.width + 2 * margin, size.height + 2 * margin];
+      const corner = { x: -width / 2, y: -height / 2, rx: 9 + margin };
       return s('rect', { class: name, width, height, ...corner });
     };
+    const corner = `translate(${size.width / 2 - 3} ${3 - size.height / 2})`;
     this.element = s(
       'g',
       {
-        transform: `translate(${place.x.toFixed(1)} ${place.y.toFixed(1)})`,
+        transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})`,
         ...asButton(() => app.select({ type: 'actor', actor })),
         'data-actor': actor,
         'aria-keyshortcuts': digit <= 9 ? digit : undefined,
       },
       this.#title,
-      frame('halo', 4),
+      frame('halo', 3),
       frame('disk', 0),
-      s('text', { y: -3, class: 'name' }, abbreviate(actor, Math.floor(this.#width / LETTER.name))),
+      s('text', { y: -3, class: 'name' }, this.#fit(actor, 12)),
       this.#state,
+      s(
+        'g',
+        { class: 'alarm', transform: corner },
+        s('circle', { r: 8 }),
+        s('path', { d: 'M0-4V1M0 3V5' }),
+      ),
     );
   }
 
   draw({ selection, player, broken }: App, state: ActorState): void {
     const actor = this.#actor;
     const isSelected = selection.type === 'actor' && selection.actor === actor;
-    const marks = [isSelected && 'selected', broken?.nodes.includes(actor) && 'broken'];
+    const marks = [
+      isSelected && 'selected',
+      broken?.nodes.includes(actor) && 'broken',
+      state.exception && 'threw',
+    ];
     set(this.element, 'class', ['node card', state.status, ...marks.filter(Boolean)].join(' '));
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(chartColourOf(player.recording, actor))}`);
-    const text = state.status === 'paused' ? 'paused' : statusText(state);
-    const letters = Math.floor(this.#width / LETTER.state);
-    // The innermost state is at the end of the text.
-    setText(this.#state, text.length > letters ? `…${text.slice(1 - letters)}` : text);
-    setText(this.#title, `${actor}: ${statusText(state)}`);
+    setText(this.#title, `${actor}: ${statusText(state)}\n${state.exception ?? ''}`.trim());
+    const status = state.status === 'paused' ? 'paused' : statusText(state);
+    if (status === this.#status) return;
+    this.#status = status;
+    // Without space for the paths of the active states, their own keys say most.
+    const fits = textWidth(status, STATE_PIXELS) <= this.#textWidth;
+    const text =
+      fits || state.members || !state.value ? status : leafKeysOf(state.value).join(' + ');
+    setText(this.#state, this.#fit(text, STATE_PIXELS));
   }
+
+  #fit(text: string, pixels: number): string {
+    let length = Math.min(text.length, WIDTH.max);
+    while (length > 2 && textWidth(abbreviate(text, length), pixels) > this.#textWidth) length--;
+    return abbreviate(text, length);
+  }
+}
+
+function leafKeysOf(value: StateValue): string[] {
+  if (typeof value === 'string') return [value];
+  return Object.entries(value).flatMap(([key, child]) => {
+    const keys = leafKeysOf(child);
+    return keys.length > 0 ? keys : [key];
+  });
 }

@@ -1,6 +1,5 @@
 /** Draws each instance of a statechart as a badge in its active state. */
-import { activePaths } from '../../charts/taken.js';
-import type { Instance } from '../model/chart-scene.js';
+import { type Instance, pathsOf } from '../model/chart-scene.js';
 import { BADGE_HEIGHT, layoutBadges } from './badge-layout.js';
 import { termColour } from './colours.js';
 import { s } from './dom.js';
@@ -9,10 +8,7 @@ import { s } from './dom.js';
 export function placeBadges(drawing: SVGSVGElement, instances: readonly Instance[]): void {
   drawing.querySelector('.badges')?.remove();
   const layer = s('g', { class: 'badges' });
-  // A machine without states is drawn as its root, whose path is empty.
-  const paths = new Map(
-    instances.map((it) => [it, it.value === null ? [] : ['', ...activePaths(it.value)]]),
-  );
+  const paths = new Map(instances.map((it) => [it, pathsOf(it)]));
   for (const { dataset } of drawing.querySelectorAll<SVGGElement>('g.state[data-badges]')) {
     const { state = '', badges = '' } = dataset;
     const [left = 0, top = 0, width = 0, height = 0] = badges.split(' ').map(Number);

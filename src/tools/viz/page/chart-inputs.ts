@@ -1,5 +1,7 @@
 /** Prepares the chart of a run for drawing: its model, and the space that its badges need. */
+
 import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
+import { countLabel } from '../model/chart-scene.js';
 import type { ChartSource, Recording } from '../model/recording.js';
 import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
 import type { Chart } from './chart-drawings.js';
@@ -7,14 +9,23 @@ import type { Chart } from './chart-drawings.js';
 /** A user's chart with at most this many states, including its root, lists its events in them. */
 const UNFOLDED_STATES_MAX = 4;
 
-/** Reserves space for as many badges as the machine has actors. */
-export function machineChartOf({ text }: ChartSource, recording: Recording): Chart {
+const WIDEST_COUNT = 100_000;
+
+/** Reserves space for as many badges as the machine has actors, and aims at the frame's size. */
+export function machineChartOf({ text }: ChartSource, recording: Recording, frame: Element): Chart {
   const names = recording.actors.filter((name) => recording.chartOf(name)?.text === text);
-  const badges = badgeAreaFor(names.map(recording.nameOf));
+  const labels = names.map((name) => {
+    const isFamily = recording.stateOf(name, recording.length).members !== undefined;
+    return isFamily ? countLabel(recording.nameOf(name), WIDEST_COUNT) : recording.nameOf(name);
+  });
+  const badges = badgeAreaFor(labels);
   const model: ChartModel = JSON.parse(text ?? '');
   const foldEvents = statesOf(model.root).length > UNFOLDED_STATES_MAX;
   const layoutOptions = (isNarrow: boolean) => ({
     ...layoutOptionsOf('', isNarrow),
+    ...(frame.clientWidth > 0 && {
+      size: { width: frame.clientWidth, height: frame.clientHeight },
+    }),
     badges,
     foldEvents,
   });

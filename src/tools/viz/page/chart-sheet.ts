@@ -2,18 +2,18 @@
 
 import { statesOf } from '../../../runtime/chart-model/model.js';
 import { messageOf } from '../../../runtime/support/errors.js';
-import type { OverviewArrow } from '../../charts/overview.js';
-import { activePaths } from '../../charts/taken.js';
 import { hasCrashed } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
-import type { Scene, Subject } from '../model/chart-scene.js';
-import { lastTaken } from '../model/last-taken.js';
+import { pathsOf, type Scene, type Subject } from '../model/chart-scene.js';
+import { type LastTaken, lastTaken } from '../model/last-taken.js';
 import type { ChartSource } from '../model/recording.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
 import { placeBadges } from './badges.js';
+import type { Label } from './chart-drawings.js';
 import { ChartViewer } from './chart-viewer.js';
 import { button, h, setText } from './dom.js';
+import { MemberLookup } from './member-lookup.js';
 import { presentationOf } from './presentation.js';
 
 const NO_CHART =
@@ -27,6 +27,7 @@ export class ChartSheet {
   readonly #last = h('span', { class: 'last' });
   readonly #down = h('span', { class: 'down' });
   readonly #viewer = new ChartViewer();
+  readonly #lookup: MemberLookup;
   readonly #attempts = new Attempts();
   /** Switches between the task chart and the selected worker's or coordinator's own chart. */
   readonly #own = button('', () => {
@@ -42,6 +43,7 @@ export class ChartSheet {
   /** `extra` is an additional button to show next to the caption. */
   constructor(app: App, extra?: HTMLElement) {
     this.#app = app;
+    this.#lookup = new MemberLookup(app);
     const viewer = this.#viewer;
     const hideTools = (): void => {
       viewer.tools.hidden = true;
@@ -54,14 +56,24 @@ export class ChartSheet {
       'div',
       { class: 'chart-one' },
       h('p', { class: 'chart-caption' }, words, this.#own, tools),
+      this.#lookup.element,
       viewer.tools,
       viewer.element,
     );
     viewer.element.addEventListener('click', ({ target }) => this.#selectBadge(target as Element));
   }
 
+  get isCropped(): boolean {
+    return this.#viewer.isCropped;
+  }
+
   showTools(): void {
     this.#viewer.tools.hidden = false;
+  }
+
+  /** Lays the chart out again at the next `draw`, for a new size of the sheet. */
+  invalidate(): void {
+    this.#badges = -1;
   }
 
   toggleDetails(): void {
@@ -75,10 +87,14 @@ export class ChartSheet {
 
   draw(subject: Subject): void {
     const scene = this.#sceneOf(subject);
-    const { chart, title, instances, changes } = scene;
-    // The chart of a user's machine reserves space for as many badges as it has actors.
+    const { chart, title, instances, changes, actors = [] } = scene;
     const { recording, position } = this.#app.player;
-    const badges = recording.builtInActors.length > 0 ? 0 : instances.length;
+    const families = actors.filter((it) => recording.stateOf(it, position).members);
+    this.#lookup.draw(
+      this.#app,
+      families.find((it) => 'actor' in subject && it === subject.actor) ?? families[0],
+    );
+    const badges = actors.length;
     if (chart !== this.#chart || badges !== this.#badges) this.#load(chart);
     this.#badges = badges;
     const down = instances
@@ -118,13 +134,18 @@ export class ChartSheet {
     try {
       if (source === undefined) this.#viewer.showMessage('');
       else {
-        const chart = presentationOf(this.#app).chartOf(source, this.#app.player.recording);
+        const chart = presentationOf(this.#app).chartOf(
+          source,
+          this.#app.player.recording,
+          this.#viewer.element,
+        );
         // The charts of a user's system share the pane's width by their sizes.
         this.element.style.setProperty(
           '--share',
           String(Math.sqrt(statesOf(chart.model.root).length)),
         );
-        void this.#viewer.show(chart);
+        // The pane then checks whether the drawing fits.
+        void this.#viewer.show(chart).then(() => this.#app.changed());
       }
     } catch (error) {
       this.#viewer.showMessage(`The chart cannot be drawn: ${messageOf(error)}`);
@@ -134,17 +155,16 @@ export class ChartSheet {
   #mark({ instances, changes }: Scene): void {
     const selected = instances.filter(({ isSelected }) => isSelected);
     const shown = selected.length > 0 ? selected : instances;
-    let taken: readonly OverviewArrow[] = [];
+    let taken: LastTaken | undefined;
     this.#viewer.mark({
-      active: [...new Set(shown.flatMap(({ value }) => activePaths(value)))],
+      active: [...new Set(shown.flatMap(pathsOf))].filter(Boolean),
       decorate: ({ svg, overview }) => {
         placeBadges(svg, instances);
-        const { arrows, text } = lastTaken(overview, changes);
-        taken = arrows;
-        setText(this.#last, text);
-        this.#last.title = text;
+        taken = lastTaken(overview, changes);
+        setText(this.#last, taken.text);
+        this.#last.title = taken.text;
       },
-      isTaken: ({ arrows }) => arrows.some((it) => taken.includes(it)),
+      isTaken: (label) => taken !== undefined && isTaken(label, taken),
     });
   }
 
@@ -154,4 +174,16 @@ export class ChartSheet {
     if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
     if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });
   }
+}
+
+/** The full view has a label for each transition, and several of them may share an arrow. */
+function isTaken({ element, arrows, transitions }: Label, taken: LastTaken): boolean {
+  const hasArrow = arrows.some((it) => taken.arrows.includes(it));
+  if (taken.transitions === undefined) return hasArrow;
+  // A bare line of the full view is known only by its ends, so it may be another guard's.
+  if (element.matches('path') && arrows.length > 1) return false;
+  const isNamed = taken.transitions.some(({ source, index }) => {
+    return transitions.some((it) => it.source === source && it.index === index);
+  });
+  return isNamed && (hasArrow || arrows.length === 0);
 }

@@ -1,17 +1,21 @@
 /**
  * Shows the statechart of the selection next to the charts that the user has pinned. For a user's
- * system, shows the charts of all machines.
+ * system, shows the charts of all machines if they fit, and otherwise that of the selected actor.
  */
 
-import type { Subject } from '../model/chart-scene.js';
+import { machineTitle, type Subject } from '../model/chart-scene.js';
+import { actorsByChart } from '../model/chart-source.js';
 import type { App, View } from './app.js';
 import { ChartSheet } from './chart-sheet.js';
 import { subjectOf } from './chart-subject.js';
-import { button, byId, h } from './dom.js';
+import { button, byId, h, set } from './dom.js';
 import { presentationOf } from './presentation.js';
 
 /** The pane has no space for more pinned charts. */
 const PINNED_MAX = 3;
+
+/** More charts than this never fit next to each other. */
+const MACHINES_MAX = 4;
 
 export class ChartView implements View {
   readonly #element = h('div', { class: 'charts' });
@@ -19,6 +23,16 @@ export class ChartView implements View {
   readonly #pinned = new Map<ChartSheet, Subject>();
   /** One sheet for each machine of a user's system. The first is `#sheet`. */
   readonly #machines: ChartSheet[];
+  /** Chooses the machine while only one chart is shown. */
+  readonly #choices = h('nav', {
+    class: 'topics machines',
+    'aria-label': 'Machines',
+    hidden: true,
+  });
+  /** Set once a chart did not fit next to the others, until the pane's width changes. */
+  #isCrowded = false;
+  /** The index of the last selected actor's machine. */
+  #chosen = 0;
 
   constructor(app: App, parent: HTMLElement) {
     this.#sheet = new ChartSheet(app);
@@ -36,7 +50,14 @@ export class ChartView implements View {
       button('Compare', () => this.#pin(app), { title, class: 'built-in' }),
     );
     this.#element.append(this.#sheet.element);
-    parent.append(this.#element);
+    parent.append(this.#choices, this.#element);
+    let width = 0;
+    new ResizeObserver(() => {
+      if (parent.clientWidth === 0 || parent.clientWidth === width) return;
+      width = parent.clientWidth;
+      this.#isCrowded = false;
+      app.changed();
+    }).observe(parent);
   }
 
   reset(): void {
@@ -47,7 +68,8 @@ export class ChartView implements View {
 
   drawThrottled(app: App): void {
     if (this.#element.closest('[hidden]') !== null) return;
-    const subjects = presentationOf(app).chartSubjects(app);
+    const subjects = this.#fitting(app, presentationOf(app).chartSubjects(app));
+    if (subjects.length !== this.#machines.length) for (const it of this.#machines) it.invalidate();
     for (const sheet of this.#machines.splice(subjects.length)) sheet.element.remove();
     // Add all sheets before any is drawn, because a chart's layout depends on its sheet's size.
     while (this.#machines.length < subjects.length) {
@@ -57,6 +79,31 @@ export class ChartView implements View {
     }
     for (const [at, subject] of subjects.entries()) this.#machines[at]?.draw(subject);
     for (const [sheet, subject] of this.#pinned) sheet.draw(subject);
+  }
+
+  /** Returns all subjects if their charts fit, and otherwise the chosen one. */
+  #fitting(app: App, all: readonly Subject[]): readonly Subject[] {
+    const selected = all.findIndex((it) => it.type === 'actor' && it.isSelected);
+    this.#chosen = Math.min(selected < 0 ? this.#chosen : selected, all.length - 1);
+    const { scrollWidth, clientWidth } = this.#element;
+    const isCropped = scrollWidth > clientWidth || this.#machines.some((it) => it.isCropped);
+    this.#isCrowded ||= this.#machines.length > 1 && isCropped;
+    this.#choices.hidden = all.length === 1 || (all.length <= MACHINES_MAX && !this.#isCrowded);
+    if (this.#choices.hidden) return all;
+    const { recording } = app.player;
+    const groups = actorsByChart(recording);
+    if (this.#choices.dataset['groups'] !== groups.join('|')) {
+      this.#choices.dataset['groups'] = groups.join('|');
+      const choices = groups.map((actors) => {
+        const choose = () => app.select({ type: 'actor', actor: actors[0] as string });
+        return button(machineTitle(recording, actors), choose);
+      });
+      this.#choices.replaceChildren(...choices);
+    }
+    for (const [at, choice] of [...this.#choices.children].entries()) {
+      set(choice, 'aria-pressed', String(at === this.#chosen));
+    }
+    return all.slice(this.#chosen, this.#chosen + 1);
   }
 
   #pin(app: App): void {

@@ -23,11 +23,6 @@ import { button, h, set } from './dom.js';
 /** A pane below this width and width-to-height ratio gets the narrow layout of an overview. */
 const NARROW = { width: 570, ratio: 1.5 } as const;
 
-const MARKS = [
-  ['↻', '↻4: four events that change no state'],
-  ['[+]', '[+]: has states inside'],
-] as const;
-
 /** The state of a running machine. The viewer applies it again to each new drawing. */
 export interface Marks {
   /** The paths of the active states and their ancestors. */
@@ -127,6 +122,11 @@ export class ChartViewer {
     }).observe(this.element);
   }
 
+  /** Whether the first drawing of the chart needs panning at a readable scale. */
+  get isCropped(): boolean {
+    return this.#drawing !== undefined && isDefaultDetail(this.#detail) && !this.#viewport.fits;
+  }
+
   get settings(): ViewSettings {
     return { detail: this.#detail, camera: this.#viewport.camera };
   }
@@ -198,7 +198,7 @@ export class ChartViewer {
       return undefined;
     }
     this.#drawing = drawing;
-    this.#showKey(this.#chart.model, drawing.svg.textContent ?? '');
+    this.#showKey(this.#chart.model, drawing.svg);
     this.#viewport.element.replaceChildren(drawing.svg);
     this.#viewport.rescale();
     this.#applyMarks();
@@ -212,11 +212,18 @@ export class ChartViewer {
   }
 
   /** Explains the marks that the details of a chart bring with them. */
-  #showKey(model: ChartModel, drawnText: string): void {
-    const needsKey = hidesDetails(model) || drawnText.includes('↻');
-    const marks = needsKey ? MARKS.filter(([mark]) => drawnText.includes(mark)) : [];
+  #showKey(model: ChartModel, svg: SVGSVGElement): void {
+    const texts = [...svg.querySelectorAll('text')].map((it) => it.textContent);
+    // The example is a count that the chart has.
+    const count = /↻(\d+)/.exec(texts.join(' '))?.[1];
+    const needsKey = hidesDetails(model) || count !== undefined;
+    const events = count === '1' ? 'event that changes' : 'events that change';
+    const marks = [
+      count !== undefined && `↻${count}: ${count} ${events} no state`,
+      needsKey && texts.some((it) => it.includes('[+]')) && '[+]: has states inside',
+    ].filter(Boolean);
     this.#key.hidden = marks.length === 0;
-    this.#key.textContent = marks.map(([, meaning]) => meaning).join(' · ');
+    this.#key.textContent = marks.join(' · ');
     this.#details.hidden = !hidesDetails(model);
     set(this.#details, 'aria-pressed', String(!isDefaultDetail(this.#detail)));
   }

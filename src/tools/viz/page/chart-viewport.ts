@@ -30,6 +30,8 @@ export class ChartViewport {
     role: 'region',
     'aria-label': 'Statechart',
   });
+  /** Whether the whole drawing is readable in the pane. */
+  fits = true;
   #zoom: Camera['zoom'] = 'auto';
   #scale = 1;
 
@@ -58,8 +60,8 @@ export class ChartViewport {
     const whole = Math.min(exact, AUTO_SCALE.max);
     // The parent includes the details card. Opening the card must not enlarge the drawing.
     const frameHeight = (this.element.parentElement as HTMLElement).clientHeight;
-    const fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
-    const auto = fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
+    this.fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
+    const auto = this.fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
     const window =
       exact >= WINDOW_SCALE.min ? Math.min(exact, WINDOW_SCALE.max) : AUTO_SCALE.overflowing;
     this.#scale =

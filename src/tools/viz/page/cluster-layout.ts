@@ -3,7 +3,7 @@
  * nodes of a group form a ring. With several groups, as in a sharded store, each group gets its own
  * frame, called an island.
  */
-import type { Rect, Size } from '../../charts/geometry.js';
+import type { Point, Rect, Size } from '../../charts/geometry.js';
 import { groupsOf } from '../model/groups.js';
 
 export interface Place {
@@ -14,6 +14,10 @@ export interface Place {
   readonly lines: 0 | 1 | 2;
   /** Puts the label to the right of the node instead. */
   readonly hasSideLabel?: boolean;
+  /** The size of the card, for an actor of a user's system. */
+  readonly card?: Size;
+  /** The point at which the links of a card end. Other links end at the centre. */
+  readonly port?: Point;
 }
 
 export interface Island extends Rect {

@@ -4,31 +4,34 @@ import type { Size } from '../../charts/geometry.js';
 import type { Flight } from '../model/flights.js';
 import { isLostAtOnce, isRare } from '../model/flights.js';
 import { shortName } from '../model/groups.js';
-import type { LinkView } from '../model/links.js';
 import { familyOf, textOf } from '../model/message-text.js';
+import { abbreviate } from '../model/system-text.js';
 import { operationRate } from '../model/throughput.js';
 import type { Traffic } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { layoutLiveGroup, type Place } from './cluster-layout.js';
 import { familyColour, HOLLOW, LOST_SHAPE, SHAPES, termColour } from './colours.js';
-import { s, set, setText } from './dom.js';
+import { h, s, set, setText } from './dom.js';
 import { ALL_CLIENTS, actorsShown, leaderOf, liveTabOf } from './focus.js';
 import { Islands } from './islands.js';
+import { LabelSpace } from './label-space.js';
+import { LinkLayer, pointOn, routeOf } from './link-layer.js';
 import { pictureTypeOf } from './picture-view.js';
 import { type ActorFigure, presentationOf } from './presentation.js';
+import { textWidth } from './text-width.js';
 import { bandOf, inflowOf, loadLabel, trafficShown } from './traffic-layer.js';
 
 const NOWHERE: Place = { x: 0, y: 0, radius: 0, lines: 1 };
 /** Maximum number of messages drawn. More would be unreadable. */
 const MESSAGES_MAX = 250;
-/** With more events of a user's system in flight, their names would cover each other. */
-const NAMED_MAX = 24;
-/** The typical size of a message's name. Names that would be closer than this are stacked. */
-const NAME_SIZE = { width: 44, height: 12 };
-/** Keeps the name of an event that was just sent clear of its sender's card. */
-const NAME_MARGIN = 36;
+/** Only the newest events of a user's system get a label, which has at most this many letters. */
+const LABELS = { count: 40, letters: 24 };
 /** The sideways offset that keeps the two directions of a link apart. */
 const LANE = 6;
+/** The distance from a node at which a message starts and ends. */
+const MARGIN = 4;
+/** The same for cards, as a share of the link. It separates messages that leave at once. */
+const CARD_MARGIN = 0.12;
 /** The summary of the traffic is renewed at this interval. */
 const TRAFFIC_MICROS = 250_000;
 /** In a larger pane, a lesson magnifies its few nodes. */
@@ -36,7 +39,7 @@ const LESSON_SIZE: Size = { width: 480, height: 330 };
 
 export class ClusterView implements View {
   readonly #root: SVGSVGElement;
-  readonly #links = s('g', { class: 'links' });
+  readonly #links = new LinkLayer();
   readonly #nodes = s('g');
   readonly #messages = s('g', { class: 'messages' });
   readonly #trafficLayer = s('g', { class: 'traffic' });
@@ -47,13 +50,14 @@ export class ClusterView implements View {
   readonly #load = s('text', { y: 13 });
   #places: ReadonlyMap<string, Place> = new Map();
   readonly #figures = new Map<string, ActorFigure>();
-  readonly #lines = new Map<string, SVGGElement>();
   #pool: SVGGElement[] = [];
   #flights: readonly Flight[] = [];
   #trafficKey = '';
   #names = '';
   /** The cached size of the drawing. Reading it from the DOM would force a layout. */
   #size = { width: 600, height: 400 };
+  /** The size of the layout, which scrolls if its cards do not fit the pane. */
+  #drawnSize: Size = this.#size;
 
   constructor(app: App, parent: HTMLElement) {
     this.#root = s(
@@ -65,21 +69,25 @@ export class ClusterView implements View {
         onclick: () => app.select({ type: 'none' }),
       },
       this.#islands.element,
-      this.#links,
+      this.#links.element,
       this.#trafficLayer,
       // Messages go below the nodes, so that labels stay readable.
       this.#messages,
       this.#nodes,
       this.#islands.titles,
     );
-    parent.append(this.#root);
-    new ResizeObserver(([entry]) => {
-      const { width, height } = entry?.contentRect ?? this.#size;
+    // The frame has a box only around cards, whose drawing may be taller than the pane.
+    const frame = h('div', { class: 'cluster-frame' }, this.#root);
+    parent.append(frame);
+    const observer = new ResizeObserver(() => {
+      const { clientWidth: width, clientHeight: height } =
+        frame.clientWidth > 0 ? frame : this.#root;
       if (width === 0 || height === 0) return;
       this.#size = { width, height };
       this.#names = '';
       app.changed();
-    }).observe(this.#root);
+    });
+    for (const element of [frame, this.#root]) observer.observe(element);
   }
 
   reset(app: App): void {
@@ -93,15 +101,23 @@ export class ClusterView implements View {
     const { player } = app;
     const { recording, position } = player;
     const actors = actorsShown(app);
-    const { bodyClass } = presentationOf(app);
-    const names = [actors, recording.endpoints, bodyClass, liveTabOf(app)].join('|');
+    const presentation = presentationOf(app);
+    // The size of a card depends on the states of the charts, which arrive later on threads.
+    const charts = actors.filter((it) => recording.chartOf(it)).length;
+    const names = [
+      actors,
+      recording.endpoints,
+      presentation.bodyClass,
+      charts,
+      liveTabOf(app),
+    ].join('|');
     const isNew = names !== this.#names;
     const focused = isNew ? placeOf(document.activeElement) : undefined;
     this.#names = names;
     if (isNew) this.#arrange(app);
     const links = recording.linksAt(position);
     this.#islands.draw(app);
-    this.#drawLinks(app, links);
+    this.#links.draw(app, links, presentation.linksInUse(player));
     this.#drawTraffic(app);
     for (const [actor, figure] of this.#figures)
       figure.draw(app, recording.stateOf(actor, position), inflowOf(this.#traffic, actor));
@@ -124,7 +140,9 @@ export class ClusterView implements View {
       links = links.filter(({ entries }) => entries > 0);
       if (rate > 0 && to !== undefined) links = [...links, { from: ALL_CLIENTS, to, entries: 0 }];
     }
-    this.#trafficLayer.replaceChildren(...links.flatMap((link) => bandOf(link, this.#places)));
+    this.#trafficLayer.replaceChildren(
+      ...links.flatMap((link) => bandOf(link, this.#places, this.#drawnSize)),
+    );
   }
 
   #arrange(app: App): void {
@@ -142,6 +160,8 @@ export class ClusterView implements View {
     this.#places = places;
     this.#trafficKey = '';
     set(this.#root, 'viewBox', `0 0 ${layout.width} ${layout.height}`);
+    this.#drawnSize = layout;
+    this.#root.style.setProperty('--drawn-height', `${layout.height}px`);
     this.#islands.arrange(layout);
     this.#root.classList.toggle('one-group', layout.islands.length === 0);
     this.#figures.clear();
@@ -162,62 +182,10 @@ export class ClusterView implements View {
     }
     const islandOf = (name: string) =>
       layout.islands.findIndex(({ names }) => names.includes(name));
-    this.#arrangeLinks(app, actors, islandOf);
-  }
-
-  #arrangeLinks(app: App, actors: readonly string[], islandOf: (name: string) => number): void {
-    this.#lines.clear();
-    this.#links.replaceChildren();
-    for (const [i, a] of actors.entries()) {
-      for (const b of actors.slice(i + 1)) {
-        const [from, to] = [this.#place(a), this.#place(b)];
-        const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
-        const middle = `translate(${(from.x + to.x) / 2} ${(from.y + to.y) / 2})`;
-        const onclick = (event: MouseEvent) => {
-          event.stopPropagation();
-          app.select({ type: 'link', from: a, to: b });
-        };
-        const line = s(
-          'g',
-          { class: 'link', onclick, 'data-across': islandOf(a) !== islandOf(b) },
-          s('title', {}, `Link ${a} – ${b}`),
-          s('line', { ...ends, class: 'hit' }),
-          s('line', { ...ends, class: 'line' }),
-          s('path', { class: 'sign', transform: middle }),
-        );
-        this.#lines.set(`${a} ${b}`, line);
-        this.#links.append(line);
-      }
-    }
-  }
-
-  #drawLinks(app: App, views: readonly LinkView[]): void {
-    const { selection } = app;
-    const wrong = new Map(views.map((view) => [`${view.from} ${view.to}`, view]));
-    for (const [pair, line] of this.#lines) {
-      const [a, b] = pair.split(' ') as [string, string];
-      const there = wrong.get(pair);
-      const back = wrong.get(`${b} ${a}`);
-      const isSelected =
-        selection.type === 'link' &&
-        [selection.from, selection.to].every((it) => it === a || it === b);
-      const cuts = [there, back].filter((it) => it?.isCut === true).length;
-      const kind = cuts === 2 ? 'cut' : cuts === 1 ? 'half' : there || back ? 'poor' : 'fine';
-      set(line, 'class', `link ${kind}${isSelected ? ' selected' : ''}`);
-      const arrow = kind === 'half' ? this.#arrow(back?.isCut ? [a, b] : [b, a]) : '';
-      set(line.lastElementChild as SVGPathElement, 'd', kind === 'cut' ? LOST_SHAPE : arrow);
-    }
-  }
-
-  /** Returns an arrow that points in the direction that still works. */
-  #arrow([sender, receiver]: readonly [string, string]): string {
-    const [from, to] = [this.#place(sender), this.#place(receiver)];
-    const angle = Math.atan2(to.y - from.y, to.x - from.x);
-    const at = (turn: number, length: number) => {
-      const [dx, dy] = [Math.cos(angle + turn) * length, Math.sin(angle + turn) * length];
-      return `${dx.toFixed(1)} ${dy.toFixed(1)}`;
-    };
-    return `M${at(2.5, 9)}L${at(0, 7)}L${at(-2.5, 9)}`;
+    this.#links.arrange(actors, (a, b) => ({
+      route: routeOf(this.#place(a), this.#place(b), layout),
+      isAcross: islandOf(a) !== islandOf(b),
+    }));
   }
 
   #drawMessages(app: App): void {
@@ -227,11 +195,12 @@ export class ClusterView implements View {
       .filter(({ from, to }) => this.#places.has(from) && this.#places.has(to));
     this.#flights = this.#traffic === undefined ? flights : flights.filter(isRare);
     const selected = app.selection.type === 'message' ? app.selection.flight : undefined;
-    const names: { readonly x: number; readonly y: number }[] = [];
+    const points = this.#flights.map((it) => this.#where(it, player.progressOf(it)));
+    const space = new LabelSpace(this.#places.values(), points, this.#drawnSize);
     for (const [at, flight] of this.#flights.entries()) {
       const figure = this.#pool[at] ?? this.#newFigure(app, at);
       const family = familyOf(flight);
-      const { x, y, opacity } = this.#where(flight, player.progressOf(flight));
+      const { x, y, opacity } = points[at] as (typeof points)[number];
       const isLost = isLostAtOnce(flight);
       set(figure, 'transform', `translate(${x.toFixed(1)} ${y.toFixed(1)})`);
       set(figure, 'opacity', opacity.toFixed(2));
@@ -241,17 +210,12 @@ export class ClusterView implements View {
       const { eventType } = flight;
       const colour = eventType ? termColour(eventType) : familyColour(family);
       set(shape, 'd', isLost ? LOST_SHAPE : SHAPES[eventType ? 'ack' : family]);
-      const isNamed = eventType && (this.#flights.length <= NAMED_MAX || flight === selected);
+      const isNamed = eventType && (at < LABELS.count || flight === selected);
+      const name = isNamed ? abbreviate(textOf(flight).title, LABELS.letters) : '';
+      const offset = isNamed ? space.claim({ x, y }, textWidth(name)) : undefined;
       const label = shape.nextElementSibling as SVGElement;
-      setText(label, isNamed ? textOf(flight).title : '');
-      if (isNamed) {
-        const { width, height } = NAME_SIZE;
-        const near = names.filter((it) => Math.abs(it.x - x) < width);
-        let nameY = Math.round(y);
-        while (near.some((it) => Math.abs(it.y - nameY) < height)) nameY--;
-        names.push({ x, y: nameY });
-        set(label, 'dy', String(nameY - Math.round(y)));
-      }
+      setText(label, offset ? name : '');
+      if (offset) set(label, 'transform', `translate(${offset.x.toFixed(1)} ${offset.y})`);
       set(figure, 'style', `--c: ${isLost ? 'var(--bad)' : colour}`);
       const words = `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
       set(figure, 'aria-label', words);
@@ -273,7 +237,7 @@ export class ClusterView implements View {
       'g',
       { class: 'message', onclick, role: 'img' },
       s('path'),
-      s('text', { y: -9 }),
+      s('text', { y: 4 }),
       s('circle', { r: 12, class: 'hit' }),
       s('title'),
     );
@@ -285,18 +249,15 @@ export class ClusterView implements View {
   #where(flight: Flight, share: number): { x: number; y: number; opacity: number } {
     const from = this.#place(flight.from);
     const to = this.#place(flight.to);
-    const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
+    const length = Math.hypot(to.x - from.x, to.y - from.y) || Infinity;
     const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
     const isLost = isLostAtOnce(flight);
-    const margin = flight.eventType ? Math.min(NAME_MARGIN, length / 8) : 4;
-    const start = from.radius + margin;
-    const way = length - start - to.radius - margin;
-    const along = start + way * share * (isLost ? 0.45 : 1);
-    return {
-      x: from.x + dx * along - dy * LANE,
-      y: from.y + dy * along + dx * LANE,
-      opacity: isLost ? 1 - 0.8 * share : 1,
-    };
+    const way = share * (isLost ? 0.45 : 1);
+    const [start, end] = [from, to].map(({ radius, card }) =>
+      card ? CARD_MARGIN : (radius + MARGIN) / length,
+    ) as [number, number];
+    const { x, y } = pointOn(routeOf(from, to, this.#drawnSize), start + way * (1 - start - end));
+    return { x: x - dy * LANE, y: y + dx * LANE, opacity: isLost ? 1 - 0.8 * share : 1 };
   }
 
   #place(name: string): Place {
@@ -304,9 +265,11 @@ export class ClusterView implements View {
   }
 }
 
-function clientFigure(name: string, { x, y, radius }: Place): SVGGElement {
+function clientFigure(name: string, place: Place): SVGGElement {
+  const { x, y, card } = place;
+  const radius = card ? card.height / 2 : place.radius;
   const words = shortName(name);
-  const half = 5 + 3 * words.length;
+  const half = card ? card.width / 2 : 5 + 3 * words.length;
   return s(
     'g',
     { class: 'client', transform: `translate(${x} ${y})` },

@@ -59,7 +59,7 @@ export class CommandLine implements View {
   async #send(): Promise<void> {
     const line = this.#input.value.trim();
     if (line === '' || this.#player?.line === undefined) return;
-    const { isError, text } = await this.#player.line.command(line);
+    const { isError, text } = await this.#player.line.request({ type: 'command', line });
     this.#reply.classList.toggle('wrong', isError);
     this.#reply.textContent = text;
     // Select the text for the next command, unless the user has moved the focus elsewhere.

@@ -98,3 +98,8 @@ export function showPlaceholder(text: string): void {
   document.body.dataset['placeholder'] = text;
   setText(byId('placeholder'), text);
 }
+
+/** Shows a field of a user's context. */
+export function fieldElement([name, value = '']: readonly string[]): HTMLElement {
+  return h('span', {}, `${name} `, h('code', {}, value));
+}

@@ -5,6 +5,7 @@ import { brief } from '../../labs/own/plain-data.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
+import { memberFieldsOf } from '../model/system-text.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
@@ -78,13 +79,15 @@ export class Inspector implements View {
     const node = raftNodeOf(state.snapshot);
     const context = (state.snapshot as { context?: unknown } | undefined)?.context;
     const { contextData, opensContext } = presentationOf(app);
+    const states = state.value === null ? '' : recording.describer.stateText(state.value);
     const facts = [
       ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
-      ['state', state.value === null ? '' : recording.describer.stateText(state.value)],
+      ...(state.members ? memberFieldsOf(state.members) : [['state', states] as const]),
+      ...(state.exception ? [['last exception', state.exception] as const] : []),
       ...(node === undefined ? [] : node.own ? ownFacts(node.own, context) : raftFacts(node)),
     ] as const satisfies readonly Fact[];
-    const shown = context && contextData(context);
+    const shown = context && contextData(context, recording);
     const text = shown === undefined ? '' : JSON.stringify(shown, replacer, 2);
     const key = `actor ${actor} ${JSON.stringify(facts)} ${text.length} ${text}`;
     if (key === this.#drawn) return;
@@ -95,7 +98,7 @@ export class Inspector implements View {
       table(facts),
       h(
         'details',
-        { open: isOpen, hidden: node?.own !== undefined },
+        { open: isOpen, hidden: node?.own !== undefined || state.members !== undefined },
         h('summary', {}, 'full machine context'),
         h('pre', { tabindex: 0 }, text),
       ),

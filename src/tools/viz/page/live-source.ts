@@ -30,6 +30,7 @@ export class LiveSource implements LiveConnection {
   refusal: string | undefined = 'Not connected to the system.';
   hasJob = false;
   hasCommands = false;
+  takesEvents = false;
   state: ConnectionState = 'disconnected';
   readonly #app: App;
   readonly #token: string;
@@ -55,10 +56,9 @@ export class LiveSource implements LiveConnection {
     });
   }
 
-  /** Sends a command. Resolves with the reply or an error text, and never rejects. */
-  command(line: string): Promise<CommandReply> {
+  request(request: BrowserRequest): Promise<CommandReply> {
     if (this.refusal !== undefined) return Promise.resolve({ isError: true, text: this.refusal });
-    return new Promise((resolve) => this.#do({ type: 'command', line }, resolve));
+    return new Promise((resolve) => this.#do(request, resolve));
   }
 
   #connect(): void {
@@ -89,7 +89,9 @@ export class LiveSource implements LiveConnection {
     }
   }
 
-  #begin({ title, header, refusal, hasJob, hasCommands, hasHistory }: Hello): void {
+  #begin(hello: Hello): void {
+    const { title, header, refusal, hasJob, hasCommands, hasHistory } = hello;
+    this.takesEvents = hello.takesEvents === true;
     this.refusal = refusal ?? undefined;
     this.hasJob = hasJob;
     this.hasCommands = hasCommands;

@@ -12,6 +12,7 @@ import { ActionsBar } from './actions-bar.js';
 import { Answers } from './answers.js';
 import { App } from './app.js';
 import { ChartView } from './chart-view.js';
+import { checksView, exceptionView } from './checks-view.js';
 import { ClusterView } from './cluster-view.js';
 import { CommandLine } from './command-line.js';
 import { DataTableView } from './data-view.js';
@@ -121,6 +122,8 @@ function start(saved: SavedRun | undefined): App {
     legendView(byId('cluster')),
     whyView(byId('cluster'), byId('logs')),
     nowView(byId('cluster')),
+    checksView(byId('cluster')),
+    exceptionView(byId('cluster')),
     new BrokenView(byId('cluster')),
     new ActionsBar(byId('cluster')),
     new CommandLine(app, byId('cluster')),

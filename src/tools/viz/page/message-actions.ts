@@ -1,4 +1,5 @@
-/** Toolbar actions for one message of a simulated run: select it, drop it, or delay it. */
+/** Toolbar actions for one message of a simulated run: select it, drop, delay or duplicate it. */
+
 import type { SimAction } from '../../sim/index.js';
 import { type Flight, isLostAtOnce } from '../model/flights.js';
 import { nextMessage, seekInFlight } from '../model/message-choice.js';
@@ -6,17 +7,21 @@ import { textOf } from '../model/message-text.js';
 import { actionButton } from './action-button.js';
 import type { App } from './app.js';
 import { h } from './dom.js';
+import { askSystem, isSimulatedSystem } from './system-actions.js';
 
 /** Longer than a usual election, and long enough for the user to act before the message arrives. */
 const DELAY_SECONDS = 1;
 const NOT_SIMULATED = 'Single messages can be dropped or delayed only in a simulated run.';
 
 export function messageActions(app: App, flight: Flight): HTMLElement[] {
+  const duplicate = (): void =>
+    actOnSelected(app, 'Duplicated', (message) => askSystem({ type: 'duplicate', message }));
   return [
     // The subject comes last, so that the buttons stay in place from one message to the next.
     nextMessageButton(app),
     actionButton('drop', 'D', () => dropMessage(app)),
     actionButton(`delay ${DELAY_SECONDS} s`, 'W', () => delayMessage(app)),
+    ...(isSimulatedSystem(app) ? [actionButton('duplicate', undefined, duplicate)] : []),
     h('b', { class: 'subject' }, `${flight.from} → ${flight.to}: ${textOf(flight).title}`),
   ];
 }

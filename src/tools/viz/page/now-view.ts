@@ -29,7 +29,10 @@ export function nowView(cluster: HTMLElement): View {
       const workload = isStore ? 'no shard is moving' : traffic && loadText(traffic);
       const isIdle = app.simulated?.isPaced && !player.isOver && player.nextAt === undefined;
       const { nowText } = presentationOf(app);
-      if (isIdle) setText(paragraph, IDLE);
+      const isStuck = player.recording.checks
+        .at(player.position)
+        ?.some((it) => it.status === 'stuck');
+      if (isIdle && !isStuck) setText(paragraph, IDLE);
       else setText(paragraph, outage ?? nowText(player, workload, actorsShown(app)));
     },
   };

@@ -2,8 +2,8 @@
  * Says how the views draw and explain the actors of a run. Each describer of `model/describer.ts`
  * has one presentation, so that no view needs to know which kind of system it shows.
  */
+
 import type { Address } from '../../../../actors/ports.js';
-import { plainCopy } from '../../../runtime/trace/plain-copy.js';
 import type { Size } from '../../charts/geometry.js';
 import type { SimAction } from '../../sim/index.js';
 import { machineScene, type Subject, sceneOf } from '../model/chart-scene.js';
@@ -11,15 +11,18 @@ import { type ActorDescriber, BUILT_IN, USER_SYSTEM } from '../model/describer.j
 import { nowText, systemNowText } from '../model/now-text.js';
 import type { Playback } from '../model/playback.js';
 import type { ChartSource, Recording } from '../model/recording.js';
-import { statusText } from '../model/system-text.js';
+import { contextData, statusText } from '../model/system-text.js';
 import { whyNode } from '../model/why-node.js';
-import { ActorCard } from './actor-card.js';
+import { ActorCard, cardSizeOf } from './actor-card.js';
 import type { App } from './app.js';
+import { layoutCards } from './card-layout.js';
 import type { Chart } from './chart-drawings.js';
 import { builtInChartOf, machineChartOf } from './chart-inputs.js';
 import { machineSubjectsOf, subjectOf } from './chart-subject.js';
 import { type ClusterLayout, layoutCluster, type Place } from './cluster-layout.js';
+import { linkKey } from './link-layer.js';
 import { NodeFigure } from './node-figure.js';
+import { askSystem } from './system-actions.js';
 
 export type ActorFigure = Pick<NodeFigure, 'element' | 'draw'>;
 
@@ -40,13 +43,15 @@ export interface Presentation {
   readonly speed: number | undefined;
   readonly Figure: new (app: App, actor: Address, digit: number, place: Place) => ActorFigure;
   layout(recording: Recording, size: Size): ClusterLayout;
+  /** Returns the `linkKey`s of the links that are drawn without a fault, or undefined for all. */
+  linksInUse(player: Playback): ReadonlySet<string> | undefined;
   /** Returns at least one subject for the chart pane. */
   chartSubjects(app: App): Subject[];
   readonly sceneOf: typeof sceneOf;
-  /** Throws if the source is not valid JSON. */
-  chartOf(source: ChartSource, recording: Recording): Chart;
+  /** `frame` will hold the drawing. Throws if the source is not valid JSON. */
+  chartOf(source: ChartSource, recording: Recording, frame: Element): Chart;
   /** Converts a context to data that JSON can hold. */
-  contextData(context: unknown): unknown;
+  contextData(context: unknown, recording: Recording): unknown;
   readonly nowText: typeof nowText;
   explainActor(player: Playback, actor: Address): string;
   /** Returns the action of the "time out" button. */
@@ -55,6 +60,9 @@ export interface Presentation {
 
 /** Longer than any election timeout. */
 const JUMP_MICROS = 10_000_000;
+
+/** A link is in use if one of this many latest messages has taken it. */
+const RECENT_MESSAGES = 60;
 
 const PROTOCOLS: Presentation = {
   bodyClass: 'protocols',
@@ -66,6 +74,7 @@ const PROTOCOLS: Presentation = {
   speed: undefined,
   Figure: NodeFigure,
   layout: ({ actors, endpoints }, size) => layoutCluster(actors, endpoints, size),
+  linksInUse: () => undefined,
   chartSubjects: (app) => [subjectOf(app)],
   sceneOf,
   chartOf: builtInChartOf,
@@ -88,18 +97,22 @@ const SYSTEM: Presentation = {
   opensContext: true,
   speed: 1,
   Figure: ActorCard,
-  layout: ({ actors, endpoints }, size) => {
-    return layoutCluster(actors, endpoints, size, new Map([['', actors]]));
+  layout: (recording, size) => {
+    return layoutCards([...recording.actors, ...recording.endpoints], cardSizeOf(recording), size);
+  },
+  linksInUse: ({ recording, position }) => {
+    const flights = [...recording.flights.sentBefore(position, RECENT_MESSAGES)];
+    return new Set(flights.map(({ from, to }) => linkKey(from, to)));
   },
   chartSubjects: machineSubjectsOf,
   sceneOf: machineScene,
   chartOf: machineChartOf,
-  contextData: plainCopy,
+  contextData,
   nowText: systemNowText,
   explainActor: ({ recording, position }, actor) => {
     return `${actor}: ${statusText(recording.stateOf(actor, position))}`;
   },
-  timeoutOf: PROTOCOLS.timeoutOf,
+  timeoutOf: (actor) => askSystem({ type: 'timeout', actor }),
 };
 
 const PRESENTATIONS: ReadonlyMap<ActorDescriber, Presentation> = new Map([

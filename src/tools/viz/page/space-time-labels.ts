@@ -1,6 +1,7 @@
 /** Labels the space–time diagram with a user's times, states and events, or with a group's load. */
 
 import type { Flight } from '../model/flights.js';
+import { isSameValue } from '../model/moves.js';
 import type { Playback } from '../model/playback.js';
 import { eventTypeOf, statusText } from '../model/system-text.js';
 import type { LoadInterval } from '../model/throughput.js';
@@ -11,6 +12,8 @@ import { paletteVariable } from './colours.js';
 import { GUTTER, type TimeAxis } from './time-axis.js';
 
 const TICK_PIXELS = 100;
+/** Many steps of a busy actor change no state, so the search for the last change needs a limit. */
+const MOVES_SEARCHED_MAX = 2_000;
 
 /** The scale is not linear, so each tick is at a step, and shows that step's time. */
 export function drawStepTimes(pen: Pen, axis: TimeAxis, player: Playback, bottom: number): void {
@@ -36,8 +39,13 @@ export function drawStates(
 ): void {
   const { recording, position } = player;
   const last = Math.min(position, recording.positionAt(axis.right));
-  for (const [place] of recording.moves.before(actor, last)) {
+  let left = MOVES_SEARCHED_MAX;
+  for (const [place, { from, to, member }] of recording.moves.before(actor, last)) {
+    if (left-- === 0) return;
+    if (member !== undefined || isSameValue(from, to)) continue;
     const state = recording.stateOf(actor, place);
+    // The number of a family's members changes between its restarts.
+    if (state.members !== undefined && state.status !== 'down') continue;
     const x = Math.max(GUTTER, axis.x(recording.timeOf(place)));
     pen.label(statusText(state), state.status === 'down' ? '--bad' : '--ink', x + 4, y);
     if (x === GUTTER) return;

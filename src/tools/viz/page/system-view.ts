@@ -1,15 +1,19 @@
 /** Switches the page to the layout for a user's system, and lists each actor's context. */
 
 import { chartColourOf } from '../model/chart-source.js';
-import { fieldsOf, statusText } from '../model/system-text.js';
+import { contextData, fieldsOf, memberFieldsOf, statusText } from '../model/system-text.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
-import { button, byId, h } from './dom.js';
+import { button, byId, fieldElement, h, set } from './dom.js';
 import { presentationOf } from './presentation.js';
+
+/** With more actors, the cluster takes the whole height of the window. */
+const FEW_ACTORS_MAX = 5;
 
 export class SystemView implements View {
   readonly #rows = h('tbody');
   #drawn = '';
+  #selected: string | undefined;
   #bodyClass: string | undefined;
 
   constructor(app: App, pane: HTMLElement) {
@@ -32,6 +36,9 @@ export class SystemView implements View {
 
   draw(app: App): void {
     const { bodyClass, dataLabel } = presentationOf(app);
+    const { length } = app.player.recording.actors;
+    document.body.classList.toggle('many-actors', length > FEW_ACTORS_MAX);
+    set(byId('cluster'), 'style', `--actors: ${length}`);
     if (bodyClass === this.#bodyClass) return;
     if (this.#bodyClass !== undefined) document.body.classList.remove(this.#bodyClass);
     document.body.classList.add(bodyClass);
@@ -39,31 +46,35 @@ export class SystemView implements View {
     byId('logs').ariaLabel = dataLabel;
   }
 
-  drawThrottled({ player: { recording, position } }: App): void {
+  drawThrottled({ player: { recording, position }, selection }: App): void {
     // The built-in protocols show their logs instead.
     if (recording.builtInActors.length > 0) return;
+    const selected = selection.type === 'actor' ? selection.actor : undefined;
     const rows = recording.actors.map((actor) => {
       const state = recording.stateOf(actor, position);
-      const { context } = Object(state.snapshot ?? state.remains);
+      const { context = {} } = Object(state.snapshot ?? state.remains);
+      const { members } = state;
       const style = `--c: ${termColour(chartColourOf(recording, actor))}`;
-      const fields = context === null ? [['context', 'too large to show']] : fieldsOf(context);
-      return { actor, style, status: state.status, text: statusText(state), fields };
+      const fields = members ? memberFieldsOf(members) : fieldsOf(contextData(context, recording));
+      const mood = `${state.status}${actor === selected ? ' selected' : ''}`;
+      return { actor, style, mood, text: statusText(state), fields };
     });
     const key = JSON.stringify(rows);
     if (key === this.#drawn) return;
     this.#drawn = key;
-    const lines = rows.map(({ actor, style, status, text, fields }) =>
+    const lines = rows.map(({ actor, style, mood, text, fields }) =>
       h(
         'tr',
-        { class: status, style },
-        h('th', { scope: 'row' }, actor),
+        { class: mood, style },
+        h('th', { scope: 'row', title: actor }, actor),
         h('td', {}, h('b', {}, text), ...fields.map(fieldElement)),
       ),
     );
     this.#rows.replaceChildren(...lines);
+    // `scrollIntoView` would move the whole page on a phone.
+    const row =
+      selected === this.#selected ? undefined : lines[recording.actors.indexOf(selected ?? '')];
+    if (row !== undefined) this.#rows.closest('.contexts')?.scrollTo(0, row.offsetTop);
+    this.#selected = selected;
   }
-}
-
-function fieldElement([name, value = '']: readonly string[]): HTMLElement {
-  return h('span', {}, `${name} `, h('code', {}, value));
 }

@@ -1,10 +1,12 @@
 /** Draws the traffic of a busy system as one band per link, instead of single messages. */
 
+import type { Size } from '../../charts/geometry.js';
 import { type LinkTraffic, rateText, type Traffic, trafficAt } from '../model/traffic.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
 import { s } from './dom.js';
 import { actorsShown } from './focus.js';
+import { routeOf, routePath } from './link-layer.js';
 
 /** Returns undefined if single messages are drawn, as they always are during a pause. */
 export function trafficShown(app: App): Traffic | undefined {
@@ -22,12 +24,13 @@ export function loadLabel(perSecond: number): string {
 export function bandOf(
   { from, to, entries }: LinkTraffic,
   places: ReadonlyMap<string, Place>,
+  size: Size,
 ): SVGElement[] {
   const [a, b] = [from, to].map((name) => places.get(name));
   if (a === undefined || b === undefined) return [];
-  const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
+  const d = routePath(routeOf(a, b, size));
   const width = 3 + 2 * Math.log10(1 + entries);
-  return [s('line', { ...ends, class: entries > 0 && 'entries', 'stroke-width': width })];
+  return [s('path', { d, fill: 'none', class: entries > 0 && 'entries', 'stroke-width': width })];
 }
 
 /** Returns the rate at which a follower receives entries, as the label below that follower. */

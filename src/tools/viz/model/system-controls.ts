@@ -1,0 +1,122 @@
+/** Lets the playground act on a simulated system, and read the state of its checks. */
+import type { Envelope } from '../../../../actors/ports.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { APPLICATION, memberAddress, outgoing } from '../../../services/system/addresses.js';
+import type { SystemDefinition } from '../../../services/system/define.js';
+import { encodeMessage } from '../../../services/system/messages.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import type { Scenario, ScenarioRequest, ScenarioRun } from '../../sim/scenario.js';
+import type { Endpoint, Simulation } from '../../sim/simulation.js';
+import { simulatedNames } from '../../system-sim/families.js';
+import type { SystemScenarioRun } from '../../system-sim/scenario.js';
+import { eventOf } from '../live/system-requests.js';
+
+export interface CheckState {
+  /** For example `invariant`, or `sometimes retries`. */
+  readonly name: string;
+  /** A `pending` check may still pass. `stuck` is `eventually` when nothing is left to do. */
+  readonly status: 'holds' | 'pending' | 'violated' | 'stuck';
+  /** Why the check does not hold. */
+  readonly problem?: string | undefined;
+}
+
+export interface ControlledRun extends ScenarioRun {
+  checkStates?(): CheckState[];
+}
+
+/** `scenario` must come from `system-sim/scenario.ts`. */
+export function withControls(scenario: Scenario, system: SystemDefinition): Scenario {
+  return {
+    ...scenario,
+    start: (world): ControlledRun => {
+      const requests = new SimulatedRequests(world.sim, system);
+      const run = scenario.start(world) as SystemScenarioRun;
+      const checkStates = () => checkStatesOf(world.sim, system, run);
+      return { ...run, ask: (request) => requests.perform(request), checkStates };
+    },
+  };
+}
+
+function checkStatesOf(
+  sim: Simulation,
+  system: SystemDefinition,
+  run: SystemScenarioRun,
+): CheckState[] {
+  const { checks, linearizability } = run.simulated;
+  const isIdle = (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
+  // A long history is checked only now and then, so its end may be unchecked.
+  if (isIdle) linearizability?.check();
+  const [violation] = sim.violations;
+  const states: CheckState[] = [];
+  for (const name of ['invariant', 'linearizable', 'eventually'] as const) {
+    if (system[name] === undefined) continue;
+    const problem = name === 'eventually' ? checks.problemOf(name) : undefined;
+    const isStuck = isIdle && violation === undefined;
+    if (violation?.invariant === name) states.push({ name, status: 'violated' });
+    else if (problem === undefined) states.push({ name, status: 'holds' });
+    else states.push({ name, status: isStuck ? 'stuck' : 'pending', problem });
+  }
+  for (const name of Object.keys(system.sometimes ?? {})) {
+    states.push({
+      name: `sometimes ${name}`,
+      status: checks.reached.has(name) ? 'holds' : 'pending',
+    });
+  }
+  return states;
+}
+
+/** Performs a `SystemRequest`. An impossible one throws a RangeError, and changes nothing. */
+class SimulatedRequests {
+  readonly #sim: Simulation;
+  readonly #system: SystemDefinition;
+  /** The messages by their numbers. The playground's limit on events bounds them. */
+  readonly #sent: Envelope[] = [];
+  /** The first event creates it, so that a run without one is the same as in the search. */
+  #application: Endpoint | undefined;
+
+  constructor(sim: Simulation, system: SystemDefinition) {
+    this.#sim = sim;
+    this.#system = system;
+    sim.watchSends((envelope) => this.#sent.push(envelope));
+  }
+
+  perform(request: ScenarioRequest): void {
+    if (request.type === 'send') this.#send(request);
+    else if (request.type === 'timeout') this.#fireTimer(String(request['actor']));
+    else if (request.type === 'duplicate') this.#duplicate(Number(request['message']));
+    else throw new RangeError(`a simulated system does not support '${request.type}'`);
+  }
+
+  #send(request: ScenarioRequest): void {
+    const { name } = this.#sim.actor(String(request['actor']));
+    const names = simulatedNames(this.#system);
+    let message: ReturnType<typeof outgoing>;
+    try {
+      const to = names.families.has(name) ? memberAddress(name, String(request['key'])) : name;
+      message = outgoing(
+        names,
+        { from: APPLICATION, to },
+        encodeMessage('event', eventOf(request)),
+      );
+    } catch (cause) {
+      throw new RangeError(messageOf(cause), { cause });
+    }
+    this.#application ??= this.#sim.endpoint(APPLICATION, () => {});
+    this.#application.send(message);
+  }
+
+  #fireTimer(name: string): void {
+    const actor = this.#sim.actor(name);
+    const micros = actor.nextTimerMicros;
+    if (micros === undefined) throw new RangeError(`${name} has no pending timer.`);
+    this.#sim.kernel.record(name, { type: 'fault', fault: 'skips to its next timer' });
+    actor.jumpClock(micros);
+  }
+
+  #duplicate(message: number): void {
+    const envelope = this.#sent[message];
+    if (envelope === undefined) throw new RangeError(`message ${message} has not been sent`);
+    this.#sim.kernel.record('', { type: 'fault', fault: `message ${message} is duplicated` });
+    this.#sim.resend(envelope);
+  }
+}
