@@ -74,7 +74,7 @@ export interface StepperOptions {
 }
 
 /** The state of a stepper before a step. It shares its data with the machine. */
-interface Checkpoint {
+export interface Checkpoint {
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: Map<string, Timer>;
   readonly invokes: Map<Invoke, unknown>;

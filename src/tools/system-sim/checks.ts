@@ -18,6 +18,15 @@ import { vocabularyOf, watchedMethods } from './vocabulary.js';
 /** `memory` may return an object of the module. Each run then resets what earlier runs changed. */
 const memoryResets = new WeakMap<SystemDefinition, ReturnType<typeof resetData>>();
 
+/** Returns the memory at the start of a run. `call` runs the user's code. */
+export function firstMemory(
+  system: SystemDefinition,
+  call: (create: () => unknown) => unknown,
+): unknown {
+  const memory = call(system.memory ?? (() => ({})));
+  return getOrAdd(memoryResets, system, resetData)({})(memory, 'returned');
+}
+
 export class Checks {
   readonly memory: unknown;
   readonly copies = new StableCopies();
@@ -41,9 +50,10 @@ export class Checks {
     this.#sometimes = new Sometimes(system.sometimes);
     for (const name of Object.keys(system.sometimes ?? {})) coverage.expect('sometimes', name);
     for (const family of Object.keys(system.families ?? {})) this.#members.set(family, new Map());
-    const memory = run.watched("'memory'", () => this.#withGlobals(system.memory ?? (() => ({}))));
-    if (memory instanceof Promise) coverage.note('unusedCode', "'memory'");
-    this.memory = getOrAdd(memoryResets, system, resetData)({})(memory, 'returned');
+    this.memory = firstMemory(system, (create) => {
+      return run.watched("'memory'", () => this.#withGlobals(create));
+    });
+    if (this.memory instanceof Promise) coverage.note('unusedCode', "'memory'");
   }
 
   /** Sets the snapshot that the checks see of an actor or a member. */

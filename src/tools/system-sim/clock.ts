@@ -17,7 +17,10 @@ export type WithGlobals = <T>(run: () => T) => T;
 /** A bare JavaScript context has no `performance`. */
 const monotonic: { now(): number } = globalThis.performance ?? { now: () => 0 };
 
-export function simulatedGlobals(elapsedMs: () => number, random: Prng): WithGlobals {
+export function simulatedGlobals(
+  elapsedMs: () => number,
+  random: Pick<Prng, 'uint32'>,
+): WithGlobals {
   const unixMs = (): number => EPOCH_MS + Math.floor(elapsedMs());
   const withDate = fakeGlobals(unixMs, () => random.uint32() / 2 ** 32);
   return (run) => {

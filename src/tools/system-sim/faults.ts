@@ -11,12 +11,16 @@ import type { Observation } from '../../../actors/actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
-import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
+import {
+  DEFAULT_FAULTS,
+  type SystemDefinition,
+  type SystemFaults,
+} from '../../services/system/define.js';
 import { labelOf } from '../../services/system/messages.js';
-import type { Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { endsOf, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
+import type { Recovery } from './recovery.js';
 import { narrateArrival } from './story.js';
 import { eventName, messageText } from './words.js';
 
@@ -39,14 +43,22 @@ const EMPHASES = [0, 1, 1, 2.5];
 const SHORT_MICROS = 5_000;
 /** A step's record is on disk, and its messages have left, after this time. */
 const STEP_MICROS = 2_500;
-/** About 100 days. A longer timer, which may stand for "never", does not lengthen the faults. */
-const SCALE_MICROS_MAX = 2 ** 43;
 /** A late message may wait for up to this many steps of its receiver. */
 const WAITED_STEPS_MAX = 8;
 
 /** Whether `--keep` may name this source. */
 export function isFaultSource(source: string): boolean {
   return Object.hasOwn(FAULTS, source.split('.')[0] as string);
+}
+
+/** Whether `faults` allow a fault at an actor, or on the link between two. */
+export function allowsFault(
+  { faults }: SystemDefinition,
+  field: keyof SystemFaults,
+  actors: readonly Address[],
+): boolean {
+  const allowed = faults?.[field] ?? DEFAULT_FAULTS[field];
+  return typeof allowed === 'boolean' ? allowed : actors.some((it) => allowed.includes(it));
 }
 
 /** Where a fault may strike: at an actor or on a link, and at an event type. */
@@ -56,11 +68,8 @@ interface Site {
 }
 
 export class AimedFaults implements FaultHooks {
-  /** The number of steps of all actors so far. */
-  steps = 0;
-  /** The longest delay of each type of timer that the protocol has set so far. */
-  readonly delays = new Map<string, Micros>();
   readonly #sim: Simulation;
+  readonly #recovery: Recovery;
   readonly #seed: number;
   readonly #system: SystemDefinition;
   /** The names of the actors and the families. A fault strikes a family as a whole. */
@@ -78,8 +87,9 @@ export class AimedFaults implements FaultHooks {
   readonly #crashing = new Set<Address>();
   #isPartitioned = false;
 
-  constructor(sim: Simulation, system: SystemDefinition, random: Prng) {
+  constructor(sim: Simulation, system: SystemDefinition, random: Prng, recovery: Recovery) {
     this.#sim = sim;
+    this.#recovery = recovery;
     this.#system = system;
     this.#actors = [...specsOf(system).keys()];
     this.#seed = random.uint32();
@@ -100,13 +110,7 @@ export class AimedFaults implements FaultHooks {
   }
 
   onStep(actor: Address, step: Observation): void {
-    this.steps++;
-    for (const effect of step.effects as readonly Effect[]) {
-      if (effect.type !== 'setTimer') continue;
-      const { event, delayMicros } = effect.timer;
-      if (delayMicros > SCALE_MICROS_MAX) continue;
-      this.delays.set(event.type, Math.max(delayMicros, this.delays.get(event.type) ?? 0));
-    }
+    this.#recovery.noteStep(step);
     for (const late of this.#late) {
       if (late.to !== actor || --late.steps > 0) continue;
       this.#late.delete(late);
@@ -188,9 +192,7 @@ export class AimedFaults implements FaultHooks {
   }
 
   #allows(fault: Fault, actors: readonly Address[]): boolean {
-    const { field } = FAULTS[fault];
-    const allowed = this.#system.faults?.[field] ?? DEFAULT_FAULTS[field];
-    return typeof allowed === 'boolean' ? allowed : actors.some((it) => allowed.includes(it));
+    return allowsFault(this.#system, FAULTS[fault].field, actors);
   }
 
   /** Counts a fault. With a text, it also gets a row in the story. */
@@ -212,8 +214,8 @@ export class AimedFaults implements FaultHooks {
   }
 
   #timeScale(random: Prng): Micros {
-    const isShort = random.bernoulli(1, 3) || this.delays.size === 0;
-    return isShort ? SHORT_MICROS : random.pick([...this.delays.values()]);
+    const isShort = random.bernoulli(1, 3) || this.#recovery.delays.size === 0;
+    return isShort ? SHORT_MICROS : random.pick([...this.#recovery.delays.values()]);
   }
 
   /**
@@ -224,7 +226,7 @@ export class AimedFaults implements FaultHooks {
     if (random.bernoulli(1, 2)) this.#repairLater(random, deliver);
     else {
       const steps = random.uniform(1, random.uniform(1, WAITED_STEPS_MAX));
-      const scale = 4 * Math.max(SHORT_MICROS, ...this.delays.values());
+      const scale = 4 * Math.max(SHORT_MICROS, ...this.#recovery.delays.values());
       this.#late.add({ to, steps, end: this.#repairLater(random, deliver, scale) });
     }
   }

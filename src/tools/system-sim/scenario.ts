@@ -1,5 +1,4 @@
 /** Turns a user's system into scenarios of the simulator. This code also runs in browsers. */
-import type { Micros } from '../../../actors/ports.js';
 import { PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import { separateAssignments } from '../../services/system/assignments.js';
 import type { SystemDefinition } from '../../services/system/define.js';
@@ -8,6 +7,7 @@ import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
 import { specsOf } from './families.js';
 import { AimedFaults, isFaultSource } from './faults.js';
+import { isIdle, Recovery } from './recovery.js';
 import { SimulatedSystem } from './simulated-system.js';
 import { SYSTEM_STORY } from './story.js';
 import { assertStubs } from './stubs.js';
@@ -26,12 +26,6 @@ const LONG_FAULTS = { everySeeds: 100, longestDelays: 2, stepsMax: 20_000 };
  * copies or stores a whole context, so `workMax` ends a run with a growing one after a few seconds.
  */
 export const LONG_RUN = { seeds: [904, 911, 921], stepsMax: 20_000, workMax: 20_000_000 };
-/** A run continues for this many steps after the faults, so that their late effects can show. */
-const SETTLING_STEPS = 50;
-/** `eventually` fails once the recovery has exceeded all three of these limits. */
-const RECOVERY = { steps: 3_000, micros: 30_000_000, longestDelays: 10 };
-/** It also fails after this many steps, however little time they took. */
-const RECOVERY_STEPS_MAX = 100_000;
 /** The shrinker's budget, which takes a few seconds. */
 const SHRINK_EVENTS_MAX = 400_000;
 
@@ -52,9 +46,16 @@ export function calmScenario(system: SystemDefinition): Scenario {
 
 /** The scenario of the search. Throws `USAGE` if a stub is missing. */
 export function searchScenario(system: SystemDefinition, tools: RunTools = {}): SearchScenario {
-  const scenario = scenarioOf(system, (world) => startSearch(world, system, tools));
+  return storyScenario(system, (world) => startSearch(world, system, tools));
+}
+
+/** A scenario that injects its own faults, and whose failures have stories. */
+export function storyScenario(
+  system: SystemDefinition,
+  start: (world: World) => Goal,
+): SearchScenario {
   return {
-    ...scenario,
+    ...scenarioOf(system, start),
     isScripted: true,
     hasVariants: true,
     recordsMachines: true,
@@ -95,49 +96,35 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
 /** The phases are counted in steps, and end early if no message, timer or invoke is left. */
 function startSearch({ sim, random }: World, system: SystemDefinition, tools: RunTools): Goal {
   const faultSteps = random.pick(FAULT_STEPS);
-  const faults = new AimedFaults(sim, system, random);
+  const recovery = new Recovery();
+  const faults = new AimedFaults(sim, system, random, recovery);
   const run = new SystemRun(sim, system, tools);
   const simulated = new SimulatedSystem(run, faults);
   const { checks, linearizability } = simulated;
-  const isIdle = (): boolean => (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
-  const longestDelay = (): Micros => Math.max(0, ...faults.delays.values());
   const seed = Number(sim.kernel.seed);
   const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
   const isLongRun = LONG_RUN.seeds.includes(seed % SEARCH_SEEDS);
   const hasFaults = (): boolean => {
-    if (faults.steps < faultSteps) return true;
-    if (!hasLongFaults || faults.steps >= LONG_FAULTS.stepsMax) return false;
-    return sim.now < LONG_FAULTS.longestDelays * longestDelay();
+    if (recovery.steps < faultSteps) return true;
+    if (!hasLongFaults || recovery.steps >= LONG_FAULTS.stepsMax) return false;
+    return sim.now < LONG_FAULTS.longestDelays * recovery.longestDelay;
   };
-  let stopped: { readonly at: Micros; readonly steps: number } | undefined;
-  const isOverdue = (steps: number, micros: Micros): boolean => {
-    if (steps < RECOVERY.steps) return false;
-    const timers = RECOVERY.longestDelays * longestDelay();
-    return steps >= RECOVERY_STEPS_MAX || micros >= Math.max(RECOVERY.micros, timers);
-  };
+  let isStopped = false;
   const recovers = (): boolean => {
-    if (stopped === undefined) {
-      if (hasFaults() && !isIdle()) return false;
-      stopped = { at: sim.now, steps: faults.steps };
+    if (!isStopped) {
+      if (hasFaults() && !isIdle(sim)) return false;
+      isStopped = true;
+      recovery.begin(sim.now);
       faults.stop();
     }
-    const steps = faults.steps - stopped.steps;
-    if (steps < SETTLING_STEPS && !isIdle()) return false;
-    const problem = checks.problemOf('eventually');
-    if (problem === undefined) return true;
-    if (isIdle())
-      checks.violate('eventually', `${problem}, and no message, timer or invoke is left`);
-    else if (isOverdue(steps, sim.now - stopped.at)) {
-      checks.violate('eventually', `${problem}, even ${steps} steps after the faults stopped`);
-    }
-    return false;
+    return recovery.hasRecovered(sim, checks);
   };
   let hasRecovered = false;
   const isDone = (): boolean => {
     hasRecovered ||= recovers();
     if (!hasRecovered) return false;
-    const mayGoOn = faults.steps < LONG_RUN.stepsMax && simulated.work < LONG_RUN.workMax;
-    if (isLongRun && isIdle()) run.coverage.note('longRun', 'ended');
+    const mayGoOn = recovery.steps < LONG_RUN.stepsMax && simulated.work < LONG_RUN.workMax;
+    if (isLongRun && isIdle(sim)) run.coverage.note('longRun', 'ended');
     else if (isLongRun && mayGoOn) return false;
     else if (isLongRun) run.coverage.note('longRun', 'cut short');
     linearizability?.check();

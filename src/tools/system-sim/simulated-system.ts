@@ -100,7 +100,8 @@ export class SimulatedSystem {
       : machineBinding(spec, hostOf);
     const observe = (step: Observation): void => (isFamily ? undefined : onStep(name, step));
     // With one input in each turn, each step of a persistent actor has a record of its own.
-    const { disk } = this.#sim.spawn(name, binding, { observe, turnInputsMax: 1 });
+    const wrapped = this.#faults?.wrap?.(name, binding) ?? binding;
+    const { disk } = this.#sim.spawn(name, wrapped, { observe, turnInputsMax: 1 });
     disk.watch((bytes) => {
       const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
       if (record.length === 0) return;

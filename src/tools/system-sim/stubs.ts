@@ -56,7 +56,7 @@ export function assertStubs(system: SystemDefinition): void {
   }
 }
 
-function stubNameOf(
+export function stubNameOf(
   { stubs = {} }: SystemDefinition,
   { id, src }: Omit<Invoke, 'input'>,
 ): string | undefined {
@@ -94,22 +94,28 @@ export class Stubs {
     const { faults } = this.#parts;
     const actor = sim.actor(context.name);
     const text = invokeText(invoke);
-    const later = (what: string, next: () => void): void => {
-      const proceed = faults ? () => faults.onInvoke(context.name, what, next) : next;
-      sim.after(random.uniform(1, STUB_MICROS_MAX), proceed);
-    };
     // Real I/O reads its input at once, but the stub runs later.
     const input = isolated(invoke.input);
     let isAborted = false;
-    later(`the start of ${text}`, () => {
-      const isAbandoned = isAborted || !actor.isAlive || actor.incarnation !== context.incarnation;
-      if (isAbandoned && random.bernoulli(1, 2)) return;
-      sim.narrate(name, isAbandoned ? `has abandoned ${text}, but it runs` : `runs ${text}`);
+    const isAbandoned = (): boolean => {
+      return isAborted || !actor.isAlive || actor.incarnation !== context.incarnation;
+    };
+    const later = (what: string, proceed: () => void, unheld = proceed): void => {
+      if (faults?.holds?.(context.name, { what, isAbandoned, proceed })) return;
+      const next = faults ? () => faults.onInvoke(context.name, what, unheld) : unheld;
+      sim.after(random.uniform(1, STUB_MICROS_MAX), next);
+    };
+    const runStub = (): void => {
+      const isIgnored = isAbandoned();
+      sim.narrate(name, isIgnored ? `has abandoned ${text}, but it runs` : `runs ${text}`);
       const outcome = this.#call(call, () => {
         const output = this.#callStub(call, { input, ...this.#refusedTools(invoke) });
         return isolated(output);
       });
-      if (!isAbandoned) later(`the result of ${text}`, () => listener.settle(outcome));
+      if (!isIgnored) later(`the result of ${text}`, () => listener.settle(outcome));
+    };
+    later(`the start of ${text}`, runStub, () => {
+      if (!isAbandoned() || !random.bernoulli(1, 2)) runStub();
     });
     const stop = (): void => {
       isAborted = true;
