@@ -57,6 +57,16 @@ const everySecond: Ticker = (tick) => {
   return () => clearInterval(timer);
 };
 
+/** Names a run in the watchdog's messages. `flags` repeat it. */
+export interface WatchedRun {
+  readonly place: string;
+  readonly flags: string;
+}
+
+export function seedRun(seed: number): WatchedRun {
+  return { place: `seed ${seed}`, flags: `--seed ${seed}` };
+}
+
 export class LoopWatchdog {
   readonly #warn: (message: string) => void;
   readonly #ticker: Ticker;
@@ -69,10 +79,13 @@ export class LoopWatchdog {
   }
 
   /**
-   * Runs a seed, and rejects at the limit. The caller must then end the thread. It counts ticks
+   * Runs a task, and rejects at the limit. The caller must then end the thread. It counts ticks
    * instead of reading a clock, so the time for which the process was suspended does not count.
    */
-  watch<T>(seed: number, run: (memory: SharedArrayBuffer) => Promise<T>): Promise<T> {
+  watch<T>(
+    { place, flags }: WatchedRun,
+    run: (memory: SharedArrayBuffer) => Promise<T>,
+  ): Promise<T> {
     const board = new ActivityBoard();
     const { warning, limit } = LOOP_SECONDS;
     let lastCount = 0;
@@ -83,7 +96,7 @@ export class LoopWatchdog {
         seconds = count === lastCount && activity !== '' ? seconds + 1 : 0;
         lastCount = count;
         if (seconds < warning) return;
-        const problem = `${activity} has run for ${seconds} s in seed ${seed}`;
+        const problem = `${activity} has run for ${seconds} s in ${place}`;
         const isDebugged = debuggerUrl() !== undefined;
         if (!this.#reported.has(activity)) {
           this.#reported.add(activity);
@@ -91,7 +104,7 @@ export class LoopWatchdog {
           this.#warn(`${problem}; look for an endless loop${end}`);
         }
         if (seconds < limit || isDebugged) return;
-        const remedy = `look for an endless loop, or run --seed ${seed} under a debugger`;
+        const remedy = `look for an endless loop, or run ${flags} under a debugger`;
         reject(new ConclaveError('APP', `${problem}, so the search has stopped; ${remedy}`));
       });
       run(board.memory).then(resolve, reject).finally(stop);

@@ -2,10 +2,12 @@
  * The thread pool that runs seeds. If a run exhausts its memory, that seed fails and the other
  * seeds continue. Node aborts the whole process only if an allocation far exceeds the heap limit.
  */
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { TaskPool } from '../../runtime/host/task-pool.js';
-import type { LoopWatchdog } from './loop-watchdog.js';
+import type { Exploration } from '../system-sim/exhaustive/exploration.js';
+import { type LoopWatchdog, seedRun, type WatchedRun } from './loop-watchdog.js';
 import { crashedRun } from './seed-runs.js';
-import type { SeedOutcome, SeedTask } from './sim-worker.js';
+import type { ExploreTask, SeedOutcome, SeedTask } from './sim-worker.js';
 
 export interface SeedPoolOptions {
   /** The worker module: `sim-worker.js` or `sim-coverage-worker.js`. */
@@ -21,8 +23,8 @@ export interface SeedPoolOptions {
 const IDLE_MS = 1_000;
 
 export class SeedPool {
-  readonly #create: () => TaskPool<SeedTask, SeedOutcome>;
-  #pool: TaskPool<SeedTask, SeedOutcome>;
+  readonly #create: () => TaskPool<object, unknown>;
+  #pool: TaskPool<object, unknown>;
   readonly #signal: AbortSignal;
   readonly #watchdog: LoopWatchdog | undefined;
 
@@ -46,15 +48,46 @@ export class SeedPool {
   }
 
   async run(task: SeedTask): Promise<SeedOutcome> {
-    const signal = this.#signal;
+    const run =
+      task.path === undefined ? seedRun(task.seed) : { place: 'the path', flags: '--path' };
     try {
-      const run = (more: Partial<SeedTask>) => this.#pool.run({ ...task, ...more }, { signal });
-      return await (this.#watchdog?.watch(task.seed, (activity) => run({ activity })) ?? run({}));
+      return (await this.#submit(task, run)) as SeedOutcome;
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
+      return { result: crashedRun(task, 'the run exceeded the heap limit of its thread') };
+    }
+  }
+
+  /** Runs the exhaustive search of the task's module. */
+  async explore(
+    task: SeedTask,
+    options: Omit<ExploreTask, 'progress'>,
+    onProgress: (result: Exploration) => void,
+  ): Promise<Exploration> {
+    const { port1, port2: progress } = new MessageChannel();
+    port1.on('message', onProgress);
+    const run = { place: 'the exhaustive search', flags: '--exhaustive' };
+    try {
+      const explore = { ...options, progress };
+      return (await this.#submit({ ...task, explore }, run, [progress])) as Exploration;
+    } finally {
+      port1.off('message', onProgress).close();
+    }
+  }
+
+  async #submit(
+    task: object,
+    watched: WatchedRun,
+    transferList: MessagePort[] = [],
+  ): Promise<unknown> {
+    const signal = this.#signal;
+    const run = (more: object) => this.#pool.run({ ...task, ...more }, { signal, transferList });
+    try {
+      return await (this.#watchdog?.watch(watched, (activity) => run({ activity })) ?? run({}));
     } catch (error) {
       // Piscina rejects aborted tasks with its own error. Throw the signal's reason instead.
       signal.throwIfAborted();
-      if ((error as { code?: unknown }).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
-      return { result: crashedRun(task, 'the run exceeded the heap limit of its thread') };
+      throw error;
     }
   }
 

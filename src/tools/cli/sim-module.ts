@@ -12,20 +12,27 @@ import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { Machines } from '../../services/durable/options.js';
 import { stateMachineOf } from '../../services/replicated/plain-machine.js';
-import { systemOf } from '../../services/system/load.js';
+import { requireSystem, systemOf } from '../../services/system/load.js';
 import { durableScenario, WORKFLOW_FIELDS } from '../durable-sim/scenario.js';
 import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
 import { defaultNodesOf } from '../sim/prepared-run.js';
 import { loadSimulated } from '../system-sim/clock.js';
+import type { Exploration } from '../system-sim/exhaustive/exploration.js';
+import { explore } from '../system-sim/exhaustive/explore.js';
+import { parsePath } from '../system-sim/exhaustive/path.js';
+import { pathScenario } from '../system-sim/exhaustive/replay.js';
 import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
 import { ActivityBoard } from './loop-watchdog.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
-import runSeed, { type SeedOutcome, type SeedTask } from './sim-worker.js';
+import runSeed, { type ExploreTask, type SeedOutcome, type SeedTask } from './sim-worker.js';
 
 redirectOutput();
+
+/** The exhaustive search reports its progress at most this often, apart from each new bound. */
+const PROGRESS_MS = 100;
 
 const MACHINE_EXPORTS = ['operations', 'questions', 'invariant'];
 
@@ -60,18 +67,21 @@ export async function inspect(url: string): Promise<SystemSearch | undefined> {
   return system && searchOf(system);
 }
 
-async function loadScenario(url: string): Promise<Scenario> {
+async function loadScenario(url: string, path?: string): Promise<Scenario> {
   const module = await loadModule(url);
   const system = systemOf(module);
+  if (system !== undefined && path !== undefined) {
+    return pathScenario(system, parsePath(path) ?? [], { locate, watched });
+  }
   if (system !== undefined) return searchScenario(system, { locate, watched });
   if (!isStateMachine(module)) return workflowOrScenario(module);
   refuseMisspeltExports(module, MACHINE_EXPORTS);
-  const path = fileURLToPath(url);
-  const copy = await copierOf(path, module);
+  const file = fileURLToPath(url);
+  const copy = await copierOf(file, module);
   return replicatedScenario(() => {
     const fresh = copy();
     const exports = Object.fromEntries(MACHINE_EXPORTS.map((name) => [name, fresh.named(name)]));
-    return { ...exports, create: stateMachineOf(fresh, path) } as MachineModule;
+    return { ...exports, create: stateMachineOf(fresh, file) } as MachineModule;
   });
 }
 
@@ -162,14 +172,40 @@ function refuseMisspeltExports(module: UserModule, fields: readonly string[]): v
 }
 
 /** The worker's entry point. The task's `scenario` is the path of the module. */
-export default async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutcome> {
+export default function runTask(
+  task: SeedTask & { readonly explore?: ExploreTask },
+): Promise<SeedOutcome | Exploration> {
+  return task.explore === undefined ? runModuleSeed(task) : exploreModule(task, task.explore);
+}
+
+async function exploreModule(
+  { scenario, activity }: SeedTask,
+  { progress, ...options }: ExploreTask,
+): Promise<Exploration> {
+  const module = await loadSimulated(() => loadModule(pathToFileURL(scenario).href));
+  board = activity && new ActivityBoard(activity);
+  let last: { readonly atMs: number; readonly bound: number | undefined } | undefined;
+  const onProgress = (result: Exploration): void => {
+    const atMs = performance.now();
+    if (last !== undefined && last.bound === result.bound && atMs - last.atMs < PROGRESS_MS) return;
+    last = { atMs, bound: result.bound };
+    progress.postMessage(result);
+  };
+  try {
+    return explore(requireSystem(module), { ...options, locate, watched, onProgress });
+  } finally {
+    await flushOutput();
+  }
+}
+
+async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutcome> {
   const name = task.scenario;
   try {
-    const loading = getOrAdd(scenarios, name, async () => {
+    const loading = getOrAdd(scenarios, `${task.path} ${name}`, async () => {
       const url = pathToFileURL(name).href;
       // Only a system has an activity. Other kinds of modules have clocks of their own.
       if (activity !== undefined) await loadSimulated(() => loadModule(url));
-      return loadScenario(url);
+      return loadScenario(url, task.path);
     });
     const scenario = { ...(await loading), name };
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);

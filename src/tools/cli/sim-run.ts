@@ -12,8 +12,10 @@ import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
 import { RETIRED_BUGS, retirementNotice } from '../sim/scenarios/retired.js';
+import type { Counters } from '../system-sim/coverage.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
+import { escapeMessage } from './control-characters.js';
 import { printCoverage } from './coverage-text.js';
 import { hanging } from './hanging.js';
 import { LoopWatchdog } from './loop-watchdog.js';
@@ -26,7 +28,8 @@ import { SeedPool } from './seed-pool.js';
 import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
-import { printStory, replayCommand, type Spelling, storyWidth } from './sim-story.js';
+import { checkExhaustiveOptions, ExhaustivePhase } from './sim-exhaustive.js';
+import { printStory, replayCommand, type Spelling, storyReport, storyWidth } from './sim-story.js';
 import {
   NOT_DETERMINISTIC,
   printPassedSearch,
@@ -58,24 +61,14 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const [module] = invocation.operands;
   refuseToOverwriteSource(values, module);
   const search = module === undefined ? undefined : await checkModule(module, values, signal);
+  checkExhaustiveOptions(values, search !== undefined);
   const isDefaultSearch = search !== undefined && (values.seed ?? values.seeds) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
   const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
-  for (const kind of ['trace', 'history'] as const) {
-    const file = values[kind];
-    if (file !== undefined) checkFile(kind, file, range.first === range.last && !isAllBugs);
-  }
-  const { trace, history } = values;
-  const isSameStream = streams[0] !== undefined && streams[0] === streams[1];
-  if (
-    trace !== undefined &&
-    history !== undefined &&
-    (isSameStream || isSameFile(trace, history))
-  ) {
-    throw usage('--trace and --history name the same file; use different files');
-  }
+  const isOneRun = values.path !== undefined || (range.first === range.last && !isAllBugs);
+  checkFiles(values, streams, isOneRun);
   if (values.coverage && isAllBugs) {
     throw usage('--coverage cannot be combined with --bug all; pass only one of them');
   }
@@ -90,8 +83,12 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const { jobs, shrink } = values;
   const watchdog = search && new LoopWatchdog((message) => output.warn(message));
   const pool = new SeedPool({ worker: new URL(worker, import.meta.url), jobs, signal, watchdog });
-  const files = { isTraced: trace !== undefined, hasHistory: history !== undefined };
+  const files = { isTraced: values.trace !== undefined, hasHistory: values.history !== undefined };
   const runSeed = (seed: number) => pool.run({ ...run.task, ...files, seed });
+  const hasSeeds = !values.exhaustive && values.path === undefined;
+  if (search !== undefined && isDefaultSearch && (values.exhaustive !== false || !hasSeeds)) {
+    run.phase = new ExhaustivePhase(pool, { task: run.task, search }, invocation);
+  }
   const startedMs = performance.now();
   let wallSeconds: number;
   try {
@@ -100,11 +97,12 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
       return printBugs(await tryAllBugs({ ...run.task, range, shrink }, pool, invocation), output);
     }
     const isDone = (): boolean => shrink && run.hasFailed;
-    await runSeeds({ ...range, jobs, signal, isDone }, runSeed, (outcome) => run.add(outcome));
+    if (hasSeeds) await runSeeds({ ...range, jobs, signal, isDone }, runSeed, (it) => run.add(it));
     wallSeconds = (performance.now() - startedMs) / 1000;
-    if (shrink || values.keep !== undefined) await run.explain(pool);
+    if (!run.hasFailed) await run.phase?.run(run.counters);
+    else if (shrink || values.keep !== undefined) await run.explain(pool);
   } catch (error) {
-    run.printResumeHint();
+    run.printFinishedPart();
     if (module === undefined || error instanceof ConclaveError) throw error;
     const why = messageOf(error).replace(/^worker exited with code: (\d+)/, EXIT_MESSAGE);
     throw new ConclaveError('APP', `cannot simulate '${module}': ${why}`, { cause: error });
@@ -145,6 +143,8 @@ class SimRun {
   readonly task: Omit<SeedTask, 'seed'>;
   /** If the scenario is retired, this notice replaces the summary, which would claim a pass. */
   readonly retirement: string | undefined;
+  /** Only the default search of a system has this second phase. */
+  phase: ExhaustivePhase | undefined;
   readonly #spelling: Spelling;
   readonly #search: Search | undefined;
   readonly #range: SeedRange;
@@ -162,6 +162,8 @@ class SimRun {
   readonly #explained = new Set<string>();
   #last: SeedResult | undefined;
   #shrunk: object | undefined;
+  /** A shorter run with the same violation as the failing seed. */
+  #shorter: object | undefined;
 
   constructor(
     scenario: string,
@@ -209,6 +211,10 @@ class SimRun {
     return this.#failures.length > 0;
   }
 
+  get counters(): Counters {
+    return this.#totals.counters();
+  }
+
   /** Prints the story of the first failure, if there is one. */
   async explain(pool: SeedPool): Promise<void> {
     const seed = this.#failures[0]?.seed;
@@ -223,17 +229,37 @@ class SimRun {
     if (explanation === undefined) {
       const problem = `seed ${seed} has no story, because its failure cannot be repeated exactly`;
       this.#output.warn(this.#search ? `${problem}. ${NOT_DETERMINISTIC}` : problem);
-    } else this.#shrunk = printStory(explanation, this.#spelling, this.#output);
+      return;
+    }
+    const output = this.#output;
+    const shorter = await this.phase?.shorterThan(explanation).catch((error) => {
+      printStory(explanation, this.#spelling, output);
+      throw error;
+    });
+    if (shorter === undefined) {
+      this.#shrunk = printStory(explanation, this.#spelling, output);
+      return;
+    }
+    this.#shrunk = storyReport(explanation, this.#spelling, output);
+    output.print(`Seed ${seed} fails, and the exhaustive search has found a shorter run.`);
+    this.#shorter = printStory(shorter, this.#spelling, output);
+    const { detail } = explanation.story.violation;
+    if (detail === shorter.story.violation.detail) return;
+    output.print(
+      hanging(`Seed ${seed} has another message: `, escapeMessage(detail), output.columns),
+    );
   }
 
-  /** After an interruption, prints which seeds are done and how to resume. */
-  printResumeHint(): void {
+  /** After an interruption, prints which seeds and bounds are done, and how to resume. */
+  printFinishedPart(): void {
     const { first, last } = this.#range;
     const next = first + this.#totals.seeds;
-    if (next === first || next > last) return;
-    const failed = this.#failures.map(({ seed }) => seed).join(', ') || 'none';
-    this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
-    this.#output.note(`resume with --seeds ${next}..${last}`);
+    if (next !== first && (next <= last || this.phase?.verdict !== undefined)) {
+      const failed = this.#failures.map(({ seed }) => seed).join(', ') || 'none';
+      this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
+      if (next <= last) this.#output.note(`resume with --seeds ${next}..${last}`);
+    }
+    this.phase?.printVerdict();
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
@@ -266,23 +292,37 @@ class SimRun {
   finish(wallSeconds: number): ExitCode {
     const { seeds, simMicros, runs } = this.#totals;
     const { zoo } = this.#values;
+    const { phase } = this;
     const simSeconds = simMicros / 1_000_000;
     const ratio = simSeconds / wallSeconds;
     // For a single seed, report the run's own trace hash instead of a combined hash, so that it can
     // be compared with the result of `simulate()`.
     const only = seeds === 1 ? this.#last : undefined;
     const traceHash = only?.traceHash ?? this.#hash.digest();
-    const what = only === undefined ? '' : `of ${only.scenario} `;
-    const failures = this.#failures;
     const ran = SCENARIOS.filter(({ name }) => runs.some(({ scenario }) => scenario === name));
     const rareStates = zoo === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
     const counters = this.#totals.counters(rareStates);
-    const unreached = rareStates.filter((name) => counters[name] === 0);
     const firstSeed = this.#range.first;
-    const lastSeed = firstSeed + (seeds - 1);
-    const range = { seeds, firstSeed, lastSeed };
+    const range = { seeds, firstSeed, lastSeed: firstSeed + (seeds - 1) };
     const coverage = this.#coverage?.report();
-    const summary = this.#search && summaryOf(this.#search, counters, this);
+    const hasFailed = this.hasFailed || phase?.finding !== undefined;
+    const goals = phase?.withGoals(counters) ?? counters;
+    const summary = this.#search && summaryOf(this.#search, goals, { hasFailed });
+    if (this.retirement !== undefined) this.#output.print(this.retirement);
+    else if (seeds > 0) {
+      const unreached = rareStates.filter((name) => counters[name] === 0);
+      const unmet = this.#printSeeds({ counters, unreached, coverage, summary });
+      const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
+      const what = only === undefined ? '' : `of ${only.scenario} `;
+      this.#output.print(
+        `${label}${plural(seeds, 'seed')}, ${plural(this.#failures.length + unmet, 'failure')}; ` +
+          `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
+          `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
+          `trace hash ${traceHash}`,
+      );
+    }
+    const found = phase?.print(this.#spelling) ?? [];
+    if (seeds === 0 && summary !== undefined) this.#printGoals(summary);
     this.#output.report({
       ...range,
       scenario: this.task.scenario,
@@ -290,53 +330,52 @@ class SimRun {
       durationSeconds: this.#values.durationSeconds,
       origin: this.#origin,
       scenarios: runs,
-      failures,
+      failures: [...this.#failures, ...found],
       ...(this.#shrunk && { shrunk: this.#shrunk }),
+      ...(this.#shorter && { shorter: this.#shorter }),
       simSeconds,
       ratio,
       traceHash,
       counters,
       ...summary,
+      ...(phase?.verdict && { exhaustive: phase.verdict }),
       ...(coverage && { coverage }),
       ...(this.retirement && { retired: this.retirement }),
     });
-    if (this.retirement !== undefined) {
-      this.#output.print(this.retirement);
-      return 0;
-    }
+    const hasUnmetGoal = this.#search?.isDefault && summary?.unmet.length;
+    return this.retirement === undefined && (hasFailed || hasUnmetGoal) ? 1 : 0;
+  }
+
+  /** Prints the lines above the totals. Returns the number of unmet goals that fail the search. */
+  #printSeeds({ counters, unreached, coverage, summary }: SeedFacts): number {
+    const output = this.#output;
+    const { seeds } = this.#totals;
+    const { first } = this.#range;
+    const { zoo } = this.#values;
     if (coverage !== undefined) {
-      const which = seeds === 1 ? `seed ${firstSeed}` : `seeds ${firstSeed}..${lastSeed}`;
-      printCoverage(coverage, `${which} of ${this.task.scenario}`, this.#output);
+      const which = seeds === 1 ? `seed ${first}` : `seeds ${first}..${first + seeds - 1}`;
+      printCoverage(coverage, `${which} of ${this.task.scenario}`, output);
     }
     for (const [name, count] of Object.entries(counters)) {
-      this.#output.detail(`${name} ${formatCount(count)}`);
+      output.detail(`${name} ${formatCount(count)}`);
     }
-    printInterventions(counters, this.#output);
-    const unmet = summary === undefined ? 0 : this.#printSummary(summary);
+    printInterventions(counters, output);
+    if (summary && !this.hasFailed) printPassedSearch(this.#search as Search, summary, output);
+    const unmet = summary === undefined ? 0 : this.#printGoals(summary);
     // Report unreached states only for large runs. A small run is expected to miss some.
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
-      this.#output.print(`never reached: ${unreached.join('; ')}`);
+      output.print(`never reached: ${unreached.join('; ')}`);
     }
-    if (zoo !== undefined && failures.length === 0 && !Object.hasOwn(RETIRED_BUGS, zoo)) {
-      this.#output.print(
-        `the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`,
-      );
+    if (zoo !== undefined && !this.hasFailed && !Object.hasOwn(RETIRED_BUGS, zoo)) {
+      output.print(`the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`);
     }
-    const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
-    this.#output.print(
-      `${label}${plural(seeds, 'seed')}, ${plural(failures.length + unmet, 'failure')}; ` +
-        `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
-        `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
-        `trace hash ${traceHash}`,
-    );
-    return failures.length + unmet === 0 ? 0 : 1;
+    return unmet;
   }
 
   /** Returns the number of unmet goals that fail the search. */
-  #printSummary(summary: SearchSummary): number {
+  #printGoals(summary: SearchSummary): number {
     const search = this.#search as Search;
     const output = this.#output;
-    if (!this.hasFailed) printPassedSearch(search, summary, output);
     for (const warning of summary.warnings) output.warn(warning);
     for (const goal of summary.unmet) {
       if (search.isDefault) output.print(`${output.colours.red('Failure:')} ${goal}`);
@@ -344,6 +383,14 @@ class SimRun {
     }
     return search.isDefault ? summary.unmet.length : 0;
   }
+}
+
+interface SeedFacts {
+  readonly counters: Counters;
+  /** The rare states of built-in scenarios that no seed has reached. */
+  readonly unreached: readonly string[];
+  readonly coverage: ReturnType<SimCoverage['report']> | undefined;
+  readonly summary: SearchSummary | undefined;
 }
 
 interface Failure extends Required<Failed> {
@@ -400,6 +447,18 @@ function isSourceFile(file: string): boolean {
   if (!MODULE_FILE.test(file) || !statSync(file).isFile()) return false;
   const start = readFileSync(file).toString('utf8', 0, 2);
   return start !== '' && start !== '{"';
+}
+
+/** `streams` are the standard streams that `--trace` and `--history` name, if any. */
+function checkFiles(values: SimValues, streams: readonly unknown[], isOneRun: boolean): void {
+  const { trace, history } = values;
+  if (trace !== undefined) checkFile('trace', trace, isOneRun);
+  if (history !== undefined) checkFile('history', history, isOneRun);
+  if (trace === undefined || history === undefined) return;
+  const isSameStream = streams[0] !== undefined && streams[0] === streams[1];
+  if (isSameStream || isSameFile(trace, history)) {
+    throw usage('--trace and --history name the same file; use different files');
+  }
 }
 
 /** Checks an output file before the run, so that a bad path does not waste the run. */

@@ -21,11 +21,11 @@ export interface Spelling {
 
 export function replayCommand(task: SeedTask, spelling: Spelling): string {
   const { isModule, isSystem, bugFlag } = spelling;
-  const { scenario, seed, nodes, durationMicros, bug, variant, keep } = task;
+  const { scenario, seed, nodes, durationMicros, bug, variant, keep, path } = task;
   const words = [
     'conclave sim',
     isModule ? quoted(scenario) : `--scenario ${scenario}`,
-    `--seed ${seed}`,
+    path === undefined ? `--seed ${seed}` : `--path ${path}`,
   ];
   if (nodes !== undefined && !isSystem) words.push(`--nodes ${nodes}`);
   if (!isSystem) words.push(`--duration ${durationMicros / 1_000_000}`);
@@ -50,27 +50,35 @@ export function storyWidth(output: Output): number {
 
 /** Returns the same information for `--json`. */
 export function printStory(explanation: Explanation, spelling: Spelling, output: Output): object {
-  const { task, shrunk, story, threadMs } = explanation;
+  const { shrunk, story, threadMs } = explanation;
   if (shrunk !== undefined) {
     const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
     const text = spelling.isSystem ? ({ faults }: RunSize) => plural(faults, 'fault') : sizeText;
     const summary = `Shrunk from ${text(shrunk.from)} to ${text(shrunk.to)} (${effort}).`;
     output.print(fitted(summary, 0, storyWidth(output)).join('\n'));
   }
-  const replay = replayCommand(task, spelling);
-  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${output.pasteable(replay)}`);
-  const link = linkTo(explanation, output);
-  output.print(`Visualizer: ${link}`);
+  const report = storyReport(explanation, spelling, output);
+  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${output.pasteable(report.replay)}`);
+  output.print(`Visualizer: ${report.link}`);
+  return report;
+}
+
+/** Describes an explained run for `--json`. It also writes the run's page. */
+export function storyReport(
+  explanation: Explanation,
+  spelling: Spelling,
+  output: Output,
+): Readonly<Record<string, unknown>> & { readonly replay: string; readonly link: string } {
+  const { task, shrunk, story } = explanation;
+  const { seed, variant, keep, path } = task;
   return {
     ...shrunk?.to,
     from: shrunk?.from,
     ...story.violation,
     story: story.lines,
-    seed: task.seed,
-    variant: task.variant,
-    keep: task.keep,
-    replay,
-    link,
+    ...(path === undefined ? { seed, variant, keep } : { seed: null, path }),
+    replay: replayCommand(task, spelling),
+    link: linkTo(explanation, output),
   };
 }
 

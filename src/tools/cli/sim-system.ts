@@ -17,20 +17,23 @@ const CHECKS = ['invariant', 'eventually', 'sometimes', 'linearizable'] as const
 
 /** What a search tests, as plain data. */
 export interface SystemSearch {
-  readonly faults: readonly string[];
+  /** The kinds of faults that the system allows, each with its actors if it has a list. */
+  readonly allowed: readonly { readonly kind: string; readonly actors?: readonly string[] }[];
+  /** The names of the conditions of `sometimes`. */
+  readonly conditions: readonly string[];
   readonly checks: readonly string[];
   readonly vocabulary: Vocabulary;
 }
 
 export function searchOf(system: SystemDefinition): SystemSearch {
-  const faults = Object.entries(DEFAULT_FAULTS).flatMap(([kind, usual]) => {
-    const allowed = system.faults?.[kind as keyof typeof DEFAULT_FAULTS] ?? usual;
-    if (typeof allowed === 'boolean') return allowed ? [kind] : [];
-    return allowed.length > 0 ? [`${kind} (${allowed.join(', ')})`] : [];
+  const allowed = Object.entries(DEFAULT_FAULTS).flatMap(([kind, usual]) => {
+    const actors = system.faults?.[kind as keyof typeof DEFAULT_FAULTS] ?? usual;
+    if (typeof actors === 'boolean') return actors ? [{ kind }] : [];
+    return actors.length > 0 ? [{ kind, actors }] : [];
   });
-  const hasConditions = Object.keys(system.sometimes ?? {}).length > 0;
-  const checks = CHECKS.filter((it) => (it === 'sometimes' ? hasConditions : system[it]));
-  return { faults, checks, vocabulary: vocabularyOf(system) };
+  const conditions = Object.keys(system.sometimes ?? {});
+  const checks = CHECKS.filter((it) => (it === 'sometimes' ? conditions.length > 0 : system[it]));
+  return { allowed, conditions, checks, vocabulary: vocabularyOf(system) };
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -85,7 +88,7 @@ export function summaryOf(
 
 /** A pass means little if nothing was checked, or if the runs never got to the hard part. */
 export function printPassedSearch(
-  { faults, checks }: SystemSearch,
+  { allowed, checks }: SystemSearch,
   summary: SearchSummary,
   output: Output,
 ): void {
@@ -94,6 +97,9 @@ export function printPassedSearch(
     if (text !== '') output.print(hanging(`${heading}: `, text, output.columns));
   };
   print('Checks', checks, 'only that no actor throws');
+  const faults = allowed.map(
+    ({ kind, actors }) => kind + (actors ? ` (${actors.join(', ')})` : ''),
+  );
   print('Faults', faults, 'none');
   print('States never reached', summary.unreached, 'none');
   print('Events sent but never taken', summary.untaken);

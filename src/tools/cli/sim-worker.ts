@@ -1,5 +1,6 @@
 /** Runs one seed on a worker thread, so that the main thread can still handle signals. */
 
+import type { MessagePort } from 'node:worker_threads';
 import { crc32 } from 'node:zlib';
 import { threadCpuMicros } from '../../runtime/platform/cpu-wait.js';
 import { messageOf } from '../../runtime/support/errors.js';
@@ -16,6 +17,7 @@ import {
 import { type Shrunk, shrink } from '../sim/shrink.js';
 import { recordRun } from '../sim/story/recorded-run.js';
 import { type Story, storyOf } from '../sim/story/story.js';
+import type { ExploreOptions } from '../system-sim/exhaustive/explore.js';
 import type { SearchScenario } from '../system-sim/scenario.js';
 import type { RunCode } from './code-coverage.js';
 import { crashedRun, type SeedResult } from './seed-runs.js';
@@ -32,12 +34,19 @@ export interface SeedTask {
   readonly hasHistory?: boolean;
   readonly keep?: string | undefined;
   readonly variant?: number | undefined;
+  /** Replays this path of the exhaustive search, instead of the seed's faults. */
+  readonly path?: string | undefined;
   /** Adds an explanation of a failure, either of the shrunk run or of the run as it is. */
   readonly explain?: 'shrunk' | 'unchanged';
   /** The width of the explanation's story. */
   readonly lineChars?: number;
   /** The memory of an `ActivityBoard`, in which the run says which code of the user is running. */
   readonly activity?: SharedArrayBuffer;
+}
+
+/** An exhaustive search of the task's module. It reports its results so far to `progress`. */
+export interface ExploreTask extends Pick<ExploreOptions, 'budget' | 'only' | 'conditions'> {
+  readonly progress: MessagePort;
 }
 
 export interface Explanation {
@@ -74,7 +83,8 @@ export default function runSeed(
   if (explain === undefined || failure === undefined || failure.invariant === 'determinism')
     return outcome;
   const startedMs = threadMs();
-  const original = { ...task, scenario: loaded ?? scenario, nodes, crc: crc32 };
+  const { path: _, ...usual } = task;
+  const original = { ...usual, scenario: loaded ?? scenario, nodes, crc: crc32 };
   const shrunk = explain === 'shrunk' ? shrink(original, loaded?.shrinkEventsMax) : undefined;
   const options = { ...original, ...shrunk?.options };
   const story = storyOf(options, { ...loaded?.storyStyle, lineChars });
@@ -97,7 +107,7 @@ function simulateSeed(
   const startedMs = threadMs();
   try {
     const nodes = task.nodes ?? usualNodes(scenario, seed);
-    const { hasHistory: _, ...options } = task;
+    const { hasHistory: _, path: __, ...options } = task;
     const run = simulateVerified({
       ...options,
       scenario: loaded ?? scenario,

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
-import { ActivityBoard, LoopWatchdog } from '../../../src/tools/cli/loop-watchdog.js';
+import { ActivityBoard, LoopWatchdog, seedRun } from '../../../src/tools/cli/loop-watchdog.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
 import { simulateVerified } from '../../../src/tools/sim/verified.js';
 import { EPOCH_MS, loadSimulated } from '../../../src/tools/system-sim/clock.js';
@@ -257,7 +257,7 @@ test('watchdog: it names the activity that does not end, and stops at the limit'
   const pass = (seconds: number): void => {
     for (let left = seconds; left > 0; left--) tick();
   };
-  const run = new LoopWatchdog((it) => warnings.push(it), ticker).watch(7, (memory) => {
+  const run = new LoopWatchdog((it) => warnings.push(it), ticker).watch(seedRun(7), (memory) => {
     const board = new ActivityBoard(memory);
     pass(100);
     for (let step = 0; step < 100; step++) board.during('a short step', tick);

@@ -1,7 +1,10 @@
 /** `conclave sim`: the deterministic simulator. */
 import { parseKeep } from '../../sim/choices.js';
+import { parsePath } from '../../system-sim/exhaustive/path.js';
 import type { CommandHelp, Invocation } from '../command.js';
 import {
+  choiceOfTwo,
+  decimal,
   integer,
   type OptionSpec,
   parsed,
@@ -90,6 +93,22 @@ const options = {
     max: SEED_MAX,
     shown: '0',
   }),
+  exhaustive: choiceOfTwo('exhaustive', {
+    text: 'for a system of actors, run only the exhaustive search, or only the seeds',
+    shown: 'the seeds, and then the exhaustive search',
+  }),
+  budget: decimal('--budget <factor>', {
+    text: "multiply the exhaustive search's budget of states and calls",
+    min: 0.001,
+    max: 100_000,
+    shown: '1, which takes up to about 10 seconds',
+  }),
+  path: parsed<string, undefined>(
+    '--path <moves>',
+    { text: 'replay and explain a failure of the exhaustive search' },
+    'the moves that the exhaustive search has printed, such as i0,m1.0.0+1',
+    (value) => (parsePath(value) === undefined ? undefined : value),
+  ),
   trace: text('--trace <file>', {
     text: 'write every event of the run as JSON lines; needs a single seed',
   }),
@@ -123,7 +142,8 @@ export const sim = {
     'The same seed and options reproduce the same run, with the same trace hash, on any ' +
       'machine. The exit code is 1 if an invariant fails. Each failing seed is printed with ' +
       'the command that reproduces it.',
-    'For a module with defineSystem, the defaults are --seeds 1..1000 and --shrink.',
+    'For a module with defineSystem, the defaults are --seeds 1..1000 and --shrink. Without ' +
+      '--seed and --seeds, an exhaustive search follows, which tries every order of events.',
     'Some scenarios record a history for each of two models. In that case --history ' +
       'run.jsonl also writes run.versioned-kv.jsonl.',
     '--coverage counts, for each transition, the seeds that took it and the seeds in which ' +

@@ -47,6 +47,8 @@ const NO_FINAL_STEP = -1;
 
 export interface Story {
   readonly lines: readonly string[];
+  /** The number of rows in the diagram, which does not depend on the width of the lines. */
+  readonly rows: number;
   readonly violation: Violation;
 }
 
@@ -119,7 +121,7 @@ export function storyOf(options: RunOptions, style: StoryStyle = {}): Story | un
   const watch = (sim: Simulation): void => recorder.watch(sim);
   const prepared = new PreparedRun({ ...options, recorder, isOpen: false, watch });
   const violation = prepared.runToViolation();
-  return violation && { violation, lines: recorder.lines(violation) };
+  return violation && { violation, ...recorder.story(violation) };
 }
 
 class StoryRecorder implements Recorder, Narrator {
@@ -261,7 +263,7 @@ class StoryRecorder implements Recorder, Narrator {
     return drawDiagram(this.#rows, this.#nodes(), undefined, this.#style.lineChars);
   }
 
-  lines(violation: Violation): string[] {
+  story(violation: Violation): Omit<Story, 'violation'> {
     const { invariant, detail, atMicros } = violation;
     const { linesMax = LINES_MAX, lineChars = LINE_CHARS, describer } = this.#style;
     const headline =
@@ -309,7 +311,7 @@ class StoryRecorder implements Recorder, Narrator {
     const countMin = essential === 0 ? 0 : essential + (this.#style.contextRows ?? CONTEXT_ROWS);
     let count = Math.max(linesMax, countMin);
     while (count > countMin && draw(count, LINE_CHARS).length > linesMax) count--;
-    return draw(count, lineChars);
+    return { lines: draw(count, lineChars), rows: Math.min(count, ranked.length) };
   }
 
   #relevantRows(problem: string): readonly Row[] {

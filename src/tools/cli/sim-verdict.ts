@@ -1,0 +1,145 @@
+/** The verdict of the exhaustive search: what it has explored, and what it has left out. */
+import { HELD_BYTES_MAX } from '../system-sim/exhaustive/budget.js';
+import type { Exploration } from '../system-sim/exhaustive/exploration.js';
+import { hanging } from './hanging.js';
+import type { Output } from './output.js';
+import { formatBytes, formatCount, plural } from './quantities.js';
+import type { SystemSearch } from './sim-system.js';
+
+const FAULT_NOUNS: Readonly<Record<string, string>> = {
+  loss: 'losses',
+  duplicate: 'duplicates',
+  reorder: 'reorderings',
+  delay: 'delays',
+  crash: 'crashes',
+  permanentCrash: 'permanent crashes',
+};
+
+const SAMPLED = {
+  machine: 'random numbers',
+  stub: "the stubs' random choices",
+  check: "the checks' random numbers",
+};
+
+/** The field `exhaustive` of `--json`. */
+export interface Verdict {
+  /** `finished` has visited every state, but has sampled something. Otherwise it is `complete`. */
+  readonly verdict: 'complete' | 'finished' | 'bounded' | 'inconclusive' | 'failed' | 'skipped';
+  readonly states: number;
+  /** For `bounded`, the largest finished bound, and the kinds of events that count against it. */
+  readonly bound?: number;
+  readonly counted?: readonly string[];
+  readonly sampled: readonly string[];
+  /** From which of the states `eventually` was tried. */
+  readonly eventually: 'all' | 'some' | undefined;
+  /** The number of suspected violations that have not failed in the simulator. */
+  readonly unconfirmed: number;
+  readonly growing: readonly string[];
+  /** Why the search has not finished. */
+  readonly reason?: string;
+}
+
+export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
+  const { end, bound, model, unconfirmed, growing, triedRecovery: eventually } = result;
+  const sampled = result.sampled.map((kind) => SAMPLED[kind]);
+  if (model.isTimed) sampled.push('time');
+  const known = { states: result.visited, sampled, eventually, unconfirmed, growing };
+  if (end === 'violation') return { verdict: 'failed', ...known };
+  const { reason = end === 'memory' ? memoryReason() : 'the budget has ended' } = result;
+  if (end === 'unsupported') return { verdict: 'skipped', ...known, reason };
+  if (unconfirmed > 0) {
+    const suspects = plural(unconfirmed, 'suspected violation');
+    return { verdict: 'inconclusive', ...known, reason: `${suspects} did not replay` };
+  }
+  if (end === 'finished') {
+    return { verdict: sampled.length === 0 ? 'complete' : 'finished', ...known };
+  }
+  if (bound === undefined) return { verdict: 'inconclusive', ...known, reason };
+  const counted = ['timeout'];
+  if (search.allowed.some(({ kind }) => kind === 'crash' || kind === 'permanentCrash')) {
+    counted.push('crash');
+  }
+  if (model.countsDuplicates) counted.push('duplicate');
+  return { verdict: 'bounded', ...known, states: result.states, bound, counted, reason };
+}
+
+function memoryReason(): string {
+  return `the search has reached its limit of ${formatBytes(HELD_BYTES_MAX)}`;
+}
+
+/** `more` is the command that searches further, if a larger budget would help. */
+export function printVerdict(
+  verdict: Verdict,
+  { search, more }: { search: SystemSearch; more: string | undefined },
+  output: Output,
+): void {
+  const [first = '', ...rest] = hanging('  ', headlineOf(verdict, search), output.columns).split(
+    '\n',
+  );
+  output.print([first.trimStart(), ...rest].join('\n'));
+  for (const [head, text] of detailsOf(verdict, search)) {
+    output.print(hanging(`  ${head}: `, `${text}.`, output.columns));
+  }
+  if (more !== undefined) output.print(`  For more: ${output.pasteable(more)}`);
+}
+
+function headlineOf(verdict: Verdict, search: SystemSearch): string {
+  const { bound = 0, counted = [], reason } = verdict;
+  const states = plural(verdict.states, 'state');
+  const faults = search.allowed.map(({ kind, actors }) => {
+    return FAULT_NOUNS[kind] + (actors === undefined ? '' : ` (${actors.join(', ')})`);
+  });
+  const claim = `${claimOf(search)} under any ${listed([...faults, 'timeouts'], 'and')}`;
+  switch (verdict.verdict) {
+    case 'complete':
+      return `Exhaustive: complete, ${states}. ${claim}.`;
+    case 'finished':
+      return `Exhaustive: finished with sampling, ${states}. ${claim}.`;
+    case 'bounded': {
+      const nouns = counted.map((it) => (bound > 1 ? (FAULT_NOUNS[it] ?? `${it}s`) : it));
+      const limit = bound === 0 ? 'without a' : `with up to ${formatCount(bound)}`;
+      const runs = `every run ${limit} ${listed(nouns, 'or')}`;
+      return `Exhaustive: ${runs}, ${states}. ${claimOf(search)} in these runs.`;
+    }
+    case 'inconclusive':
+      return `Exhaustive: no verdict after ${states}, because ${reason}.`;
+    case 'failed':
+      return `Exhaustive: 1 failure, after ${states}.`;
+    case 'skipped':
+      return `Exhaustive: skipped, because ${reason}.`;
+  }
+}
+
+function claimOf({ checks }: SystemSearch): string {
+  const hasModel = checks.includes('linearizable');
+  if (!checks.includes('invariant'))
+    return hasModel ? 'The calls are linearizable' : 'No actor throws';
+  return hasModel ? 'The invariant holds, and the calls are linearizable,' : 'The invariant holds';
+}
+
+function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, text: string][] {
+  const { sampled, eventually, unconfirmed, growing } = verdict;
+  if (verdict.verdict === 'skipped' || verdict.verdict === 'failed') return [];
+  const details: [head: string, text: string][] = [];
+  if (unconfirmed > 0) {
+    details.push(['Look for', 'state in the variables of the module, or in closures']);
+  }
+  if (verdict.verdict !== 'inconclusive') {
+    const how = (what: string): string => {
+      return what === 'time' ? 'time (it moves in jumps, and messages take none)' : what;
+    };
+    if (sampled.length > 0) details.push(['Sampled', sampled.map(how).join('; ')]);
+    const off = Object.keys(FAULT_NOUNS).filter((kind) => {
+      return kind !== 'permanentCrash' && !allowed.some((it) => it.kind === kind);
+    });
+    if (off.length > 0) details.push(["Turned off in 'faults'", off.join(', ')]);
+    const from = eventually === 'all' ? 'each state' : 'only some states';
+    if (eventually) details.push(['eventually', `tried in one run without faults from ${from}`]);
+  }
+  if (growing.length > 0) details.push(['Still growing', growing.join('; ')]);
+  return details;
+}
+
+function listed(items: readonly string[], conjunction: string): string {
+  return [items.slice(0, -1).join(', '), items.at(-1)].filter(Boolean).join(` ${conjunction} `);
+}

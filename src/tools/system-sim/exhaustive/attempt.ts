@@ -1,0 +1,156 @@
+/**
+ * One attempt to explore a system, with its model, and the calls of the user's code. The first
+ * attempt has the smallest model. If the code turns out to need more, the next attempt adds it.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import type { SystemActor, SystemDefinition } from '../../../services/system/define.js';
+import { simulatedGlobals, type WithGlobals } from '../clock.js';
+import type { RunTools } from '../system-run.js';
+import type { Budget } from './budget.js';
+import { FaultRules } from './fault-rules.js';
+import { fingerprint, type Order, UnsupportedModule } from './fingerprint.js';
+import { otherChoices, type Sample, sampledNumber } from './samples.js';
+
+/** The first calls run twice, to find code that is not deterministic. After that, a share does. */
+const REPEATED_CALLS = { first: 500, every: 16 };
+/** The estimated size of an object of the search, without its text. */
+const OBJECT_BYTES = 400;
+
+export interface Model {
+  /**
+   * Timers have deadlines. Otherwise a timer may fire at any moment, which includes every real
+   * run, and some that `faults` forbid.
+   */
+  readonly isTimed?: boolean;
+  /** The code reads the clock, so the time is a part of each state. */
+  readonly readsClock?: boolean;
+  /** A check calls `isDown`, so a crash and its restart are always two moves. */
+  readonly readsDown?: boolean;
+  /** The code iterates over a map or a set of the memory, so the order of the entries counts. */
+  readonly readsOrder?: boolean;
+  /** An action changes its data in place, so each step gets a copy. */
+  readonly changesInPlace?: boolean;
+  /** A duplicate counts against the bound, because unlimited duplicates did not finish. */
+  readonly countsDuplicates?: boolean;
+  /** The random numbers differ in each state of an actor, because the code uses them as ids. */
+  readonly saltsRandom?: boolean;
+}
+
+/** The result of the user's code for one sample. Without random numbers, it has no sample. */
+export interface Sampled<T> {
+  readonly result: T;
+  readonly sample: Sample | undefined;
+}
+
+export class Attempt {
+  readonly system: SystemDefinition;
+  readonly names: readonly string[];
+  readonly specs: readonly SystemActor[];
+  readonly rules: FaultRules;
+  readonly model: Model;
+  readonly budget: Budget;
+  /** The kinds of the user's code that have used a random number. */
+  readonly sampled = new Set<'machine' | 'stub' | 'check'>();
+  /** The model of the next attempt. Once it is set, the results of this attempt are void. */
+  nextModel: Model | undefined;
+  /** The time that the user's code sees. */
+  now: Micros = 0;
+  /** Grows with each reading of the clock. */
+  clockReads = 0;
+  readonly #watched: NonNullable<RunTools['watched']>;
+  readonly #withGlobals: WithGlobals;
+  #sample: Sample = { salt: 0, choices: [] };
+  #numbersUsed = 0;
+  #calls = 0;
+
+  constructor(system: SystemDefinition, model: Model, budget: Budget, { watched }: RunTools) {
+    this.system = system;
+    this.names = Object.keys(system.actors);
+    this.specs = Object.values(system.actors);
+    this.rules = new FaultRules(system);
+    this.model = model;
+    this.budget = budget;
+    this.#watched = watched ?? ((_, work) => work());
+    const elapsedMs = (): number => {
+      this.clockReads++;
+      this.need({ readsClock: true, isTimed: true });
+      return this.now / 1000;
+    };
+    this.#withGlobals = simulatedGlobals(elapsedMs, this);
+    budget.heldBytes = 0;
+  }
+
+  /** Returns the next random number of the current sample. */
+  uint32(): number {
+    return sampledNumber(this.#sample, this.#numbersUsed++);
+  }
+
+  /** Asks for another attempt, unless the model already has these features. */
+  need(features: Model): void {
+    const isMissing = Object.keys(features).some((it) => !this.model[it as keyof Model]);
+    if (isMissing) this.nextModel = { ...this.model, ...this.nextModel, ...features };
+  }
+
+  /** Calls the user's code, with the simulated clock and the current sample. */
+  call<T>(activity: string, work: () => T): T {
+    this.budget.spend('call');
+    return this.#watched(activity, () => this.#withGlobals(work));
+  }
+
+  /** Calls a check. Its random numbers are always the same. */
+  check<T>(activity: string, work: () => T): T {
+    this.#use({ salt: 0, choices: [] });
+    try {
+      return this.call(activity, work);
+    } finally {
+      if (this.#numbersUsed > 0) this.sampled.add('check');
+    }
+  }
+
+  /**
+   * Calls `run` for each sample of its random numbers, and returns the distinct results. `run`
+   * returns a result with a key. `subject` names the code if that code is not deterministic.
+   */
+  fork<T extends { readonly key: string }>(
+    { kind, subject, salt }: { kind: 'machine' | 'stub'; subject: string; salt: number },
+    run: () => T,
+  ): Sampled<T>[] {
+    const results = new Map<string, Sampled<T>>();
+    const untried: number[][] = [[]];
+    for (const choices of untried) {
+      const sample = { salt, choices };
+      this.#use(sample);
+      const result = run();
+      const count = this.#numbersUsed;
+      if (count > 0) this.sampled.add(kind);
+      untried.push(...otherChoices(choices, count));
+      if (!results.has(result.key)) {
+        results.set(result.key, { result, sample: count > 0 ? sample : undefined });
+      }
+      const isRepeated =
+        ++this.#calls <= REPEATED_CALLS.first || this.#calls % REPEATED_CALLS.every === 0;
+      if (!isRepeated || this.nextModel !== undefined) continue;
+      this.#use(sample);
+      if (run().key === result.key) continue;
+      const advice = 'look for a variable of the module or of a closure';
+      throw new UnsupportedModule(`${subject} gave two results for one input; ${advice}`);
+    }
+    return [...results.values()];
+  }
+
+  keyOf(data: unknown, owner: string, order?: Order): string {
+    const key = fingerprint(data, owner, order);
+    this.budget.spend('character', key.length);
+    return key;
+  }
+
+  /** Counts the memory of an object that the attempt keeps, and of the data behind its key. */
+  hold(key = ''): void {
+    this.budget.heldBytes += OBJECT_BYTES + 4 * key.length;
+  }
+
+  #use(sample: Sample): void {
+    this.#sample = sample;
+    this.#numbersUsed = 0;
+  }
+}

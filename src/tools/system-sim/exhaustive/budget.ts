@@ -1,0 +1,49 @@
+/**
+ * Limits the search. The budget counts work and not seconds, so every machine gives the same
+ * verdict. Memory has a limit of its own, which a larger budget does not raise.
+ */
+
+/** The price of each kind of work. A unit takes one or two microseconds. */
+const PRICES = {
+  /** A state that the search has stored. */
+  state: 1,
+  /** A move from one state to another, which may be known. */
+  move: 0.25,
+  /** A look at an echo, which has usually been sent. */
+  echo: 0.03,
+  /** A call of the user's code. */
+  call: 32,
+  /** A character in the text of the user's data. */
+  character: 0.04,
+  /** A lookup of an actor's state with its inbox. */
+  node: 3,
+  /** An event of the simulator, in the replay of a finding. */
+  event: 40,
+};
+export type Work = keyof typeof PRICES;
+
+/** The units of the default budget. */
+const UNITS = 5_000_000;
+/** The search stops when its tables have about this size. */
+export const HELD_BYTES_MAX = 2 ** 30;
+
+export class Budget {
+  /** The estimated size of the objects that the current attempt holds. */
+  heldBytes = 0;
+  readonly #units: number;
+  #spent = 0;
+
+  /** `factor` is a multiple of the default budget. */
+  constructor(factor: number) {
+    this.#units = factor * UNITS;
+  }
+
+  /** The used part, which reaches 1 at the end. */
+  get share(): number {
+    return this.#spent / this.#units;
+  }
+
+  spend(work: Work, count = 1): void {
+    this.#spent += PRICES[work] * count;
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * Tries `eventually` from a state. The faults stop, lossy links lose their messages, and the actors
+ * run with their real delays. This is a quick filter: if the run fails, the simulator decides.
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import { stream } from '../../../runtime/random/prng.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import { RECOVERY, SETTLING_STEPS } from '../recovery.js';
+import type { Sampled } from './attempt.js';
+import { FAILED } from './check-results.js';
+import type { Input, Local, Message } from './local-steps.js';
+import type { MoveParts } from './moves.js';
+import type { Node } from './nodes.js';
+import { RowTable } from './row-table.js';
+import type { State } from './transitions.js';
+
+/** Messages take no time here, so the next timer fires after this many, even if more follow. */
+const MESSAGES_PER_TIMER = 64;
+/** Timers that are this close fire together, as no message could pass between them. */
+const TIE_MICROS = 1000;
+
+interface CalmActor {
+  local: Local;
+  isDown: boolean;
+  /** The due time of each timer of the local state. */
+  dues: Micros[];
+  /** The task that completes each invoke of the local state. */
+  tasks: Task[];
+}
+type Task = Message | { readonly kind: 'invoke'; readonly actor: number; readonly node?: Node };
+
+export class CalmRuns {
+  readonly #parts: MoveParts;
+  readonly #random = stream(0, 'calm runs');
+  /** The starts that were tried: each node without its lost messages, the memory and the time. */
+  readonly #tried: RowTable;
+  readonly #row: Int32Array;
+  readonly #withoutLosses: (Node | undefined)[] = [];
+  #actors: CalmActor[] = [];
+  #queue: Task[] = [];
+  #memory = 0;
+  #steps = 0;
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+    this.#row = new Int32Array(parts.attempt.names.length + 2);
+    this.#tried = new RowTable(this.#row.length);
+  }
+
+  get bytes(): number {
+    return this.#tried.bytes;
+  }
+
+  /** Returns true if the run recovers, or if an equal start was tried before. */
+  recovers(state: State): boolean {
+    const { checks, nodes, attempt } = this.#parts;
+    const usesMemory = checks.recoveryUsesMemory;
+    const row = this.#row;
+    for (const [actor, node] of state.nodes.entries()) {
+      while (this.#withoutLosses.length <= node.id) this.#withoutLosses.push(undefined);
+      const start =
+        this.#withoutLosses[node.id] ??
+        nodes.of({ ...node, inbox: node.inbox.filter(({ link }) => !link.loses) });
+      this.#withoutLosses[node.id] = start;
+      row[actor] = start.id;
+    }
+    row[row.length - 2] = usesMemory ? state.memory : -1;
+    row[row.length - 1] = state.now / 1000;
+    if (!this.#tried.add(row, 0)) return true;
+    const hasRecovered = this.#run(state);
+    attempt.budget.spend('move', 2 * this.#steps);
+    // The invariant has not kept the memory up to date in this run.
+    return checks.recoveryUsesMemory === usesMemory ? hasRecovered : this.recovers(state);
+  }
+
+  #run(state: State): boolean {
+    const { checks, attempt } = this.#parts;
+    if (!this.#begin(state)) return false;
+    const holds = (): boolean => checks.run('eventually', this.#actors, this.#memory) !== FAILED;
+    for (let next = 0; this.#steps < RECOVERY.steps && attempt.budget.share < 1; ) {
+      const end = next + MESSAGES_PER_TIMER;
+      for (; next < this.#queue.length && next < end; next++) {
+        if (!this.#handle(this.#queue[next] as Task)) return false;
+        if (this.#steps >= SETTLING_STEPS && holds()) return true;
+      }
+      let due = DELAY_MICROS_MAX;
+      for (const { dues } of this.#actors) for (const it of dues) due = Math.min(due, it);
+      if (due >= DELAY_MICROS_MAX) {
+        if (next === this.#queue.length) return holds();
+        continue;
+      }
+      attempt.now = Math.max(attempt.now, due);
+      for (const actor of this.#actors) {
+        const first = Math.min(...actor.dues);
+        if (first > due + TIE_MICROS) continue;
+        if (!this.#step(actor, { kind: 'timer', at: actor.dues.indexOf(first) })) return false;
+      }
+      if (this.#steps >= SETTLING_STEPS && holds()) return true;
+    }
+    return attempt.budget.share >= 1;
+  }
+
+  #begin({ nodes, memory, now }: State): boolean {
+    this.#parts.attempt.now = now;
+    this.#memory = memory;
+    this.#steps = 0;
+    this.#queue = [];
+    this.#actors = nodes.map((node) => {
+      const { local, timers, results, inbox, isLost } = node;
+      if (isLost) return { local, isDown: true, dues: [], tasks: [] };
+      const dues = Array.from(local.state.timers.values(), ({ delayMicros }) => now + delayMicros);
+      for (const { at, wait } of timers) if (!Number.isNaN(wait)) dues[at] = now + wait;
+      const tasks = results.map((): Task => ({ kind: 'invoke', actor: local.actor, node }));
+      this.#queue.push(...inbox.filter(({ link }) => !link.loses), ...tasks);
+      return { local, isDown: false, dues, tasks };
+    });
+    return nodes.every(({ mode, isLost }, at) => {
+      if (mode === 'up' || isLost) return true;
+      const actor = Object.assign(this.#actors[at] as CalmActor, { tasks: [] });
+      return this.#step(actor, { kind: 'start', overdue: [] });
+    });
+  }
+
+  #handle(task: Task): boolean {
+    const actor = this.#actors[task.kind === 'message' ? task.to : task.actor] as CalmActor;
+    if (actor.isDown) return true;
+    if (task.kind === 'message') return this.#step(actor, task);
+    const at = actor.tasks.indexOf(task);
+    if (at < 0) return true;
+    const { checks } = this.#parts;
+    let result = task.node?.local === actor.local ? task.node.results[at] : undefined;
+    if (result === undefined) {
+      const run = this.#pick(checks.runStub(checks.jobOf(actor.local, at), this.#memory));
+      this.#memory = run.memory;
+      result = run.result;
+    }
+    return this.#step(actor, { kind: 'settle', at, result });
+  }
+
+  /** Returns false if the step throws, or breaks the invariant. */
+  #step(actor: CalmActor, input: Input): boolean {
+    const { steps, checks, attempt } = this.#parts;
+    const { local, sends, timers, invokes } = this.#pick(steps.take(actor.local, input));
+    this.#steps++;
+    if (local === undefined) return false;
+    actor.local = local;
+    actor.dues = timers.map(({ was, micros }) => actor.dues[was] ?? attempt.now + micros);
+    for (const message of sends) this.#queue.push(message);
+    if (invokes.length + actor.tasks.length > 0) {
+      const { tasks } = actor;
+      actor.tasks = invokes.map((was) => tasks[was] ?? { kind: 'invoke', actor: local.actor });
+      this.#queue.push(...actor.tasks.filter((it) => !tasks.includes(it)));
+    }
+    if (checks.recoveryUsesMemory) this.#memory = checks.run('upkeep', this.#actors, this.#memory);
+    return this.#memory !== FAILED;
+  }
+
+  #pick<T>(options: readonly Sampled<T>[]): T {
+    return (options.length === 1 ? (options[0] as Sampled<T>) : this.#random.pick(options)).result;
+  }
+}

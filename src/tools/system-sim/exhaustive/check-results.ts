@@ -1,0 +1,244 @@
+/**
+ * Runs the user's checks and stubs, which share the `memory`. Each distinct memory has a number,
+ * and a check runs only once for each combination of the things that it can see.
+ */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { SystemCheck, SystemStub } from '../../../services/system/define.js';
+import { visitObjects } from '../../../services/system/plain-data.js';
+import type { Invoke } from '../../../services/system/records.js';
+import { runCheck } from '../../sim/run-check.js';
+import { firstMemory } from '../checks.js';
+import { isolated } from '../isolation.js';
+import { stubNameOf } from '../stubs.js';
+import type { Attempt, Sampled } from './attempt.js';
+import { CheckMemo, type Seen } from './check-memo.js';
+import { Interned, UnsupportedModule } from './fingerprint.js';
+import type { Local, StubResult } from './local-steps.js';
+
+/** The result of a check that has failed. Any other result is the number of a memory. */
+export const FAILED = -1;
+
+/** `upkeep` is the invariant in a calm run, where it only keeps the memory up to date. */
+type Purpose = 'invariant' | 'upkeep' | 'eventually';
+
+/** The request of an invoke. Its stub may run even after the machine has abandoned it. */
+export interface Job {
+  readonly id: number;
+  readonly actor: number;
+  readonly invoke: Invoke;
+  /** Whether its stub has read the memory. Otherwise, a run without a result has no effect. */
+  usesMemory: boolean;
+  readonly runs: Map<string, readonly Sampled<StubRun>[]>;
+}
+
+export interface StubRun {
+  readonly key: string;
+  readonly result: StubResult;
+  readonly memory: number;
+}
+
+/** The actors that a check looks at, and the memo that notes what it reads. */
+interface Subject {
+  readonly memo: CheckMemo;
+  readonly actors: readonly Seen[];
+}
+
+interface Memory {
+  readonly id: number;
+  readonly data: unknown;
+  /** A copy that no call has changed, and that therefore serves again. */
+  spare: unknown;
+}
+
+export class CheckResults {
+  readonly memories = new Interned<Memory>();
+  /** The conditions of `sometimes` that the search still looks for. */
+  readonly wanted: Map<string, SystemCheck>;
+  /** The conditions that were true, or have thrown, since the caller last emptied this list. */
+  readonly hits: string[] = [];
+  /** Whether `eventually` or a stub has read the memory. */
+  recoveryUsesMemory = false;
+  readonly #attempt: Attempt;
+  readonly #jobs = new Interned<Job>();
+  readonly #results = new Interned<StubResult>();
+  readonly #memos: Record<Purpose, CheckMemo>;
+  /** The memory of the current call, and the copy of it that the call has read. */
+  #memory: Memory | undefined;
+  #copy: unknown;
+  /** Replaces the methods of a map or a set that reveal its order. */
+  readonly #iterators: PropertyDescriptorMap = {};
+
+  constructor(attempt: Attempt, wanted: readonly string[]) {
+    this.#attempt = attempt;
+    const { system } = attempt;
+    this.wanted = new Map(
+      Object.entries(system.sometimes ?? {}).filter(([it]) => wanted.includes(it)),
+    );
+    const memo = (): CheckMemo => new CheckMemo(attempt);
+    this.#memos = { invariant: memo(), upkeep: memo(), eventually: memo() };
+    const onIteration = ({ size }: Set<unknown>): void => {
+      if (size > 1 && this.#memory !== undefined) attempt.need({ readsOrder: true });
+    };
+    for (const name of ['entries', 'keys', 'values', 'forEach', Symbol.iterator]) {
+      this.#iterators[name] = {
+        value(this: Set<unknown>, ...args: unknown[]): unknown {
+          onIteration(this);
+          return Object.getPrototypeOf(this)[name].apply(this, args);
+        },
+      };
+    }
+    this.#idOf(isolated(firstMemory(system, (create) => attempt.check("'memory'", create))));
+  }
+
+  get bytes(): number {
+    return Object.values(this.#memos).reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Returns the memory after the check, or `FAILED`. It runs at the time `attempt.now`. */
+  run(purpose: Purpose, actors: readonly Seen[], memory: number): number {
+    const memo = this.#memos[purpose];
+    const known = memo.get(actors, memory);
+    if (known !== undefined) return known;
+    const name = purpose === 'upkeep' ? 'invariant' : purpose;
+    const result = this.#evaluate(name, { memo, actors }, memory);
+    if (purpose === 'eventually') this.recoveryUsesMemory ||= this.#copy !== undefined;
+    if (purpose === 'invariant' && result !== FAILED)
+      this.#lookForConditions({ memo, actors }, result);
+    memo.set(actors, memory, result);
+    return result;
+  }
+
+  jobOf(local: Local, at: number): Job {
+    const { actor } = local;
+    const invoke = [...local.state.invokes.keys()][at] as Invoke;
+    return this.#jobs.of(`${actor}${this.#attempt.keyOf(invoke, '')}`, (id) => {
+      visitObjects(invoke.input, (object) => {
+        if (!('getSnapshot' in object)) return;
+        throw new UnsupportedModule(`the input of the invoke '${invoke.id}' holds self`);
+      });
+      const job = { id, actor, invoke, usesMemory: false, runs: new Map() };
+      this.runStub(job, 0);
+      return job;
+    });
+  }
+
+  runStub(job: Job, memory: number): readonly Sampled<StubRun>[] {
+    const attempt = this.#attempt;
+    const { system, names, now } = attempt;
+    return getOrAdd(job.runs, `${memory} ${now}`, () => {
+      const name = stubNameOf(system, job.invoke) as string;
+      const subject = `the stub '${name}'`;
+      const { clockReads } = attempt;
+      attempt.hold();
+      return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job) }, () => {
+        const tools = this.#toolsWith(memory, {
+          input: isolated(job.invoke.input),
+          actor: names[job.actor] as string,
+          random: () => attempt.uint32() / 2 ** 32,
+        });
+        let outcome: StubResult['outcome'];
+        try {
+          const stub = system.stubs?.[name] as SystemStub;
+          outcome = { output: isolated(attempt.call(subject, () => stub(tools))) };
+        } catch (error) {
+          outcome = { error };
+        }
+        // At another time, the stub may decide to read the memory.
+        job.usesMemory ||= this.#copy !== undefined || attempt.clockReads > clockReads;
+        this.recoveryUsesMemory ||= job.usesMemory;
+        const key = attempt.keyOf(outcome, `the result of ${subject}`);
+        const result = this.#results.of(key, (id) => ({ id, outcome }));
+        const after = this.#memoryAfterCall();
+        return { key: `${result.id} ${after}`, result, memory: after };
+      });
+    });
+  }
+
+  #saltOf({ id, actor }: Job): number {
+    const { model, names } = this.#attempt;
+    return model.saltsRandom ? names.length + id : actor;
+  }
+
+  #evaluate(name: 'invariant' | 'eventually', subject: Subject, memory: number): number {
+    const check = this.#attempt.system[name];
+    if (check === undefined) return memory;
+    const once = (before: number): number => {
+      const problem = runCheck(name, () => this.#call(name, check, subject, before));
+      return problem === undefined ? this.#memoryAfterCall() : FAILED;
+    };
+    const after = once(memory);
+    // The simulator also runs the invariant after the steps that change nothing.
+    const isRepeatable = name !== 'invariant' || after === memory || after === FAILED;
+    if (isRepeatable || once(after) === after) return after;
+    throw new UnsupportedModule('the invariant changes its memory even if no actor has changed');
+  }
+
+  #lookForConditions(subject: Subject, memory: number): void {
+    for (const [name, condition] of this.wanted) {
+      try {
+        if (this.#call(name, condition, subject, memory) === true) this.hits.push(name);
+      } catch {
+        // The replay reports the exception.
+        this.hits.push(name);
+      }
+      this.#memoryAfterCall();
+    }
+  }
+
+  #call(name: string, check: SystemCheck, subject: Subject, memory: number): unknown {
+    const attempt = this.#attempt;
+    const { memo, actors } = subject;
+    const snapshots = memo.snapshotsOf(actors);
+    const isDown = (actor: string): boolean => {
+      attempt.need({ readsDown: true });
+      return (actors[attempt.names.indexOf(actor)] as Seen).isDown;
+    };
+    const tools = this.#toolsWith(memory, { isDown, families: {} });
+    const result = attempt.check(`the check '${name}'`, () => check(snapshots, tools));
+    if (result instanceof Promise) result.catch(() => {});
+    return result;
+  }
+
+  /** Adds a `memory` that is copied only if the user's code reads it. */
+  #toolsWith<T extends object>(id: number, tools: T): T & { readonly memory: unknown } {
+    const memory = this.memories.all[id] as Memory;
+    this.#memory = memory;
+    this.#copy = undefined;
+    const get = (): unknown => {
+      this.#copy ??= memory.spare ?? this.#watchedCopyOf(memory.data);
+      memory.spare = undefined;
+      return this.#copy;
+    };
+    return Object.defineProperty(tools, 'memory', { get, enumerable: true }) as never;
+  }
+
+  /** Memories that differ only in the order of a map or a set are one, until the code iterates. */
+  #watchedCopyOf(data: unknown): unknown {
+    const copies = new Map<object, object>();
+    const copy = isolated(data, copies);
+    for (const part of this.#attempt.model.readsOrder ? [] : copies.values()) {
+      if (part instanceof Map || part instanceof Set)
+        Object.defineProperties(part, this.#iterators);
+    }
+    return copy;
+  }
+
+  #memoryAfterCall(): number {
+    const before = this.#memory as Memory;
+    this.#memory = undefined;
+    if (this.#copy === undefined) return before.id;
+    const id = this.#idOf(this.#copy);
+    if (id === before.id) before.spare = this.#copy;
+    return id;
+  }
+
+  #idOf(data: unknown): number {
+    const order = this.#attempt.model.readsOrder ? 'kept' : 'ignored';
+    const key = this.#attempt.keyOf(data, 'the memory', order);
+    return this.memories.of(key, (id) => {
+      this.#attempt.hold(key + key);
+      // The data may share parts with the copies of the snapshots, which later calls can change.
+      return { id, data: isolated(data), spare: undefined };
+    }).id;
+  }
+}

@@ -1,0 +1,45 @@
+/** The result of an exhaustive search, as plain data that can pass between threads. */
+import type { Model } from './attempt.js';
+
+export interface Exploration {
+  /** `stopped` is the end of the budget, or the result of a search that is still running. */
+  end: 'finished' | 'violation' | 'stopped' | 'memory' | 'unconfirmed' | 'unsupported';
+  /** All runs with up to this many counted moves were explored. Undefined if not even 0. */
+  bound: number | undefined;
+  /** The states up to `bound`, or all of them if the search has finished. */
+  states: number;
+  /** The states of the last attempt, including those of an unfinished bound. */
+  visited: number;
+  /** The used share of the budget. */
+  spent: number;
+  model: Model;
+  sampled: readonly ('machine' | 'stub' | 'check')[];
+  /** The number of candidates that have not failed in the simulator. */
+  unconfirmed: number;
+  /** Whether `eventually` was tried from each visited state. Undefined if it was not tried. */
+  triedRecovery: 'all' | 'some' | undefined;
+  /** The conditions of `sometimes` that a replay has reached. */
+  reached: readonly string[];
+  /** Whether `linearizable` has checked a call with a known result. */
+  hasCheckedCall: boolean;
+  growing: readonly string[];
+  /** The path of a violation. */
+  path?: string;
+  /** Why the search has ended, if `end` does not say enough. */
+  reason?: string;
+}
+
+export const NOTHING_EXPLORED: Readonly<Exploration> = {
+  end: 'stopped',
+  bound: undefined,
+  states: 0,
+  visited: 0,
+  spent: 0,
+  model: {},
+  sampled: [],
+  unconfirmed: 0,
+  triedRecovery: undefined,
+  reached: [],
+  hasCheckedCall: false,
+  growing: [],
+};

@@ -1,0 +1,61 @@
+/** What a system's `faults` allow for each actor and link. Actors are numbered as in the module. */
+import type { Micros } from '../../../../actors/ports.js';
+import type { SystemDefinition } from '../../../services/system/define.js';
+import { allowsFault } from '../faults.js';
+
+/** Without a fault, a message or a stub takes at most this long, as with the seeds. */
+export const LATENCY_MICROS_MAX: Micros = 3000;
+
+export interface ActorRules {
+  readonly mayRestart: boolean;
+  readonly mayStayDown: boolean;
+  /** Its timers and stubs are never late. */
+  readonly isPrompt: boolean;
+}
+
+export interface LinkRules {
+  readonly loses: boolean;
+  readonly duplicates: boolean;
+  readonly reorders: boolean;
+  /** Its messages are never late. */
+  readonly isPrompt: boolean;
+}
+
+export class FaultRules {
+  readonly #actors: readonly ActorRules[];
+  readonly #links: readonly (readonly LinkRules[])[];
+
+  constructor(system: SystemDefinition) {
+    const names = Object.keys(system.actors);
+    this.#actors = names.map((name) => ({
+      mayRestart: allowsFault(system, 'crash', [name]),
+      mayStayDown: allowsFault(system, 'permanentCrash', [name]),
+      isPrompt: !allowsFault(system, 'delay', [name]),
+    }));
+    const rulesOf = (from: string, to: string): LinkRules => {
+      const ends = [from, to];
+      // The messages of an actor to itself are reliable.
+      const reorders = from !== to && allowsFault(system, 'reorder', ends);
+      return {
+        loses: from !== to && allowsFault(system, 'loss', ends),
+        duplicates: from !== to && allowsFault(system, 'duplicate', ends),
+        reorders,
+        isPrompt: !reorders && !allowsFault(system, 'delay', ends),
+      };
+    };
+    this.#links = names.map((from) => names.map((to) => rulesOf(from, to)));
+  }
+
+  actor(actor: number): ActorRules {
+    return this.#actors[actor] as ActorRules;
+  }
+
+  link(from: number, to: number): LinkRules {
+    return this.#links[from]?.[to] as LinkRules;
+  }
+
+  /** Whether the network may lose each message from another actor to this one. */
+  losesAllTo(to: number): boolean {
+    return this.#actors.every((_, from) => from === to || this.link(from, to).loses);
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * The steps of single actors. Each distinct local state and each distinct message becomes one
+ * object, so the real stepper runs only once for each pair of a local state and an input.
+ */
+import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { Micros } from '../../../../actors/ports.js';
+import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
+import type { SystemActor } from '../../../services/system/define.js';
+import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
+import { decodeMessage, RESTORED, type SystemMessage } from '../../../services/system/messages.js';
+import { hideSender, withSender } from '../../../services/system/peers.js';
+import { copiedData } from '../../../services/system/plain-data.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  type Invoke,
+  type Timer,
+} from '../../../services/system/records.js';
+import { type Checkpoint, type Effect, MachineStepper } from '../../../services/system/stepper.js';
+import { isHistoryEvent } from '../call-history.js';
+import { EPOCH_MS } from '../clock.js';
+import { simulatedNames } from '../families.js';
+import { isolated } from '../isolation.js';
+import type { Attempt, Sampled } from './attempt.js';
+import type { LinkRules } from './fault-rules.js';
+import { Interned, UnsupportedModule } from './fingerprint.js';
+
+/** The part of a local state that the checks see. */
+export interface View {
+  readonly id: number;
+  readonly snapshot: AnyMachineSnapshot;
+}
+
+/** The state of one machine, with its timers and invokes. It has no times; see `nodes.ts`. */
+export interface Local {
+  readonly id: number;
+  readonly actor: number;
+  readonly key: string;
+  readonly view: View;
+  readonly state: Checkpoint;
+  /** The known results of its inputs. */
+  readonly outcomes: Map<string | number, readonly Sampled<Outcome>[]>;
+}
+
+export interface Message {
+  readonly kind: 'message';
+  readonly id: number;
+  readonly from: number;
+  readonly to: number;
+  readonly link: LinkRules;
+  readonly payload: Uint8Array;
+}
+
+/** `at` is a position among the timers or the invokes of the local state. */
+export type Input =
+  | Message
+  | { readonly kind: 'timer'; readonly at: number }
+  | { readonly kind: 'settle'; readonly at: number; readonly result: StubResult }
+  /** A restart, in which these timers have missed their deadlines. */
+  | { readonly kind: 'start'; readonly overdue: readonly number[] };
+
+export interface StubResult {
+  readonly id: number;
+  readonly outcome: InvokeOutcome;
+}
+
+export interface Outcome {
+  readonly key: string;
+  /** Undefined if the step has thrown. */
+  readonly local: Local | undefined;
+  readonly sends: readonly Message[];
+  /** The `call` and `return` events. */
+  readonly calls: readonly AnyEventObject[];
+  /** For each timer of `local`, its position before the step. A new timer has -1 and a delay. */
+  readonly timers: readonly { readonly was: number; readonly micros: Micros }[];
+  /** For each invoke of `local`, its position before the step, or -1. */
+  readonly invokes: readonly number[];
+}
+
+const THROWN: Outcome = {
+  key: '',
+  local: undefined,
+  sends: [],
+  calls: [],
+  timers: [],
+  invokes: [],
+};
+
+export class LocalSteps {
+  readonly locals = new Interned<Local>();
+  readonly #attempt: Attempt;
+  readonly #views = new Interned<View>();
+  readonly #messages = new Interned<Message>();
+  /** Each actor keeps one stepper, because a context may hold the stepper's `self`. */
+  readonly #steppers: readonly MachineStepper[];
+
+  constructor(attempt: Attempt) {
+    this.#attempt = attempt;
+    const names = simulatedNames(attempt.system);
+    const host = { names, log: () => {}, unixMs: () => EPOCH_MS, freshData: copiedData };
+    this.#steppers = attempt.names.map((name, actor) => {
+      const sendLate = (): never => {
+        throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
+      };
+      return new MachineStepper({ name, spec: this.#specOf(actor), host, sendLate });
+    });
+  }
+
+  /** The results of an actor's first step. */
+  first(actor: number): Sampled<Outcome>[] {
+    return this.#fork(actor, undefined, { kind: 'start', overdue: [] });
+  }
+
+  /** The results of a step at the time `attempt.now`. */
+  take(local: Local, input: Input): readonly Sampled<Outcome>[] {
+    const attempt = this.#attempt;
+    const key = keyOfInput(input);
+    const known = local.outcomes.get(key) ?? local.outcomes.get(`${key} at ${attempt.now}`);
+    if (known !== undefined) return known;
+    const { clockReads } = attempt;
+    const outcomes = this.#fork(local.actor, local, input);
+    const isTimeless = attempt.clockReads === clockReads;
+    local.outcomes.set(isTimeless ? key : `${key} at ${attempt.now}`, outcomes);
+    attempt.hold();
+    return outcomes;
+  }
+
+  #specOf(actor: number): SystemActor {
+    return this.#attempt.specs[actor] as SystemActor;
+  }
+
+  #fork(actor: number, local: Local | undefined, input: Input): Sampled<Outcome>[] {
+    const { model, names } = this.#attempt;
+    const salt = model.saltsRandom && local ? names.length + local.id : actor;
+    const subject = `a step of '${names[actor]}'`;
+    return this.#attempt.fork({ kind: 'machine', subject, salt }, () => {
+      try {
+        return this.#run(actor, local, input, subject);
+      } catch (error) {
+        // The replay reports the user's exception.
+        if (error instanceof UnsupportedModule) throw error;
+        return THROWN;
+      } finally {
+        const isKept = local === undefined || model.changesInPlace;
+        if (!isKept && this.#keyOf(actor, local.state) !== local.key) {
+          this.#attempt.need({ changesInPlace: true });
+        }
+      }
+    });
+  }
+
+  #run(actor: number, local: Local | undefined, input: Input, subject: string): Outcome {
+    const stepper = this.#steppers[actor] as MachineStepper;
+    const spec = this.#specOf(actor);
+    const isFresh = local === undefined || (input.kind === 'start' && !spec.persist);
+    const isLoaded = !isFresh && input.kind !== 'start';
+    stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
+    if (!isFresh && !isLoaded) {
+      const { snapshot, timers, invokes } = local.state;
+      const stored = { snapshot, timers: [...timers.values()], invokes: [...invokes.keys()] };
+      stepper.restore(decodeRecord(encodeRecord(stored), spec.machine));
+    }
+    const before = stepper.state;
+    const effects = this.#attempt.call(subject, () => {
+      return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
+    });
+    const { timers, invokes } = stepper.state;
+    const outcome = {
+      local: this.#localOf(actor, stepper),
+      ...this.#outputsOf(actor, effects),
+      timers: timers.map((timer) => {
+        const was = before.timers.indexOf(timer);
+        return { was, micros: was < 0 ? timer.delayMicros : 0 };
+      }),
+      invokes: invokes.map((invoke) => before.invokes.indexOf(invoke)),
+    };
+    const key = [
+      outcome.local.id,
+      outcome.sends.map(({ id }) => id),
+      outcome.timers.map(({ was, micros }) => `${was} ${micros}`),
+      outcome.invokes,
+      outcome.calls.map((event) => this.#attempt.keyOf(event, 'an event')),
+    ].join(';');
+    return { ...outcome, key };
+  }
+
+  /** Passes the input to the stepper, as `MachineInstance` does. */
+  #feed(actor: number, stepper: MachineStepper, input: Input): Effect[] {
+    const { names } = this.#attempt;
+    const step = (event: AnyEventObject): Effect[] => {
+      if (stepper.snapshot.status !== 'active') return [];
+      const [, effects] = stepper.step(event);
+      if (this.#specOf(actor).persist) hideSender(event);
+      return effects;
+    };
+    const timerNames = [...stepper.timers.keys()];
+    const fire = (at: number): Effect[] => {
+      const name = timerNames[at] as string;
+      if (!stepper.timers.has(name)) return [];
+      const timer = stepper.takeTimer(name);
+      const { event, to, invoke } = timer;
+      if (to !== undefined && to === names[actor]) return step(withSender({ ...event }, to));
+      return to === undefined && invoke === undefined ? step(event) : stepper.sendDelayed(timer)[1];
+    };
+    if (input.kind === 'timer') return fire(input.at);
+    if (input.kind === 'message') {
+      return step(withSender(eventOf(input.payload), names[input.from] as string));
+    }
+    if (input.kind === 'start') {
+      const isHandled = stepper.snapshot._nodes.some(({ transitions }) =>
+        transitions.has(RESTORED),
+      );
+      return [...(isHandled ? step({ type: RESTORED }) : []), ...input.overdue.flatMap(fire)];
+    }
+    const invoke = stepper.state.invokes[input.at] as Invoke;
+    const outcome = isolated(input.result.outcome);
+    stepper.takeInvoke(invoke);
+    const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
+    return step({ type, ...outcome, actorId: invoke.id });
+  }
+
+  #outputsOf(actor: number, effects: readonly Effect[]): Pick<Outcome, 'sends' | 'calls'> {
+    const { names, rules, system } = this.#attempt;
+    const sends: Message[] = [];
+    const calls: AnyEventObject[] = [];
+    for (const effect of effects) {
+      if (effect.type === 'emit' && system.linearizable && isHistoryEvent(effect.event)) {
+        calls.push(eventOf(effect.payload));
+      }
+      const to = effect.type === 'send' ? names.indexOf(effect.to) : -1;
+      if (effect.type !== 'send' || to < 0) continue;
+      const { payload } = effect;
+      const key = `${actor} ${to} ${this.#attempt.keyOf(eventOf(payload), 'a message')}`;
+      const create = (id: number): Message => {
+        this.#attempt.hold(key);
+        return { kind: 'message', id, from: actor, to, link: rules.link(actor, to), payload };
+      };
+      sends.push(this.#messages.of(key, create));
+    }
+    return { sends, calls };
+  }
+
+  #localOf(actor: number, stepper: MachineStepper): Local {
+    const state = stepper.checkpoint();
+    const key = this.#keyOf(actor, state);
+    return this.locals.of(key, (id) => {
+      // This throws if a persistent actor cannot store its state.
+      if (this.#specOf(actor).persist) encodeRecord(stepper.state);
+      const { snapshot } = state;
+      const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
+      const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
+      this.#attempt.hold(key + viewKey);
+      return { id, actor, key, view, state, outcomes: new Map() };
+    });
+  }
+
+  #keyOf(actor: number, { snapshot, timers, invokes }: Checkpoint): string {
+    const pending = Array.from(timers.values(), ({ event, id, to, invoke, isCancellable }) => {
+      // Each delay of a state has one constant event.
+      const isAfter = id === event.type && id.startsWith('xstate.after.');
+      return [isAfter || event, id, to, invoke, isCancellable];
+    });
+    const data = [dataOf(snapshot), pending, [...invokes.keys()]];
+    return `${actor}${this.#attempt.keyOf(data, `the state of '${this.#attempt.names[actor]}'`)}`;
+  }
+
+  /** Without changes in place, steps share their data, which keeps its identity as on threads. */
+  #copyOf({ snapshot, timers, invokes }: Checkpoint): Checkpoint {
+    const copies = new Map<object, object>();
+    const { changesInPlace } = this.#attempt.model;
+    const copy = <T>(data: T): T => (changesInPlace ? isolated(data, copies) : data);
+    const timerCopies = new Map<string, Timer>();
+    // The stepper itself changes its timers.
+    for (const [name, it] of timers) timerCopies.set(name, { ...it, event: copy(it.event) });
+    return {
+      snapshot: changesInPlace ? { ...snapshot, context: copy(snapshot.context) } : snapshot,
+      timers: timerCopies,
+      invokes: new Map(Array.from(invokes, ([invoke, child]) => [copy(invoke), child])),
+    };
+  }
+}
+
+/** Whether a step has left the state, the timers and the invokes of `before` as they were. */
+export function changesNothing({ local, timers, invokes }: Outcome, before: Local): boolean {
+  if (local !== before) return false;
+  return timers.every(({ was }, at) => was === at) && invokes.every((was, at) => was === at);
+}
+
+function keyOfInput(input: Input): string | number {
+  if (input.kind === 'message') return input.id;
+  if (input.kind === 'start') return `start ${input.overdue}`;
+  return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
+}
+
+function stoppedState(): Checkpoint {
+  return { snapshot: undefined as never, timers: new Map(), invokes: new Map() };
+}
+
+function dataOf(snapshot: AnyMachineSnapshot): unknown[] {
+  const { value, context, status, output, _nodes: states } = snapshot;
+  return [JSON.stringify(value), context, status, output, historyOf(snapshot), orderOf(states)];
+}
+
+function eventOf(payload: Uint8Array): AnyEventObject {
+  return (decodeMessage(payload) as SystemMessage).event;
+}

@@ -1,0 +1,276 @@
+/** Lists what one actor can do in a state: receive, time out, run a stub, crash or restart. */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Attempt, Sampled } from './attempt.js';
+import type { CheckResults, Job } from './check-results.js';
+import {
+  changesNothing,
+  type Input,
+  type LocalSteps,
+  type Message,
+  type Outcome,
+} from './local-steps.js';
+import type { Node, NodeParts, Nodes, PendingTimer } from './nodes.js';
+import type { Sample } from './samples.js';
+
+export type Action =
+  /** `position` counts the earlier messages of the link. `isKept` leaves a duplicate behind. */
+  | { kind: 'deliver'; message: Message; position: number; isKept: boolean }
+  | Exclude<Input, Message>
+  /** The stub of the invoke at this position runs. */
+  | { kind: 'stub'; at: number }
+  | { kind: 'orphan'; job: Job }
+  | { kind: 'crash'; isPermanent: boolean };
+
+export interface Move {
+  readonly actor: number;
+  readonly action: Action;
+  /** The actor's node afterward. Undefined if its step throws. */
+  readonly node: Node | undefined;
+  /** The machine's step, if the move has one. */
+  readonly outcome?: Outcome;
+  readonly sample?: Sample | undefined;
+  /** The step's messages that leave the actor. */
+  readonly sends: readonly Message[];
+  /** The memory after a stub. */
+  readonly memory?: number;
+}
+
+/**
+ * A `counted` move counts against the bound, and a `free` one does not. An `echo` changes nothing,
+ * and only sends lasting messages. It disables no other move, so the search makes it at once.
+ */
+export type MoveKind = 'free' | 'counted' | 'echo';
+type MoveLists = Record<MoveKind, Move[]>;
+
+export interface MoveParts {
+  readonly attempt: Attempt;
+  readonly steps: LocalSteps;
+  readonly checks: CheckResults;
+  readonly nodes: Nodes;
+  readonly takesEchoes: boolean;
+}
+
+export class Moves {
+  readonly #parts: MoveParts;
+  /** The moves of each node. Some also depend on the memory or the time, and then have a key. */
+  readonly #plain: (MoveLists | undefined)[] = [];
+  readonly #keyed = new Map<string, MoveLists>();
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+  }
+
+  /** The possible first steps of an actor. */
+  first(actor: number): Move[] {
+    const { steps, nodes } = this.#parts;
+    const action: Action = { kind: 'start', overdue: [] };
+    const moves = steps.first(actor).flatMap((step) => {
+      const after = step.result.local && nodes.afterStep(undefined, step);
+      return this.#stepMoves(actor, action, step, after);
+    });
+    return distinct(moves);
+  }
+
+  /** The moves of a node at the time `attempt.now`. */
+  of(node: Node, memory: number): MoveLists {
+    const { attempt } = this.#parts;
+    if (attempt.model.readsClock || node.results.length + node.orphans.length > 0) {
+      const key = `${node.id} ${memory} ${attempt.now}`;
+      return getOrAdd(this.#keyed, key, () => this.#list(node, memory));
+    }
+    while (this.#plain.length <= node.id) this.#plain.push(undefined);
+    const lists = this.#plain[node.id] ?? this.#list(node, memory);
+    this.#plain[node.id] = lists;
+    return lists;
+  }
+
+  #list(node: Node, memory: number): MoveLists {
+    const { attempt, takesEchoes, nodes } = this.#parts;
+    const lists: MoveLists = { free: [], counted: [], echo: [] };
+    const all = [
+      ...this.#deliveries(node),
+      ...this.#timeouts(node),
+      ...this.#stubRuns(node, memory),
+      ...this.#crashes(node),
+    ];
+    for (const move of distinct(all, (it) => this.#isCounted(node, it))) {
+      const { action, sends, outcome } = move;
+      const isStill = move.node === node && !outcome?.calls.length && action.kind !== 'start';
+      if (isStill && sends.length === 0) continue;
+      const isEcho = takesEchoes && isStill && sends.every((it) => nodes.isLasting(it));
+      const kind = this.#isCounted(node, move) ? 'counted' : 'free';
+      lists[isEcho ? 'echo' : kind].push(move);
+    }
+    attempt.hold();
+    attempt.budget.heldBytes += 150 * all.length;
+    return lists;
+  }
+
+  /** With time, the clock's advance is counted instead of the timers that it makes due. */
+  #isCounted({ mode }: Node, { action, node: after }: Move): boolean {
+    const { isTimed, countsDuplicates = false } = this.#parts.attempt.model;
+    if (mode === 'up' && (action.kind === 'start' || (after?.mode ?? 'up') !== 'up')) return true;
+    if (action.kind === 'deliver') return action.isKept && countsDuplicates;
+    return action.kind === 'timer' && !isTimed;
+  }
+
+  *#deliveries(node: Node): Generator<Move> {
+    const { nodes, attempt } = this.#parts;
+    const { inbox, isDown } = node;
+    let first = 0;
+    for (const [at, message] of inbox.entries()) {
+      const { link, from, to: actor } = message;
+      if (inbox[first]?.from !== from) first = at;
+      const position = at - first;
+      if (position > 0 && (link.reorders ? inbox[at - 1] === message : !link.loses)) continue;
+      // A queue loses the messages that this one passes.
+      const start = link.reorders ? at : first;
+      const without = inbox.toSpliced(start, at - start + 1);
+      const action = { kind: 'deliver', message, position, isKept: false } as const;
+      if (isDown) {
+        // A lossy link can lose the message anyway.
+        if (!link.loses)
+          yield { actor, action, node: nodes.of({ ...node, inbox: without }), sends: [] };
+        continue;
+      }
+      // A free duplicate that can be lost or delayed for ever makes the last delivery unnecessary.
+      const isFree = link.duplicates && !attempt.model.countsDuplicates;
+      if (!isFree || !(link.reorders || link.loses)) {
+        yield* this.#take({ ...node, inbox: without }, message, action);
+      }
+      if (!link.duplicates) continue;
+      const kept = start === at ? node : { ...node, inbox: inbox.toSpliced(start, at - start) };
+      yield* this.#take(kept, message, { ...action, isKept: true });
+    }
+  }
+
+  *#timeouts(node: Node): Generator<Move> {
+    if (node.isDown) return;
+    for (const { at } of this.#nextTimers(node.timers)) {
+      const input = { kind: 'timer', at } as const;
+      yield* this.#take(node, input, input);
+    }
+  }
+
+  #nextTimers(timers: readonly PendingTimer[]): PendingTimer[] {
+    const { isTimed } = this.#parts.attempt.model;
+    return timers.filter(({ wait }, index) => {
+      if (isTimed && wait > 0) return false;
+      return !timers.slice(0, index).some((earlier) => earlier.wait <= wait);
+    });
+  }
+
+  *#stubRuns(node: Node, before: number): Generator<Move> {
+    const { checks, nodes } = this.#parts;
+    const { local, results, orphans } = node;
+    const { actor } = local;
+    for (const [at, result] of results.entries()) {
+      if (result !== undefined) {
+        const input = { kind: 'settle', at, result } as const;
+        yield* this.#take(node, input, input);
+        continue;
+      }
+      for (const { result: run, sample } of checks.runStub(checks.jobOf(local, at), before)) {
+        const after = nodes.of({ ...node, results: results.with(at, run.result) });
+        yield {
+          actor,
+          action: { kind: 'stub', at },
+          node: after,
+          sample,
+          sends: [],
+          memory: run.memory,
+        };
+      }
+    }
+    for (const [at, job] of orphans.entries()) {
+      for (const { result: run, sample } of checks.runStub(job, before)) {
+        const after = nodes.of({ ...node, orphans: orphans.toSpliced(at, 1) });
+        yield {
+          actor,
+          action: { kind: 'orphan', job },
+          node: after,
+          sample,
+          sends: [],
+          memory: run.memory,
+        };
+      }
+    }
+  }
+
+  *#crashes(node: Node): Generator<Move> {
+    const { attempt, nodes } = this.#parts;
+    const { actor } = node.local;
+    const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
+    const crash = (mode: 'down' | 'dead'): Move => {
+      const action = { kind: 'crash', isPermanent: mode === 'dead' } as const;
+      return { actor, action, node: nodes.of(nodes.afterCrash(node, mode)), sends: [] };
+    };
+    if (node.mode === 'down') yield* this.#restarts(node);
+    if (node.isDown) return;
+    if (mayStayDown) yield crash('dead');
+    if (!mayRestart) return;
+    if (this.#isDowntimeVisible(node)) yield crash('down');
+    else yield* this.#restarts(nodes.afterCrash(node, 'down'));
+  }
+
+  /** Otherwise a crash and its restart are one move, and the network loses the missed messages. */
+  #isDowntimeVisible({ local, inbox, mode }: Node): boolean {
+    const { attempt, nodes } = this.#parts;
+    const { isTimed, readsDown } = attempt.model;
+    if (isTimed || readsDown || mode === 'dying' || nodes.keepsDeadlines(local)) return true;
+    return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ link }) => !link.loses);
+  }
+
+  /** With `keepDeadlines`, the restart itself handles the timers that have become due. */
+  *#restarts(down: NodeParts, overdue: readonly number[] = []): Generator<Move> {
+    const { attempt, nodes } = this.#parts;
+    const left = down.timers.filter(({ at }) => !overdue.includes(at));
+    const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(left) : [];
+    const input = { kind: 'start', overdue } as const;
+    if (!attempt.model.isTimed || next.length === 0) yield* this.#take(down, input, input);
+    for (const { at } of next) yield* this.#restarts(down, [...overdue, at]);
+  }
+
+  *#take(before: NodeParts, input: Input, action: Action): Generator<Move> {
+    const { attempt, steps, nodes } = this.#parts;
+    const { actor } = before.local;
+    // Only the steps of a persistent actor can pile up before their messages leave.
+    if (before.mode === 'dying' && !attempt.specs[actor]?.persist) return;
+    for (const step of steps.take(before.local, input)) {
+      const isSame = input.kind === 'message' && changesNothing(step.result, before.local);
+      const after = isSame ? before : step.result.local && nodes.afterStep(before, step);
+      yield* this.#stepMoves(actor, action, step, after);
+    }
+  }
+
+  /** A crash can also strike before any message of the step that the network could not lose. */
+  #stepMoves(actor: number, action: Action, step: Sampled<Outcome>, after?: NodeParts): Move[] {
+    const { attempt, nodes } = this.#parts;
+    const { result: outcome, sample } = step;
+    const sends = after?.mode === 'dying' ? [] : outcome.sends;
+    const whole = { actor, action, outcome, sample, sends, node: after && nodes.of(after) };
+    const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
+    if (after === undefined || !(mayRestart || mayStayDown)) return [whole];
+    const cut = sends.flatMap(({ link }, count) => {
+      if (link.loses) return [];
+      return {
+        ...whole,
+        sends: sends.slice(0, count),
+        node: nodes.of({ ...after, mode: 'dying' }),
+      };
+    });
+    return [whole, ...cut];
+  }
+}
+
+/** Keeps the first of the moves that have the same result. `groupOf` keeps moves apart. */
+function distinct(moves: readonly Move[], groupOf?: (move: Move) => unknown): Move[] {
+  const byResult = new Map<string, Move>();
+  for (const move of moves) {
+    const { node, sends, memory, outcome, action } = move;
+    const history = `${outcome?.calls.length ? outcome.key : ''} ${action.kind === 'start'}`;
+    const key = `${node?.id} ${sends.map(({ id }) => id)} ${memory} ${history} ${groupOf?.(move)}`;
+    if (!byResult.has(key)) byResult.set(key, move);
+  }
+  return [...byResult.values()];
+}

@@ -1,0 +1,318 @@
+/**
+ * Plays a path in the real simulator, with the real actors, disks, codec and checks. Messages and
+ * syncs take no time of their own, so the path alone decides when each thing happens.
+ *
+ * The replay trusts neither the search nor the path. It refuses each move that `faults` forbid.
+ */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
+import { PLAIN_LINK } from '../../../runtime/router/link-settings.js';
+import type { SystemDefinition } from '../../../services/system/define.js';
+import { GOOD_DISK } from '../../sim/disk.js';
+import type { World } from '../../sim/scenario.js';
+import type { Simulation } from '../../sim/simulation.js';
+import type { FaultHooks } from '../fault-hooks.js';
+import { Recovery } from '../recovery.js';
+import { type SearchScenario, storyScenario } from '../scenario.js';
+import { SimulatedSystem } from '../simulated-system.js';
+import { narrateArrival } from '../story.js';
+import { type RunTools, SystemRun } from '../system-run.js';
+import { eventName, messageText } from '../words.js';
+import { FaultRules, LATENCY_MICROS_MAX, type LinkRules } from './fault-rules.js';
+import { HeldActor } from './held-actor.js';
+import { type PathMove, REFUSALS } from './path.js';
+
+/** The jitter of random numbers can move a deadline by this much. */
+const SLACK_MICROS = 10;
+/** A timer that is later than this gets a row in the story. */
+const LATE_MICROS = 20_000;
+/** After the faults, a message takes as long as with the seeds. */
+const CALM_DELAY = { kind: 'uniform', minMicros: 1000, maxMicros: LATENCY_MICROS_MAX } as const;
+
+interface HeldMessage {
+  readonly id: number;
+  readonly envelope: Envelope;
+  readonly sentAt: Micros;
+  readonly link: LinkRules;
+  /** Hands the message to the simulator. `arrive` also tells the story if it causes no step. */
+  readonly pass: () => void;
+  readonly arrive: () => void;
+  fate: 'pending' | 'delivered' | 'lost';
+}
+
+export function pathScenario(
+  system: SystemDefinition,
+  path: readonly PathMove[],
+  tools: RunTools = {},
+): SearchScenario {
+  const scenario = storyScenario(system, (world) => {
+    const replay = new Replay(world, system, path, tools);
+    const { simulated, run } = replay;
+    return { simulated, isDone: () => replay.advance(), counters: () => run.coverage.counters() };
+  });
+  return { ...scenario, network: { hopMicros: 0, link: PLAIN_LINK } };
+}
+
+class Replay {
+  readonly run: SystemRun;
+  readonly #sim: Simulation;
+  readonly #rules: FaultRules;
+  readonly #path: readonly PathMove[];
+  readonly #actors: readonly HeldActor[];
+  readonly simulated: SimulatedSystem;
+  readonly #recovery = new Recovery();
+  /** The messages that have left their senders, by link. */
+  readonly #links = new Map<string, HeldMessage[]>();
+  #next = 0;
+  /** The actor that has crashed permanently, or is about to. */
+  #lost: HeldActor | undefined;
+  #isCalm = false;
+
+  constructor(
+    { sim }: World,
+    system: SystemDefinition,
+    path: readonly PathMove[],
+    tools: RunTools,
+  ) {
+    this.#sim = sim;
+    this.#rules = new FaultRules(system);
+    this.#path = path;
+    this.#actors = Object.keys(system.actors).map((name) => new HeldActor(sim, name));
+    for (const { kind, actor, sample } of path)
+      if (kind === 'first') this.#actors[actor]?.steer(sample);
+    sim.interceptArrivals((envelope, id, arrive) => this.#onArrival(envelope, id, arrive));
+    this.run = new SystemRun(sim, system, tools);
+    this.simulated = new SimulatedSystem(this.run, this.#hooks());
+  }
+
+  /** Called after each event. Plays the next move once the last one has no effect left. */
+  advance(): boolean {
+    const sim = this.#sim;
+    if (this.#isCalm) return this.#recovery.hasRecovered(sim, this.simulated.checks);
+    if (sim.kernel.nextAt() !== undefined) return false;
+    const move = this.#path[this.#next++];
+    if (move === undefined) {
+      this.simulated.linearizability?.check();
+      return true;
+    }
+    sim.after(Math.max(0, move.at - sim.now), () => {
+      this.#checkLateness();
+      if (sim.violations.length === 0) this.#play(move);
+    });
+    return false;
+  }
+
+  #hooks(): FaultHooks {
+    const heldOf = (name: Address) => this.#actors.find((it) => it.name === name) as HeldActor;
+    return {
+      onStep: (_, step) => this.#recovery.noteStep(step),
+      onInvoke: (_, __, proceed) => proceed(),
+      wrap: (name, binding) => heldOf(name).wrap(binding),
+      holds: (name, stage) => {
+        if (!this.#isCalm)
+          heldOf(name).stages.push({ ...stage, since: this.#sim.now, isDone: false });
+        return !this.#isCalm;
+      },
+    };
+  }
+
+  #onArrival(envelope: Envelope, id: number, pass: () => void): void {
+    const [from = -1, to = -1] = [envelope.from, envelope.to].map((name) => {
+      return this.#actors.findIndex((it) => it.name === name);
+    });
+    const arrive = (): void => {
+      if (to >= 0) narrateArrival(this.#sim, envelope);
+      pass();
+    };
+    if (to < 0 || this.#isCalm) return void arrive();
+    const link = this.#rules.link(from, to);
+    const message: HeldMessage = {
+      id,
+      envelope,
+      sentAt: this.#sim.now,
+      link,
+      pass,
+      arrive,
+      fate: 'pending',
+    };
+    if (this.#actors[from]?.dyingSince !== undefined) this.#lose(message, 'will not leave');
+    else getOrAdd(this.#links, `${from} ${to}`, () => []).push(message);
+  }
+
+  #play({ kind, actor: number, numbers: [first = -1, second = -1], sample }: PathMove): void {
+    const actor = this.#actors[number];
+    if (actor === undefined)
+      return void this.#refuse('misfit', `the module has no actor ${number}`);
+    actor.steer(sample);
+    if (kind === 'deliver') this.#deliver(this.#links.get(`${first} ${number}`) ?? [], second);
+    else if (kind === 'timer') this.#fire(actor, first);
+    else if (kind === 'stub') this.#proceed(actor, first);
+    else if (kind === 'unsent') this.#withhold(actor, first);
+    else if (kind === 'recover') this.#recover();
+    else if (kind !== 'first' && kind !== 'wait') this.#crash(actor, kind);
+  }
+
+  #deliver(messages: readonly HeldMessage[], position: number): void {
+    const message = messages[position];
+    if (message === undefined || message.fate === 'lost') {
+      return void this.#refuse('misfit', 'the message is not in flight');
+    }
+    const { link, fate } = message;
+    const passed = link.reorders ? [] : messages.slice(0, position).filter(isPending);
+    const isOvertaken = messages.slice(position + 1).some((it) => it.fate === 'delivered');
+    if (fate === 'delivered' && !link.duplicates) this.#refuse('misfit', 'duplicates are off');
+    else if ((isOvertaken && !link.reorders) || (passed.length > 0 && !link.loses)) {
+      this.#refuse('misfit', 'the link keeps its order');
+    } else if (link.isPrompt && this.#isLate(message.sentAt)) {
+      this.#refuse('timing', `${textOf(message)} is late`);
+    } else {
+      for (const other of passed) this.#lose(other, 'is lost');
+      if (fate === 'delivered') this.#report('', `${textOf(message)} is duplicated`);
+      message.fate = 'delivered';
+      message.arrive();
+    }
+  }
+
+  #fire(actor: HeldActor, position: number): void {
+    const timers = this.#sim.actor(actor.name).isAlive ? [...actor.timers.values()] : [];
+    const timer = timers[position];
+    if (timer === undefined) return void this.#refuse('misfit', `${actor.name} has no such timer`);
+    const isFirst = timers.every(({ due }) => due >= timer.due - SLACK_MICROS);
+    const early = timer.due - this.#sim.now;
+    if (!isFirst || early > SLACK_MICROS)
+      this.#refuse('timing', `a timer of ${actor.name} is early`);
+    else actor.fire(timer);
+  }
+
+  #proceed(actor: HeldActor, position: number): void {
+    const stage = actor.stages[position];
+    if (stage === undefined || stage.isDone) this.#refuse('misfit', 'the stub is not waiting');
+    else if (this.#rulesOf(actor).isPrompt && this.#isLate(stage.since)) {
+      this.#refuse('timing', `${stage.what} is late`);
+    } else {
+      stage.isDone = true;
+      stage.proceed();
+    }
+  }
+
+  #withhold(actor: HeldActor, count: number): void {
+    if (!this.#mayCrash(actor, { isPermanent: !this.#rulesOf(actor).mayRestart })) return;
+    const own = [...this.#links.values()].flat().filter((it) => it.envelope.from === actor.name);
+    const unsent = own.sort((a, b) => a.id - b.id).slice(Math.max(0, own.length - count));
+    if (!unsent.every(isPending)) return void this.#refuse('misfit', 'the message has arrived');
+    this.#report(actor.name, 'is about to crash');
+    actor.dyingSince = this.#sim.now;
+    for (const message of unsent) this.#lose(message, 'will not leave');
+    for (const [key, all] of this.#links)
+      this.#links.set(
+        key,
+        all.filter((it) => !unsent.includes(it)),
+      );
+  }
+
+  #crash(held: HeldActor, kind: 'crash' | 'permanentCrash' | 'restart'): void {
+    if (!this.#mayCrash(held, { isPermanent: kind === 'permanentCrash' })) return;
+    const actor = this.#sim.actor(held.name);
+    this.#report(held.name, kind === 'permanentCrash' ? 'is about to crash permanently' : '');
+    held.dyingSince = undefined;
+    if (actor.isAlive) actor.kill();
+    if (kind === 'restart') actor.start();
+  }
+
+  #mayCrash(actor: HeldActor, { isPermanent }: { isPermanent: boolean }): boolean {
+    const { mayRestart, mayStayDown } = this.#rulesOf(actor);
+    const isAllowed = isPermanent
+      ? mayStayDown && (this.#lost ?? actor) === actor
+      : mayRestart && this.#lost !== actor;
+    if (!isAllowed) this.#refuse('misfit', `'faults' do not allow this crash of ${actor.name}`);
+    else if (isPermanent) this.#lost = actor;
+    return isAllowed;
+  }
+
+  /** The faults stop. Lossy links lose their messages, and the simulator runs by itself. */
+  #recover(): void {
+    const sim = this.#sim;
+    const pending = [...this.#links.values()].flat().filter(isPending);
+    for (const message of pending) if (message.link.loses) this.#lose(message, 'is lost');
+    this.#isCalm = true;
+    this.#recovery.begin(sim.now);
+    sim.network.setAll({ ...PLAIN_LINK, delay: CALM_DELAY });
+    for (const held of this.#actors) {
+      const actor = sim.actor(held.name);
+      if (held.dyingSince !== undefined) actor.kill();
+      actor.disk.setFaults(GOOD_DISK);
+      held.release();
+      if (!actor.isAlive && held !== this.#lost) actor.start();
+    }
+    for (const message of pending.filter(isPending)) message.arrive();
+  }
+
+  /** Time has passed. Whatever is late now must be allowed to be late, or to be lost. */
+  #checkLateness(): void {
+    const sim = this.#sim;
+    for (const message of [...this.#links.values()].flat().filter(isPending)) {
+      if (!message.link.isPrompt || !this.#isLate(message.sentAt)) continue;
+      if (message.link.loses) this.#lose(message, 'is lost');
+      else if (sim.actor(message.envelope.to).isAlive)
+        this.#refuse('timing', `${textOf(message)} is late`);
+      else this.#deliverWhileDown(message);
+    }
+    for (const actor of this.#actors.filter(({ name }) => sim.actor(name).isAlive)) {
+      const { name, timers, stages, dyingSince = sim.now } = actor;
+      const { isPrompt } = this.#rulesOf(actor);
+      const waiting = stages.filter((it) => !it.isDone && !it.isAbandoned());
+      if (
+        isPrompt &&
+        [dyingSince, ...waiting.map(({ since }) => since)].some((it) => this.#isLate(it))
+      ) {
+        this.#refuse('timing', `${name} stalls`);
+      }
+      for (const timer of timers.values()) {
+        const text = `timer (${eventName(timer.name.slice(0, timer.name.lastIndexOf('#')))})`;
+        const late = sim.now - timer.due;
+        if (isPrompt && late > SLACK_MICROS)
+          this.#refuse('timing', `the ${text} of ${name} is late`);
+        if (late <= LATE_MICROS || timer.isReportedLate) continue;
+        timer.isReportedLate = true;
+        this.#report(name, `stalls, so its ${text} is late`);
+      }
+    }
+  }
+
+  #deliverWhileDown(message: HeldMessage): void {
+    message.fate = 'lost';
+    message.arrive();
+  }
+
+  #lose(message: HeldMessage, outcome: string): void {
+    message.fate = 'lost';
+    this.#report('', `${textOf(message)} ${outcome}`);
+    this.#sim.dropMessage(message.id);
+    message.pass();
+  }
+
+  #isLate(since: Micros): boolean {
+    return this.#sim.now - since > LATENCY_MICROS_MAX;
+  }
+
+  #rulesOf(actor: HeldActor) {
+    return this.#rules.actor(this.#actors.indexOf(actor));
+  }
+
+  #report(actor: Address, text: string): void {
+    this.#sim.kernel.choices.require('fault', actor, text);
+  }
+
+  #refuse(kind: keyof typeof REFUSALS, reason: string): void {
+    const problem = kind === 'timing' ? `${reason}, which 'faults' do not allow` : reason;
+    this.run.violate(REFUSALS[kind], `at move ${this.#next}, ${problem}`);
+  }
+}
+
+function isPending({ fate }: HeldMessage): boolean {
+  return fate === 'pending';
+}
+
+function textOf({ envelope: { payload, from, to } }: HeldMessage): string {
+  return `${messageText(payload)} from ${from} to ${to}`;
+}

@@ -1,0 +1,242 @@
+/**
+ * Turns a trace of the search into a path for the simulator. The search knows messages only by
+ * their contents, and may have left time out. This picks a real copy of each message, and gives
+ * each move the earliest time at which the timers and `faults` allow it.
+ */
+
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Micros } from '../../../../actors/ports.js';
+import type { Attempt } from './attempt.js';
+import type { CheckResults, Job } from './check-results.js';
+import { LATENCY_MICROS_MAX } from './fault-rules.js';
+import type { Local, Message, Outcome } from './local-steps.js';
+import type { Action, Move } from './moves.js';
+import type { PathMove } from './path.js';
+import type { TraceEntry } from './transitions.js';
+
+/** If the timers allow it, the moves are this far apart, as a real message would take. */
+const PACE_MICROS = 1000;
+/** Keeps two deadlines apart, despite rounding. */
+const MARGIN_MICROS = 20;
+
+/** The move `later` happens at least `micros` after the move `earlier`. That may be negative. */
+type Constraint = readonly [later: number, earlier: number, micros: Micros];
+
+/** In these types, a number such as `setBy` is the index of a move in the path. */
+interface SetTimer {
+  readonly setBy: number;
+  readonly micros: Micros;
+}
+interface SentMessage {
+  readonly message: Message;
+  readonly sentBy: number;
+  isDelivered: boolean;
+}
+interface StubTask {
+  readonly job: Job;
+  readonly number: number;
+  readonly askedBy: number;
+  readonly hasRun?: boolean;
+}
+interface Tracked {
+  isUp: boolean;
+  /** The move since which the actor's messages no longer leave. */
+  dyingSince: number | undefined;
+  timers: SetTimer[];
+  tasks: StubTask[];
+  orphans: StubTask[];
+  taskCount: number;
+}
+
+export class Schedule {
+  readonly #attempt: Attempt;
+  readonly #checks: CheckResults;
+  readonly #moves: PathMove[] = [];
+  readonly #constraints: Constraint[] = [];
+  readonly #actors: Tracked[];
+  /** The messages of each link, and the position of its last delivery. */
+  readonly #links = new Map<string, { readonly sent: SentMessage[]; last: number }>();
+  /** The time of a trace that has times. */
+  #now: Micros = 0;
+
+  constructor(attempt: Attempt, checks: CheckResults, trace: readonly TraceEntry[]) {
+    this.#attempt = attempt;
+    this.#checks = checks;
+    this.#actors = attempt.names.map(() => {
+      return {
+        isUp: true,
+        dyingSince: undefined,
+        timers: [],
+        tasks: [],
+        orphans: [],
+        taskCount: 0,
+      };
+    });
+    for (const [index, { transition }] of withoutIdleEchoes(trace).entries()) {
+      if (typeof transition !== 'number') this.#play(transition, index < this.#actors.length);
+      else this.#now += transition;
+    }
+  }
+
+  /** Returns undefined if no times fit the trace. */
+  path({ recovers }: { recovers: boolean }): PathMove[] | undefined {
+    if (recovers) this.#add('recover', 0, []);
+    else if (this.#now > (this.#moves.at(-1)?.at ?? 0)) this.#add('wait', 0, []);
+    const path = this.#attempt.model.isTimed
+      ? this.#moves
+      : (this.#solve(PACE_MICROS) ?? this.#solve(0));
+    return path?.filter(({ kind, sample }, at) => kind !== 'first' || sample || at === 0);
+  }
+
+  /** Finds the least solution, as Bellman-Ford does. All first steps stay at time 0. */
+  #solve(pace: Micros): PathMove[] | undefined {
+    const moves = this.#moves;
+    const order = moves.slice(1).map(({ kind }, at): Constraint => {
+      return [at + 1, at, kind === 'first' || kind === 'unsent' ? 0 : pace];
+    });
+    const times = moves.map(() => 0);
+    for (let round = 0; round <= moves.length; round++) {
+      let hasChanged = false;
+      for (const [later, earlier, micros] of [...order, ...this.#constraints]) {
+        const time = (times[earlier] as Micros) + micros;
+        if (time <= (times[later] as Micros)) continue;
+        if (moves[later]?.kind === 'first') return undefined;
+        times[later] = time;
+        hasChanged = true;
+      }
+      if (!hasChanged) return moves.map((move, at) => ({ ...move, at: times[at] as Micros }));
+    }
+    return undefined;
+  }
+
+  /** Adds a move, and returns its index. No prompt actor may be late at that time. */
+  #add(kind: PathMove['kind'], actor: number, numbers: number[], sample?: Move['sample']): number {
+    const index = this.#moves.push({ kind, actor, numbers, sample, at: this.#now }) - 1;
+    for (const [other, { isUp, dyingSince, timers, tasks }] of this.#actors.entries()) {
+      if (!isUp || !this.#attempt.rules.actor(other).isPrompt) continue;
+      for (const { setBy, micros } of timers) this.#constraints.push([setBy, index, -micros]);
+      const waiting = [...tasks.map(({ askedBy }) => askedBy), dyingSince ?? index];
+      for (const since of waiting) this.#constraints.push([since, index, -LATENCY_MICROS_MAX]);
+    }
+    return index;
+  }
+
+  #play(move: Move, isFirst: boolean): void {
+    const { actor, node, outcome, sends, sample } = move;
+    const own = this.#actors[actor] as Tracked;
+    const index = isFirst ? this.#add('first', actor, [], sample) : this.#addAction(move);
+    if (outcome?.local === undefined) return;
+    this.#noteStep(outcome, outcome.local, index);
+    for (const message of sends) {
+      this.#linkOf(message).sent.push({ message, sentBy: index, isDelivered: false });
+    }
+    if (node?.mode !== 'dying' || own.dyingSince !== undefined) return;
+    own.dyingSince = this.#add('unsent', actor, [outcome.sends.length - sends.length]);
+  }
+
+  #addAction({ actor, action, sample }: Move): number {
+    const own = this.#actors[actor] as Tracked;
+    const add = (kind: PathMove['kind'], ...numbers: number[]): number => {
+      return this.#add(kind, actor, numbers, sample);
+    };
+    if (action.kind === 'deliver') return add('deliver', action.message.from, this.#pick(action));
+    if (action.kind === 'timer') return this.#fire(own.timers, action.at, add('timer', action.at));
+    if (action.kind === 'orphan') {
+      const at = own.orphans.findLastIndex(({ job }) => job === action.job);
+      const { number, askedBy } = own.orphans.splice(at, 1)[0] as StubTask;
+      const index = add('stub', number);
+      const { isPrompt } = this.#attempt.rules.actor(actor);
+      if (isPrompt) this.#constraints.push([askedBy, index, -LATENCY_MICROS_MAX]);
+      return index;
+    }
+    if (action.kind === 'stub' || action.kind === 'settle') {
+      const { job, number } = own.tasks[action.at] as StubTask;
+      const askedBy = add('stub', number);
+      if (action.kind === 'settle') return askedBy;
+      own.tasks[action.at] = { job, number: own.taskCount++, askedBy, hasRun: true };
+      return askedBy;
+    }
+    const isStart = action.kind === 'start';
+    const index = add(isStart ? 'restart' : action.isPermanent ? 'permanentCrash' : 'crash');
+    own.orphans.push(...own.tasks.splice(0).filter(({ hasRun }) => !hasRun));
+    Object.assign(own, { isUp: isStart, dyingSince: undefined });
+    if (isStart) this.#restartTimers(actor, action.overdue, index);
+    return index;
+  }
+
+  #restartTimers(actor: number, overdue: readonly number[], index: number): void {
+    const own = this.#actors[actor] as Tracked;
+    if (!this.#attempt.specs[actor]?.keepDeadlines) {
+      own.timers = own.timers.map(({ micros }) => ({ setBy: index, micros }));
+      return;
+    }
+    for (const [at, { setBy, micros }] of own.timers.entries()) {
+      if (overdue.includes(at)) this.#constraints.push([index, setBy, micros + MARGIN_MICROS]);
+      else this.#constraints.push([setBy, index, MARGIN_MICROS - micros]);
+    }
+  }
+
+  /** The timer must be due, and no other timer of its actor may be due before it. */
+  #fire(timers: readonly SetTimer[], at: number, index: number): number {
+    const { setBy, micros } = timers[at] as SetTimer;
+    this.#constraints.push([index, setBy, micros]);
+    for (const [position, other] of timers.entries()) {
+      const margin = position < at ? MARGIN_MICROS : 0;
+      if (position !== at)
+        this.#constraints.push([other.setBy, setBy, micros - other.micros + margin]);
+    }
+    return index;
+  }
+
+  #noteStep({ timers, invokes }: Outcome, local: Local, index: number): void {
+    const own = this.#actors[local.actor] as Tracked;
+    const { tasks } = own;
+    own.timers = timers.map(({ was, micros }) => own.timers[was] ?? { setBy: index, micros });
+    own.orphans.push(...tasks.filter(({ hasRun }, at) => !hasRun && !invokes.includes(at)));
+    own.tasks = invokes.map((was, at) => {
+      const job = this.#checks.jobOf(local, at);
+      return tasks[was] ?? { job, number: own.taskCount++, askedBy: index };
+    });
+  }
+
+  /** Returns the position of a copy that can arrive with the next move. It prefers a new one. */
+  #pick({ message, isKept }: Extract<Action, { kind: 'deliver' }>): number {
+    const link = this.#linkOf(message);
+    const { reorders, loses, isPrompt } = message.link;
+    const fits = ({ message: other, sentBy }: SentMessage): boolean => {
+      return other === message && !(isPrompt && this.#moves[sentBy]?.at !== this.#now);
+    };
+    const next = link.sent.findIndex(
+      (it, at) => fits(it) && (reorders ? !it.isDelivered : at > link.last),
+    );
+    const last = link.sent[link.last];
+    // In a queue, a new copy would lose the messages before it, or leave none for later.
+    const isRepeat =
+      !reorders && last?.isDelivered && fits(last) && (next !== link.last + 1 || !loses);
+    const at = isRepeat ? link.last : next < 0 ? link.sent.findLastIndex(fits) : next;
+    const sent = link.sent[at] as SentMessage;
+    // For a queue, the flag says that the delivery has left a duplicate at its head.
+    sent.isDelivered = reorders || isKept;
+    link.last = at;
+    if (isPrompt) this.#constraints.push([sent.sentBy, this.#moves.length, -LATENCY_MICROS_MAX]);
+    return at;
+  }
+
+  #linkOf({ from, to }: Message): { readonly sent: SentMessage[]; last: number } {
+    return getOrAdd(this.#links, `${from} ${to}`, () => ({ sent: [], last: -1 }));
+  }
+}
+
+/** An echo stays only if a later move receives one of its messages. */
+function withoutIdleEchoes(trace: readonly TraceEntry[]): TraceEntry[] {
+  const wanted = new Set<Message>();
+  const isNeeded = ({ transition, isEcho }: TraceEntry): boolean => {
+    if (typeof transition === 'number') return true;
+    const { sends, action } = transition;
+    if (isEcho && !sends.some((it) => wanted.has(it))) return false;
+    for (const message of sends) wanted.delete(message);
+    if (action.kind === 'deliver') wanted.add(action.message);
+    return true;
+  };
+  return trace.toReversed().filter(isNeeded).reverse();
+}

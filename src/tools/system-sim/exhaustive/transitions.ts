@@ -1,0 +1,170 @@
+/** Makes the moves of a whole system, and runs the checks after each. */
+import type { Micros } from '../../../../actors/ports.js';
+import { FAILED } from './check-results.js';
+import type { Histories } from './histories.js';
+import { type Move, type MoveKind, type MoveParts, Moves } from './moves.js';
+import type { Node } from './nodes.js';
+
+/** If the code reads the clock, time can also pass by this much, without any timer. */
+const IDLE_MICROS = 60_000_000;
+
+export type Check = 'invariant' | 'exception' | 'linearizable' | 'eventually';
+
+export interface State {
+  readonly nodes: Node[];
+  memory: number;
+  history: number;
+  /** Always 0, unless the code reads the clock. */
+  now: Micros;
+}
+
+/** A move of one actor, or the time that passes for all of them. */
+export type Transition = Move | Micros;
+
+export interface TraceEntry {
+  readonly transition: Transition;
+  readonly isEcho?: boolean;
+}
+
+export function emptyState(): State {
+  return { nodes: [], memory: 0, history: 0, now: 0 };
+}
+
+export class Transitions {
+  readonly #parts: MoveParts;
+  readonly #histories: Histories;
+  readonly #moves: Moves;
+
+  constructor(parts: MoveParts, histories: Histories) {
+    this.#parts = parts;
+    this.#histories = histories;
+    this.#moves = new Moves(parts);
+  }
+
+  /** Yields each combination of the actors' first steps. */
+  *firstMoves(): Generator<readonly Move[]> {
+    const { attempt } = this.#parts;
+    attempt.now = 0;
+    const options = attempt.names.map((_, actor) => this.#moves.first(actor));
+    function* extend(chosen: readonly Move[]): Generator<readonly Move[]> {
+      const next = options[chosen.length];
+      if (next === undefined) yield chosen;
+      const hasLoss = chosen.some(({ node }) => node?.isLost);
+      for (const move of next ?? []) {
+        if (!(hasLoss && move.node?.isLost)) yield* extend([...chosen, move]);
+      }
+    }
+    yield* extend([]);
+  }
+
+  /** Writes the first state to `to`. Returns the check that has failed, if any. */
+  begin(moves: readonly Move[], to: State, trace?: TraceEntry[]): Check | undefined {
+    Object.assign(to, { memory: 0, history: 0, now: 0 });
+    this.#parts.attempt.now = 0;
+    trace?.push(...moves.map((transition) => ({ transition })));
+    for (const { actor, node } of moves) {
+      if (node === undefined) return 'exception';
+      to.nodes[actor] = node;
+    }
+    for (const move of moves) if (!this.#perform(move, to)) return 'linearizable';
+    return this.#checkInvariant(to) ?? this.#takeEchoes(undefined, to, trace);
+  }
+
+  /** Appends the transitions of one kind that a state allows. */
+  list(state: State, kind: Exclude<MoveKind, 'echo'>, list: Transition[]): void {
+    const { attempt } = this.#parts;
+    attempt.now = state.now;
+    // Only one actor can crash permanently.
+    const lost = state.nodes.findIndex(({ isLost }) => isLost);
+    for (const node of state.nodes) {
+      for (const move of this.#moves.of(node, state.memory)[kind]) {
+        if (lost < 0 || lost === move.actor || !move.node?.isLost) list.push(move);
+      }
+    }
+    if (kind === 'counted' && attempt.model.isTimed) list.push(...this.#waitsOf(state));
+  }
+
+  /** Writes the next state to `to`. Returns the check that has failed, if any. */
+  apply(from: State, transition: Transition, to: State, trace?: TraceEntry[]): Check | undefined {
+    const { attempt, nodes } = this.#parts;
+    trace?.push({ transition });
+    to.memory = from.memory;
+    to.history = from.history;
+    to.now = from.now;
+    if (typeof transition === 'number') {
+      for (const [at, it] of from.nodes.entries()) to.nodes[at] = nodes.afterTime(it, transition);
+      if (attempt.model.readsClock) to.now += transition;
+      attempt.now = to.now;
+      return this.#checkInvariant(to) ?? this.#takeEchoes(undefined, to, trace);
+    }
+    const { actor, node, memory = from.memory } = transition;
+    if (node === undefined) return 'exception';
+    for (let at = 0; at < from.nodes.length; at++) to.nodes[at] = from.nodes[at] as Node;
+    to.nodes[actor] = node;
+    to.memory = memory;
+    attempt.now = to.now;
+    if (!this.#perform(transition, to)) return 'linearizable';
+    const { local, isDown } = from.nodes[actor] as Node;
+    const isSeen =
+      local.view === node.local.view && isDown === node.isDown && memory === from.memory;
+    return (isSeen ? undefined : this.#checkInvariant(to)) ?? this.#takeEchoes(from, to, trace);
+  }
+
+  /** Passes on a move's messages and calls. Returns false if the history has become invalid. */
+  #perform({ actor, action, sends, outcome }: Move, to: State): boolean {
+    const { attempt, nodes } = this.#parts;
+    for (const it of sends) to.nodes[it.to] = nodes.plus(to.nodes[it.to] as Node, it);
+    if (outcome === undefined || attempt.system.linearizable === undefined) return true;
+    const isFresh = action.kind === 'start' && !attempt.specs[actor]?.persist;
+    to.history = this.#histories.after(to.history, actor, outcome, { isFresh });
+    return to.history !== FAILED;
+  }
+
+  #checkInvariant(state: State): Check | undefined {
+    state.memory = this.#parts.checks.run('invariant', state.nodes, state.memory);
+    return state.memory === FAILED ? 'invariant' : undefined;
+  }
+
+  /** The nodes that are as in `from` have already sent their echoes. */
+  #takeEchoes(from: State | undefined, to: State, trace?: TraceEntry[]): undefined {
+    const { nodes, takesEchoes, attempt } = this.#parts;
+    for (let hasNews = takesEchoes; hasNews; ) {
+      hasNews = false;
+      for (let actor = 0; actor < to.nodes.length; actor++) {
+        const node = to.nodes[actor] as Node;
+        if (node === from?.nodes[actor]) continue;
+        const { echo } = this.#moves.of(node, to.memory);
+        attempt.budget.spend('echo', echo.length);
+        for (const move of echo) {
+          for (const message of move.sends) {
+            const before = to.nodes[message.to] as Node;
+            const after = nodes.plus(before, message);
+            if (after === before) continue;
+            to.nodes[message.to] = after;
+            hasNews ||= message.to <= actor;
+            if (trace && trace.at(-1)?.transition !== move) {
+              trace.push({ transition: move, isEcho: true });
+            }
+          }
+        }
+      }
+    }
+  }
+
+  /** Time can pass up to each deadline, as long as nothing is late that `faults` keep prompt. */
+  #waitsOf({ nodes }: State): Micros[] {
+    const { attempt } = this.#parts;
+    const waits = new Set<Micros>(attempt.model.readsClock ? [IDLE_MICROS] : []);
+    let waitMax = Number.POSITIVE_INFINITY;
+    for (const { local, mode, isDown, timers, results, inbox } of nodes) {
+      if (isDown && !this.#parts.nodes.keepsDeadlines(local)) continue;
+      for (const { wait } of timers) waits.add(wait);
+      if (isDown) continue;
+      if (inbox.some(({ link }) => link.isPrompt && !link.loses)) return [];
+      if (!attempt.rules.actor(local.actor).isPrompt) continue;
+      if (mode === 'dying' || results.length > 0) return [];
+      waitMax = Math.min(waitMax, ...timers.map(({ wait }) => wait));
+    }
+    return [...waits].filter((it) => it > 0 && it <= waitMax).sort((a, b) => a - b);
+  }
+}
