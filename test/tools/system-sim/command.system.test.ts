@@ -26,7 +26,7 @@ test("sim: it tells the guide's story by default, and the printed command replay
   const story = `${/```text story=commit.js\n(.*?)```/s.exec(guide)?.[1]}`;
   const found = await conclave(['sim', 'commit.mjs'], { cwd });
   t.match(found, { code: 1, stdout: story });
-  t.match(found.stdout, /^Shrunk.*^Violation.*^SEED=\d+ SCENARIO=commit.mjs STEP=/ms);
+  t.match(found.stdout, /^Seed 4 fails.*^Violation.*^SEED=4 SCENARIO=commit.mjs STEP=/ms);
   const replay = `${/^Replay: conclave (.*)/m.exec(found.stdout)?.[1]}`.split(' ');
   t.match(await conclave(replay, { cwd }), { code: 1, stdout: story });
 });
@@ -37,20 +37,22 @@ test("sim: it tells the README's story, and prints the replay command of a clone
   const env = { npm_package_name: 'conclave', npm_lifecycle_event: 'start' };
   const found = await conclave(['sim', 'pay.mjs'], { cwd, env });
   t.match(found, { code: 1, stdout: `${/```text story=pay.js\n(.*?)```/s.exec(readme)?.[1]}` });
-  t.match(found.stdout, /^Replay: npm start -- sim pay.mjs --seed /m);
+  t.match(found.stdout, /^Replay: npm start -- sim pay.mjs --path /m);
 });
 
 test("sim: the README's fix passes", async (t) => {
-  const draft = `${examplesOf(read('README.md')).files.get('pay.js')}`;
+  const readme = read('README.md');
+  const draft = `${examplesOf(readme).files.get('pay.js')}`;
   const cwd = projectWith(t, { 'pay.mjs': draft.replace(/(settled: .*)count, /, '$1') });
-  t.match(await conclave(['sim', 'pay.mjs'], { cwd }), { code: 0 });
+  const stdout = `${/```text verdict=pay.js\n(.*?)```/s.exec(readme)?.[1]}`;
+  t.match(await conclave(['sim', 'pay.mjs'], { cwd }), { code: 0, stdout });
 });
 
 test('sim: a story fits a narrow terminal', async (t) => {
   const source = `${examplesOf(read('docs/guides/actors.md')).files.get('commit.js')}`;
   const file = join(projectWith(t, { 'a.mjs': source }), 'a.mjs');
   const terminal = Object.assign(new PassThrough(), { columns: 72 });
-  await runHere(['sim', file], terminal as never);
+  await runHere(['sim', file, '--no-exhaustive'], terminal as never);
   const stdout = await text(terminal.end());
   const story = `${/^Shrunk.*^Violation.*?\n\n/ms.exec(stdout)?.[0]}`.split('\n');
   t.ok(story.length > 10);
