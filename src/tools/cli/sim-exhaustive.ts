@@ -1,5 +1,5 @@
 /** The second phase of `conclave sim FILE`: the exhaustive search, and the replay of its paths. */
-import { messageOf, usage } from '../../runtime/support/errors.js';
+import { usage } from '../../runtime/support/errors.js';
 import { type Counters, FACTS } from '../system-sim/coverage.js';
 import { type Exploration, NOTHING_EXPLORED } from '../system-sim/exhaustive/exploration.js';
 import { isRefusal, REPLAY_SEED } from '../system-sim/exhaustive/path.js';
@@ -157,9 +157,9 @@ export class ExhaustivePhase {
     options: Omit<ExploreTask, 'progress'>,
     onProgress?: (result: Exploration) => void,
   ): Promise<Exploration> {
-    const { output, signal } = this.#invocation;
+    const { output } = this.#invocation;
     const startedMs = performance.now();
-    let lastBound: number | undefined;
+    let last = NOTHING_EXPLORED;
     const show = (result: Exploration): void => {
       const { spent, bound, visited } = result;
       const detail = `${bound === undefined ? '' : `bound ${bound}, `}${plural(visited, 'state')}`;
@@ -169,12 +169,12 @@ export class ExhaustivePhase {
         .update({ phase: 'exhaustive', done, total: 100, unit: 'of budget', detail });
       if (
         bound !== undefined &&
-        bound !== lastBound &&
+        bound !== last.bound &&
         performance.now() - startedMs > LONG_SEARCH_MS
       ) {
         output.note(`the exhaustive search has finished ${detail}`);
       }
-      lastBound = bound;
+      last = result;
       onProgress?.(result);
     };
     // The module's variables must not remember the seeds.
@@ -182,8 +182,8 @@ export class ExhaustivePhase {
     try {
       return await this.#pool.explore(this.#task, options, show);
     } catch (error) {
-      signal.throwIfAborted();
-      return { ...NOTHING_EXPLORED, end: 'unsupported', reason: messageOf(error) };
+      if (Object(error).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
+      return { ...last, end: 'memory', reason: 'the thread has reached its heap limit' };
     } finally {
       output.close();
     }

@@ -45,7 +45,7 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
   if (model.isTimed) sampled.push('time');
   const known = { states: result.visited, sampled, eventually, unconfirmed, growing };
   if (end === 'violation') return { verdict: 'failed', ...known };
-  const { reason = end === 'memory' ? memoryReason() : 'the budget has ended' } = result;
+  const { reason = end === 'memory' ? memoryReason() : 'the budget is exhausted' } = result;
   if (end === 'unsupported') return { verdict: 'skipped', ...known, reason };
   if (unconfirmed > 0) {
     const suspects = plural(unconfirmed, 'suspected violation');
@@ -136,6 +136,7 @@ function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, 
     const from = eventually === 'all' ? 'each state' : 'only some states';
     if (eventually) details.push(['eventually', `tried in one run without faults from ${from}`]);
   }
+  if (verdict.verdict === 'bounded') details.push(['Stopped', `${verdict.reason}`]);
   if (growing.length > 0) details.push(['Still growing', growing.join('; ')]);
   return details;
 }

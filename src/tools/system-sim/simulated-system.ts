@@ -67,6 +67,11 @@ export class SimulatedSystem {
     return this.checks.copies.work + this.#storedBytes;
   }
 
+  /** Runs the invariant and the conditions of `sometimes` between two steps. */
+  check(): void {
+    this.#check();
+  }
+
   /** A family is down while any of its members is. */
   #isDown(name: Address): boolean {
     if (!this.#sim.actor(actorOf(name)).isAlive) return true;

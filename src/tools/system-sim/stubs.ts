@@ -23,7 +23,7 @@ import type { SystemRun } from './system-run.js';
 import { invokeText } from './words.js';
 
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
-const STUB_MICROS_MAX = 5_000;
+export const STUB_MICROS_MAX = 5_000;
 
 interface StubParts {
   readonly memory: unknown;

@@ -32,7 +32,9 @@ export interface Model {
   readonly changesInPlace?: boolean;
   /** A duplicate counts against the bound, because unlimited duplicates did not finish. */
   readonly countsDuplicates?: boolean;
-  /** The random numbers differ in each state of an actor, because the code uses them as ids. */
+  /** Replies without a change of state never end, so the search takes them one at a time. */
+  readonly hasEndlessEchoes?: boolean;
+  /** The random numbers differ in each step of an actor, because the code uses them as ids. */
   readonly saltsRandom?: boolean;
 }
 
@@ -85,6 +87,11 @@ export class Attempt {
     return sampledNumber(this.#sample, this.#numbersUsed++);
   }
 
+  /** Whether the current call has used a random number. */
+  get hasSampled(): boolean {
+    return this.#numbersUsed > 0;
+  }
+
   /** Asks for another attempt, unless the model already has these features. */
   need(features: Model): void {
     const isMissing = Object.keys(features).some((it) => !this.model[it as keyof Model]);
@@ -103,7 +110,7 @@ export class Attempt {
     try {
       return this.call(activity, work);
     } finally {
-      if (this.#numbersUsed > 0) this.sampled.add('check');
+      if (this.hasSampled) this.sampled.add('check');
     }
   }
 

@@ -46,9 +46,16 @@ interface Subject {
 interface Memory {
   readonly id: number;
   readonly data: unknown;
-  /** A copy that no call has changed, and that therefore serves again. */
-  spare: unknown;
 }
+
+const CALLBACK_TOOLS = Object.fromEntries(
+  ['sendBack', 'receive', 'after', 'next', 'complete'].map((name) => {
+    const refuse = (): never => {
+      throw new UnsupportedModule(`the stub of a promise calls ${name}()`);
+    };
+    return [name, refuse];
+  }),
+);
 
 export class CheckResults {
   readonly memories = new Interned<Memory>();
@@ -132,6 +139,7 @@ export class CheckResults {
       attempt.hold();
       return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job) }, () => {
         const tools = this.#toolsWith(memory, {
+          ...CALLBACK_TOOLS,
           input: isolated(job.invoke.input),
           actor: names[job.actor] as string,
           random: () => attempt.uint32() / 2 ** 32,
@@ -141,6 +149,7 @@ export class CheckResults {
           const stub = system.stubs?.[name] as SystemStub;
           outcome = { output: isolated(attempt.call(subject, () => stub(tools))) };
         } catch (error) {
+          if (error instanceof UnsupportedModule) throw error;
           outcome = { error };
         }
         // At another time, the stub may decide to read the memory.
@@ -205,8 +214,7 @@ export class CheckResults {
     this.#memory = memory;
     this.#copy = undefined;
     const get = (): unknown => {
-      this.#copy ??= memory.spare ?? this.#watchedCopyOf(memory.data);
-      memory.spare = undefined;
+      this.#copy ??= this.#watchedCopyOf(memory.data);
       return this.#copy;
     };
     return Object.defineProperty(tools, 'memory', { get, enumerable: true }) as never;
@@ -226,10 +234,7 @@ export class CheckResults {
   #memoryAfterCall(): number {
     const before = this.#memory as Memory;
     this.#memory = undefined;
-    if (this.#copy === undefined) return before.id;
-    const id = this.#idOf(this.#copy);
-    if (id === before.id) before.spare = this.#copy;
-    return id;
+    return this.#copy === undefined ? before.id : this.#idOf(this.#copy);
   }
 
   #idOf(data: unknown): number {
@@ -238,7 +243,7 @@ export class CheckResults {
     return this.memories.of(key, (id) => {
       this.#attempt.hold(key + key);
       // The data may share parts with the copies of the snapshots, which later calls can change.
-      return { id, data: isolated(data), spare: undefined };
+      return { id, data: isolated(data) };
     }).id;
   }
 }

@@ -1,9 +1,10 @@
 /**
  * The exhaustive search of a system. It makes attempts until one has the right model, lets the
- * simulator judge each candidate, and keeps the result that is true so far.
+ * simulator confirm each candidate, and keeps the result that is true so far.
  */
 import type { AnyActorLogic } from 'xstate';
 import { catalogOf } from '../../../runtime/xstate/internals.js';
+import { separateAssignments } from '../../../services/system/assignments.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { invokesOf, isPromise } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
@@ -49,6 +50,7 @@ export function explore(system: SystemDefinition, options: ExploreOptions = {}):
   const explorer = new Explorer(system, options);
   try {
     assertSupported(system);
+    for (const { machine } of Object.values(system.actors)) separateAssignments(machine);
     let model: Model | undefined = {};
     while (model !== undefined) model = explorer.attempt(model);
     return explorer.result;
@@ -125,7 +127,8 @@ class Explorer implements SearchListener {
       nodes = new Nodes(attempt, checks, dead);
       this.#nodes = nodes;
       this.#nodeCounts = [];
-      const search = new Search({ ...shared, nodes, takesEchoes: echoes }, this);
+      const takesEchoes = echoes && !model.hasEndlessEchoes;
+      const search = new Search({ ...shared, nodes, takesEchoes }, this);
       end = search.run();
       this.#update(search.states);
     } while (end === 'guess');

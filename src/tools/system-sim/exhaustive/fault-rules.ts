@@ -1,16 +1,20 @@
 /** What a system's `faults` allow for each actor and link. Actors are numbered as in the module. */
 import type { Micros } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
+import { GOOD_DISK } from '../../sim/disk.js';
 import { allowsFault } from '../faults.js';
+import { STUB_MICROS_MAX } from '../stubs.js';
 
-/** Without a fault, a message or a stub takes at most this long, as with the seeds. */
-export const LATENCY_MICROS_MAX: Micros = 3000;
+/** Without a fault, a message takes at most this long, as with the seeds. */
+export const MESSAGE_MICROS_MAX: Micros = 3000;
 
 export interface ActorRules {
   readonly mayRestart: boolean;
   readonly mayStayDown: boolean;
   /** Its timers and stubs are never late. */
   readonly isPrompt: boolean;
+  /** A stub that takes longer to run, or to return its result, is late. */
+  readonly stubMicrosMax: Micros;
 }
 
 export interface LinkRules {
@@ -19,6 +23,8 @@ export interface LinkRules {
   readonly reorders: boolean;
   /** Its messages are never late. */
   readonly isPrompt: boolean;
+  /** A message that arrives later after its step is late. */
+  readonly microsMax: Micros;
 }
 
 export class FaultRules {
@@ -27,10 +33,13 @@ export class FaultRules {
 
   constructor(system: SystemDefinition) {
     const names = Object.keys(system.actors);
+    // The effects of a persistent actor's step first wait for its sync.
+    const syncOf = (name: string) => (system.actors[name]?.persist ? GOOD_DISK.syncMicrosMin : 0);
     this.#actors = names.map((name) => ({
       mayRestart: allowsFault(system, 'crash', [name]),
       mayStayDown: allowsFault(system, 'permanentCrash', [name]),
       isPrompt: !allowsFault(system, 'delay', [name]),
+      stubMicrosMax: syncOf(name) + STUB_MICROS_MAX,
     }));
     const rulesOf = (from: string, to: string): LinkRules => {
       const ends = [from, to];
@@ -41,6 +50,7 @@ export class FaultRules {
         duplicates: from !== to && allowsFault(system, 'duplicate', ends),
         reorders,
         isPrompt: !reorders && !allowsFault(system, 'delay', ends),
+        microsMax: syncOf(from) + MESSAGE_MICROS_MAX,
       };
     };
     this.#links = names.map((from) => names.map((to) => rulesOf(from, to)));

@@ -9,12 +9,14 @@ import type { StubStage } from '../fault-hooks.js';
 import { type Sample, sampledNumber } from './samples.js';
 
 const TIMER_PORT = 'held timer';
-/** Each random number gets other low bits, so that a path cannot rely on two equal ones. */
-const JITTER_VALUES = 64;
+/** A changed random number may move a deadline by this share of the delay. */
+const JITTER_SHARE = 0.001;
 
 export interface HeldTimer {
   readonly name: string;
   readonly due: Micros;
+  /** The path's time for this timer may be off by this much. */
+  readonly slack: Micros;
   isReportedLate?: boolean;
 }
 
@@ -35,7 +37,9 @@ export class HeldActor implements TimersPort {
   #context: SimPortContext | undefined;
   #sample: Sample | undefined;
   #numbersInStep = 0;
-  #numbersInRun = 0;
+  /** How often the run has used each random number. */
+  readonly #uses = new Map<number, number>();
+  #hasJitter = false;
   /** After the release, this cancels each timer in the simulator. */
   #cancels: Map<string, () => void> | undefined;
 
@@ -67,7 +71,8 @@ export class HeldActor implements TimersPort {
   }
 
   set(name: string, micros: Micros): void {
-    const timer = { name, due: this.#sim.now + micros };
+    const slack = 1 + (this.#hasJitter ? JITTER_SHARE * micros : 0);
+    const timer = { name, due: this.#sim.now + micros, slack };
     this.timers.set(name, timer);
     if (this.#cancels !== undefined) this.#arm(timer);
   }
@@ -87,6 +92,7 @@ export class HeldActor implements TimersPort {
   steer(sample: Sample | undefined): void {
     this.#sample = sample;
     this.#numbersInStep = 0;
+    this.#hasJitter = false;
   }
 
   /** From now on, the timers and stubs proceed by themselves. */
@@ -115,8 +121,12 @@ export class HeldActor implements TimersPort {
     const seeded = real.uint32.bind(real);
     real.uint32 = (): number => {
       if (this.#sample === undefined) return seeded();
-      const jitter = ++this.#numbersInRun % JITTER_VALUES;
-      return sampledNumber(this.#sample, this.#numbersInStep++) + jitter;
+      // A repeated number gets other low bits, so that no finding relies on two equal ones.
+      const number = sampledNumber(this.#sample, this.#numbersInStep++);
+      const uses = this.#uses.get(number) ?? 0;
+      this.#uses.set(number, uses + 1);
+      this.#hasJitter ||= uses > 0;
+      return number + uses;
     };
     return real;
   }

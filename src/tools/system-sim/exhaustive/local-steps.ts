@@ -36,6 +36,8 @@ export interface Local {
   readonly id: number;
   readonly actor: number;
   readonly key: string;
+  /** With `saltsRandom`, the number of the actor's steps so far that have used random numbers. */
+  readonly randomSteps: number;
   readonly view: View;
   readonly state: Checkpoint;
   /** The known results of its inputs. */
@@ -131,7 +133,7 @@ export class LocalSteps {
 
   #fork(actor: number, local: Local | undefined, input: Input): Sampled<Outcome>[] {
     const { model, names } = this.#attempt;
-    const salt = model.saltsRandom && local ? names.length + local.id : actor;
+    const salt = actor + names.length * (local?.randomSteps ?? 0);
     const subject = `a step of '${names[actor]}'`;
     return this.#attempt.fork({ kind: 'machine', subject, salt }, () => {
       try {
@@ -165,8 +167,9 @@ export class LocalSteps {
       return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
     });
     const { timers, invokes } = stepper.state;
+    const isSalted = this.#attempt.model.saltsRandom && this.#attempt.hasSampled;
     const outcome = {
-      local: this.#localOf(actor, stepper),
+      local: this.#localOf(actor, stepper, (local?.randomSteps ?? 0) + (isSalted ? 1 : 0)),
       ...this.#outputsOf(actor, effects),
       timers: timers.map((timer) => {
         const was = before.timers.indexOf(timer);
@@ -240,17 +243,17 @@ export class LocalSteps {
     return { sends, calls };
   }
 
-  #localOf(actor: number, stepper: MachineStepper): Local {
+  #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
     const state = stepper.checkpoint();
     const key = this.#keyOf(actor, state);
-    return this.locals.of(key, (id) => {
+    return this.locals.of(`${randomSteps} ${key}`, (id) => {
       // This throws if a persistent actor cannot store its state.
       if (this.#specOf(actor).persist) encodeRecord(stepper.state);
       const { snapshot } = state;
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
-      return { id, actor, key, view, state, outcomes: new Map() };
+      return { id, actor, key, randomSteps, view, state, outcomes: new Map() };
     });
   }
 

@@ -110,6 +110,7 @@ export class Moves {
   #isCounted({ mode }: Node, { action, node: after }: Move): boolean {
     const { isTimed, countsDuplicates = false } = this.#parts.attempt.model;
     if (mode === 'up' && (action.kind === 'start' || (after?.mode ?? 'up') !== 'up')) return true;
+    if (mode === 'down' && after?.mode === 'dying') return true;
     if (action.kind === 'deliver') return action.isKept && countsDuplicates;
     return action.kind === 'timer' && !isTimed;
   }
@@ -228,6 +229,8 @@ export class Moves {
     const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(left) : [];
     const input = { kind: 'start', overdue } as const;
     if (!attempt.model.isTimed || next.length === 0) yield* this.#take(down, input, input);
+    // Many timers have too many orders.
+    if (attempt.budget.share >= 1) return;
     for (const { at } of next) yield* this.#restarts(down, [...overdue, at]);
   }
 

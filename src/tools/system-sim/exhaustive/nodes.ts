@@ -62,7 +62,7 @@ export class Nodes {
     return link.duplicates && link.reorders && !this.#attempt.model.countsDuplicates;
   }
 
-  /** Returns the node with these parts, without its dead messages. A node stands for itself. */
+  /** Returns the node with these parts, without dead messages. A `Node` is returned as it is. */
   of(parts: NodeParts | Node): Node {
     if ('id' in parts && this.all[parts.id] === parts) return parts;
     const { local, mode, inbox } = parts;

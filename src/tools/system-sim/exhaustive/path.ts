@@ -1,5 +1,5 @@
 /**
- * A path tells the simulator what happens in a run, and when. `--path` takes its text, such as
+ * A path specifies the moves of a run, and their times. `--path` takes its text, such as
  * `i0,m1.0.0+1,t0.0:0.2+499`. Each move has a letter, an actor's number and its own numbers, then
  * its random sample after `:`, and then the milliseconds since the previous move after `+`.
  */
@@ -22,8 +22,8 @@ const LETTERS = {
   permanentCrash: 'p',
   /** The actor restarts. If it is running, it crashes first. */
   restart: 'r',
-  /** Only time passes. */
-  wait: 'w',
+  /** The invariant runs, although no actor has taken a step. */
+  check: 'v',
   /** The faults stop, and the system must recover by itself. */
   recover: 'e',
 } as const;

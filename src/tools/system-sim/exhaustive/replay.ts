@@ -18,23 +18,21 @@ import { SimulatedSystem } from '../simulated-system.js';
 import { narrateArrival } from '../story.js';
 import { type RunTools, SystemRun } from '../system-run.js';
 import { eventName, messageText } from '../words.js';
-import { FaultRules, LATENCY_MICROS_MAX, type LinkRules } from './fault-rules.js';
+import { FaultRules, type LinkRules, MESSAGE_MICROS_MAX } from './fault-rules.js';
 import { HeldActor } from './held-actor.js';
 import { type PathMove, REFUSALS } from './path.js';
 
-/** The jitter of random numbers can move a deadline by this much. */
-const SLACK_MICROS = 10;
 /** A timer that is later than this gets a row in the story. */
 const LATE_MICROS = 20_000;
 /** After the faults, a message takes as long as with the seeds. */
-const CALM_DELAY = { kind: 'uniform', minMicros: 1000, maxMicros: LATENCY_MICROS_MAX } as const;
+const CALM_DELAY = { kind: 'uniform', minMicros: 1000, maxMicros: MESSAGE_MICROS_MAX } as const;
 
 interface HeldMessage {
   readonly id: number;
   readonly envelope: Envelope;
   readonly sentAt: Micros;
   readonly link: LinkRules;
-  /** Hands the message to the simulator. `arrive` also tells the story if it causes no step. */
+  /** Hands the message to the simulator. `arrive` also narrates a message that causes no step. */
   readonly pass: () => void;
   readonly arrive: () => void;
   fate: 'pending' | 'delivered' | 'lost';
@@ -149,7 +147,8 @@ class Replay {
     else if (kind === 'stub') this.#proceed(actor, first);
     else if (kind === 'unsent') this.#withhold(actor, first);
     else if (kind === 'recover') this.#recover();
-    else if (kind !== 'first' && kind !== 'wait') this.#crash(actor, kind);
+    else if (kind === 'check') this.simulated.check();
+    else if (kind !== 'first') this.#crash(actor, kind);
   }
 
   #deliver(messages: readonly HeldMessage[], position: number): void {
@@ -163,7 +162,7 @@ class Replay {
     if (fate === 'delivered' && !link.duplicates) this.#refuse('misfit', 'duplicates are off');
     else if ((isOvertaken && !link.reorders) || (passed.length > 0 && !link.loses)) {
       this.#refuse('misfit', 'the link keeps its order');
-    } else if (link.isPrompt && this.#isLate(message.sentAt)) {
+    } else if (this.#isLate(message)) {
       this.#refuse('timing', `${textOf(message)} is late`);
     } else {
       for (const other of passed) this.#lose(other, 'is lost');
@@ -177,9 +176,9 @@ class Replay {
     const timers = this.#sim.actor(actor.name).isAlive ? [...actor.timers.values()] : [];
     const timer = timers[position];
     if (timer === undefined) return void this.#refuse('misfit', `${actor.name} has no such timer`);
-    const isFirst = timers.every(({ due }) => due >= timer.due - SLACK_MICROS);
+    const isFirst = timers.every(({ due, slack }) => due + slack >= timer.due - timer.slack);
     const early = timer.due - this.#sim.now;
-    if (!isFirst || early > SLACK_MICROS)
+    if (!isFirst || early > timer.slack)
       this.#refuse('timing', `a timer of ${actor.name} is early`);
     else actor.fire(timer);
   }
@@ -187,7 +186,7 @@ class Replay {
   #proceed(actor: HeldActor, position: number): void {
     const stage = actor.stages[position];
     if (stage === undefined || stage.isDone) this.#refuse('misfit', 'the stub is not waiting');
-    else if (this.#rulesOf(actor).isPrompt && this.#isLate(stage.since)) {
+    else if (this.#hasStalled(actor, stage.since)) {
       this.#refuse('timing', `${stage.what} is late`);
     } else {
       stage.isDone = true;
@@ -251,7 +250,7 @@ class Replay {
   #checkLateness(): void {
     const sim = this.#sim;
     for (const message of [...this.#links.values()].flat().filter(isPending)) {
-      if (!message.link.isPrompt || !this.#isLate(message.sentAt)) continue;
+      if (!this.#isLate(message)) continue;
       if (message.link.loses) this.#lose(message, 'is lost');
       else if (sim.actor(message.envelope.to).isAlive)
         this.#refuse('timing', `${textOf(message)} is late`);
@@ -261,16 +260,14 @@ class Replay {
       const { name, timers, stages, dyingSince = sim.now } = actor;
       const { isPrompt } = this.#rulesOf(actor);
       const waiting = stages.filter((it) => !it.isDone && !it.isAbandoned());
-      if (
-        isPrompt &&
-        [dyingSince, ...waiting.map(({ since }) => since)].some((it) => this.#isLate(it))
-      ) {
+      const starts = [dyingSince, ...waiting.map(({ since }) => since)];
+      if (starts.some((since) => this.#hasStalled(actor, since))) {
         this.#refuse('timing', `${name} stalls`);
       }
       for (const timer of timers.values()) {
         const text = `timer (${eventName(timer.name.slice(0, timer.name.lastIndexOf('#')))})`;
         const late = sim.now - timer.due;
-        if (isPrompt && late > SLACK_MICROS)
+        if (isPrompt && late > timer.slack)
           this.#refuse('timing', `the ${text} of ${name} is late`);
         if (late <= LATE_MICROS || timer.isReportedLate) continue;
         timer.isReportedLate = true;
@@ -291,8 +288,15 @@ class Replay {
     message.pass();
   }
 
-  #isLate(since: Micros): boolean {
-    return this.#sim.now - since > LATENCY_MICROS_MAX;
+  /** Whether the message is later than its link allows. */
+  #isLate({ link, sentAt }: HeldMessage): boolean {
+    return link.isPrompt && this.#sim.now - sentAt > link.microsMax;
+  }
+
+  /** Whether a stub or a crash has been pending for longer than the actor allows. */
+  #hasStalled(actor: HeldActor, since: Micros): boolean {
+    const { isPrompt, stubMicrosMax } = this.#rulesOf(actor);
+    return isPrompt && this.#sim.now - since > stubMicrosMax;
   }
 
   #rulesOf(actor: HeldActor) {

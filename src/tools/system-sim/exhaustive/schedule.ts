@@ -8,11 +8,10 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Micros } from '../../../../actors/ports.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
-import { LATENCY_MICROS_MAX } from './fault-rules.js';
 import type { Local, Message, Outcome } from './local-steps.js';
 import type { Action, Move } from './moves.js';
 import type { PathMove } from './path.js';
-import type { TraceEntry } from './transitions.js';
+import { CHECK_AGAIN, type TraceEntry } from './transitions.js';
 
 /** If the timers allow it, the moves are this far apart, as a real message would take. */
 const PACE_MICROS = 1000;
@@ -74,6 +73,7 @@ export class Schedule {
     });
     for (const [index, { transition }] of withoutIdleEchoes(trace).entries()) {
       if (typeof transition !== 'number') this.#play(transition, index < this.#actors.length);
+      else if (transition === CHECK_AGAIN) this.#add('check', 0, []);
       else this.#now += transition;
     }
   }
@@ -81,7 +81,6 @@ export class Schedule {
   /** Returns undefined if no times fit the trace. */
   path({ recovers }: { recovers: boolean }): PathMove[] | undefined {
     if (recovers) this.#add('recover', 0, []);
-    else if (this.#now > (this.#moves.at(-1)?.at ?? 0)) this.#add('wait', 0, []);
     const path = this.#attempt.model.isTimed
       ? this.#moves
       : (this.#solve(PACE_MICROS) ?? this.#solve(0));
@@ -109,14 +108,21 @@ export class Schedule {
     return undefined;
   }
 
-  /** Adds a move, and returns its index. No prompt actor may be late at that time. */
+  /** Adds a move, and returns its index. No prompt actor or message may be late at that time. */
   #add(kind: PathMove['kind'], actor: number, numbers: number[], sample?: Move['sample']): number {
     const index = this.#moves.push({ kind, actor, numbers, sample, at: this.#now }) - 1;
     for (const [other, { isUp, dyingSince, timers, tasks }] of this.#actors.entries()) {
-      if (!isUp || !this.#attempt.rules.actor(other).isPrompt) continue;
+      const { isPrompt, stubMicrosMax } = this.#attempt.rules.actor(other);
+      if (!isUp || !isPrompt) continue;
       for (const { setBy, micros } of timers) this.#constraints.push([setBy, index, -micros]);
       const waiting = [...tasks.map(({ askedBy }) => askedBy), dyingSince ?? index];
-      for (const since of waiting) this.#constraints.push([since, index, -LATENCY_MICROS_MAX]);
+      for (const since of waiting) this.#constraints.push([since, index, -stubMicrosMax]);
+    }
+    for (const { sent, last } of this.#links.values()) {
+      const { message, sentBy = index } = sent[last + 1] ?? {};
+      if (!message?.link.isPrompt || message.link.loses || !this.#actors[message.to]?.isUp)
+        continue;
+      this.#constraints.push([sentBy, index, -message.link.microsMax]);
     }
     return index;
   }
@@ -145,8 +151,8 @@ export class Schedule {
       const at = own.orphans.findLastIndex(({ job }) => job === action.job);
       const { number, askedBy } = own.orphans.splice(at, 1)[0] as StubTask;
       const index = add('stub', number);
-      const { isPrompt } = this.#attempt.rules.actor(actor);
-      if (isPrompt) this.#constraints.push([askedBy, index, -LATENCY_MICROS_MAX]);
+      const { isPrompt, stubMicrosMax } = this.#attempt.rules.actor(actor);
+      if (isPrompt) this.#constraints.push([askedBy, index, -stubMicrosMax]);
       return index;
     }
     if (action.kind === 'stub' || action.kind === 'settle') {
@@ -202,7 +208,7 @@ export class Schedule {
   /** Returns the position of a copy that can arrive with the next move. It prefers a new one. */
   #pick({ message, isKept }: Extract<Action, { kind: 'deliver' }>): number {
     const link = this.#linkOf(message);
-    const { reorders, loses, isPrompt } = message.link;
+    const { reorders, loses, isPrompt, microsMax } = message.link;
     const fits = ({ message: other, sentBy }: SentMessage): boolean => {
       return other === message && !(isPrompt && this.#moves[sentBy]?.at !== this.#now);
     };
@@ -218,7 +224,7 @@ export class Schedule {
     // For a queue, the flag says that the delivery has left a duplicate at its head.
     sent.isDelivered = reorders || isKept;
     link.last = at;
-    if (isPrompt) this.#constraints.push([sent.sentBy, this.#moves.length, -LATENCY_MICROS_MAX]);
+    if (isPrompt) this.#constraints.push([sent.sentBy, this.#moves.length, -microsMax]);
     return at;
   }
 

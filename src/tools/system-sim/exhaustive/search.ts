@@ -27,7 +27,7 @@ const FIRST_AUDIT_STATES = 256;
 /** The search reports its progress after this many expanded states. */
 const PROGRESS_STATES = 64;
 
-/** A state that needs the simulator's judgment. A `condition` names one of `sometimes`. */
+/** A state that the simulator must confirm. A `condition` names one of `sometimes`. */
 export type Candidate = ({ check: Check } | { condition: string }) & {
   /** Computes the moves from the start. */
   trace(): TraceEntry[];

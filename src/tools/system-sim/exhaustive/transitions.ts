@@ -8,6 +8,15 @@ import type { Node } from './nodes.js';
 /** If the code reads the clock, time can also pass by this much, without any timer. */
 const IDLE_MICROS = 60_000_000;
 
+/** Replies that change no state can answer each other for ever. This many show such a chain. */
+const ECHO_ROUNDS_MAX = 50;
+
+/**
+ * The simulator runs the invariant after steps, and not after a crash or when time passes. Any idle
+ * step can run it, though. This transition stands for such a step.
+ */
+export const CHECK_AGAIN = 0;
+
 export type Check = 'invariant' | 'exception' | 'linearizable' | 'eventually';
 
 export interface State {
@@ -74,6 +83,7 @@ export class Transitions {
   list(state: State, kind: Exclude<MoveKind, 'echo'>, list: Transition[]): void {
     const { attempt } = this.#parts;
     attempt.now = state.now;
+    if (kind === 'free' && this.#mayCheckAgain(state)) list.push(CHECK_AGAIN);
     // Only one actor can crash permanently.
     const lost = state.nodes.findIndex(({ isLost }) => isLost);
     for (const node of state.nodes) {
@@ -91,23 +101,42 @@ export class Transitions {
     to.memory = from.memory;
     to.history = from.history;
     to.now = from.now;
+    if (typeof transition === 'number' && attempt.model.readsClock) to.now += transition;
+    attempt.now = to.now;
+    for (let at = 0; at < from.nodes.length; at++) to.nodes[at] = from.nodes[at] as Node;
+    if (transition === CHECK_AGAIN) return this.#checkInvariant(to);
     if (typeof transition === 'number') {
       for (const [at, it] of from.nodes.entries()) to.nodes[at] = nodes.afterTime(it, transition);
-      if (attempt.model.readsClock) to.now += transition;
-      attempt.now = to.now;
-      return this.#checkInvariant(to) ?? this.#takeEchoes(undefined, to, trace);
+      return this.#takeEchoes(undefined, to, trace);
     }
     const { actor, node, memory = from.memory } = transition;
     if (node === undefined) return 'exception';
-    for (let at = 0; at < from.nodes.length; at++) to.nodes[at] = from.nodes[at] as Node;
     to.nodes[actor] = node;
     to.memory = memory;
-    attempt.now = to.now;
     if (!this.#perform(transition, to)) return 'linearizable';
-    const { local, isDown } = from.nodes[actor] as Node;
-    const isSeen =
-      local.view === node.local.view && isDown === node.isDown && memory === from.memory;
-    return (isSeen ? undefined : this.#checkInvariant(to)) ?? this.#takeEchoes(from, to, trace);
+    const hasNews =
+      memory !== from.memory || this.#showsNews(from.nodes[actor] as Node, transition);
+    return (hasNews ? this.#checkInvariant(to) : undefined) ?? this.#takeEchoes(from, to, trace);
+  }
+
+  /** Whether the simulator runs the invariant after the move, and may get a new result. */
+  #showsNews({ local }: Node, { action, node, actor }: Move): boolean {
+    const { model, specs } = this.#parts.attempt;
+    if (local.view !== node?.local.view) return true;
+    if (!model.readsDown && !model.readsClock) return false;
+    if (action.kind === 'crash') return false;
+    if (action.kind !== 'deliver' && action.kind !== 'timer') return true;
+    const takesStep = !node.isDown && local.view.snapshot.status === 'active';
+    return specs[actor]?.persist ? local !== node.local : takesStep;
+  }
+
+  /** A timer that is due, and cannot be late, fires first. */
+  #mayCheckAgain({ nodes }: State): boolean {
+    const { model, rules } = this.#parts.attempt;
+    if (!model.readsClock) return model.readsDown === true;
+    return nodes.every(({ local, isDown, timers }) => {
+      return isDown || timers[0]?.wait !== 0 || !rules.actor(local.actor).isPrompt;
+    });
   }
 
   /** Passes on a move's messages and calls. Returns false if the history has become invalid. */
@@ -128,7 +157,8 @@ export class Transitions {
   /** The nodes that are as in `from` have already sent their echoes. */
   #takeEchoes(from: State | undefined, to: State, trace?: TraceEntry[]): undefined {
     const { nodes, takesEchoes, attempt } = this.#parts;
-    for (let hasNews = takesEchoes; hasNews; ) {
+    for (let hasNews = takesEchoes, round = 0; hasNews; round++) {
+      if (round > ECHO_ROUNDS_MAX) return void attempt.need({ hasEndlessEchoes: true });
       hasNews = false;
       for (let actor = 0; actor < to.nodes.length; actor++) {
         const node = to.nodes[actor] as Node;
