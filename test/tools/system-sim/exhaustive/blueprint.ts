@@ -1,0 +1,211 @@
+/**
+ * Generates small systems as plain tables. `blueprint-system.ts` turns the tables into XState
+ * machines, and `naive-search.ts` interprets them directly.
+ */
+import { type Prng, stream } from '../../../../src/runtime/random/prng.js';
+
+export const FAULT_FIELDS = [
+  'loss',
+  'duplicate',
+  'reorder',
+  'delay',
+  'crash',
+  'permanentCrash',
+] as const;
+export type FaultField = (typeof FAULT_FIELDS)[number];
+
+/** Each delay is a multiple of this time. */
+export const TICK_MS = 100;
+/** The counters of the actors and of the stub stop at this value. */
+export const COUNT_MAX = 2;
+const MESSAGE_TYPES = ['x', 'y', 'z'];
+
+export interface SendPlan {
+  /** The name of an actor, or `sender` for a reply. */
+  readonly to: string;
+  readonly type: string;
+}
+
+/** A transition. With a `target`, it leaves its state and enters the target, even the same one. */
+export interface Rule {
+  readonly target?: number;
+  readonly sends?: readonly SendPlan[];
+  /** The rule applies only if the actor's counter has at least this value. */
+  readonly countMin?: number;
+  readonly increments?: boolean;
+  /** Cancels the actor's delayed send. */
+  readonly cancels?: boolean;
+  /** Replaces the actor's delayed send. */
+  readonly delayed?: SendPlan & { readonly ticks: number };
+}
+
+export interface StatePlan {
+  readonly isFinal?: boolean;
+  readonly on?: Readonly<Record<string, Rule>>;
+  /** The rules of the timers, by their delays in ticks. */
+  readonly after?: Readonly<Record<number, Rule>>;
+  readonly restored?: Rule;
+  /** The stub counts its runs in the memory. It resolves in its first run, and rejects later. */
+  readonly invoke?: { readonly onDone: Rule; readonly onError: Rule };
+}
+
+export interface ActorPlan {
+  readonly name: string;
+  readonly persist?: boolean;
+  readonly keepDeadlines?: boolean;
+  readonly firstSends?: readonly SendPlan[];
+  readonly states: readonly StatePlan[];
+}
+
+export interface Blueprint {
+  readonly actors: readonly ActorPlan[];
+  readonly faults: Readonly<Partial<Record<FaultField, boolean | readonly string[]>>>;
+  /** Whether the invariant calls `isDown`. */
+  readonly readsDown?: boolean;
+  /** The invariant notes in its memory whether these facts have ever been true together. */
+  readonly noted?: readonly string[];
+}
+
+export interface BlueprintMemory {
+  stubRuns: number;
+  hasNoted: boolean;
+}
+
+export interface ActorView {
+  readonly state: number;
+  readonly count: number;
+  readonly isDown: boolean;
+}
+
+/**
+ * Returns a situation: the facts that the invariant sees, separated by spaces. It also updates the
+ * memory. It reads a counter only in some states, because a check may read its fields late.
+ */
+export function situationOf(
+  { actors, readsDown, noted }: Blueprint,
+  views: readonly ActorView[],
+  memory: BlueprintMemory,
+): string {
+  const facts = actors.flatMap(({ name }, at) => {
+    const view = views[at] as ActorView;
+    const own = [`${name}=${view.state}`];
+    if (view.state > 0) own.push(`${name}.count=${view.count}`);
+    if (readsDown) own.push(`${name}.isDown=${view.isDown}`);
+    return own;
+  });
+  memory.hasNoted ||= noted?.every((it) => facts.includes(it)) ?? false;
+  return [...facts, `stubRuns=${memory.stubRuns}`, `hasNoted=${memory.hasNoted}`].join(' ');
+}
+
+/** Whether the situation has each of the facts, which are also separated by spaces. */
+export function hasFacts(situation: string, facts: string): boolean {
+  const present = situation.split(' ');
+  return facts.split(' ').every((it) => present.includes(it));
+}
+
+export function generateBlueprint(seed: number): Blueprint {
+  return new BlueprintGenerator(stream(seed, 'blueprint')).blueprint();
+}
+
+class BlueprintGenerator {
+  readonly #random: Prng;
+  readonly #names: readonly string[];
+  readonly #stateCount: number;
+  /** Each system uses only some features, so that it stays small. These are their percentages. */
+  readonly #percents: Record<'timer' | 'delayed' | 'invoke' | 'cycle' | 'count', number>;
+
+  constructor(random: Prng) {
+    this.#random = random;
+    this.#names = ['a', 'b', 'c'].slice(0, random.pick([2, 2, 3]));
+    this.#stateCount = this.#names.length === 2 ? random.pick([3, 4]) : 3;
+    this.#percents = {
+      timer: random.pick([0, 30, 60]),
+      delayed: random.pick([0, 0, 25]),
+      invoke: random.pick([0, 0, 25]),
+      cycle: random.pick([0, 0, 20]),
+      count: random.pick([0, 25]),
+    };
+  }
+
+  blueprint(): Blueprint {
+    const noted = this.#names.slice(0, 2).map((it) => `${it}=${this.#random.uniform(0, 2)}`);
+    return {
+      actors: this.#names.map((name) => this.#actor(name)),
+      faults: {
+        ...Object.fromEntries(FAULT_FIELDS.map((field) => [field, this.#fault(field)])),
+        // The reductions do most of their work on such links, which are also the default.
+        ...(this.#percent(25) && { duplicate: true, reorder: true }),
+      },
+      readsDown: this.#percent(30),
+      ...(this.#percent(30) && { noted }),
+    };
+  }
+
+  #fault(field: FaultField): boolean | string[] {
+    if (this.#percent(field === 'permanentCrash' ? 75 : 50)) return false;
+    return this.#percent(50) || this.#names.filter(() => this.#percent(50));
+  }
+
+  #actor(name: string): ActorPlan {
+    const persist = this.#percent(65);
+    const sendCount = this.#random.uniform(name === 'a' ? 1 : 0, name === 'a' ? 2 : 1);
+    return {
+      name,
+      persist,
+      keepDeadlines: persist && this.#percent(35),
+      firstSends: Array.from({ length: sendCount }, () => this.#send(name, MESSAGE_TYPES)),
+      states: Array.from({ length: this.#stateCount }, (_, at) => this.#state(name, at)),
+    };
+  }
+
+  #state(name: string, state: number): StatePlan {
+    if (state === this.#stateCount - 1 && this.#percent(40)) return { isFinal: true };
+    const rule = (type?: string): Rule => this.#rule(name, state, type);
+    const types = MESSAGE_TYPES.filter(() => this.#percent(60));
+    const delays = [1, 2, 4].filter(() => this.#percent(this.#percents.timer / 2));
+    // A rejection that no transition handles would be an exception.
+    const onError = { ...rule(), countMin: 0 };
+    const hasInvoke = this.#percent(this.#percents.invoke);
+    return {
+      on: Object.fromEntries(types.map((type) => [type, rule(type)])),
+      after: Object.fromEntries(delays.map((ticks) => [ticks, rule()])),
+      ...(this.#percent(20) && { restored: rule() }),
+      ...(hasInvoke && { invoke: { onDone: rule(), onError } }),
+    };
+  }
+
+  /** Most rules lead to a later state, or send a later type, so that most systems are finite. */
+  #rule(name: string, state: number, received: string | undefined): Rule {
+    const random = this.#random;
+    const last = this.#stateCount - 1;
+    let target: number | undefined;
+    if (this.#percent(this.#percents.cycle)) target = random.uniform(0, state);
+    else if (state < last && this.#percent(70)) target = random.uniform(state + 1, last);
+    const isReaction = target === undefined && received !== undefined;
+    const types = MESSAGE_TYPES.filter((it) => !isReaction || it > received);
+    const sendCount = types.length === 0 ? 0 : random.pick([0, 0, 1, 1, 1, 2]);
+    const sends = Array.from({ length: sendCount }, () => {
+      const send = this.#send(name, types);
+      return received !== undefined && this.#percent(40) ? { ...send, to: 'sender' } : send;
+    });
+    const delayed = { ...this.#send(name, MESSAGE_TYPES), ticks: random.pick([1, 2, 3]) };
+    return {
+      ...(target !== undefined && { target }),
+      ...(sendCount > 0 && { sends }),
+      ...(this.#percent(this.#percents.count) && { increments: true }),
+      ...(this.#percent(this.#percents.count / 2) && { countMin: random.uniform(1, COUNT_MAX) }),
+      ...(this.#percent(this.#percents.delayed) && { cancels: true }),
+      ...(this.#percent(this.#percents.delayed) && { delayed }),
+    };
+  }
+
+  #send(from: string, types: readonly string[]): SendPlan {
+    const others = this.#names.filter((it) => it !== from);
+    const to = this.#percent(12) ? from : this.#random.pick(others);
+    return { to, type: this.#random.pick(types) };
+  }
+
+  #percent(percent: number): boolean {
+    return this.#random.bernoulli(percent, 100);
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Compares four views of one blueprint: the exhaustive search with and without its reductions, the
+ * naive search, and the seeds of the simulator.
+ */
+import { stream } from '../../../../src/runtime/random/prng.js';
+import type { SystemCheck } from '../../../../src/services/system/define.js';
+import { PreparedRun } from '../../../../src/tools/sim/prepared-run.js';
+import type { Exploration } from '../../../../src/tools/system-sim/exhaustive/exploration.js';
+import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
+import { searchScenario } from '../../../../src/tools/system-sim/scenario.js';
+import { type Blueprint, hasFacts } from './blueprint.js';
+import { blueprintSystem } from './blueprint-system.js';
+import { type NaiveResult, naiveSearch } from './naive-search.js';
+
+/** Some generated systems are infinite, so each search gets only this share of the budget. */
+const BUDGET = 0.008;
+const SEEDS_PER_SYSTEM = 12;
+const REDUCED = { echoes: true, deadMessages: true };
+const UNREDUCED = { echoes: false, deadMessages: false };
+
+/** `sampled` means that the search has finished, but only with some times. */
+export type Verdict = 'complete' | 'sampled' | 'fails' | 'failsByFaults' | 'undecided';
+
+export interface Comparison {
+  /** The verdict of each invariant that was tried. */
+  readonly verdicts: readonly Verdict[];
+  readonly disagreements: readonly string[];
+}
+
+/** The result of a search, with the situations that its invariant has seen. */
+interface Survey extends Exploration {
+  readonly situations: ReadonlySet<string>;
+}
+
+export function compareSearches(blueprint: Blueprint, seed: number): Comparison {
+  const naive = naiveSearch(blueprint);
+  const faultless = naiveSearch({ ...blueprint, faults: {} });
+  const reduced = survey(blueprint, undefined, REDUCED);
+  const unreduced = survey(blueprint, undefined, UNREDUCED);
+  const disagreements: string[] = [];
+  const requireSubset = (name: string, some: Iterable<string>, all: Survey): void => {
+    const missed = [...some].find((it) => !all.situations.has(it));
+    if (missed !== undefined) disagreements.push(`only ${name} found: ${missed}`);
+  };
+  if (isComplete(reduced)) {
+    requireSubset('the naive search', naive.situations, reduced);
+    requireSubset('the unreduced search', unreduced.situations, reduced);
+    requireSubset('a seed', situationsOfSeeds(blueprint, seed), reduced);
+  }
+  if (isComplete(unreduced)) requireSubset('the reduced search', reduced.situations, unreduced);
+  if (hasUnconfirmedRecovery(blueprint)) disagreements.push('a replay of `eventually` was refused');
+  const verdicts = forbiddenFacts(naive, reduced, seed).map((facts) => {
+    const results = [REDUCED, UNREDUCED].map((it) => survey(blueprint, facts, it));
+    for (const result of results) {
+      const problem = problemOf(result, naive, facts);
+      if (problem !== undefined) disagreements.push(`${problem}: ${facts}`);
+    }
+    return verdictOf(results[0] as Survey, faultless, facts);
+  });
+  return { verdicts, disagreements };
+}
+
+/** Searches with an invariant that forbids these facts. Without facts, it always holds. */
+function survey(blueprint: Blueprint, facts?: string, reductions = REDUCED): Survey {
+  const situations = new Set<string>();
+  const system = blueprintSystem(blueprint, (situation) => {
+    situations.add(situation);
+    return facts === undefined || !hasFacts(situation, facts);
+  });
+  return { ...explore(system, { budget: BUDGET, reductions }), situations };
+}
+
+/** A failure of `eventually` has its own kind of path, which the simulator must also accept. */
+function hasUnconfirmedRecovery(blueprint: Blueprint): boolean {
+  const system = blueprintSystem(blueprint, () => true);
+  const eventually: SystemCheck = (actors) => Object.values(actors).some((it) => it.value !== 's0');
+  return explore({ ...system, eventually }, { budget: BUDGET / 2 }).unconfirmed > 0;
+}
+
+function isComplete({ end, model, unconfirmed }: Exploration): boolean {
+  return end === 'finished' && !model.isTimed && unconfirmed === 0;
+}
+
+function situationsOfSeeds(blueprint: Blueprint, first: number): Set<string> {
+  const situations = new Set<string>();
+  const system = blueprintSystem(blueprint, (it) => situations.add(it).size > 0);
+  const scenario = searchScenario(system);
+  // The simulator's long runs have other seeds than these.
+  const seeds = Array.from({ length: SEEDS_PER_SYSTEM }, (_, at) => 1000 * first + at + 1);
+  for (const seed of seeds) {
+    const run = new PreparedRun({ scenario, seed, recorder: undefined, isOpen: false });
+    const violation = run.runToViolation();
+    if (violation !== undefined) situations.add(`the violation '${violation.invariant}'`);
+  }
+  return situations;
+}
+
+/**
+ * Chooses the invariants. The first forbids the situation that needs the most moves. The second
+ * forbids a mix of two situations, which preferably cannot occur. The third forbids a situation
+ * that only a search without time has seen. A system that is too large gets only the first.
+ */
+function forbiddenFacts(naive: NaiveResult, reduced: Survey, seed: number): string[] {
+  const random = stream(seed, 'facts');
+  const all = [...naive.situations];
+  if (reduced.end !== 'finished') return all.slice(-1);
+  const factsOf = (isOfA: boolean): string[] => {
+    const facts = random.pick(all).split(' ');
+    return facts.filter((it) => it.startsWith('a') === isOfA);
+  };
+  const mixes = Array.from({ length: 10 }, () => [...factsOf(true), ...factsOf(false)].join(' '));
+  const mix = mixes.find((it) => !naive.situations.has(it)) ?? `a=${random.uniform(1, 2)} b=2`;
+  const untimely = [...reduced.situations].filter((it) => !naive.situations.has(it));
+  return [...all.slice(-1), mix, ...untimely.slice(-1)];
+}
+
+function problemOf(result: Survey, naive: NaiveResult, facts: string): string | undefined {
+  const isBroken = hasSeen(naive, facts);
+  if (result.end === 'unsupported') return `the search skips the system (${result.reason})`;
+  if (result.unconfirmed > 0) return 'the simulator has not confirmed a finding';
+  if (result.end === 'finished' && isBroken) return 'only the naive search fails';
+  if (result.end === 'violation' && naive.isExact && !isBroken) {
+    return `only the naive search passes (path ${result.path})`;
+  }
+  return undefined;
+}
+
+function verdictOf(result: Survey, faultless: NaiveResult, facts: string): Verdict {
+  if (result.end === 'finished') return isComplete(result) ? 'complete' : 'sampled';
+  if (result.end !== 'violation') return 'undecided';
+  return faultless.isExact && !hasSeen(faultless, facts) ? 'failsByFaults' : 'fails';
+}
+
+function hasSeen({ situations }: NaiveResult, facts: string): boolean {
+  return [...situations].some((it) => hasFacts(it, facts));
+}

@@ -1,0 +1,318 @@
+/**
+ * A second search, which follows the guide's description of the faults and shares no code with the
+ * product. It interprets a blueprint without XState. Each loss, crash, restart and departure of a
+ * message is a move of its own, and the time passes in ticks.
+ */
+import {
+  type ActorPlan,
+  type Blueprint,
+  type BlueprintMemory,
+  COUNT_MAX,
+  type FaultField,
+  type Rule,
+  type SendPlan,
+  type StatePlan,
+  situationOf,
+} from './blueprint.js';
+
+/** The search leaves out the worlds beyond these limits, and is then not exact. */
+const WORLDS_MAX = 2000;
+const QUEUE_MAX = 4;
+
+interface NaiveTimer {
+  readonly ticks: number;
+  left: number;
+  /** A delayed send has a message. A timer of `after` has none. */
+  readonly send?: SendPlan;
+}
+
+interface NaiveActor {
+  state: number;
+  count: number;
+  mode: 'up' | 'down' | 'dead';
+  /** In the order in which they were set. `left` is negative if a timer is late. */
+  timers: NaiveTimer[];
+  invoke: 'none' | 'started' | 'onDone' | 'onError';
+  /** The number of abandoned invokes whose stubs may still run. */
+  abandoned: number;
+  /** The messages that have yet to leave. A crash loses them. */
+  outbox: SendPlan[];
+}
+
+interface World {
+  readonly actors: Record<string, NaiveActor>;
+  /** The types of the messages in flight. A key is the sender's letter and the receiver's. */
+  readonly links: Record<string, string[]>;
+  readonly memory: BlueprintMemory;
+}
+
+type Change = (world: World) => void;
+
+export interface NaiveResult {
+  /** Each of these situations can occur. Those that need more moves come later. */
+  readonly situations: ReadonlySet<string>;
+  /** Whether no other situation can occur. */
+  readonly isExact: boolean;
+}
+
+export function naiveSearch(blueprint: Blueprint): NaiveResult {
+  const rules = new NaiveRules(blueprint);
+  const situations = new Set<string>();
+  const worlds = new Set<string>();
+  let isExact = true;
+  const visit = (world: World): void => {
+    const actors = Object.values(world.actors);
+    const views = actors.map(({ state, count, mode }) => ({ state, count, isDown: mode !== 'up' }));
+    situations.add(situationOf(blueprint, views, world.memory));
+    const queues = [...Object.values(world.links), ...actors.map(({ outbox }) => outbox)];
+    if (worlds.size >= WORLDS_MAX || queues.some((it) => it.length > QUEUE_MAX)) isExact = false;
+    else worlds.add(JSON.stringify(world));
+  };
+  visit(rules.firstWorld());
+  for (const text of worlds) {
+    if (worlds.size >= WORLDS_MAX) return { situations, isExact: false };
+    for (const change of rules.changesOf(JSON.parse(text))) {
+      const world = JSON.parse(text);
+      change(world);
+      visit(world);
+    }
+  }
+  return { situations, isExact };
+}
+
+class NaiveRules {
+  readonly #blueprint: Blueprint;
+  readonly #names: readonly string[];
+
+  constructor(blueprint: Blueprint) {
+    this.#blueprint = blueprint;
+    this.#names = blueprint.actors.map(({ name }) => name);
+  }
+
+  firstWorld(): World {
+    const world: World = { actors: {}, links: {}, memory: { stubRuns: 0, hasNoted: false } };
+    for (const from of this.#names) for (const to of this.#names) world.links[from + to] = [];
+    for (const name of this.#names) this.#startAfresh(world, name);
+    return world;
+  }
+
+  *changesOf(world: World): Generator<Change> {
+    for (const name of this.#names) {
+      yield* this.#actorChanges(world, name);
+      yield* this.#crashes(world, name);
+      for (const from of this.#names) yield* this.#linkChanges(world, from, name);
+    }
+    if (this.#mayTick(world)) yield (next) => this.#tick(next);
+  }
+
+  #allows(field: FaultField, ...names: string[]): boolean {
+    const allowed = this.#blueprint.faults[field] ?? false;
+    return typeof allowed === 'boolean' ? allowed : names.some((it) => allowed.includes(it));
+  }
+
+  /** The messages of an actor to itself are reliable. */
+  #linkAllows(field: FaultField, from: string, to: string): boolean {
+    return from !== to && this.#allows(field, from, to);
+  }
+
+  /** A persistent actor takes further steps while its messages wait for the disk. */
+  #mayStep(world: World, name: string): boolean {
+    const { mode, outbox } = actorIn(world, name);
+    return mode === 'up' && (outbox.length === 0 || this.#planOf(name).persist === true);
+  }
+
+  *#linkChanges(world: World, from: string, to: string): Generator<Change> {
+    const isUp = actorIn(world, to).mode === 'up';
+    for (const [at, type] of linkIn(world, from, to).entries()) {
+      const remove: Change = (next) => linkIn(next, from, to).splice(at, 1);
+      const receive: Change = (next) => this.#receive(next, to, type, from);
+      const isNext = at === 0 || this.#linkAllows('reorder', from, to);
+      if (this.#linkAllows('loss', from, to) || (isNext && !isUp)) yield remove;
+      if (!isNext || !this.#mayStep(world, to)) continue;
+      if (this.#linkAllows('duplicate', from, to)) yield receive;
+      yield (next) => {
+        remove(next);
+        receive(next);
+      };
+    }
+  }
+
+  *#actorChanges(world: World, name: string): Generator<Change> {
+    const actor = actorIn(world, name);
+    const { invoke } = actor;
+    if (actor.outbox.length > 0) {
+      yield (next) => this.#transmit(next, name, actorIn(next, name).outbox.shift() as SendPlan);
+    }
+    if (actor.abandoned > 0) {
+      yield (next) => {
+        actorIn(next, name).abandoned--;
+        runStub(next);
+      };
+    }
+    if (invoke === 'started') {
+      yield (next) => {
+        actorIn(next, name).invoke = runStub(next);
+      };
+    }
+    if (!this.#mayStep(world, name)) return;
+    if (dueTimerOf(actor) !== undefined) yield (next) => this.#fire(next, name);
+    if (invoke !== 'onDone' && invoke !== 'onError') return;
+    yield (next) => {
+      actorIn(next, name).invoke = 'none';
+      this.#apply(next, name, this.#stateOf(next, name).invoke?.[invoke]);
+    };
+  }
+
+  *#crashes(world: World, name: string): Generator<Change> {
+    const crash = (next: World, mode: 'down' | 'dead'): void => {
+      const actor = actorIn(next, name);
+      abandonInvoke(actor);
+      Object.assign(actor, { mode, outbox: [] });
+      const { persist, keepDeadlines } = this.#planOf(name);
+      if (!persist || mode === 'dead') actor.timers = [];
+      if (!keepDeadlines) for (const timer of actor.timers) timer.left = timer.ticks;
+    };
+    const { mode } = actorIn(world, name);
+    if (mode === 'down') yield (next) => this.#restart(next, name);
+    if (mode !== 'up') return;
+    if (this.#allows('crash', name)) yield (next) => crash(next, 'down');
+    const hasDead = Object.values(world.actors).some((it) => it.mode === 'dead');
+    if (this.#allows('permanentCrash', name) && !hasDead) yield (next) => crash(next, 'dead');
+  }
+
+  /** Time passes only if `faults` allow each pending message, timer and invoke to be late. */
+  #mayTick(world: World): boolean {
+    return this.#names.every((name) => {
+      const actor = actorIn(world, name);
+      const hasWork = actor.invoke !== 'none' || actor.outbox.length > 0 || dueTimerOf(actor);
+      if (actor.mode === 'up' && hasWork && !this.#allows('delay', name)) return false;
+      return this.#names.every((to) => {
+        const mayBeLate = this.#allows('delay', name, to) || this.#linkAllows('reorder', name, to);
+        return mayBeLate || linkIn(world, name, to).length === 0;
+      });
+    });
+  }
+
+  #tick(world: World): void {
+    for (const name of this.#names) {
+      const actor = actorIn(world, name);
+      if (!this.#allows('delay', name)) actor.abandoned = 0;
+      if (actor.mode !== 'up' && !this.#planOf(name).keepDeadlines) continue;
+      // Only the order of the late timers matters, so their ranks replace their times.
+      const late = [...new Set(actor.timers.map(({ left }) => left).filter((it) => it <= 0))];
+      for (const timer of actor.timers) {
+        const rank = late.filter((it) => it >= timer.left).length;
+        timer.left = timer.left > 0 ? timer.left - 1 : -rank;
+      }
+    }
+  }
+
+  #startAfresh(world: World, name: string): void {
+    world.actors[name] = {
+      state: 0,
+      count: 0,
+      mode: 'up',
+      timers: [],
+      invoke: 'none',
+      abandoned: world.actors[name]?.abandoned ?? 0,
+      outbox: [],
+    };
+    for (const send of this.#planOf(name).firstSends ?? []) this.#send(world, name, send);
+    this.#enter(world, name, 0);
+  }
+
+  /** The restart event comes first, and then the timers that have missed their deadlines. */
+  #restart(world: World, name: string): void {
+    if (!this.#planOf(name).persist) return void this.#startAfresh(world, name);
+    const actor = actorIn(world, name);
+    const { invoke, restored } = this.#stateOf(world, name);
+    actor.mode = 'up';
+    if (invoke !== undefined) actor.invoke = 'started';
+    this.#apply(world, name, restored);
+    while (dueTimerOf(actor) !== undefined) this.#fire(world, name);
+  }
+
+  #fire(world: World, name: string): void {
+    const actor = actorIn(world, name);
+    const timer = dueTimerOf(actor) as NaiveTimer;
+    const { send, ticks } = timer;
+    actor.timers = actor.timers.filter((it) => it !== timer);
+    if (send === undefined) this.#apply(world, name, this.#stateOf(world, name).after?.[ticks]);
+    else if (send.to === name) this.#receive(world, name, send.type, name);
+    else this.#send(world, name, send);
+  }
+
+  #receive(world: World, name: string, type: string, from: string): void {
+    this.#apply(world, name, this.#stateOf(world, name).on?.[type], from);
+  }
+
+  #apply(world: World, name: string, rule: Rule | undefined, sender = ''): void {
+    const actor = actorIn(world, name);
+    if (rule === undefined || actor.count < (rule.countMin ?? 0)) return;
+    const { target, sends = [], increments, cancels, delayed } = rule;
+    for (const { to, type } of sends) {
+      this.#send(world, name, { to: to === 'sender' ? sender : to, type });
+    }
+    if (increments) actor.count = Math.min(COUNT_MAX, actor.count + 1);
+    if (cancels || delayed) actor.timers = actor.timers.filter(({ send }) => send === undefined);
+    if (delayed) actor.timers.push({ ticks: delayed.ticks, left: delayed.ticks, send: delayed });
+    if (target !== undefined) this.#enter(world, name, target);
+  }
+
+  #enter(world: World, name: string, state: number): void {
+    const actor = actorIn(world, name);
+    actor.state = state;
+    const { isFinal, after = {}, invoke } = this.#stateOf(world, name);
+    actor.timers = actor.timers.filter(({ send }) => send !== undefined && !isFinal);
+    for (const ticks of Object.keys(after).map(Number)) actor.timers.push({ ticks, left: ticks });
+    abandonInvoke(actor);
+    if (invoke !== undefined) actor.invoke = 'started';
+  }
+
+  #send(world: World, from: string, { to, type }: SendPlan): void {
+    const mayCrash = this.#allows('crash', from) || this.#allows('permanentCrash', from);
+    if (mayCrash) actorIn(world, from).outbox.push({ to, type });
+    else this.#transmit(world, from, { to, type });
+  }
+
+  #transmit(world: World, from: string, { to, type }: SendPlan): void {
+    const link = linkIn(world, from, to);
+    const reorders = this.#linkAllows('reorder', from, to);
+    // On such a link, a second copy equals a late duplicate of the first.
+    if (reorders && this.#linkAllows('duplicate', from, to) && link.includes(type)) return;
+    link.push(type);
+    if (reorders) link.sort();
+  }
+
+  #planOf(name: string): ActorPlan {
+    return this.#blueprint.actors[this.#names.indexOf(name)] as ActorPlan;
+  }
+
+  #stateOf(world: World, name: string): StatePlan {
+    return this.#planOf(name).states[actorIn(world, name).state] as StatePlan;
+  }
+}
+
+function actorIn({ actors }: World, name: string): NaiveActor {
+  return actors[name] as NaiveActor;
+}
+
+function linkIn({ links }: World, from: string, to: string): string[] {
+  return links[from + to] as string[];
+}
+
+/** Returns the timer that fires next. If two have one deadline, that is the older one. */
+function dueTimerOf({ timers }: NaiveActor): NaiveTimer | undefined {
+  return timers.filter(({ left }) => left <= 0).sort((a, b) => a.left - b.left)[0];
+}
+
+/** More than `COUNT_MAX` runs of the stub have no further effect. */
+function abandonInvoke(actor: NaiveActor): void {
+  if (actor.invoke === 'started') actor.abandoned = Math.min(COUNT_MAX, actor.abandoned + 1);
+  actor.invoke = 'none';
+}
+
+function runStub({ memory }: World): 'onDone' | 'onError' {
+  memory.stubRuns = Math.min(COUNT_MAX, memory.stubRuns + 1);
+  return memory.stubRuns === 1 ? 'onDone' : 'onError';
+}
