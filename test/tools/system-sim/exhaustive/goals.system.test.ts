@@ -1,0 +1,103 @@
+/** Checks how far the default budget reaches, and which mistakes it finds without any seed. */
+import { readFileSync } from 'node:fs';
+import { extname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { t as suite, type Test } from 'tap';
+import { loadModule } from '../../../../src/runtime/loader/load.js';
+import type { SystemDefinition } from '../../../../src/services/system/define.js';
+import { requireSystem } from '../../../../src/services/system/load.js';
+import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
+import { ROOT } from '../../../docs/documents.js';
+import { isSelected, repeatTest, scaledTest, test } from '../../../repeats.js';
+import { projectWith } from '../../cli/user-project.js';
+import { MISTAKES } from '../mistakes.js';
+
+suite.setTimeout(300_000);
+
+const FIXTURES = 'test/fixtures/systems';
+const TWO_PHASE_COMMIT = 'examples/two-phase-commit.ts';
+const ABD = `${FIXTURES}/abd.js`;
+const LEASE = `${FIXTURES}/lease.js`;
+
+type Edit = readonly [from: string | RegExp, to: string];
+
+async function loadSystem(t: Test, file: string, edit?: Edit): Promise<SystemDefinition> {
+  const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+  const source = read(file);
+  const name = `system${extname(file)}`;
+  const project = projectWith(t, {
+    'package.json': '{ "type": "module" }',
+    'linearizable.js': read(`${FIXTURES}/linearizable.js`),
+    [name]: edit === undefined ? source : source.replace(...edit),
+  });
+  return requireSystem(await loadModule(pathToFileURL(join(project, name)).href));
+}
+
+/** The numbers of states that Gray and Lamport's specification has, by the number of resources. */
+const PUBLISHED_COUNTS = { 3: 288, 5: 8832, 6: 50_816, 7: 296_448 };
+
+for (const [resources, states] of Object.entries(PUBLISHED_COUNTS)) {
+  if (!isSelected(resources, ['3', '5'])) continue;
+  scaledTest(`goals: two-phase commit with N = ${resources} has ${states} states`, async (t) => {
+    const edit: Edit = ['const N = 3', `const N = ${resources}`];
+    const system = await loadSystem(t, `${FIXTURES}/known-count.js`, edit);
+    const reductions = { echoes: false, deadMessages: false };
+    t.has(explore(system, { reductions, budget: 10 }), { end: 'finished', states });
+  });
+}
+
+const FINITE_SYSTEMS = [
+  TWO_PHASE_COMMIT,
+  `${FIXTURES}/ring.ts`,
+  `${FIXTURES}/chain.ts`,
+  `${FIXTURES}/kv.js`,
+  ABD,
+];
+
+for (const file of FINITE_SYSTEMS.filter((it) => isSelected(it, [TWO_PHASE_COMMIT]))) {
+  scaledTest(`goals: the default budget finishes ${file}`, async (t) => {
+    const result = explore(await loadSystem(t, file));
+    t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all' });
+  });
+}
+
+const BOUNDS = { 'examples/paxos.ts': 1, [`${FIXTURES}/election.js`]: 5 };
+
+for (const [file, bound] of Object.entries(BOUNDS)) {
+  repeatTest(`goals: the default budget reaches bound ${bound} of ${file}`, async (t) => {
+    const result = explore(await loadSystem(t, file), { boundMax: bound });
+    t.has(result, { end: 'stopped', bound, unconfirmed: 0 });
+  });
+}
+
+test('goals: the correct lease raises no alarm', async (t) => {
+  const result = explore(await loadSystem(t, LEASE));
+  t.has(result, { end: 'finished', unconfirmed: 0, model: { isTimed: true } });
+});
+
+const SKIPPED_WRITE_BACK = `always: [{
+  guard: (it) => hasMajority(it) && it.context.calls.at(-1).op === 'get',
+  target: 'idle',
+  actions: finish,
+}, $1]`;
+
+const ALL_MISTAKES: Record<string, Record<string, { readonly edit: Edit }>> = {
+  ...MISTAKES,
+  [ABD]: {
+    'a read does not write back': {
+      edit: [/always: (\{ guard: hasMajority, target: 'storing'.*\})/, SKIPPED_WRITE_BACK],
+    },
+  },
+  [LEASE]: { 'a client holds its lease for 1,500 ms': { edit: ['{ 500:', '{ 1500:'] } },
+};
+/** The chat has a family, which the search skips. The pool does not finish bound 0. */
+const OUT_OF_REACH = ['examples/chat.ts', `${FIXTURES}/pool.ts`];
+
+for (const [file, mistakes] of Object.entries(ALL_MISTAKES)) {
+  if (OUT_OF_REACH.includes(file) || !isSelected(file, [TWO_PHASE_COMMIT, LEASE])) continue;
+  for (const [name, { edit }] of Object.entries(mistakes)) {
+    scaledTest(`goals: the default budget finds a violation if ${name}`, async (t) => {
+      t.has(explore(await loadSystem(t, file, edit)), { end: 'violation' });
+    });
+  }
+}
