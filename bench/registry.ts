@@ -7,6 +7,7 @@ import { checkerBenchmark } from './checker.js';
 import { diskLog } from './disk-log.js';
 import { durableBenchmark } from './durable.js';
 import { election } from './election.js';
+import { exhaustiveBenchmark } from './exhaustive.js';
 import { failover } from './failover.js';
 import { familiesBenchmark } from './families.js';
 import type { Benchmark } from './framework/benchmark.js';
@@ -61,6 +62,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   spawn,
   diskLog,
   simBenchmark,
+  exhaustiveBenchmark,
   checkerBenchmark,
   mapReduceBenchmark,
   slurmBenchmark,

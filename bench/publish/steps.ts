@@ -99,4 +99,5 @@ export const STEPS: readonly Step[] = [
   sized('memory', 180, '--option keys=100000', '--option keys=5000'),
   sized('restart', 150, '--quick', '--option keys=5000'),
   sized('amplification', 120, '--option megabytes=100', '--quick'),
+  sized('exhaustive', 240, '--option bound=2', '--quick'),
 ];

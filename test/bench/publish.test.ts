@@ -66,6 +66,7 @@ const WITHOUT_RIVAL: Readonly<Record<string, RegExp>> = {
   durable: /^(put|send|send with history|(no|idle) instances), /,
   // The paper's times are quoted from other hardware, so they are neither wins nor losses.
   election: /^(serve, |(paper, )?\d+–\d+ ms, )/,
+  exhaustive: /^Paxos, /,
   failover: /^conclave: (thread|SIGSTOP (after a slow sync|of a clerk's server)), |trials$|load$/,
   families: /^family: 1(00)?,000 members|, memory each$|^restart/,
   mapreduce: /^conclave mapreduce wc, (a quarter of|four times) the text/,
