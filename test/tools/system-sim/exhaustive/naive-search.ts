@@ -221,15 +221,15 @@ class NaiveRules {
     this.#enter(world, name, 0);
   }
 
-  /** The restart event comes first, and then the timers that have missed their deadlines. */
+  /** The restart event comes first, then the overdue timers, and only then an invoke starts. */
   #restart(world: World, name: string): void {
     if (!this.#planOf(name).persist) return void this.#startAfresh(world, name);
     const actor = actorIn(world, name);
-    const { invoke, restored } = this.#stateOf(world, name);
-    actor.mode = 'up';
-    if (invoke !== undefined) actor.invoke = 'started';
-    this.#apply(world, name, restored);
+    const { abandoned } = actor;
+    this.#apply(world, name, this.#stateOf(world, name).restored);
     while (dueTimerOf(actor) !== undefined) this.#fire(world, name);
+    const invoke = this.#stateOf(world, name).invoke === undefined ? 'none' : 'started';
+    Object.assign(actor, { mode: 'up', invoke, abandoned });
   }
 
   #fire(world: World, name: string): void {
