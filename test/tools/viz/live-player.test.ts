@@ -218,6 +218,15 @@ test('live player: the replay of a log does not count as operations', async (t) 
   t.equal(operationRate({ recording, position: 4, time: 1_500_000 }, recording.actors), 300);
 });
 
+test('live player: a store without shards counts its commands, and not its entries', async (t) => {
+  const recording = new Recording();
+  for (const at of [0, 1, 2]) {
+    const shown = { commandCount: 150 * at };
+    recording.record(at * 500_000, 'n1', { ...SAMPLE, machine: 'raft', value: { role: 'leader' }, shown });
+  }
+  t.equal(operationRate({ recording, position: 3, time: 1_000_000 }, recording.actors), 300);
+});
+
 test('live player: the partitions of a family are one actor with their sum', async (t) => {
   const player = emptyPlayer();
   const { recording } = player;

@@ -67,8 +67,8 @@ export function workingReplicaBinding(
       });
       const { machine, selfCheck, watcherCount, ...work } = create(context, probe);
       context.thread?.onShow(() => {
-        const shown = machine.show?.();
-        return shown && { ...shown, appliedIndex: replicated.lastApplied };
+        const { lastApplied: appliedIndex, commandCount } = replicated;
+        return { ...(machine.show?.() as object | undefined), appliedIndex, commandCount };
       });
       const replicated: Replicated = new Replicated(machine, new Sessions(rsm.sessionTtlMicros));
       const clockWatch = watchClocks(context);

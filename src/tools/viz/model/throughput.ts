@@ -55,11 +55,12 @@ export function operationRate(
   return count === 0 ? 0 : (count * 1_000_000) / micros;
 }
 
-/** A group without shards has no counters, so each of its log entries counts as one operation. */
+/** A group without shards counts its commands. A recording of 0.7.0 has only its log's length. */
 function operationsBetween(...states: readonly [ActorState, ActorState]): number {
   const [before, after] = states.map(({ snapshot }) => {
-    const { shards } = (snapshot as { shown?: Partial<ShownGroup> } | undefined)?.shown ?? {};
-    return shards ?? [{ shard: 0, operations: raftNodeOf(snapshot)?.commitIndex ?? 0 }];
+    const shown: Partial<ShownGroup> & { commandCount?: number } = Object(snapshot).shown ?? {};
+    const operations = shown.commandCount ?? raftNodeOf(snapshot)?.commitIndex ?? 0;
+    return shown.shards ?? [{ shard: 0, operations }];
   });
   return (after ?? []).reduce((sum, shard) => sum + operationsSince(before, shard), 0);
 }
