@@ -95,6 +95,11 @@ export class ActorCard {
     set(this.element, 'aria-pressed', String(isSelected));
     set(this.element, 'style', `--c: ${termColour(chartColourOf(player.recording, actor))}`);
     setText(this.#title, `${actor}: ${statusText(state)}\n${state.exception ?? ''}`.trim());
+    if (this.#status === '') this.drawState(state);
+  }
+
+  /** The chart and the contexts show the state too, so all three are drawn in the same frames. */
+  drawState(state: ActorState): void {
     const status = state.status === 'paused' ? 'paused' : statusText(state);
     if (status === this.#status) return;
     this.#status = status;

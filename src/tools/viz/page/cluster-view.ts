@@ -126,6 +126,10 @@ export class ClusterView implements View {
     if (focused !== undefined) this.#root.querySelector<SVGElement>(focused)?.focus();
   }
 
+  drawThrottled({ player: { recording, position } }: App): void {
+    for (const [actor, it] of this.#figures) it.drawState?.(recording.stateOf(actor, position));
+  }
+
   #drawTraffic(app: App): void {
     const key = `${Math.floor(app.player.time / TRAFFIC_MICROS)} ${app.isPlaying}`;
     if (key === this.#trafficKey) return;

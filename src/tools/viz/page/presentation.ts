@@ -24,7 +24,8 @@ import { linkKey } from './link-layer.js';
 import { NodeFigure } from './node-figure.js';
 import { askSystem } from './system-actions.js';
 
-export type ActorFigure = Pick<NodeFigure, 'element' | 'draw'>;
+export type ActorFigure = Pick<NodeFigure, 'element' | 'draw'> &
+  Partial<Pick<ActorCard, 'drawState'>>;
 
 export interface Presentation {
   /** The class of the body, which selects the layout of the panes. */

@@ -22,10 +22,13 @@ export function drawStepTimes(pen: Pen, axis: TimeAxis, player: Playback, bottom
   const pixels = axis.x(stepScale.timeAt(1)) - axis.x(stepScale.timeAt(0));
   const every = Math.ceil(TICK_PIXELS / pixels) || 1;
   const first = Math.ceil(stepScale.columnAt(axis.left) / every) * every;
+  let previous = '';
   for (let column = first; stepScale.timeAt(column) <= end; column += every) {
     const at = stepScale.timeAt(column);
     pen.line('--line', 1, axis.x(at), 0, axis.x(at), bottom);
-    pen.label(timeText(at, 4), '--soft', axis.x(at), bottom + 10);
+    const text = timeText(at, 4);
+    if (text !== previous) pen.label(text, '--soft', axis.x(at), bottom + 10);
+    previous = text;
   }
 }
 
