@@ -1,10 +1,12 @@
 /** The thread's end of the protocol in `feed.ts`, for one incarnation. */
 
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import type { AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import type { ThreadContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
+import { isSameState } from '../../runtime/xstate/snapshots.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -16,7 +18,10 @@ import {
 import type { MemberQueries, PublishedState } from './host.js';
 import { encodeSnapshot } from './records.js';
 
-/** A sampled feed reports this many states in each interval, and then only the last one. */
+/**
+ * In each interval, a sampled feed reports this many steps, and then only the last one. The steps
+ * that enter other states have a count of their own, so that routine steps cannot hide them.
+ */
 const SAMPLING = { count: 250, intervalMs: 500 };
 
 type Change = readonly [number: number, name: Address, state: PublishedState | Error | undefined];
@@ -35,9 +40,10 @@ export class Reporter {
   readonly #early: Report[] = [];
   #watched: Set<Address> | 'all' = 'all';
   #isSampled = false;
-  /** The number of states in this interval, and the last of those that were not reported. */
-  #sampleCount = 0;
-  #omitted: Change | undefined;
+  /** The steps of this interval. `omitted` counts those with a change that were not reported. */
+  #counts = { moved: 0, stayed: 0, omitted: 0 };
+  /** The last step, if it was not reported. */
+  #unreported: Change | undefined;
   #timer: NodeJS.Timeout | undefined;
   #requested = 0;
   #state: PublishedState | Error | undefined;
@@ -54,19 +60,19 @@ export class Reporter {
 
   publish(name: Address, state: PublishedState | Error | undefined): void {
     this.#receiveRequests();
+    const before = this.#state;
     this.#state = state;
     const number = (Atomics.add(this.#counters.published, 0, 1) + 1) | 0;
     const isWatched = this.#watched === 'all' || this.#watched.has(name);
-    if (isWatched || (this.#isSampled && this.#takesSample()))
-      this.#postChange([number, name, state]);
-    else if (this.#isSampled) this.#omitted = [number, name, state];
+    if (isWatched) this.#postChange([number, name, state]);
+    else if (this.#isSampled) this.#sample([number, name, state], before);
   }
 
-  /** Ends a sampled feed with the last state, or with the counts of the members. */
-  stop(): void {
+  /** Ends a sampled feed with the last state. The last incarnation also counts its members. */
+  stop({ isLast }: { isLast: boolean }): void {
     if (!this.#isSampled) return;
     this.#endInterval();
-    this.post({ type: 'summary', omitted: 0, members: this.queries.count?.() });
+    if (isLast) this.post({ type: 'summary', omitted: 0, members: this.queries.count?.() });
   }
 
   post(report: Report): void {
@@ -83,20 +89,24 @@ export class Reporter {
     this.post({ type: 'changed', number, name, state: reported(state) });
   }
 
-  #takesSample(): boolean {
+  #sample(change: Change, before: Change[2]): void {
     this.#timer ??= setTimeout(() => this.#endInterval(), SAMPLING.intervalMs).unref();
-    return ++this.#sampleCount <= SAMPLING.count;
+    const [was, now] = [before, change[2]].map((it) => (isSnapshot(it) ? it : undefined));
+    const hasStayed = was && now && (was.value === now.value || isSameState(was.value, now.value));
+    const isReported = ++this.#counts[hasStayed ? 'stayed' : 'moved'] <= SAMPLING.count;
+    this.#unreported = isReported ? undefined : change;
+    if (isReported) this.#postChange(change);
+    else if (!hasStayed || was.context !== now.context) this.#counts.omitted++;
   }
 
   #endInterval(): void {
     clearTimeout(this.#timer);
-    if (this.#omitted !== undefined) {
-      this.#postChange(this.#omitted);
-      this.post({ type: 'summary', omitted: this.#sampleCount - SAMPLING.count - 1 });
-    }
+    if (this.#unreported !== undefined) this.#postChange(this.#unreported);
+    const omitted = this.#counts.omitted - (this.#unreported === undefined ? 0 : 1);
+    if (omitted > 0) this.post({ type: 'summary', omitted });
     this.#timer = undefined;
-    this.#omitted = undefined;
-    this.#sampleCount = 0;
+    this.#unreported = undefined;
+    this.#counts = { moved: 0, stayed: 0, omitted: 0 };
   }
 
   /** A message can overtake an earlier request to watch its step, because they use two ports. */
@@ -134,4 +144,8 @@ function reported(state: PublishedState | Error | undefined): ReportedState {
     // Reading a snapshot must not crash the actor.
     return { unreadable: describeFailure(error) };
   }
+}
+
+function isSnapshot(state: Change[2]): state is AnyMachineSnapshot {
+  return !(state === undefined || state instanceof Uint8Array || state instanceof Error);
 }

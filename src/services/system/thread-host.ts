@@ -69,7 +69,8 @@ export function threadHost(
   const thread = context.thread as ThreadContext;
   const { supervision, system } = input;
   const reporter = new Reporter(thread, input.feed);
-  context.onStop(() => reporter.stop());
+  const isClosing = (): boolean => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1;
+  context.onStop(() => reporter.stop({ isLast: isClosing() }));
   const report = boundedReports(context);
   const reportException: MachineHost['reportException'] = (name, problem, error) => {
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
@@ -93,7 +94,7 @@ export function threadHost(
     countsEveryException: supervision !== undefined,
     monotonicMs: () => processClock.now() / 1000,
     unixMs,
-    isClosing: () => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1,
+    isClosing,
     freshData: input.sharesThread ? copiedData : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),

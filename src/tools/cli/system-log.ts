@@ -31,7 +31,7 @@ const PRINTED_MAX = 10_000;
 const NAME_CHARS_MAX = 32;
 
 interface LogListeners {
-  /** Called when all actors have finished, or when one has failed for good. */
+  /** Called when all actors have finished, or when one has failed permanently. */
   onEnd(reason: string): void;
   /** Receives an exception of an actor or a family, with its file and line. */
   onException(actor: string, text: string): void;
@@ -46,8 +46,8 @@ export class SystemLog {
   readonly #snapshots = new Map<string, AnyMachineSnapshot>();
   /** The counts that each partition of a family reports when it stops. */
   readonly #memberCounts = new Map<string, MemberCounts[]>();
-  /** The last news of each family, which each of its partitions brings. */
-  readonly #familyNews = new Map<string, string>();
+  /** The last event of each family, which each of its partitions reports. */
+  readonly #familyEvents = new Map<string, string>();
   /** The last line about each actor's state, which is not repeated. */
   readonly #printed = new Map<string, string>();
   readonly #finished = new Set<string>();
@@ -55,6 +55,8 @@ export class SystemLog {
   readonly #failed = new Set<string>();
   /** A negative number counts the omitted lines. */
   readonly #tokens = { steps: LINES.burst, events: LINES.burst };
+  /** The steps that busy actors have not reported. They use no tokens, which others need. */
+  #unsampledSteps = 0;
   readonly #timer = setInterval(() => this.#refill(), 1000).unref();
   #nameChars: number;
   #startedMs: number | undefined;
@@ -82,7 +84,7 @@ export class SystemLog {
   }
 
   summary(name: string, { omitted, members }: FeedSummary): void {
-    if (omitted > 0) this.#tokens.steps = Math.min(0, this.#tokens.steps) - omitted;
+    this.#unsampledSteps += omitted;
     if (members) this.#memberCounts.set(name, [...(this.#memberCounts.get(name) ?? []), members]);
   }
 
@@ -94,7 +96,10 @@ export class SystemLog {
   event(event: SystemEvent): void {
     const actor = ownerOf(event.actor);
     if (event.type === 'log') this.#logged(actor, event);
-    else if (actor !== event.actor && this.#isOldNews(actor, `${event.type} ${event.incarnation}`))
+    else if (
+      actor !== event.actor &&
+      this.#isDuplicate(actor, `${event.type} ${event.incarnation}`)
+    )
       return;
     else if (event.type === 'spawned') {
       for (const it of this.#failed)
@@ -125,10 +130,10 @@ export class SystemLog {
     }
   }
 
-  #isOldNews(family: string, news: string): boolean {
-    const isOld = this.#familyNews.get(family) === news;
-    this.#familyNews.set(family, news);
-    return isOld;
+  #isDuplicate(family: string, event: string): boolean {
+    const isDuplicate = this.#familyEvents.get(family) === event;
+    this.#familyEvents.set(family, event);
+    return isDuplicate;
   }
 
   #logged(actor: string, { event, level, message, fields = {} }: LogLine): void {
@@ -174,8 +179,10 @@ export class SystemLog {
   /** After omitted steps, also prints the current states, because no further step may follow. */
   #refill(): void {
     for (const kind of ['steps', 'events'] as const) {
-      const count = -this.#tokens[kind];
-      this.#tokens[kind] = Math.min(LINES.burst, Math.max(0, -count) + LINES.perSecond);
+      const tokens = this.#tokens[kind];
+      const count = Math.max(0, -tokens) + (kind === 'steps' ? this.#unsampledSteps : 0);
+      this.#tokens[kind] = Math.min(LINES.burst, Math.max(0, tokens) + LINES.perSecond);
+      if (kind === 'steps') this.#unsampledSteps = 0;
       if (count <= 0) continue;
       const text = `… ${plural(count, kind === 'steps' ? 'step' : 'emitted event')} not shown`;
       this.#output.narrate(this.#output.colours.dim(text));

@@ -34,6 +34,21 @@ test('run exits with 1 and the line when an actor keeps crashing', async (t) => 
   t.match(stderr, /oops is not defined.*app\.mjs:3/s);
 });
 
+test('run prints each change of state of an actor that is busy with other steps', async (t) => {
+  const cwd = projectWith(t, {
+    'app.mjs': `import { defineSystem, peer } from 'conclave/system';
+    import { createMachine, sendTo } from 'xstate';
+    const round = [...Array(1000).fill('noise'), 'next'].map((type) => sendTo(peer('b'), { type }));
+    const a = createMachine({ entry: [...round, ...round], initial: 'done', states: { done: { type: 'final' } } });
+    const states = { one: { on: { next: 'two' } }, two: { on: { next: 'three' } }, three: { type: 'final' } };
+    const b = createMachine({ initial: 'one', states });
+    export default defineSystem({ actors: { a: { machine: a }, b: { machine: b } } });`,
+  });
+  const { stdout } = await conclave(['run', 'app.mjs', '--no-http'], { cwd });
+  t.match(stdout, /b +one\n.*b +two\n.*b +three\n.*Last states/s);
+  t.notMatch(stdout, 'not shown');
+});
+
 test('run refuses a missing file, a module without a system and contradictory flags', async (t) => {
   const file = `${projectWith(t, { 'app.mjs': 'export default 1;' })}/app.mjs`;
   t.match(await conclaveHere(['run', 'missing.ts']), { code: 2, stderr: /no file 'missing.ts'/ });
