@@ -29,6 +29,9 @@ export async function importOrCompile(url: string): Promise<UserModule> {
     const path = localPath(url);
     const isRefused = error instanceof SyntaxError || /^ERR_/.test(codeOf(error) ?? '');
     if (path === undefined || !isRefused) throw error;
+    // The module's own code can throw such errors too, for example from `JSON.parse`.
+    const { firstUserFrame } = await import('./diagnosis.js');
+    if (firstUserFrame(String(Object(error).stack)) !== undefined) throw error;
     return compileAfterFailure(path, error);
   }
 }

@@ -55,7 +55,7 @@ test('a module that Node.js can load is not compiled, and runs once if it throws
   const folder = projectWith(t, {
     'throws.mjs': `import { appendFileSync } from 'node:fs';
     appendFileSync(new URL('in.txt', import.meta.url), 'ran');
-    throw new Error('its own');
+    throw new SyntaxError('its own');
     await import('./later.ts');`,
     'later.ts': '',
   });
