@@ -60,7 +60,7 @@ export interface ThreadContext {
   /** Registers a function that gives observers a small summary of the ports, as plain data. */
   onShow(show: () => unknown): void;
   /**
-   * Tells observers that the summary of `onShow` has changed between the actor's own steps. The
+   * Notifies observers that the summary of `onShow` has changed between the actor's steps. The
    * cause may be the step of a machine that the actor runs under another name.
    *
    * @internal

@@ -61,6 +61,7 @@ class ReadableCopy {
       return value;
     }
     if (typeof value === 'function') return this.#text('a function', chars);
+    if (typeof value === 'bigint') return this.#text(`${value}n`, chars);
     if (typeof value !== 'object') return this.#text(String(value), chars);
     if (parents.includes(value)) return this.#text('a cycle', chars);
     if (parents.length >= LEVELS_KEPT) return this.#text('…', chars);
@@ -74,6 +75,10 @@ class ReadableCopy {
 
   #object(value: object, chars: number, parents: readonly object[]): unknown {
     const text = builtInText(value);
+    if (value instanceof Error && (Object.keys(value).length > 0 || value.cause !== undefined)) {
+      const cause = value.cause === undefined ? {} : { cause: value.cause };
+      return this.#object({ error: text, ...Object(value), ...cause }, chars, parents);
+    }
     if (text !== undefined) return this.#text(text, chars);
     const copyItem = (item: unknown, share: number): unknown => this.copy(item, share, parents);
     if ('toJSON' in value && typeof value.toJSON === 'function') {

@@ -1,5 +1,5 @@
 /** Finds the transitions that a step took, from the microsteps that a user's machine reports. */
-import type { AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import { transitionsOf } from '../chart-model/extract.js';
 import { pathOf } from '../chart-model/paths.js';
 import type { TakenTransitions } from './record.js';
@@ -20,9 +20,10 @@ export function takenOf(
   if (microsteps.length === 0) return undefined;
   return microsteps.map(({ snapshot, transitions }) => ({
     to: snapshot.value,
-    transitions: transitions
-      .filter((it) => hasArrived(it, snapshot))
-      .map((it) => [pathOf(it.source.path), transitionsOf(it.source).indexOf(it)]),
+    transitions: withoutPreempted(transitions).map((it) => [
+      pathOf(it.source.path),
+      transitionsOf(it.source).indexOf(it),
+    ]),
   }));
 }
 
@@ -33,7 +34,40 @@ function isMicrostep<Effect extends { readonly type: string }>(
   return effect.type === 'microstep' && Object(effect).snapshot?._nodes !== undefined;
 }
 
-/** XState also reports a transition that one of another parallel region has preempted. */
-function hasArrived({ target }: AnyTransitionDefinition, { _nodes }: AnyMachineSnapshot): boolean {
-  return !target?.length || target.some((it) => it.type === 'history' || _nodes.includes(it));
+/**
+ * XState also reports a transition that one of another parallel region has preempted. Of two that
+ * leave a common state, the first wins, unless the second starts inside the source of the first.
+ */
+function withoutPreempted(all: readonly AnyTransitionDefinition[]): AnyTransitionDefinition[] {
+  let taken: AnyTransitionDefinition[] = [];
+  for (const transition of all) {
+    const rivals = taken.filter((it) => leaveCommonState(it, transition));
+    if (!rivals.every(({ source }) => isBelow(transition.source, source))) continue;
+    taken = [...taken.filter((it) => !rivals.includes(it)), transition];
+  }
+  return taken;
+}
+
+function leaveCommonState(...transitions: readonly AnyTransitionDefinition[]): boolean {
+  const [a, b] = transitions.map(domainOf);
+  return a !== undefined && b !== undefined && (a === b || isBelow(a, b) || isBelow(b, a));
+}
+
+/** The transition leaves all active states below this one. Undefined if it leaves none. */
+function domainOf({
+  source,
+  target = [],
+  reenter,
+}: AnyTransitionDefinition): AnyStateNode | undefined {
+  if (target.length === 0) return undefined;
+  if (!reenter && target.every((it) => it === source || isBelow(it, source))) {
+    return source.type === 'atomic' ? undefined : source;
+  }
+  let domain = source.parent ?? source;
+  while (domain.parent && !target.every((it) => isBelow(it, domain))) domain = domain.parent;
+  return domain;
+}
+
+function isBelow({ parent }: AnyStateNode, ancestor: AnyStateNode): boolean {
+  return parent !== undefined && (parent === ancestor || isBelow(parent, ancestor));
 }

@@ -12,10 +12,14 @@ test('every value that a message can carry is readable as JSON', async (t) => {
     [new Date(Number.NaN), 'Invalid Date'],
     [/a+/g, '/a+/g'],
     [new RangeError('full'), 'RangeError: full'],
+    [
+      Object.assign(new Error('no', { cause: 1 }), { code: 'X' }),
+      { error: 'Error: no', code: 'X', cause: 1 },
+    ],
     [new Uint8Array([1, 2]).buffer, 'ArrayBuffer(2) [1, 2]'],
     [new DataView(new Uint8Array([1, 2]).buffer, 1), 'DataView(1) [2]'],
     [new Float64Array([1.5]), 'Float64Array(1) [1.5]'],
-    [new Map([['a', new Set([1n])]]), { a: ['1'] }],
+    [new Map([['a', new Set([1n])]]), { a: ['1n'] }],
     [new Map([[{ id: 1 }, 2]]), [[{ id: 1 }, 2]]],
     [Object(7), '7'],
     [

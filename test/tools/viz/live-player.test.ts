@@ -222,7 +222,12 @@ test('live player: a store without shards counts its commands, and not its entri
   const recording = new Recording();
   for (const at of [0, 1, 2]) {
     const shown = { commandCount: 150 * at };
-    recording.record(at * 500_000, 'n1', { ...SAMPLE, machine: 'raft', value: { role: 'leader' }, shown });
+    recording.record(at * 500_000, 'n1', {
+      ...SAMPLE,
+      machine: 'raft',
+      value: { role: 'leader' },
+      shown,
+    });
   }
   t.equal(operationRate({ recording, position: 3, time: 1_000_000 }, recording.actors), 300);
 });

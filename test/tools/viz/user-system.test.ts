@@ -107,6 +107,19 @@ test('the chart omits a transition that another region has preempted', async (t)
   t.equal(takenBy(player, 'bank').text, 'bank: left → stopped (stop)');
 });
 
+test('of two regions with one target, the chart shows only the first', async (t) => {
+  const region = (name: string) => ({
+    initial: name,
+    states: { [name]: { on: { stop: '#m.stopped' } } },
+  });
+  const running = { type: 'parallel', states: { left: region('a'), right: region('b') } } as const;
+  const player = play(
+    alone(createMachine({ id: 'm', initial: 'running', states: { running, stopped: {} } })),
+  );
+  send(player, 'bank', 'stop');
+  t.equal(takenBy(player, 'bank').text, 'bank: a → stopped (stop)');
+});
+
 test('a recording names the guard, and an old one names none', async (t) => {
   const client = createMachine({ entry: sendTo(peer('bank'), { type: 'card', expired: true }) });
   const system = defineSystem({
@@ -174,6 +187,32 @@ test('each check has a state, and a run without a way to “eventually” is stu
   t.equal(checksOf(player)?.[1], 'eventually holds');
   for (let count = 0; count < 4; count++) send(player, 'helper', 'ask');
   t.equal(checksOf(player)?.[0], 'invariant violated');
+});
+
+test('a run is not stuck while an actor is paused', async (t) => {
+  const player = play(askerSystem());
+  player.act({ type: 'pause', actor: 'helper' });
+  player.advance(SECOND);
+  t.equal(checksOf(player)?.[1], 'eventually pending');
+});
+
+test("after an edit, a duplicate still repeats the same member's message", async (t) => {
+  const toggle = createMachine({
+    initial: 'even',
+    states: { even: { on: { go: 'odd' } }, odd: { on: { go: 'even' } } },
+  });
+  const systemOf = (keys: string) => {
+    const entry = [...keys].map((key) => sendTo(member('f', key), { type: 'go' }));
+    const actors = { a: { machine: createMachine({ entry: entry as never }) } };
+    return defineSystem({ actors, families: { f: { machine: toggle } } });
+  };
+  const player = play(systemOf('xy'));
+  ask(player, { type: 'duplicate', message: 0 });
+  const edited = play(systemOf('zxy'));
+  t.equal(rerun(edited, repeatableRun(player)), 0);
+  const valueIn = (key: string) =>
+    edited.recording.members.at(`f#${key}`, edited.position, stateOf(edited, 'f'))?.value;
+  t.same([...'xyz'].map(valueIn), ['even', 'odd', 'odd']);
 });
 
 test('“time out” fires the next timer, however long it is after an edit', async (t) => {

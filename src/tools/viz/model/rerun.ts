@@ -3,6 +3,7 @@
  * placed by its time. Its step only orders it among simultaneous events, which makes the repetition
  * exact if the behavior is unchanged.
  */
+import { routeOf } from '../../../services/system/messages.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';
@@ -10,13 +11,21 @@ import type { Player } from './player.js';
 
 export interface RepeatableRun extends DrivenRun {
   /** Describes each message that an action names, by its number. An edit changes those numbers. */
-  readonly messages: Readonly<Record<number, string>>;
+  readonly messages: Readonly<Record<number, MessageIdentity>>;
+}
+
+interface MessageIdentity {
+  readonly text: string;
+  /** The number of messages with the same text that were sent before it. */
+  readonly position: number;
 }
 
 export function repeatableRun({ session, recording }: Player): RepeatableRun {
   const chosen = session.actions.map(({ action }) => messageIn(action));
   const flights = recording.flights.all.filter(({ message }) => chosen.includes(message));
-  const messages = Object.fromEntries(flights.map((it) => [it.message, describe(it)]));
+  const messages = Object.fromEntries(
+    flights.map((it) => [it.message, identify(it, recording.flights.all)]),
+  );
   return { ...session.driven, messages };
 }
 
@@ -45,10 +54,12 @@ function renumbered(
 ): SimAction {
   const chosen = messageIn(action);
   if (chosen === undefined) return action;
-  const alike = flights.all.filter((it) => {
-    return !flights.hasEnded(it, position) && describe(it) === messages[chosen];
-  });
-  const found = alike.find(({ message }) => message === chosen) ?? alike.at(-1);
+  const wanted = messages[chosen];
+  const alike = flights.all.filter(
+    (it) => !flights.hasEnded(it, position) && describe(it) === wanted?.text,
+  );
+  const found =
+    alike.find((it) => identify(it, flights.all).position === wanted?.position) ?? alike.at(-1);
   if (found === undefined) throw new RangeError('the message is not in flight');
   const { message } = found;
   if (action.type === 'ask') return { ...action, request: { ...action.request, message } };
@@ -61,8 +72,16 @@ function messageIn(action: SimAction): number | undefined {
   return action.request.type === 'duplicate' ? Number(action.request['message']) : undefined;
 }
 
+/** A message to or from a family is described by its member. */
 function describe(flight: Flight): string {
-  return `${flight.from} to ${flight.to}: ${textOf(flight).title}`;
+  const { from, to } = (flight.payload && routeOf(flight.payload)) ?? flight;
+  return `${from} to ${to}: ${textOf(flight).title}`;
+}
+
+function identify(flight: Flight, all: readonly Flight[]): MessageIdentity {
+  const text = describe(flight);
+  const isEarlier = (it: Flight) => it.message < flight.message && it.from === flight.from;
+  return { text, position: all.filter((it) => isEarlier(it) && describe(it) === text).length };
 }
 
 function runTo(player: Player, { step, at }: DrivenRun['end']): void {

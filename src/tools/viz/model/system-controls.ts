@@ -4,10 +4,10 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { APPLICATION, memberAddress, outgoing } from '../../../services/system/addresses.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { encodeMessage } from '../../../services/system/messages.js';
-import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
 import type { Scenario, ScenarioRequest, ScenarioRun } from '../../sim/scenario.js';
 import type { Endpoint, Simulation } from '../../sim/simulation.js';
 import { simulatedNames } from '../../system-sim/families.js';
+import { isIdle } from '../../system-sim/recovery.js';
 import type { SystemScenarioRun } from '../../system-sim/scenario.js';
 import { eventOf } from '../live/system-requests.js';
 
@@ -43,15 +43,16 @@ function checkStatesOf(
   run: SystemScenarioRun,
 ): CheckState[] {
   const { checks, linearizability } = run.simulated;
-  const isIdle = (sim.kernel.nextAt() ?? Infinity) >= DELAY_MICROS_MAX;
+  // A paused actor may have messages in its mailbox, and its timers are not scheduled.
+  const isOver = isIdle(sim) && !sim.actorNames().some((name) => sim.actor(name).isPaused);
   // A long history is checked only now and then, so its end may be unchecked.
-  if (isIdle) linearizability?.check();
+  if (isOver) linearizability?.check();
   const [violation] = sim.violations;
   const states: CheckState[] = [];
   for (const name of ['invariant', 'linearizable', 'eventually'] as const) {
     if (system[name] === undefined) continue;
     const problem = name === 'eventually' ? checks.problemOf(name) : undefined;
-    const isStuck = isIdle && violation === undefined;
+    const isStuck = isOver && violation === undefined;
     if (violation?.invariant === name) states.push({ name, status: 'violated' });
     else if (problem === undefined) states.push({ name, status: 'holds' });
     else states.push({ name, status: isStuck ? 'stuck' : 'pending', problem });

@@ -36,7 +36,7 @@ export function numberText(count: number): string {
 
 /** Lists the number of a family's members in each state. */
 export function memberFieldsOf({ states, failed }: MemberCounts): Field[] {
-  const counts = [...Object.entries(states), ['crashed for good', failed] as const];
+  const counts = [...Object.entries(states), ['failed', failed] as const];
   return counts
     .filter(([path, count]) => path && count)
     .map(([path, it]) => [path, numberText(it)]);
