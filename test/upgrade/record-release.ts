@@ -27,6 +27,8 @@ import {
   ticker,
 } from '../runtime/storage/released-contents.js';
 import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
+import type family from '../runtime/storage/released-family.js';
+import { FAMILY_MODULE, KEYS, REMOVED_KEY } from '../runtime/storage/released-family.js';
 import type recorded from '../runtime/storage/released-system.js';
 import { RECORDING, SYSTEM_MODULE, VALUES } from '../runtime/storage/released-system.js';
 import { WireClient } from '../services/redis/wire-client.js';
@@ -181,6 +183,20 @@ async function recordActors(): Promise<void> {
   assert.deepEqual(received, ['recorded'], 'a timer has fired: record again');
 }
 
+/** Leaves members with several records each, a removed member, and a timer with a due time. */
+async function recordFamily(): Promise<void> {
+  const options = { module: FAMILY_MODULE, dataDir: 'family-data' };
+  await using system = await startSystem<typeof family>(options);
+  const { basket } = system.families;
+  for (const key of [...KEYS, REMOVED_KEY]) {
+    for (const item of ['first', key]) await basket.get(key).send({ type: 'add', item });
+  }
+  await basket.remove(REMOVED_KEY);
+  await basket.get('a').send({ type: 'reserve' });
+  const member = await basket.get('a').getSnapshot();
+  assert.equal(member?.value, 'reserved', 'a timer has fired: record again');
+}
+
 const release = packageVersion();
 if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
   console.error(`${release} is not a new release: set the version in package.json first.`);
@@ -202,6 +218,7 @@ try {
   await recordSharedDurable();
   await recordSharedHandlers();
   await recordActors();
+  await recordFamily();
   packReleased(root, `released-${release}`);
   writeFileSync(apiFixture(release), formatApi(currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);

@@ -1,5 +1,5 @@
 /** The data of every release since 0.1.1 opens. Half is in snapshots, half in log tails. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
@@ -37,6 +37,8 @@ import {
   videoIdsOf,
 } from './released-contents.js';
 import { RECORDED, unpackReleased } from './released-data.js';
+import type family from './released-family.js';
+import { FAMILY_MODULE, KEYS } from './released-family.js';
 import type recorded from './released-system.js';
 import { SYSTEM_MODULE, VALUES } from './released-system.js';
 
@@ -353,6 +355,25 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
     t.same([...(await parallel.getSnapshot()).tags], ['unpacked', 'paid']);
     await parallel.send({ type: 'pack' });
     t.same((await parallel.getSnapshot()).value, { payment: 'paid', packing: 'packed' });
+  });
+}
+
+for (const release of selected(RECORDED).filter((it) =>
+  existsSync(join(root, it, 'family-data')),
+)) {
+  scaledTest(`${release}: a family keeps its members, and their deadlines`, async (t) => {
+    const options = { module: FAMILY_MODULE, dataDir: join(root, release, 'family-data') };
+    await using system = await startSystem<typeof family>(options);
+    const { basket } = system.families;
+    const keys = (await basket.list()).map(({ key }) => key);
+    t.same(keys.toSorted(), KEYS.toSorted());
+    for (const key of KEYS) {
+      const member = await basket.get(key).getSnapshot();
+      t.same(
+        [member?.value, member?.context.items],
+        [key === 'a' ? 'expired' : 'open', ['first', key]],
+      );
+    }
   });
 }
 
