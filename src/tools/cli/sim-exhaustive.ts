@@ -18,6 +18,9 @@ const DEEPER_FACTOR = 10;
 /** After this time, a search reports each finished bound, also without a terminal. */
 const LONG_SEARCH_MS = 15_000;
 
+const PASSED_PATH =
+  'Every move of the path was replayed, and no check failed. To search again, omit --path.';
+
 /** Throws `USAGE` if the options of the exhaustive search do not fit the others. */
 export function checkExhaustiveOptions(values: SimValues, isSystem: boolean): void {
   const { exhaustive, budget, path, seed, seeds, keep, variant, trace } = values;
@@ -138,8 +141,7 @@ export class ExhaustivePhase {
       scenario: finding.task.scenario,
       ...printStory(finding, spelling, output),
     };
-    if (values.path !== undefined && finding === undefined)
-      output.print('The path has no failure.');
+    if (values.path !== undefined && finding === undefined) output.print(PASSED_PATH);
     this.printVerdict();
     return failure === undefined ? [] : [failure];
   }
@@ -166,7 +168,7 @@ export class ExhaustivePhase {
       const done = Math.floor(100 * spent);
       output
         .progress()
-        .update({ phase: 'exhaustive', done, total: 100, unit: 'of budget', detail });
+        .update({ phase: 'exhaustive', done, total: 100, unit: '% of the budget', detail });
       if (
         bound !== undefined &&
         bound !== last.bound &&

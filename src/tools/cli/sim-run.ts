@@ -246,7 +246,7 @@ class SimRun {
     const { detail } = explanation.story.violation;
     if (detail === shorter.story.violation.detail) return;
     output.print(
-      hanging(`Seed ${seed} has another message: `, escapeMessage(detail), output.columns),
+      hanging(`The run of seed ${seed} ends with: `, escapeMessage(detail), output.columns),
     );
   }
 

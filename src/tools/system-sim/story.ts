@@ -14,7 +14,11 @@ import type { StoryStyle } from '../sim/story/story.js';
 import { actorOf, endsOf } from './families.js';
 import { flowOf } from './flow.js';
 import { selectRows } from './influence.js';
+import { isolated } from './isolation.js';
 import { messageText, statePhrase, stateText, stepText } from './words.js';
+
+/** The context of each snapshot as it was at the end of its step. */
+const contexts = new WeakMap<object, unknown>();
 
 export const SYSTEM_STORY: StoryStyle = {
   contextRows: 0,
@@ -28,7 +32,8 @@ export const SYSTEM_STORY: StoryStyle = {
     stateText: (state) => (isFamily(state) ? '' : statePhrase(state as AnyMachineSnapshot)),
     statePhrase: (state) => statePhrase(state as AnyMachineSnapshot),
     faultText: (text) => text,
-    describe: (step, delay) => {
+    describe: (given, delay) => {
+      const step = withEarlierContext(given);
       // A restart is the end of a fault.
       const isRestart = step.before === undefined && step.now > 0 && step.event !== CREATION;
       const weight = isRestart ? WEIGHT.fault : WEIGHT.major;
@@ -40,6 +45,15 @@ export const SYSTEM_STORY: StoryStyle = {
   },
   select: selectRows,
 };
+
+/** An action may change the context in place, which also changes the snapshot before the step. */
+function withEarlierContext(step: Observation): Observation {
+  const before = step.before as AnyMachineSnapshot | undefined;
+  const after = step.after as AnyMachineSnapshot;
+  const context = before && (contexts.get(before) ?? before.context);
+  contexts.set(after, isolated(after.context));
+  return { ...step, before: before && { ...before, context } };
+}
 
 /** A family has no state of its own. The steps of its members have rows under their addresses. */
 function isFamily(state: unknown): boolean {

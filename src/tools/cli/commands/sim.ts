@@ -94,7 +94,7 @@ const options = {
     shown: '0',
   }),
   exhaustive: choiceOfTwo('exhaustive', {
-    text: 'for a system of actors, run only the exhaustive search, or only the seeds',
+    text: "run only a system's exhaustive search; the opposite runs only its seeds",
     shown: 'the seeds, and then the exhaustive search',
   }),
   budget: decimal('--budget <factor>', {

@@ -22,7 +22,7 @@ import { FaultRules, type LinkRules, MESSAGE_MICROS_MAX } from './fault-rules.js
 import { HeldActor } from './held-actor.js';
 import { type PathMove, REFUSALS } from './path.js';
 
-/** A timer that is later than this gets a row in the story. */
+/** A timer, a message or a stub that is later than this gets a row in the story. */
 const LATE_MICROS = 20_000;
 /** After the faults, a message takes as long as with the seeds. */
 const CALM_DELAY = { kind: 'uniform', minMicros: 1000, maxMicros: MESSAGE_MICROS_MAX } as const;
@@ -142,6 +142,7 @@ class Replay {
     if (actor === undefined)
       return void this.#refuse('misfit', `the module has no actor ${number}`);
     actor.steer(sample);
+    if (kind !== 'deliver' && kind !== 'recover') this.#listPending();
     if (kind === 'deliver') this.#deliver(this.#links.get(`${first} ${number}`) ?? [], second);
     else if (kind === 'timer') this.#fire(actor, first);
     else if (kind === 'stub') this.#proceed(actor, first);
@@ -167,7 +168,11 @@ class Replay {
     } else {
       for (const other of passed) this.#lose(other, 'is lost');
       if (fate === 'delivered') this.#report('', `${textOf(message)} is duplicated`);
+      else if (isOvertaken || this.#sim.now - message.sentAt > LATE_MICROS) {
+        this.#report('', `${textOf(message)} is delayed`);
+      }
       message.fate = 'delivered';
+      this.#listPending();
       message.arrive();
     }
   }
@@ -189,6 +194,8 @@ class Replay {
     else if (this.#hasStalled(actor, stage.since)) {
       this.#refuse('timing', `${stage.what} is late`);
     } else {
+      if (this.#sim.now - stage.since > LATE_MICROS)
+        this.#report(actor.name, `has waited long for ${stage.what}`);
       stage.isDone = true;
       stage.proceed();
     }
@@ -244,6 +251,13 @@ class Replay {
       if (!actor.isAlive && held !== this.#lost) actor.start();
     }
     for (const message of pending.filter(isPending)) message.arrive();
+  }
+
+  /** A message that never arrives can be the cause, so a row before the last move lists them. */
+  #listPending(): void {
+    const texts = [...this.#links.values()].flat().filter(isPending).map(textOf);
+    if (this.#next < this.#path.length || texts.length === 0) return;
+    this.#sim.narrate('', `still in flight: ${[...new Set(texts)].join('; ')}`);
   }
 
   /** Time has passed. Whatever is late now must be allowed to be late, or to be lost. */

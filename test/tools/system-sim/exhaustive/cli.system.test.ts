@@ -52,7 +52,7 @@ test('exhaustive: a finding that the seeds miss fails the command, and its path 
   t.match(await sim('--path', path, '--trace', `${file}.jsonl`), { code: 1, stdout: 'c won' });
   t.match(readFileSync(`${file}.jsonl`, 'utf8'), '"violation"');
   writeFileSync(file, race(''));
-  t.match(await sim('--path', path), { code: 0, stdout: 'The path has no failure.' });
+  t.match(await sim('--path', path), { code: 0, stdout: 'no check failed' });
   t.match(await sim('--path', 'm0.1.7'), { code: 2, stderr: /does not fit.*without --path/ });
 });
 
@@ -99,7 +99,7 @@ test("exhaustive: a shorter story replaces the seed's, and both messages are pri
      invariant: ({ a, b }) => !b.matches('y') || 'n is ' + a.context.n`,
     );
   const { sim, json } = simOf(t, source);
-  const stdout = /shorter run.*n is 0\..*--path .*another message: n is [1-9].*^SEED=1 /ms;
+  const stdout = /shorter run.*n is 0\..*--path .*seed 1 ends with: n is [1-9].*^SEED=1 /ms;
   t.match(await sim(), { code: 1, stdout });
   const shrunk = { seed: 1, detail: /n is [1-9]/, replay: /--seed 1/ };
   t.match(await json(), { failures: [{ seed: 1 }], shrunk, shorter: { detail: 'n is 0' } });

@@ -4,6 +4,7 @@ import { defineSystem, peer, sender } from '../../../../src/services/system/inde
 import { searchOf } from '../../../../src/tools/cli/sim-system.js';
 import { verdictOf } from '../../../../src/tools/cli/sim-verdict.js';
 import { PreparedRun } from '../../../../src/tools/sim/prepared-run.js';
+import { storyOf } from '../../../../src/tools/sim/story/story.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { parsePath } from '../../../../src/tools/system-sim/exhaustive/path.js';
 import { pathScenario } from '../../../../src/tools/system-sim/exhaustive/replay.js';
@@ -24,6 +25,14 @@ export function explored(config: any, options = {}) {
   const result = explore(system, { budget: 0.02, ...options });
   const failure = result.path && replayed(config, result.path);
   return { ...verdictOf(result, searchOf(system)), failure, reached: result.reached };
+}
+
+/** Returns the story of the search's finding as one line, without the diagram. */
+export function storyFound(config: any): string {
+  const system = defineSystem({ ...config, faults: { ...NONE, ...config.faults } });
+  const scenario = pathScenario(system, parsePath(explore(system).path ?? '') ?? []);
+  const story = storyOf({ scenario, seed: 1 }, scenario.storyStyle);
+  return `${story?.lines.join(' ').replace(/[ |]+/g, ' ')}`;
 }
 
 export const send = (to: string, type: string) => x.sendTo(peer(to), { type });

@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import { formatPath, parsePath } from '../../../../src/tools/system-sim/exhaustive/path.js';
 import { x } from '../runs.js';
-import { actor, explored, lease, replayed, send } from './explored.js';
+import { actor, explored, lease, replayed, send, storyFound } from './explored.js';
 
 test('replay: a false finding for the correct lease needs a late timer, and is refused', (t) => {
   // a holds the lock, and its timer is held back until the server has granted the lock to b.
@@ -51,6 +51,35 @@ test('replay: each move is accepted only with a fault that allows it', (t) => {
     const isAccepted = (fault: string) => !replayed({ ...config, faults: { [fault]: true } }, path);
     t.same(all.filter(isAccepted), needed, what);
   }
+  t.end();
+});
+
+test('replay: the story names what is late or missing, and changes in place', (t) => {
+  const push = ({ context, event }: any) => context.seen.push(event.type);
+  const b = actor({
+    context: { seen: [] },
+    on: { one: { actions: push }, two: { actions: push } },
+  });
+  const seeing = (events: string) => ({
+    actors: { ...talkers, b },
+    invariant: (actors: any) => actors.b.context.seen.join() !== events,
+    faults: { reorder: true },
+  });
+  t.match(storyFound(seeing('two,one')), /FAULT: one from a to b is delayed.*seen = \[two, one\]/);
+  t.match(storyFound(seeing('two')), /still in flight: one from a to b .*seen = \[two\]/);
+  const io = {
+    id: 'io',
+    src: x.fromPromise(async () => 0),
+    onDone: [{ guard: x.stateIn('late'), target: '.bad' }],
+  };
+  const states = { early: { after: { 100: 'late' } }, late: {}, bad: {} };
+  const slow = {
+    ...invoker,
+    actors: { a: actor({ invoke: io, initial: 'early', states }) },
+    faults: { delay: true },
+  };
+  const invariant = ({ a }: any) => !a.matches('bad');
+  t.match(storyFound({ ...slow, invariant }), /FAULT: a has waited long for the \w+ of io/);
   t.end();
 });
 
