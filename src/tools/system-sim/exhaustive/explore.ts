@@ -27,8 +27,8 @@ import { Schedule } from './schedule.js';
 import { type Candidate, Search, type SearchEnd, type SearchListener } from './search.js';
 
 const REPLAY_OPTIONS = { seed: REPLAY_SEED, recorder: undefined, isOpen: false };
-/** The search gives up on a check after this many candidates that the simulator has cleared. */
-const CLEARED_MAX = 20;
+/** The search gives up on a check after this many candidates that did not replay. */
+const UNCONFIRMED_MAX = 20;
 /** If unlimited duplicates have not finished bound 0 within this share, they count instead. */
 const FREE_DUPLICATES_SHARE = 0.6;
 
@@ -83,8 +83,8 @@ class Explorer implements SearchListener {
   #nodes!: Nodes;
   /** The number of nodes at the end of each bound. */
   #nodeCounts: number[] = [];
-  /** How many candidates the simulator has cleared, for `eventually` and for each condition. */
-  readonly #cleared = new Map<string | undefined, number>();
+  /** The candidates that were not reproduced, for `eventually` and for each condition. */
+  readonly #unreproduced = new Map<string | undefined, number>();
 
   constructor(system: SystemDefinition, options: ExploreOptions) {
     this.#system = system;
@@ -111,7 +111,7 @@ class Explorer implements SearchListener {
     const triedRecovery = this.#system.eventually && only === 'eventually' ? 'all' : undefined;
     Object.assign(result, NOTHING_EXPLORED, { model, triedRecovery, reached: result.reached });
     this.#attempt = attempt;
-    this.#cleared.clear();
+    this.#unreproduced.clear();
     const checks = new CheckResults(
       attempt,
       conditions.filter((it) => !result.reached.includes(it)),
@@ -183,17 +183,17 @@ class Explorer implements SearchListener {
       result.reached = [...result.reached, condition];
       this.#checks.wanted.delete(condition);
     } else if (condition !== undefined || (check === 'eventually' && name === undefined)) {
-      this.#clear(condition);
+      this.#noteUnreproduced(condition);
     } else if (path?.some(({ sample }) => sample) && !attempt.model.saltsRandom) {
       attempt.need({ saltsRandom: true });
-    } else if (++result.unconfirmed >= CLEARED_MAX) result.end = 'unconfirmed';
+    } else if (++result.unconfirmed >= UNCONFIRMED_MAX) result.end = 'unconfirmed';
   }
 
   /** A condition was not true in the simulator, or a calm run has recovered there after all. */
-  #clear(condition: string | undefined): void {
-    const count = (this.#cleared.get(condition) ?? 0) + 1;
-    this.#cleared.set(condition, count);
-    if (count < CLEARED_MAX) return;
+  #noteUnreproduced(condition: string | undefined): void {
+    const count = (this.#unreproduced.get(condition) ?? 0) + 1;
+    this.#unreproduced.set(condition, count);
+    if (count < UNCONFIRMED_MAX) return;
     if (condition === undefined) this.result.triedRecovery = 'some';
     else this.#checks.wanted.delete(condition);
   }

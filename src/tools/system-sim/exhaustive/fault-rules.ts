@@ -12,7 +12,7 @@ export interface ActorRules {
   readonly mayRestart: boolean;
   readonly mayStayDown: boolean;
   /** Its timers and stubs are never late. */
-  readonly isPrompt: boolean;
+  readonly isTimely: boolean;
   /** A stub that takes longer to run, or to return its result, is late. */
   readonly stubMicrosMax: Micros;
 }
@@ -22,7 +22,7 @@ export interface LinkRules {
   readonly duplicates: boolean;
   readonly reorders: boolean;
   /** Its messages are never late. */
-  readonly isPrompt: boolean;
+  readonly isTimely: boolean;
   /** A message that arrives later after its step is late. */
   readonly microsMax: Micros;
 }
@@ -38,7 +38,7 @@ export class FaultRules {
     this.#actors = names.map((name) => ({
       mayRestart: allowsFault(system, 'crash', [name]),
       mayStayDown: allowsFault(system, 'permanentCrash', [name]),
-      isPrompt: !allowsFault(system, 'delay', [name]),
+      isTimely: !allowsFault(system, 'delay', [name]),
       stubMicrosMax: syncOf(name) + STUB_MICROS_MAX,
     }));
     const rulesOf = (from: string, to: string): LinkRules => {
@@ -49,7 +49,7 @@ export class FaultRules {
         loses: from !== to && allowsFault(system, 'loss', ends),
         duplicates: from !== to && allowsFault(system, 'duplicate', ends),
         reorders,
-        isPrompt: !reorders && !allowsFault(system, 'delay', ends),
+        isTimely: !reorders && !allowsFault(system, 'delay', ends),
         microsMax: syncOf(from) + MESSAGE_MICROS_MAX,
       };
     };

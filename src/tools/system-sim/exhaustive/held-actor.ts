@@ -32,7 +32,7 @@ export class HeldActor implements TimersPort {
   /** All stages of the actor's stubs so far. */
   readonly stages: HeldStage[] = [];
   /** The time since which the actor's messages no longer leave, because it is about to crash. */
-  dyingSince: Micros | undefined;
+  crashingSince: Micros | undefined;
   readonly #sim: Simulation;
   #context: SimPortContext | undefined;
   #sample: Sample | undefined;

@@ -110,7 +110,7 @@ export class Moves {
   #isCounted({ mode }: Node, { action, node: after }: Move): boolean {
     const { isTimed, countsDuplicates = false } = this.#parts.attempt.model;
     if (mode === 'up' && (action.kind === 'start' || (after?.mode ?? 'up') !== 'up')) return true;
-    if (mode === 'down' && after?.mode === 'dying') return true;
+    if (mode === 'down' && after?.mode === 'crashing') return true;
     if (action.kind === 'deliver') return action.isKept && countsDuplicates;
     return action.kind === 'timer' && !isTimed;
   }
@@ -218,7 +218,7 @@ export class Moves {
   #isDowntimeVisible({ local, inbox, mode }: Node): boolean {
     const { attempt, nodes } = this.#parts;
     const { isTimed, readsDown } = attempt.model;
-    if (isTimed || readsDown || mode === 'dying' || nodes.keepsDeadlines(local)) return true;
+    if (isTimed || readsDown || mode === 'crashing' || nodes.keepsDeadlines(local)) return true;
     return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ link }) => !link.loses);
   }
 
@@ -238,7 +238,7 @@ export class Moves {
     const { attempt, steps, nodes } = this.#parts;
     const { actor } = before.local;
     // Only the steps of a persistent actor can pile up before their messages leave.
-    if (before.mode === 'dying' && !attempt.specs[actor]?.persist) return;
+    if (before.mode === 'crashing' && !attempt.specs[actor]?.persist) return;
     for (const step of steps.take(before.local, input)) {
       const isSame = input.kind === 'message' && changesNothing(step.result, before.local);
       const after = isSame ? before : step.result.local && nodes.afterStep(before, step);
@@ -250,7 +250,7 @@ export class Moves {
   #stepMoves(actor: number, action: Action, step: Sampled<Outcome>, after?: NodeParts): Move[] {
     const { attempt, nodes } = this.#parts;
     const { result: outcome, sample } = step;
-    const sends = after?.mode === 'dying' ? [] : outcome.sends;
+    const sends = after?.mode === 'crashing' ? [] : outcome.sends;
     const whole = { actor, action, outcome, sample, sends, node: after && nodes.of(after) };
     const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
     if (after === undefined || !(mayRestart || mayStayDown)) return [whole];
@@ -259,7 +259,7 @@ export class Moves {
       return {
         ...whole,
         sends: sends.slice(0, count),
-        node: nodes.of({ ...after, mode: 'dying' }),
+        node: nodes.of({ ...after, mode: 'crashing' }),
       };
     });
     return [whole, ...cut];

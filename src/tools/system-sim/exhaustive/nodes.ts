@@ -24,8 +24,8 @@ export interface PendingTimer {
 
 export interface NodeParts {
   readonly local: Local;
-  /** A `dying` actor is about to crash, and its messages no longer leave. `dead` is for ever. */
-  readonly mode: 'up' | 'dying' | 'down' | 'dead';
+  /** A `crashing` actor is about to crash, and its messages no longer leave. `dead` is for ever. */
+  readonly mode: 'up' | 'crashing' | 'down' | 'dead';
   /** A timer cannot fire before an earlier one in this list that has no longer to wait. */
   readonly timers: readonly PendingTimer[];
   /** For each invoke, the result of its stub, or undefined if the stub has yet to run. */
@@ -118,7 +118,7 @@ export class Nodes {
     const isKept = (at: number): boolean => result.invokes.includes(at);
     return {
       local,
-      mode: before?.mode === 'dying' ? 'dying' : 'up',
+      mode: before?.mode === 'crashing' ? 'crashing' : 'up',
       timers: isOneMoment ? byWait([...kept, ...added]) : [...kept, ...byWait(added)],
       results: result.invokes.map((was) => before?.results[was]),
       orphans: before === undefined ? [] : this.#orphansOf(before, isKept),
@@ -140,12 +140,12 @@ export class Nodes {
   afterTime(node: Node, micros: Micros): Node {
     const isRunning = !node.isDown || this.keepsDeadlines(node.local);
     const timers = node.timers.map((it) => ({ ...it, wait: Math.max(0, it.wait - micros) }));
-    const { isPrompt } = this.#attempt.rules.actor(node.local.actor);
+    const { isTimely } = this.#attempt.rules.actor(node.local.actor);
     return this.of({
       ...node,
       timers: isRunning ? timers : node.timers,
-      orphans: isPrompt ? [] : node.orphans,
-      inbox: node.inbox.filter(({ link }) => !link.isPrompt),
+      orphans: isTimely ? [] : node.orphans,
+      inbox: node.inbox.filter(({ link }) => !link.isTimely),
     });
   }
 

@@ -133,7 +133,7 @@ class Replay {
       arrive,
       fate: 'pending',
     };
-    if (this.#actors[from]?.dyingSince !== undefined) this.#lose(message, 'will not leave');
+    if (this.#actors[from]?.crashingSince !== undefined) this.#lose(message, 'will not leave');
     else getOrAdd(this.#links, `${from} ${to}`, () => []).push(message);
   }
 
@@ -207,7 +207,7 @@ class Replay {
     const unsent = own.sort((a, b) => a.id - b.id).slice(Math.max(0, own.length - count));
     if (!unsent.every(isPending)) return void this.#refuse('misfit', 'the message has arrived');
     this.#report(actor.name, 'is about to crash');
-    actor.dyingSince = this.#sim.now;
+    actor.crashingSince = this.#sim.now;
     for (const message of unsent) this.#lose(message, 'will not leave');
     for (const [key, all] of this.#links)
       this.#links.set(
@@ -220,7 +220,7 @@ class Replay {
     if (!this.#mayCrash(held, { isPermanent: kind === 'permanentCrash' })) return;
     const actor = this.#sim.actor(held.name);
     this.#report(held.name, kind === 'permanentCrash' ? 'is about to crash permanently' : '');
-    held.dyingSince = undefined;
+    held.crashingSince = undefined;
     if (actor.isAlive) actor.kill();
     if (kind === 'restart') actor.start();
   }
@@ -245,7 +245,7 @@ class Replay {
     sim.network.setAll({ ...PLAIN_LINK, delay: CALM_DELAY });
     for (const held of this.#actors) {
       const actor = sim.actor(held.name);
-      if (held.dyingSince !== undefined) actor.kill();
+      if (held.crashingSince !== undefined) actor.kill();
       actor.disk.setFaults(GOOD_DISK);
       held.release();
       if (!actor.isAlive && held !== this.#lost) actor.start();
@@ -271,17 +271,17 @@ class Replay {
       else this.#deliverWhileDown(message);
     }
     for (const actor of this.#actors.filter(({ name }) => sim.actor(name).isAlive)) {
-      const { name, timers, stages, dyingSince = sim.now } = actor;
-      const { isPrompt } = this.#rulesOf(actor);
+      const { name, timers, stages, crashingSince = sim.now } = actor;
+      const { isTimely } = this.#rulesOf(actor);
       const waiting = stages.filter((it) => !it.isDone && !it.isAbandoned());
-      const starts = [dyingSince, ...waiting.map(({ since }) => since)];
+      const starts = [crashingSince, ...waiting.map(({ since }) => since)];
       if (starts.some((since) => this.#hasStalled(actor, since))) {
         this.#refuse('timing', `${name} stalls`);
       }
       for (const timer of timers.values()) {
         const text = `timer (${eventName(timer.name.slice(0, timer.name.lastIndexOf('#')))})`;
         const late = sim.now - timer.due;
-        if (isPrompt && late > timer.slack)
+        if (isTimely && late > timer.slack)
           this.#refuse('timing', `the ${text} of ${name} is late`);
         if (late <= LATE_MICROS || timer.isReportedLate) continue;
         timer.isReportedLate = true;
@@ -304,13 +304,13 @@ class Replay {
 
   /** Whether the message is later than its link allows. */
   #isLate({ link, sentAt }: HeldMessage): boolean {
-    return link.isPrompt && this.#sim.now - sentAt > link.microsMax;
+    return link.isTimely && this.#sim.now - sentAt > link.microsMax;
   }
 
   /** Whether a stub or a crash has been pending for longer than the actor allows. */
   #hasStalled(actor: HeldActor, since: Micros): boolean {
-    const { isPrompt, stubMicrosMax } = this.#rulesOf(actor);
-    return isPrompt && this.#sim.now - since > stubMicrosMax;
+    const { isTimely, stubMicrosMax } = this.#rulesOf(actor);
+    return isTimely && this.#sim.now - since > stubMicrosMax;
   }
 
   #rulesOf(actor: HeldActor) {

@@ -40,7 +40,7 @@ interface StubTask {
 interface Tracked {
   isUp: boolean;
   /** The move since which the actor's messages no longer leave. */
-  dyingSince: number | undefined;
+  crashingSince: number | undefined;
   timers: SetTimer[];
   tasks: StubTask[];
   orphans: StubTask[];
@@ -64,7 +64,7 @@ export class Schedule {
     this.#actors = attempt.names.map(() => {
       return {
         isUp: true,
-        dyingSince: undefined,
+        crashingSince: undefined,
         timers: [],
         tasks: [],
         orphans: [],
@@ -108,19 +108,19 @@ export class Schedule {
     return undefined;
   }
 
-  /** Adds a move, and returns its index. No prompt actor or message may be late at that time. */
+  /** Adds a move, and returns its index. No timely actor or message may be late at that time. */
   #add(kind: PathMove['kind'], actor: number, numbers: number[], sample?: Move['sample']): number {
     const index = this.#moves.push({ kind, actor, numbers, sample, at: this.#now }) - 1;
-    for (const [other, { isUp, dyingSince, timers, tasks }] of this.#actors.entries()) {
-      const { isPrompt, stubMicrosMax } = this.#attempt.rules.actor(other);
-      if (!isUp || !isPrompt) continue;
+    for (const [other, { isUp, crashingSince, timers, tasks }] of this.#actors.entries()) {
+      const { isTimely, stubMicrosMax } = this.#attempt.rules.actor(other);
+      if (!isUp || !isTimely) continue;
       for (const { setBy, micros } of timers) this.#constraints.push([setBy, index, -micros]);
-      const waiting = [...tasks.map(({ askedBy }) => askedBy), dyingSince ?? index];
+      const waiting = [...tasks.map(({ askedBy }) => askedBy), crashingSince ?? index];
       for (const since of waiting) this.#constraints.push([since, index, -stubMicrosMax]);
     }
     for (const { sent, last } of this.#links.values()) {
       const { message, sentBy = index } = sent[last + 1] ?? {};
-      if (!message?.link.isPrompt || message.link.loses || !this.#actors[message.to]?.isUp)
+      if (!message?.link.isTimely || message.link.loses || !this.#actors[message.to]?.isUp)
         continue;
       this.#constraints.push([sentBy, index, -message.link.microsMax]);
     }
@@ -136,8 +136,8 @@ export class Schedule {
     for (const message of sends) {
       this.#linkOf(message).sent.push({ message, sentBy: index, isDelivered: false });
     }
-    if (node?.mode !== 'dying' || own.dyingSince !== undefined) return;
-    own.dyingSince = this.#add('unsent', actor, [outcome.sends.length - sends.length]);
+    if (node?.mode !== 'crashing' || own.crashingSince !== undefined) return;
+    own.crashingSince = this.#add('unsent', actor, [outcome.sends.length - sends.length]);
   }
 
   #addAction({ actor, action, sample }: Move): number {
@@ -151,8 +151,8 @@ export class Schedule {
       const at = own.orphans.findLastIndex(({ job }) => job === action.job);
       const { number, askedBy } = own.orphans.splice(at, 1)[0] as StubTask;
       const index = add('stub', number);
-      const { isPrompt, stubMicrosMax } = this.#attempt.rules.actor(actor);
-      if (isPrompt) this.#constraints.push([askedBy, index, -stubMicrosMax]);
+      const { isTimely, stubMicrosMax } = this.#attempt.rules.actor(actor);
+      if (isTimely) this.#constraints.push([askedBy, index, -stubMicrosMax]);
       return index;
     }
     if (action.kind === 'stub' || action.kind === 'settle') {
@@ -165,7 +165,7 @@ export class Schedule {
     const isStart = action.kind === 'start';
     const index = add(isStart ? 'restart' : action.isPermanent ? 'permanentCrash' : 'crash');
     own.orphans.push(...own.tasks.splice(0).filter(({ hasRun }) => !hasRun));
-    Object.assign(own, { isUp: isStart, dyingSince: undefined });
+    Object.assign(own, { isUp: isStart, crashingSince: undefined });
     if (isStart) this.#restartTimers(actor, action.overdue, index);
     return index;
   }
@@ -208,9 +208,9 @@ export class Schedule {
   /** Returns the position of a copy that can arrive with the next move. It prefers a new one. */
   #pick({ message, isKept }: Extract<Action, { kind: 'deliver' }>): number {
     const link = this.#linkOf(message);
-    const { reorders, loses, isPrompt, microsMax } = message.link;
+    const { reorders, loses, isTimely, microsMax } = message.link;
     const fits = ({ message: other, sentBy }: SentMessage): boolean => {
-      return other === message && !(isPrompt && this.#moves[sentBy]?.at !== this.#now);
+      return other === message && !(isTimely && this.#moves[sentBy]?.at !== this.#now);
     };
     const next = link.sent.findIndex(
       (it, at) => fits(it) && (reorders ? !it.isDelivered : at > link.last),
@@ -224,7 +224,7 @@ export class Schedule {
     // For a queue, the flag says that the delivery has left a duplicate at its head.
     sent.isDelivered = reorders || isKept;
     link.last = at;
-    if (isPrompt) this.#constraints.push([sent.sentBy, this.#moves.length, -microsMax]);
+    if (isTimely) this.#constraints.push([sent.sentBy, this.#moves.length, -microsMax]);
     return at;
   }
 

@@ -135,7 +135,7 @@ export class Transitions {
     const { model, rules } = this.#parts.attempt;
     if (!model.readsClock) return model.readsDown === true;
     return nodes.every(({ local, isDown, timers }) => {
-      return isDown || timers[0]?.wait !== 0 || !rules.actor(local.actor).isPrompt;
+      return isDown || timers[0]?.wait !== 0 || !rules.actor(local.actor).isTimely;
     });
   }
 
@@ -181,7 +181,7 @@ export class Transitions {
     }
   }
 
-  /** Time can pass up to each deadline, as long as nothing is late that `faults` keep prompt. */
+  /** Time can pass up to each deadline, as long as nothing is late that `faults` keep timely. */
   #waitsOf({ nodes }: State): Micros[] {
     const { attempt } = this.#parts;
     const waits = new Set<Micros>(attempt.model.readsClock ? [IDLE_MICROS] : []);
@@ -190,9 +190,9 @@ export class Transitions {
       if (isDown && !this.#parts.nodes.keepsDeadlines(local)) continue;
       for (const { wait } of timers) waits.add(wait);
       if (isDown) continue;
-      if (inbox.some(({ link }) => link.isPrompt && !link.loses)) return [];
-      if (!attempt.rules.actor(local.actor).isPrompt) continue;
-      if (mode === 'dying' || results.length > 0) return [];
+      if (inbox.some(({ link }) => link.isTimely && !link.loses)) return [];
+      if (!attempt.rules.actor(local.actor).isTimely) continue;
+      if (mode === 'crashing' || results.length > 0) return [];
       waitMax = Math.min(waitMax, ...timers.map(({ wait }) => wait));
     }
     return [...waits].filter((it) => it > 0 && it <= waitMax).sort((a, b) => a - b);
