@@ -253,9 +253,14 @@ class Replay {
     for (const message of pending.filter(isPending)) message.arrive();
   }
 
-  /** A message that never arrives can be the cause, so a row before the last move lists them. */
+  /** A slow message can be the cause, so a row before the last move lists those in flight. */
   #listPending(): void {
-    const texts = [...this.#links.values()].flat().filter(isPending).map(textOf);
+    const all = [...this.#links.values()].flat();
+    const newest = Math.max(...all.map(({ id, fate }) => (fate === 'delivered' ? id : -1)));
+    const isSlow = ({ id, sentAt, link }: HeldMessage): boolean => {
+      return id < newest || this.#sim.now - sentAt > link.microsMax;
+    };
+    const texts = all.filter((it) => isPending(it) && isSlow(it)).map(textOf);
     if (this.#next < this.#path.length || texts.length === 0) return;
     this.#sim.narrate('', `still in flight: ${[...new Set(texts)].join('; ')}`);
   }
