@@ -13,8 +13,8 @@ import type { Node, NodeParts, Nodes, PendingTimer } from './nodes.js';
 import type { Sample } from './samples.js';
 
 export type Action =
-  /** `position` counts the earlier messages of the link. `isKept` leaves a duplicate behind. */
-  | { kind: 'deliver'; message: Message; position: number; isKept: boolean }
+  /** `isKept` leaves a duplicate behind. */
+  | { kind: 'deliver'; message: Message; isKept: boolean }
   | Exclude<Input, Message>
   /** The stub of the invoke at this position runs. */
   | { kind: 'stub'; at: number }
@@ -122,12 +122,11 @@ export class Moves {
     for (const [at, message] of inbox.entries()) {
       const { link, from, to: actor } = message;
       if (inbox[first]?.from !== from) first = at;
-      const position = at - first;
-      if (position > 0 && (link.reorders ? inbox[at - 1] === message : !link.loses)) continue;
+      if (at > first && (link.reorders ? inbox[at - 1] === message : !link.loses)) continue;
       // A queue loses the messages that this one passes.
       const start = link.reorders ? at : first;
       const without = inbox.toSpliced(start, at - start + 1);
-      const action = { kind: 'deliver', message, position, isKept: false } as const;
+      const action = { kind: 'deliver', message, isKept: false } as const;
       if (isDown) {
         // A lossy link can lose the message anyway.
         if (!link.loses)

@@ -8,8 +8,8 @@ import type { Node } from './nodes.js';
 /** If the code reads the clock, time can also pass by this much, without any timer. */
 const IDLE_MICROS = 60_000_000;
 
-/** Replies that change no state can answer each other for ever. This many show such a chain. */
-const ECHO_ROUNDS_MAX = 50;
+/** Stateless replies can answer each other for ever. This many new ones suggest that. */
+const ECHOES_MAX = 300;
 
 /**
  * The simulator runs the invariant after steps, and not after a crash or when time passes. Any idle
@@ -157,8 +157,7 @@ export class Transitions {
   /** The nodes that are as in `from` have already sent their echoes. */
   #takeEchoes(from: State | undefined, to: State, trace?: TraceEntry[]): undefined {
     const { nodes, takesEchoes, attempt } = this.#parts;
-    for (let hasNews = takesEchoes, round = 0; hasNews; round++) {
-      if (round > ECHO_ROUNDS_MAX) return void attempt.need({ hasEndlessEchoes: true });
+    for (let hasNews = takesEchoes, count = 0; hasNews; ) {
       hasNews = false;
       for (let actor = 0; actor < to.nodes.length; actor++) {
         const node = to.nodes[actor] as Node;
@@ -170,6 +169,7 @@ export class Transitions {
             const before = to.nodes[message.to] as Node;
             const after = nodes.plus(before, message);
             if (after === before) continue;
+            if (++count > ECHOES_MAX) return void attempt.need({ hasEndlessEchoes: true });
             to.nodes[message.to] = after;
             hasNews ||= message.to <= actor;
             if (trace && trace.at(-1)?.transition !== move) {

@@ -146,8 +146,10 @@ test('model: a long random delay replays, also if it repeats', (t) => {
 });
 
 test('model: replies that never end, and change no state, do not hang the search', (t) => {
-  const reply = x.sendTo(sender, ({ event }: any) => ({ type: 'count', n: (event.n ?? 0) + 1 }));
-  const on = { count: { actions: reply } };
+  const reply = (digit: string) => {
+    return x.sendTo(sender, ({ event }: any) => ({ type: 'count', n: (event.n ?? '') + digit }));
+  };
+  const on = { count: { actions: [reply('0'), reply('1')] } };
   const actors = { a: actor({ entry: send('b', 'count'), on }), b: actor({ on }) };
   const faults = { duplicate: true, reorder: true };
   t.match(explored({ actors, faults }), { verdict: 'inconclusive', reason: /budget/ });
