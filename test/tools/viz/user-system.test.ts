@@ -9,6 +9,7 @@ import { recordRun } from '../../../src/tools/sim/story/recorded-run.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { eventOf, type SystemRequest } from '../../../src/tools/viz/live/system-requests.js';
 import { machineScene } from '../../../src/tools/viz/model/chart-scene.js';
+import { USER_SYSTEM } from '../../../src/tools/viz/model/describer.js';
 import { lastTaken } from '../../../src/tools/viz/model/last-taken.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { nextMessage } from '../../../src/tools/viz/model/message-choice.js';
@@ -168,6 +169,56 @@ function askerSystem(delayMs?: number): System {
     sometimes: { asked: (actors) => actors.helper.context.asked > 0 },
   });
 }
+
+test("each delivery has one arrow, which ends at its time, whatever the search's faults", async (t) => {
+  const system = askerSystem(500);
+  loadSystem('app.ts', system);
+  const seen = { duplicates: 0, overdue: 0 };
+  const check = (player: Playback, name: string) => {
+    const { flights, events } = player.recording;
+    const deliveries = events.flatMap((it) => (it.type === 'deliver' ? [[it.message, it.at]] : []));
+    const arrows = flights.all.filter(({ end }) => end === 'delivered');
+    const ends = arrows.toSorted((a, b) => a.endPosition - b.endPosition);
+    t.same(
+      ends.map((it) => [it.message, it.arrivesAt]),
+      deliveries,
+      name,
+    );
+    seen.duplicates += arrows.length - new Set(arrows.map(({ message }) => message)).size;
+  };
+  for (let seed = 1; seed <= 20; seed++) {
+    const player = new Player({ scenario: SYSTEM.search, seed: String(seed) });
+    for (let ms = 0; ms < 2_000; ms += 20) {
+      player.advance(20_000);
+      const open = player.recording.flights.all.filter(({ end }) => end === undefined);
+      const overdue = open.filter(({ arrivesAt = Infinity }) => arrivesAt < player.time);
+      seen.overdue += overdue.length;
+      if (overdue.some((it) => player.progressOf(it) >= 1))
+        t.fail(`seed ${seed}: drawn as arrived`);
+    }
+    check(player, `seed ${seed}`);
+    const { header, events } = recordRun({ scenario: searchScenario(system), seed });
+    const recorded = new LivePlayer({ title: '', header, now: () => 0 });
+    recorded.addEvents(events, 0);
+    check(recorded, `the recording of seed ${seed}`);
+  }
+  t.ok(seen.duplicates > 0 && seen.overdue > 0, 'the runs have such faults');
+});
+
+test('long names with a common start get different short names', async (t) => {
+  const short = (names: string[]) => names.map((it) => USER_SYSTEM.nameOf(it, names));
+  const regions = ['europe-west', 'america-west', 'america-east'];
+  t.same(short(regions.map((it) => `regional-warehouse-${it}`)), [
+    '…europe-west',
+    '…america-west',
+    '…america-east',
+  ]);
+  t.same(short(['paymentGatewayOneClient', 'paymentGatewayTwoClient']), [
+    '…OneClient',
+    '…TwoClient',
+  ]);
+  t.same(short(['participant-10', 'participant-11']), ['particip…t-10', 'particip…t-11']);
+});
 
 test('each check has a state, and a run without a way to “eventually” is stuck', async (t) => {
   const player = play(askerSystem());

@@ -9,7 +9,7 @@ import { memberOf } from '../../../services/system/addresses.js';
 import { type EventGroup, eventText, groupOf, stateText } from './describe.js';
 import { faultText } from './fault-text.js';
 import { isJobActor, shortName } from './groups.js';
-import { abbreviate, statesText, transitionText } from './system-text.js';
+import { abbreviateAmong, statesText, transitionText } from './system-text.js';
 
 export interface ActorDescriber {
   /** The word for an actor: with its article, and in the plural. */
@@ -20,8 +20,8 @@ export interface ActorDescriber {
   readonly isNarrated: boolean;
   /** Returns the built-in protocol that gives the actor's name and states a meaning, if any. */
   protocolOf(actor: Address): 'raft' | 'mapreduce' | undefined;
-  /** Returns the display name of an actor or a client. */
-  nameOf(name: Address): string;
+  /** Returns the display name of an actor or a client. `names` has all names of the run. */
+  nameOf(name: Address, names: readonly Address[]): string;
   /** Returns the actor that is drawn for an address: the family for a member's. */
   actorOf(address: Address): Address;
   stateText(value: StateValue): string;
@@ -54,7 +54,7 @@ export const USER_SYSTEM: ActorDescriber = {
   timeline: 'steps',
   isNarrated: true,
   protocolOf: () => undefined,
-  nameOf: (name) => abbreviate(name, NAME_CHARS_MAX),
+  nameOf: (name, names) => abbreviateAmong(name, NAME_CHARS_MAX, names),
   actorOf: (address) => memberOf(address)?.family ?? address,
   stateText: statesText,
   eventText: (event) => (event.type === 'transition' ? transitionText(event) : eventText(event)),

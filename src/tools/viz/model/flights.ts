@@ -1,6 +1,7 @@
 /**
  * Tracks each message of a run from its send to its delivery or loss. The simulator reports the
- * arrival time at the send. In a trace, it is known only from the deliver or drop event.
+ * arrival time at the send, but a scenario may hold the message for longer. In a trace, the time is
+ * known only from the deliver or drop event.
  */
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
@@ -21,6 +22,8 @@ export interface Flight {
   readonly sentAt: Micros;
   /** Set for an old message that the network has repeated at `sentAt`. */
   readonly firstSentAt?: Micros;
+  /** True for a duplicate that is known only from its deliver or drop event. */
+  readonly isUnscheduled?: boolean;
   /** The position just after the send event. */
   sentPosition: number;
   /** The arrival time, or undefined while it is unknown. */
@@ -65,6 +68,8 @@ const SEEN_WITHIN_MICROS = 200_000;
 const SEARCH_MAX = 2000;
 
 export class Flights {
+  /** True if the events come from the simulator, which records every outcome after its send. */
+  isComplete = false;
   #all: Flight[] = [];
   /** The messages in flight, by message number. */
   readonly #open = new Map<number, Flight[]>();
@@ -106,7 +111,7 @@ export class Flights {
 
   /** Marks all messages in flight to a dead receiver as lost. */
   receiverDied(name: Address, at: Micros, position: number): void {
-    this.#close(({ to }) => to === name, 'gone', at, position);
+    if (!this.isComplete) this.#close(({ to }) => to === name, 'gone', at, position);
   }
 
   /** Handles a gap in the trace: old messages still in flight get the outcome `not seen`. */
@@ -191,7 +196,7 @@ export class Flights {
     for (let at = first; at < this.#all.length; at++) {
       const flight = this.#flight(at);
       if (flight.sentAt > to || flight.sentPosition > position) break;
-      if ((flight.arrivesAt ?? to) >= from) found.push(flight);
+      if (flight.endPosition > position || (flight.arrivesAt ?? to) >= from) found.push(flight);
     }
     return found;
   }
@@ -213,7 +218,9 @@ export class Flights {
       if (position > length) this.#moveArrival(flight, -micros);
     }
     this.#faults = this.#faults.filter(({ position }) => position <= length);
-    this.#all = this.#all.filter(({ sentPosition }) => sentPosition <= length);
+    this.#all = this.#all.filter(
+      (it) => (it.isUnscheduled ? it.endPosition : it.sentPosition) <= length,
+    );
     this.#open.clear();
     this.#early.clear();
     for (const flight of this.#all) {
@@ -267,7 +274,7 @@ export class Flights {
   #ended(event: Exclude<MessageEvent, { type: 'send' }>, position: number): void {
     const copies = this.#open.get(event.message) ?? [];
     const arrived = copies.findIndex(({ arrivesAt }) => arrivesAt === event.at);
-    const [flight] = copies.splice(Math.max(0, arrived), 1);
+    const [flight = this.#addDuplicate(event.message)] = copies.splice(Math.max(0, arrived), 1);
     if (copies.length === 0) this.#open.delete(event.message);
     if (flight === undefined) {
       if (this.#early.size >= SEARCH_MAX) this.#early.clear();
@@ -276,8 +283,17 @@ export class Flights {
     }
     flight.endPosition = position;
     flight.end = event.type === 'drop' ? event.reason : 'delivered';
-    flight.arrivesAt ??= event.at;
+    flight.arrivesAt = event.at;
     this.#longestMicros = Math.max(this.#longestMicros, event.at - flight.sentAt);
+  }
+
+  /** On threads, an outcome without a flight is no duplicate: its send event may still follow. */
+  #addDuplicate(message: number): Flight | undefined {
+    const first = this.isComplete ? this.find(message, Infinity) : undefined;
+    if (first === undefined) return undefined;
+    const copy = { ...first, isUnscheduled: true };
+    this.#all.splice(this.#all.lastIndexOf(first) + 1, 0, copy);
+    return copy;
   }
 
   #flight(at: number): Flight {
@@ -293,6 +309,17 @@ function bytesOf(text: string): Uint8Array {
 /** True for the messages of elections, which are drawn even under load. */
 export function isRare({ kind, isProbe }: Flight): boolean {
   return isProbe !== true && /Vote|TimeoutNow/.test(kind);
+}
+
+/** A message whose arrival time is unknown is drawn at this fraction of its path. */
+const HELD_PROGRESS = 0.8;
+
+/** Returns the fraction of its path that a message has travelled, from 0 to 1. */
+export function progressAt(flight: Flight, time: Micros, position: number): number {
+  const { sentAt, arrivesAt, endPosition } = flight;
+  if (endPosition <= position) return 1;
+  if (arrivesAt === undefined || arrivesAt < time) return HELD_PROGRESS;
+  return Math.max(0, time - sentAt) / Math.max(1, arrivesAt - sentAt);
 }
 
 /** True if the message was dropped. */

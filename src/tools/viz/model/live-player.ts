@@ -78,6 +78,7 @@ export class LivePlayer extends Playback {
     super();
     this.#options = options;
     this.#isFollowing = options.line !== undefined;
+    this.recording.flights.isComplete = options.header.scenario !== null;
     const { systemActors } = options.header.options;
     if (!Array.isArray(systemActors)) return;
     this.recording.describer = USER_SYSTEM;

@@ -5,7 +5,7 @@
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { TraceHeader } from '../../../runtime/trace/record.js';
 import type { Histories, SimAction } from '../../sim/index.js';
-import { type Flight, isLostAtOnce, LOSS_SHOWN_MICROS } from './flights.js';
+import { type Flight, isLostAtOnce, LOSS_SHOWN_MICROS, progressAt } from './flights.js';
 import type { Mark, MarkKind } from './marks.js';
 import { Recording } from './recording.js';
 
@@ -131,9 +131,8 @@ export abstract class Playback {
 
   /** Returns the fraction of its path that a message has travelled on screen, from 0 to 1. */
   progressOf(flight: Flight): number {
-    const { sentAt, arrivesAt = this.#time + 1 } = flight;
-    const takes = isLostAtOnce(flight) ? LOSS_SHOWN_MICROS : arrivesAt - sentAt;
-    return Math.min(1, Math.max(0, (this.#time - sentAt) / Math.max(1, takes)));
+    if (!isLostAtOnce(flight)) return progressAt(flight, this.#time, this.#position);
+    return Math.min(1, Math.max(0, (this.#time - flight.sentAt) / LOSS_SHOWN_MICROS));
   }
 
   protected show(position: number, time: Micros): void {

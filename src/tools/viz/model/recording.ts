@@ -109,6 +109,7 @@ export class Recording implements Recorder {
   /** Attaches to a simulation, which also supplies payloads, arrival times and snapshots. */
   watch(sim: Simulation): void {
     this.#sim = sim;
+    this.flights.isComplete = true;
     const { isNarrated } = this.describer;
     sim.kernel.narrator = {
       say: (actor, text) => {
@@ -178,7 +179,7 @@ export class Recording implements Recorder {
   }
 
   /** Returns the display name of an actor or a client. */
-  readonly nameOf = (name: Address): string => this.describer.nameOf(name);
+  readonly nameOf = (name: Address): string => this.describer.nameOf(name, this.#names);
 
   record(at: Micros, actor: Address, body: TraceBody): void {
     if (this.isMuted) return;

@@ -79,6 +79,25 @@ export function abbreviate(name: Address, length: number): string {
   return name.length <= length ? name : `${name.slice(0, length - end - 1)}…${name.slice(-end)}`;
 }
 
+/**
+ * Shortens a name so that it differs from the short forms of the `others`. If names would look
+ * alike, their common start is left out instead of their middle.
+ */
+export function abbreviateAmong(name: Address, length: number, others: readonly Address[]): string {
+  if (name.length <= length) return name;
+  const start = name.slice(0, Math.floor(length / 3));
+  const similar = others.filter((it) => it.length > length && it.startsWith(start));
+  const shortForms = new Set(similar.map((it) => abbreviate(it, length)));
+  if (shortForms.size === new Set(similar).size) return abbreviate(name, length);
+  let shared = 0;
+  while (shared < name.length - 1 && similar.every((it) => it[shared] === name[shared])) shared++;
+  // Keep the first word that differs whole, if the names have words.
+  const cut = /^.*[\W_]/s.exec(name.slice(0, shared))?.[0].length ?? shared;
+  if (cut === 0) return abbreviate(name, length);
+  const rests = similar.map((it) => it.slice(cut));
+  return `…${abbreviateAmong(name.slice(cut), length - 1, rests).replace(/^…/, '')}`;
+}
+
 /** Returns an actor's context as bounded data. A sample from a thread already has that form. */
 export function contextData(context: unknown, { isSimulated }: { isSimulated: boolean }): unknown {
   return isSimulated ? readableCopy(context) : context;

@@ -6,7 +6,7 @@ import type { Size } from '../../charts/geometry.js';
 import type { ActorState } from '../model/actor-state.js';
 import { chartColourOf } from '../model/chart-source.js';
 import type { Recording } from '../model/recording.js';
-import { abbreviate, statusText } from '../model/system-text.js';
+import { abbreviateAmong, statusText } from '../model/system-text.js';
 import type { App } from './app.js';
 import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
@@ -72,7 +72,7 @@ export class ActorCard {
       this.#title,
       frame('halo', 3),
       frame('disk', 0),
-      s('text', { y: -3, class: 'name' }, this.#fit(actor, 12)),
+      s('text', { y: -3, class: 'name' }, this.#fit(actor, 12, app.player.recording.actors)),
       this.#state,
       s(
         'g',
@@ -110,10 +110,11 @@ export class ActorCard {
     setText(this.#state, this.#fit(text, STATE_PIXELS));
   }
 
-  #fit(text: string, pixels: number): string {
+  #fit(text: string, pixels: number, others: readonly string[] = []): string {
+    const cut = (length: number): string => abbreviateAmong(text, length, others);
     let length = Math.min(text.length, WIDTH.max);
-    while (length > 2 && textWidth(abbreviate(text, length), pixels) > this.#textWidth) length--;
-    return abbreviate(text, length);
+    while (length > 2 && textWidth(cut(length), pixels) > this.#textWidth) length--;
+    return cut(length);
   }
 }
 

@@ -5,7 +5,7 @@
 
 import type { Micros } from '../../../../actors/ports.js';
 import type { ActorState } from '../model/actor-state.js';
-import { type Flight, isLost, isRare } from '../model/flights.js';
+import { type Flight, isLost, isLostAtOnce, isRare, progressAt } from '../model/flights.js';
 import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
 import { familyOf, ROUTINE } from '../model/message-text.js';
 import { rowLabels } from '../model/row-labels.js';
@@ -270,16 +270,14 @@ export class SpaceTimeView implements View {
   }
 
   #ends({ flight, from, to }: Arrow, { time, position }: App['player']): Ends {
-    const { arrivesAt = time } = flight;
+    const { sentAt, arrivesAt = time } = flight;
     const hasEnded = flight.endPosition <= position;
-    const end = hasEnded ? arrivesAt : Math.min(arrivesAt, time);
-    const takes = arrivesAt - flight.sentAt;
-    const share = Math.min(1, (end - flight.sentAt) / takes);
-    const rows = takes <= 0 ? lostAfter(to - from) : share * (to - from);
+    const isStub = isLostAtOnce(flight) || (flight.end === 'not seen' && arrivesAt <= sentAt);
+    const rows = isStub ? lostAfter(to - from) : progressAt(flight, time, position) * (to - from);
     return {
-      x1: this.#axis.x(flight.sentAt),
+      x1: this.#axis.x(sentAt),
       y1: this.#y(from),
-      x2: takes <= 0 ? this.#axis.x(flight.sentAt) + 6 : this.#axis.x(end),
+      x2: isStub ? this.#axis.x(sentAt) + 6 : this.#axis.x(hasEnded ? arrivesAt : time),
       y2: this.#y(from + rows),
       isLost: hasEnded && isLost(flight),
     };

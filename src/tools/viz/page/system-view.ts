@@ -1,7 +1,13 @@
 /** Switches the page to the layout for a user's system, and lists each actor's context. */
 
 import { chartColourOf } from '../model/chart-source.js';
-import { contextData, fieldsOf, memberFieldsOf, statusText } from '../model/system-text.js';
+import {
+  abbreviateAmong,
+  contextData,
+  fieldsOf,
+  memberFieldsOf,
+  statusText,
+} from '../model/system-text.js';
 import type { App, View } from './app.js';
 import { termColour } from './colours.js';
 import { button, byId, fieldElement, h, set } from './dom.js';
@@ -9,6 +15,7 @@ import { presentationOf } from './presentation.js';
 
 /** With more actors, the cluster takes the whole height of the window. */
 const FEW_ACTORS_MAX = 5;
+const NAME_CHARS_MAX = 16;
 
 export class SystemView implements View {
   readonly #rows = h('tbody');
@@ -62,11 +69,12 @@ export class SystemView implements View {
     const key = JSON.stringify(rows);
     if (key === this.#drawn) return;
     this.#drawn = key;
+    const nameOf = (actor: string) => abbreviateAmong(actor, NAME_CHARS_MAX, recording.actors);
     const lines = rows.map(({ actor, style, mood, text, fields }) =>
       h(
         'tr',
         { class: mood, style },
-        h('th', { scope: 'row', title: actor }, actor),
+        h('th', { scope: 'row', title: actor }, nameOf(actor)),
         h('td', {}, h('b', {}, text), ...fields.map(fieldElement)),
       ),
     );
