@@ -83,17 +83,22 @@ export default function runSeed(
   if (explain === undefined || failure === undefined || failure.invariant === 'determinism')
     return outcome;
   const startedMs = threadMs();
-  const { path: _, ...usual } = task;
+  const { path, ...usual } = task;
   const original = { ...usual, scenario: loaded ?? scenario, nodes, crc: crc32 };
   const shrunk = explain === 'shrunk' ? shrink(original, loaded?.shrinkEventsMax) : undefined;
   const options = { ...original, ...shrunk?.options };
   const story = storyOf(options, { ...loaded?.storyStyle, lineChars });
+  const recording = (): string => {
+    const { header, events } = recordRun(options);
+    // A path of the exhaustive search decides everything, so its run has no seed.
+    return textOf({ header: path === undefined ? header : { ...header, seed: null }, events });
+  };
   const explanation = story && {
     task: { ...task, scenario, nodes, ...shrunk?.options },
     shrunk,
     story,
     threadMs: threadMs() - startedMs,
-    recording: loaded || failure.invariant === 'exception' ? textOf(recordRun(options)) : undefined,
+    recording: loaded || failure.invariant === 'exception' ? recording() : undefined,
   };
   return { ...outcome, explanation };
 }

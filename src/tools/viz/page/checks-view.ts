@@ -27,7 +27,7 @@ export function checksView(cluster: HTMLElement): View {
       list.replaceChildren(...(states ?? []).map(itemOf));
       const stuck = states?.find(({ status }) => status === 'stuck');
       banner.hidden = stuck === undefined;
-      const reason = 'No message, timer or invoke is left, and “eventually” is false:';
+      const reason = 'No message, timer or invoke is left:';
       const words = [
         h('b', {}, 'The run is stuck.'),
         reason,

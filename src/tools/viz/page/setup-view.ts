@@ -215,7 +215,8 @@ async function loadTrace(app: App, file: File): Promise<void> {
 /** Shows the end of the run that `conclave sim --shrink` has embedded in this file. */
 export function showEmbeddedTrace(app: App, text: string): void {
   const { header, events } = readTrace(text.split('\n'));
-  const title = `${header.scenario} · seed ${header.seed} · shrunk`;
+  const origin = header.seed === null ? 'exhaustive search' : `seed ${header.seed} · shrunk`;
+  const title = `${header.scenario} · ${origin}`;
   const player = new LivePlayer({ title, header, now: () => performance.now() });
   player.addEvents(events, 0);
   player.toEnd();

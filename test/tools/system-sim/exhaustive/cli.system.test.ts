@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -48,7 +48,8 @@ test('exhaustive: a finding that the seeds miss fails the command, and its path 
   const failure = { seed: null, scenario: file, invariant: 'invariant', detail: 'c won' };
   t.match(report, { seeds: 0, failures: [failure], exhaustive: { verdict: 'failed' } });
   const [{ path, link }] = report.failures;
-  t.ok(existsSync(fileURLToPath(link)));
+  const page = readFileSync(fileURLToPath(link), 'utf8');
+  t.ok(/id="trace">[^\n]*"seed":null/.test(page), "the page's trace names no seed");
   t.match(await sim('--path', path, '--trace', `${file}.jsonl`), { code: 1, stdout: 'c won' });
   t.match(readFileSync(`${file}.jsonl`, 'utf8'), '"violation"');
   writeFileSync(file, race(''));
