@@ -6,8 +6,12 @@ export const ASSET =
 /** Only a bundler can extract the script of such a file. */
 export const COMPONENT_FILE = /\.(vue|svelte)$/;
 
+let isDrawing = false;
+
 /** True in a thread that loads a module only to draw its machines. */
-export let isDrawing = false;
+export function loadsForDrawing(): boolean {
+  return isDrawing;
+}
 
 /**
  * Makes each such import in this thread return its specifier. This is only for drawing a machine:

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { isModuleNamespaceObject } from 'node:util/types';
 import { createJiti, type Jiti, type JitiOptions } from 'jiti';
 import { localPath } from '../support/user-module.js';
-import { isDrawing, isIgnoredAsset } from './assets.js';
+import { isIgnoredAsset, loadsForDrawing } from './assets.js';
 import { compiledFiles } from './compiled.js';
 import { importInOrder } from './import-order.js';
 import { IMPORT_NAMES } from './syntax.js';
@@ -35,6 +35,7 @@ export function jitiFor(path: string): Jiti {
     virtualModules: { [WRAPPER]: wrapLoaders },
     transform: (input) => {
       const { filename, source } = input;
+      const isDrawing = loadsForDrawing();
       const key = `${filename} ${input.async} ${isDrawing}`;
       // The caller's own plugins must run each time, and their result is not the module's code.
       const isCached = input.babel?.['plugins'] === undefined;
