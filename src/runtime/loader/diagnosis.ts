@@ -37,6 +37,16 @@ export function firstUserFrame(stack: string): SourceLine | undefined {
   return frames.find(({ path, line }) => !isLibrary(path) && line > 0 && existsSync(path));
 }
 
+/**
+ * Whether a user's code threw the error while Node.js loaded it. Only the calls above the loader
+ * count: the stack of a parse error starts with a position too, and ends with the importer's calls.
+ */
+export function isThrownByModule(stack: string): boolean {
+  const [aboveLoader = ''] = stack.split(/^ +at .*node:internal\/modules\//m);
+  const calls = aboveLoader.split('\n').filter((line) => /^ +at /.test(line));
+  return firstUserFrame(calls.join('\n')) !== undefined;
+}
+
 /** Node.js gives no position for a pending `await`, or an ES module's syntax or import error. */
 function linesInSources(entry: string, { type, stack }: LoadFailure): SourceLine[] {
   const find = (linesOf: (file: SourceFile) => number[]): SourceLine[] => {

@@ -30,8 +30,8 @@ export async function importOrCompile(url: string): Promise<UserModule> {
     const isRefused = error instanceof SyntaxError || /^ERR_/.test(codeOf(error) ?? '');
     if (path === undefined || !isRefused) throw error;
     // The module's own code can throw such errors too, for example from `JSON.parse`.
-    const { firstUserFrame } = await import('./diagnosis.js');
-    if (firstUserFrame(String(Object(error).stack)) !== undefined) throw error;
+    const { isThrownByModule } = await import('./diagnosis.js');
+    if (isThrownByModule(String(Object(error).stack))) throw error;
     return compileAfterFailure(path, error);
   }
 }

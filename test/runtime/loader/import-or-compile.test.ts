@@ -1,0 +1,39 @@
+/** Each line of Node.js refuses other files, with other errors, so CI repeats this on several. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { test } from 'tap';
+import { importOrCompile } from '../../../src/runtime/loader/load.js';
+
+const load = (...path: string[]) => importOrCompile(pathToFileURL(join(...path)).href);
+
+test('TypeScript that Node.js cannot strip is compiled', async (t) => {
+  const entries = {
+    'enum.mts': 'enum N { One = 1 } export const n: number = N.One;',
+    'property.mts': 'class A { constructor(public n: number) {} } export const { n } = new A(1);',
+    'type.mts': "import { N } from './types.mts'; export const n: N = 1;",
+    'in-commonjs.ts': 'export const n: number = 1;',
+  };
+  const others = { 'types.mts': 'export type N = 1;', 'package.json': '{"type":"commonjs"}' };
+  const folder = t.testdir({ ...entries, ...others });
+  for (const name of Object.keys(entries)) t.equal((await load(folder, name)).named('n'), 1, name);
+});
+
+test('a module in UTF-16 is refused with the name of its encoding, in each format', async (t) => {
+  const names = ['a.mjs', 'a.cjs', 'a.js', 'a.ts'];
+  const bytes = Buffer.from('\ufeffconst n = 1;\r\n', 'utf16le');
+  const files = Object.fromEntries(names.map((it) => [it, bytes]));
+  const folder = t.testdir({ ...files, 'package.json': '{}' });
+  for (const name of names) await t.rejects(load(folder, name), /is encoded as UTF-16LE/, name);
+});
+
+test('a module that throws a SyntaxError runs once', async (t) => {
+  const folder = t.testdir({
+    'a.cjs': `require('node:fs').appendFileSync(__dirname + '/runs', 'x');
+      JSON.parse('{');
+      require('./later.ts');`,
+    'later.ts': '',
+  });
+  await t.rejects(load(folder, 'a.cjs'), /JSON/);
+  t.equal(readFileSync(join(folder, 'runs'), 'utf8'), 'x');
+});
