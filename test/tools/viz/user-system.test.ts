@@ -193,8 +193,9 @@ test("each delivery has one arrow, which ends at its time, whatever the search's
       const open = player.recording.flights.all.filter(({ end }) => end === undefined);
       const overdue = open.filter(({ arrivesAt = Infinity }) => arrivesAt < player.time);
       seen.overdue += overdue.length;
-      if (overdue.some((it) => player.progressOf(it) >= 1))
-        t.fail(`seed ${seed}: drawn as arrived`);
+      const shown = player.flightsShown(100);
+      const wrong = overdue.filter((it) => !shown.includes(it) || player.progressOf(it) >= 1);
+      if (wrong.length > 0) t.fail(`seed ${seed}: a late message is not drawn in flight`);
     }
     check(player, `seed ${seed}`);
     const { header, events } = recordRun({ scenario: searchScenario(system), seed });

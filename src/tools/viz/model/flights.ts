@@ -177,8 +177,9 @@ export class Flights {
   /** Returns the messages in flight at the position and those just lost, newest first. */
   inFlightAt(position: number, time: Micros, limit: number): Flight[] {
     const found: Flight[] = [];
+    const earliest = this.#earliestSend(time);
     for (const flight of this.sentBefore(position, Infinity)) {
-      if (found.length >= limit || flight.sentAt < time - this.#longestMicros) break;
+      if (found.length >= limit || flight.sentAt < earliest) break;
       const isLost = flight.end === 'loss' || flight.end === 'cut';
       const isShown = isLost && isLostAtOnce(flight) && time < flight.sentAt + LOSS_SHOWN_MICROS;
       if (!this.hasEnded(flight, position) || isShown) found.push(flight);
@@ -188,10 +189,8 @@ export class Flights {
 
   /** Returns the messages that were in flight at any time in `from … to`, oldest first. */
   between(from: Micros, to: Micros, position: number): Flight[] {
-    const first = countWhile(
-      this.#all.length,
-      (at) => this.#flight(at).sentAt < from - this.#longestMicros,
-    );
+    const earliest = this.#earliestSend(from);
+    const first = countWhile(this.#all.length, (at) => this.#flight(at).sentAt < earliest);
     const found: Flight[] = [];
     for (let at = first; at < this.#all.length; at++) {
       const flight = this.#flight(at);
@@ -229,6 +228,13 @@ export class Flights {
       flight.end = undefined;
       getOrAdd(this.#open, flight.message, () => []).push(flight);
     }
+  }
+
+  /** No message that is in flight at `time` was sent before the result. */
+  #earliestSend(time: Micros): Micros {
+    // On threads, an old message without an outcome has only lost its event.
+    const [oldest] = this.isComplete ? this.#open.values() : [];
+    return Math.min(time - this.#longestMicros, oldest?.[0]?.sentAt ?? Infinity);
   }
 
   #moveArrival(flight: Flight, micros: Micros): void {
