@@ -1,6 +1,7 @@
 /**
- * Runs `conclave sim` for the playground. A separate process gives the same result as that command,
- * with the module's real imports, and the next save can end it at any point.
+ * Runs the seeds of `conclave sim` for the playground. A separate process gives the same result as
+ * that command, with the module's real imports, and the next save can end it at any point. The
+ * exhaustive search is left out, because it would add seconds to each save.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -71,7 +72,7 @@ async function runSim(file: string, signal: AbortSignal): Promise<SimReport> {
   const folder = await mkdtemp(join(tmpdir(), 'conclave-playground-'));
   try {
     signal.throwIfAborted();
-    const child = spawn(process.execPath, [MAIN, 'sim', '--json', '--', file], {
+    const child = spawn(process.execPath, [MAIN, 'sim', '--json', '--no-exhaustive', '--', file], {
       env: { ...process.env, TMPDIR: folder, TEMP: folder },
       stdio: ['ignore', 'pipe', 'ignore'],
     });

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { type Test, test } from 'tap';
+import type { Output } from '../../../../src/tools/cli/output.js';
+import { BackgroundSearch } from '../../../../src/tools/cli/viz/background-search.js';
 import { ROOT } from '../../../docs/documents.js';
 import { conclaveHere } from '../../cli/in-process.js';
 import { projectWith } from '../../cli/user-project.js';
@@ -55,6 +57,14 @@ test('exhaustive: a finding that the seeds miss fails the command, and its path 
   writeFileSync(file, race(''));
   t.match(await sim('--path', path), { code: 0, stdout: 'no check failed' });
   t.match(await sim('--path', 'm0.1.7'), { code: 2, stderr: /does not fit.*without --path/ });
+});
+
+test("exhaustive: the playground's search on each save runs only the seeds", async (t) => {
+  const { file } = simOf(t, race("invariant: ({ a }) => !a.matches('c') || 'c won'"));
+  const search = new BackgroundSearch(file, { note() {} } as unknown as Output);
+  t.teardown(() => search.stop());
+  const result = await new Promise((resolve) => search.start(resolve));
+  t.match(result, { type: 'passed', text: 'No violation in 1,000 runs.' });
 });
 
 test('exhaustive: the flags select the phases, and the JSON keeps its fields', async (t) => {
