@@ -48,6 +48,10 @@ export async function openPage(t: Test, browser: Browser, address = PAGE): Promi
   });
   await page.goto(address);
   await page.waitForSelector('html[data-ready=true]', { state: 'attached' });
+  // A rule with an id overrides the `hidden` attribute.
+  const shown: string[] = await page.evaluate(`[...document.querySelectorAll('[hidden]')]
+    .filter((it) => it.checkVisibility()).map((it) => it.outerHTML.slice(0, 60))`);
+  for (const element of shown) t.fail(`a hidden element is shown: ${element}`);
   return page;
 }
 

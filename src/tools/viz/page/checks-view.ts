@@ -11,7 +11,7 @@ const WORDS: Readonly<Record<CheckState['status'], string>> = {
 };
 
 export function checksView(cluster: HTMLElement): View {
-  const list = h('ul', { id: 'checks', 'aria-label': 'Checks', hidden: true });
+  const list = h('ul', { id: 'checks', class: 'checks', 'aria-label': 'Checks', hidden: true });
   const banner = h('section', { id: 'stuck', class: 'broken', role: 'alert', hidden: true });
   cluster.prepend(list);
   cluster.append(banner);
