@@ -30,17 +30,22 @@ test('shared threads: a long script deposes no neighbour', async (t) => {
   const client = new WireClient(port);
   t.teardown(() => client.close());
   /** The status lacks the groups that are too busy to answer. */
-  const termOf2 = async (): Promise<number> => {
-    let term = 0;
+  const leaderOf2 = async (): Promise<{ leader: string; term: number }> => {
+    let found = { leader: '', term: 0 };
     await until(async () => {
       const { groups } = JSON.parse(String(await ask(port, 'CONCLAVE.ADMIN', 'status')));
-      term = groups.find(({ group }: { group: number }) => group === 2)?.term ?? 0;
+      const { leader, term } = groups.find(({ group }: { group: number }) => group === 2) ?? {};
+      found = { leader, term };
       return term > 0;
     });
-    return term;
+    return found;
   };
   await ask(port, 'SET', KEY_OF_2, 'before');
-  const term = await termOf2();
+  // Leader balancing would move this leader if its server came to lead the other group too.
+  // It leaves a leader that an operator has chosen.
+  const { leader } = await leaderOf2();
+  t.notOk((await ask(port, 'CONCLAVE.ADMIN', 'transfer', '2', leader)) instanceof Error);
+  const before = await leaderOf2();
 
   // One transaction blocks each server's thread for all of its scripts.
   const started = performance.now();
@@ -53,7 +58,7 @@ test('shared threads: a long script deposes no neighbour', async (t) => {
   await ask(port, 'SET', KEY_OF_2, 'awake');
   await client.ask('EXEC');
   for (const server of servers) await ask(server.port, 'SET', KEY_OF_2, 'after');
-  t.equal(await termOf2(), term);
+  t.same(await leaderOf2(), before);
 });
 
 test('shared threads: a short script deposes no sleeping neighbour', async (t) => {
