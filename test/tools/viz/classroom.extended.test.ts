@@ -89,7 +89,7 @@ test('violation: the invariant has a name, and both entries are marked', inChrom
   await page.locator('.log-cells .broken[data-actor="n5"][data-index="2"]').waitFor();
   t.same(await page.locator('.node.broken').count(), 2);
   await page.keyboard.press('Home');
-  await page.locator('section.broken').waitFor({ state: 'hidden' });
+  await page.locator('#broken').waitFor({ state: 'hidden' });
 });
 
 test(
