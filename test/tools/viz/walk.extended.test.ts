@@ -86,7 +86,7 @@ test('walkthrough: by keyboard', inChromium, async (t) => {
     await page.locator('#story-next:focus').waitFor();
     await press('Enter');
   }
-  await page.locator('.broken b').waitFor();
+  await page.locator('#broken b').waitFor();
   await press('1', '.', ',', 's');
   await isSeenByOthers(t, page);
 });
