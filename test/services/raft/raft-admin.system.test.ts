@@ -1,15 +1,6 @@
 import { test } from 'tap';
 import { RaftCluster } from '../../../src/entry/lazy.js';
-import { PATIENT } from './raft-systems.js';
-
-/** This node leads in that term, so any later leader has a different term. */
-async function leaderOf(raft: RaftCluster): Promise<{ old: string; term: number }> {
-  for (;;) {
-    const old = await raft.leader();
-    const { isLeader, term } = await raft.getState(old);
-    if (isLeader) return { old, term };
-  }
-}
+import { currentLeader, PATIENT } from './raft-systems.js';
 
 test('raft on threads: admin commands that are sent during an election complete', async (t) => {
   const raft = await RaftCluster.start({ nodes: 3, memory: true, ...PATIENT });
@@ -22,7 +13,7 @@ test('raft on threads: admin commands that are sent during an election complete'
     ['n2', 'n3', 'n4'],
   ];
   for (const voters of memberships) {
-    const { old, term } = await leaderOf(raft);
+    const { node: old, term } = await currentLeader(raft);
     // The leader receives no messages, so it steps down.
     for (const node of raft.nodes) if (node !== old) raft.network.cut(node, old);
     const leader = await raft.leader({ newerThan: term });

@@ -6,11 +6,12 @@ import type { SumReport } from '../../fixtures/sum-service.js';
 import {
   bytesOf,
   commandsOf,
+  currentLeader,
+  NO_ELECTION_TIMEOUT,
   others,
   PATIENT,
   system,
   textOf,
-  whileLeading,
 } from './raft-systems.js';
 
 file.setTimeout(0);
@@ -35,16 +36,25 @@ test('raft on threads: a leader is elected, and all nodes apply the same command
   t.equal(new Set(indices).size, wanted.length, 'each has an index of its own');
   const read = await raft.readIndex();
   t.ok(read.index >= Math.max(...indices), 'a read sees all that was submitted before it');
-  await whileLeading(raft, async (leader) => {
-    const [follower] = others(raft, leader) as [string];
-    const refused = await raft.start(follower, 'x');
-    return () => t.match(refused, { isLeader: false, error: 'notLeader', leader });
-  }).then((check) => check());
   await raft.submit('the last');
   const logs = await Promise.all(raft.nodes.map((node) => commandsOf(raft, node, 'the last')));
   const [first = []] = logs;
-  t.same([...first].filter((command) => command !== 'x').sort(), [...wanted, 'the last'].sort());
+  t.same([...first].sort(), [...wanted, 'the last'].sort());
   for (const log of logs) t.same(log, first, 'in one order');
+});
+
+test('raft on threads: a follower refuses a command, and names the leader', async (t) => {
+  const raft = await system(t, { nodes: 3, ...NO_ELECTION_TIMEOUT });
+  await raft.submit('first');
+  const leader = await raft.leader();
+  for (const follower of others(raft, leader)) {
+    // A follower learns the leader's name from the leader's first message.
+    await commandsOf(raft, follower, 'first');
+    const refused = await raft.start(follower, 'refused');
+    t.match(refused, { isLeader: false, error: 'notLeader', leader }, follower);
+  }
+  await raft.submit('last');
+  t.same(await commandsOf(raft, leader, 'last'), ['first', 'last']);
 });
 
 test('raft on threads: acknowledged commands survive kills of all nodes under load', async (t) => {
@@ -95,8 +105,7 @@ test('raft on threads: acknowledged commands survive kills of all nodes under lo
 test('raft on threads: a leader cut off with a minority commits nothing', async (t) => {
   const raft = await five;
   for (;;) {
-    const old = await raft.leader();
-    const { term } = await raft.getState(old);
+    const { node: old, term } = await currentLeader(raft);
     const [friend, ...majority] = others(raft, old) as [string, ...string[]];
     raft.network.partition([[old, friend], majority]);
     const placed = await raft.start(old, 'of the minority');
@@ -119,8 +128,7 @@ test('raft on threads: a leader cut off with a minority commits nothing', async 
 test('raft on threads: a leader that cannot receive, or cannot send, is replaced', async (t) => {
   const raft = await five;
   for (const direction of ['in', 'out'] as const) {
-    const old = await raft.leader();
-    const { term } = await raft.getState(old);
+    const { node: old, term } = await currentLeader(raft);
     for (const other of others(raft, old)) {
       if (direction === 'in') raft.network.cut(other, old);
       else raft.network.cut(old, other);
@@ -135,8 +143,7 @@ test('raft on threads: a leader that cannot receive, or cannot send, is replaced
 
 test('raft on threads: a paused leader is replaced, and then becomes a follower', async (t) => {
   const raft = await five;
-  const old = await raft.leader();
-  const { term } = await raft.getState(old);
+  const { node: old, term } = await currentLeader(raft);
   await raft.pause(old);
   t.not(await raft.leader({ newerThan: term }), old, 'another leads');
   await raft.submit('meanwhile');
@@ -149,13 +156,14 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
   const raft = await system(t, { nodes: 3, dataDir });
   await Promise.all(Array.from({ length: 100 }, (_, i) => raft.submit(`${i}`)));
   const { index } = await raft.submit('last');
-  const sizes = await Promise.all(raft.nodes.map((node) => raft.persistBytes(node)));
+  // A follower that lags would have a short log, or receive the leader's snapshot.
+  for (const node of raft.nodes) await commandsOf(raft, node, 'last');
   for (const node of raft.nodes) {
-    for await (const item of raft.applied(node)) if (item.index === index) break;
+    const bytesBefore = await raft.persistBytes(node);
     await raft.snapshot(node, index, bytesOf(`state of ${index}`));
     const { snapshotIndex, firstIndex, persistBytes } = await raft.status(node);
     t.same([snapshotIndex, firstIndex], [index, index + 1], node);
-    t.ok(persistBytes < Math.min(...sizes), 'the log has become smaller');
+    t.ok(persistBytes < bytesBefore, 'the log has become smaller');
   }
   const [node] = raft.nodes as [string];
   await t.rejects(raft.snapshot(node, index + 1000, bytesOf('?')), { code: 'USAGE' });

@@ -8,6 +8,12 @@ import { RaftCluster, type RaftClusterOptions } from '../../../src/services/raft
  */
 export const PATIENT = { timeoutMs: 600_000 } as const;
 
+/**
+ * On a busy machine a follower's election timeout can expire at any time, and the follower then
+ * forgets its leader. With these options none expires. The first election does not wait for one.
+ */
+export const NO_ELECTION_TIMEOUT = { electionMs: [600_000, 1_200_000], heartbeatMs: 50 } as const;
+
 /** Starts a system, which is closed when the test ends. */
 export async function system(t: Test, options: RaftClusterOptions): Promise<RaftCluster> {
   const raft = await RaftCluster.start({ network: { seed: 1 }, ...PATIENT, ...options });
@@ -40,18 +46,13 @@ export function others(raft: RaftCluster, ...without: readonly string[]): string
 }
 
 /**
- * Makes an observation while one node stays leader. On a busy machine the leader may change at any
- * time, and then the observation is repeated.
+ * The leader and the term that it leads. On a busy machine the leader can change between two calls,
+ * so the term comes from the same reply in which the node says that it leads.
  */
-export async function whileLeading<Seen>(
-  raft: RaftCluster,
-  look: (leader: string) => Promise<Seen>,
-): Promise<Seen> {
+export async function currentLeader(raft: RaftCluster): Promise<{ node: string; term: number }> {
   for (;;) {
-    const leader = await raft.leader();
-    const before = await raft.getState(leader);
-    const seen = await look(leader);
-    const after = await raft.getState(leader);
-    if (before.isLeader && after.isLeader && after.term === before.term) return seen;
+    const node = await raft.leader();
+    const { isLeader, term } = await raft.getState(node);
+    if (isLeader) return { node, term };
   }
 }
