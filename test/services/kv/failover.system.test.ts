@@ -2,6 +2,7 @@
 import { t as file, test } from 'tap';
 import { startStore } from '../../../src/services/kv/start-store.js';
 import { RaftCluster } from '../../../src/services/raft/index.js';
+import { currentLeader } from '../raft/raft-systems.js';
 
 file.setTimeout(120_000);
 
@@ -58,14 +59,13 @@ test('leases: a leader that was paused and replaced serves no read', async (t) =
   const raft = await RaftCluster.start({ nodes: 3, options: { leaseReads: true } });
   t.teardown(() => raft.close());
   await raft.readIndex();
-  const old = await raft.leader();
-  const { currentTerm } = await raft.status(old);
+  const { node: old, term } = await currentLeader(raft);
   // The old leader must not learn of the new term from a message.
   raft.network.disconnect(old);
   await raft.pause(old);
   // This read waits in the old leader's mailbox.
   const read = raft.readIndex({ timeoutMs });
-  await raft.leader({ newerThan: currentTerm });
+  await raft.leader({ newerThan: term });
   await raft.resume(old);
   t.not((await read).node, old);
 });

@@ -158,12 +158,12 @@ test('raft on threads: snapshots shorten the log; nodes restart from them and ar
   const { index } = await raft.submit('last');
   // A follower that lags would have a short log, or receive the leader's snapshot.
   for (const node of raft.nodes) await commandsOf(raft, node, 'last');
+  const sizes = await Promise.all(raft.nodes.map((node) => raft.persistBytes(node)));
   for (const node of raft.nodes) {
-    const bytesBefore = await raft.persistBytes(node);
     await raft.snapshot(node, index, bytesOf(`state of ${index}`));
     const { snapshotIndex, firstIndex, persistBytes } = await raft.status(node);
     t.same([snapshotIndex, firstIndex], [index, index + 1], node);
-    t.ok(persistBytes < bytesBefore, 'the log has become smaller');
+    t.ok(persistBytes < Math.min(...sizes), 'the log has become smaller');
   }
   const [node] = raft.nodes as [string];
   await t.rejects(raft.snapshot(node, index + 1000, bytesOf('?')), { code: 'USAGE' });

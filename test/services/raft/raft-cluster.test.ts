@@ -1,12 +1,12 @@
 import { test } from 'tap';
-import { commandsOf, system } from './raft-systems.js';
+import { commandsOf, currentLeader, system } from './raft-systems.js';
 
 test('raft on threads: a killed leader is replaced, and catches up after a restart', async (t) => {
   const raft = await system(t, { nodes: 3, dataDir: t.testdir() });
   await raft.submit('before');
-  const first = await raft.leader();
-  const { term } = await raft.getState(first);
-  await raft.kill(raft.leader());
+  const { node: first, term } = await currentLeader(raft);
+  // `kill` also accepts the promise of a name.
+  await raft.kill(Promise.resolve(first));
   t.notOk(raft.isAlive(first));
   await t.rejects(raft.getState(first), { code: 'ACTOR_FAILED' });
   const second = await raft.leader({ newerThan: term });
