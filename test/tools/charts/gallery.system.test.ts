@@ -6,7 +6,7 @@ import tap, { type Test, test } from 'tap';
 import { raftMachine } from '../../../machines/raft/machine.js';
 import { chartModel, toGallery } from '../../../src/tools/charts/index.js';
 import { runHere } from '../cli/in-process.js';
-import { inChromium, openBrowser, waitUntil } from '../viz/chromium.js';
+import { inChromium, openBrowser, reload, waitUntil } from '../viz/chromium.js';
 import { click, isInView } from '../viz/controls.js';
 import { MARKUP, odd } from './sample-machines.js';
 
@@ -141,7 +141,7 @@ test('gallery: a reload keeps the view, and the playground link works', inChromi
   await page.locator(`#task ${FULL_VIEW}`).waitFor();
   await click(page, 'Zoom the chart in');
   const before = await boxOf(page);
-  await page.reload();
+  await reload(page);
   t.same(await boxOf(page), before);
   await page.getByRole('link', { name: 'Playground' }).click();
   await page.locator('svg.cluster').waitFor();

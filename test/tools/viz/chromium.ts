@@ -62,6 +62,16 @@ export const waitUntil = (page: Page, condition: string) =>
     else requestAnimationFrame(() => check(resolve));
   })`);
 
+/**
+ * Reloads the page as F5 does. Chromium can acknowledge a key press before its browser process has
+ * received the address that the key's handler set, and would then reload the previous address. The
+ * reply to `evaluate` arrives after that address.
+ */
+export async function reload(page: Page): Promise<void> {
+  await page.evaluate('location.href');
+  await page.reload();
+}
+
 function find(): string | undefined {
   for (const name of NAMES) {
     for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {

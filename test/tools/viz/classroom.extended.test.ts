@@ -1,7 +1,7 @@
 /** Regression tests for using the visualizer with mouse and keyboard. */
 import type { Browser, Page } from 'playwright-core';
 import tap, { type Test, test } from 'tap';
-import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, reload, waitUntil } from './chromium.js';
 import { clickInMenu } from './controls.js';
 
 let browser: Promise<Browser> | undefined;
@@ -140,7 +140,7 @@ test('share: a link opens at the same moment, with the same selection', inChromi
   await other.locator('#tab-state[aria-selected="true"]').waitFor();
 
   await page.goto(`${PAGE}#story=figure-8`);
-  await page.reload();
+  await reload(page);
   await page.locator('#story-next').click();
   await page.locator('.story .source', { hasText: 'part 2 of' }).waitFor();
   await clickInMenu(page, 'Share');

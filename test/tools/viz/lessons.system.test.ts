@@ -5,7 +5,7 @@ import { basics } from '../../../src/tools/viz/stories/basics.js';
 import { storiesOf } from '../../../src/tools/viz/stories/index.js';
 import { LEVELS } from '../../../src/tools/viz/stories/levels.js';
 import { firstOrAll, HAS_REPEATS, scaledTest, test } from '../../repeats.js';
-import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
+import { inChromium, openBrowser, openPage, PAGE, reload } from './chromium.js';
 import { advance, click } from './controls.js';
 
 let browser: Promise<Browser> | undefined;
@@ -97,7 +97,7 @@ test('the key/value tab puts and gets, and marks an outdated copy', inChromium, 
   await request('put', 'put color=<b>red: done');
   await request('get', 'get color: "<b>red"');
   await page.keyboard.press('s');
-  await page.reload();
+  await reload(page);
   await page.locator('.store .differs', { hasText: 'blue' }).waitFor();
   t.equal(await page.locator('.store td', { hasText: '<b>red' }).count(), 2);
   await click(page, 'Raft roles');
@@ -144,7 +144,7 @@ test('a level keeps its message faults through a link and an undo', inChromium, 
   for (const key of 'ndnw') await page.keyboard.press(key);
   await advance(page, 500);
   await page.keyboard.press('s');
-  await page.reload();
+  await reload(page);
   await page.locator('.cluster .message').last().click();
   await click(page, 'drop');
   const expected = ['jump', 'dropMessage', 'delayMessage', 'dropMessage'];

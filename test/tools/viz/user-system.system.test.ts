@@ -7,7 +7,7 @@ import { ROOT } from '../../docs/documents.js';
 import { HAS_REPEATS, scaledTest, test } from '../../repeats.js';
 import { conclave } from '../cli/child.js';
 import { AWKWARD_SYSTEM, BROKEN_SYSTEM } from './awkward-system.js';
-import { inChromium, openBrowser, openPage } from './chromium.js';
+import { inChromium, openBrowser, openPage, reload } from './chromium.js';
 import { advance, click } from './controls.js';
 import { project, serve, shows } from './served-system.js';
 
@@ -130,7 +130,7 @@ test(
       AWKWARD_SYSTEM,
     );
     await checkViews(t, page);
-    await page.reload();
+    await reload(page);
     await killAndHeal(page);
     await click(page, 'Replay');
     await page.evaluate(

@@ -8,7 +8,7 @@ import { stream } from '../../../../src/runtime/random/prng.js';
 import { PHRASE_SIZE } from '../../../../src/tools/charts/overview-boxes.js';
 import { ROOT } from '../../../docs/documents.js';
 import { projectWith } from '../../cli/user-project.js';
-import { inChromium, openBrowser } from '../chromium.js';
+import { inChromium, openBrowser, reload } from '../chromium.js';
 import { editorOf, exportPlayer, openPlayer, press, submit } from './controls.js';
 import { counter, shop } from './machines.js';
 import { after, type Move, movesOf, type Reference, started } from './reference.js';
@@ -134,7 +134,7 @@ async function walk(t: Test, page: Page, machine: AnyStateMachine, steps: number
   }
   const seen = await page.evaluate(`(${PLAY})(${JSON.stringify(pressed)})`);
   t.strictSame(seen, expected, `seed ${SEED}`);
-  await page.reload();
+  await reload(page);
   await page.locator('.active[data-state]').first().waitFor();
   t.strictSame(await page.evaluate(DISPLAY), displayOf(now), 'the link gives the same state');
   return new Set(pressed.map((it) => it.label)).size;
@@ -172,7 +172,7 @@ test('the player', inChromium, async (t) => {
   const page = await openPlayer(t, await openBrowser(t), address);
   const open = async (name: string): Promise<Page> => {
     await page.evaluate(`history.replaceState(null, '', '#${name}')`);
-    await page.reload();
+    await reload(page);
     await page.locator('.active[data-state]').first().waitFor();
     return page;
   };
@@ -202,7 +202,7 @@ test('the player', inChromium, async (t) => {
     await submit(page, 'Payload of buy', { n: 4 });
     await press(page, 'Back');
     await page.getByLabel('Payload of buy').waitFor();
-    await page.reload();
+    await reload(page);
     t.equal(await page.getByLabel('Payload of buy').inputValue(), '{"n":4}');
   });
 
