@@ -28,13 +28,15 @@ for (const [kind, layout] of [
       t.teardown(() => store.close());
       const clerk = store.clerk({ timeoutMs });
       await clerk.put('k', 'before');
-      // A follower ignores a hint about a leader that it did not know yet, and a write needs only
-      // one follower. Make each follower acknowledge a write.
+      // A follower ignores a hint about a leader that it did not know yet, and detects silence only
+      // after the leader has answered its first probe. A write needs only one follower, so make
+      // each follower acknowledge three. The first causes the probe, the leader has answered it
+      // when the second commits, and the third follows that answer on the link.
       const leader = await store.leader();
       for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
         if (node === leader) continue;
         store.network.cut(leader, node);
-        await clerk.put('k', 'before');
+        for (let write = 0; write < 3; write++) await clerk.put('k', 'before');
         store.network.heal();
       }
       if (fault === 'kill') await store.kill(leader);
