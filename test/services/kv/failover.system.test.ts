@@ -29,9 +29,10 @@ for (const [kind, layout] of [
       const clerk = store.clerk({ timeoutMs });
       await clerk.put('k', 'before');
       // A follower ignores a hint about a leader that it did not know yet, and detects silence only
-      // after the leader has answered its first probe. A write needs only one follower, so make
-      // each follower acknowledge three. The first causes the probe, the leader has answered it
-      // when the second commits, and the third follows that answer on the link.
+      // after the leader has answered one of its probes. Cut off each follower in turn, so that the
+      // other follower must acknowledge three writes. The first write makes it send a probe. The
+      // leader answers the probe before it commits the second write. Links keep messages in order,
+      // so the follower receives that answer before the third write.
       const leader = await store.leader();
       for (const node of [1, 2, 3].map((number) => leader.slice(0, -1) + number)) {
         if (node === leader) continue;

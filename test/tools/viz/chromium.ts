@@ -63,9 +63,9 @@ export const waitUntil = (page: Page, condition: string) =>
   })`);
 
 /**
- * Reloads the page as F5 does. Chromium can acknowledge a key press before its browser process has
- * received the address that the key's handler set, and would then reload the previous address. The
- * reply to `evaluate` arrives after that address.
+ * Reloads the page as F5 does. If a key press changes the page's address, `keyboard.press` can
+ * return before Chromium has registered the change, and a reload then opens the previous address.
+ * A round trip to the page waits until Chromium has registered the change.
  */
 export async function reload(page: Page): Promise<void> {
   await page.evaluate('location.href');
