@@ -31,6 +31,7 @@ export const COMMITS = {
   '0.5.0': '47c69311',
   '0.6.0': '047f2a96',
   '0.7.0': '2ecb715a',
+  '0.8.0': '6748ab9e',
 } as const;
 export type Release = keyof typeof COMMITS;
 
