@@ -3,11 +3,11 @@
  * host does, so references are plain data, and the symbol is a registered one.
  */
 import type { ActorRefFrom, AnyActorRef, AnyStateMachine, EventObject } from 'xstate';
+import { SENDER } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import { usage } from '../../runtime/support/errors.js';
 import { memberAddress, memberOf } from './addresses.js';
 
-const SENDER = Symbol.for('conclave.sender');
 const REFUSED_SEND = { value: refuseDirectSend };
 
 /** A reference as events and records hold it. */

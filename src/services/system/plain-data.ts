@@ -34,9 +34,9 @@ export function visitObjects(
   }
 }
 
-/** For actors that share a module. Each start gets copies of everything except `self`. */
-export function copiedData(self: object): FreshData {
-  const copies = new Map<unknown, unknown>([[self, self]]);
+/** For actors that share a module. Each start gets its own copy. */
+export function copiedData(): FreshData {
+  const copies = new Map<object, object>();
   return (data, origin) => {
     // A new closure or instance may refer to the objects next to it, which copies would not be.
     const isCopied = origin === 'declared' || !holdsCode(data);

@@ -10,12 +10,13 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import type { Action, Actor, Inspection } from '../../runtime/xstate/internals.js';
 import type { SystemNames } from './addresses.js';
+import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import type { SystemActor } from './define.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
 import { encodeMessage, RESTORED } from './messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from './peers.js';
-import { type FreshData, visitObjects } from './plain-data.js';
+import { copiedData, type FreshData, visitObjects } from './plain-data.js';
 import { receiverOf } from './receivers.js';
 import type { ActorState, Invoke, Timer } from './records.js';
 import { invokesOf, namesInvoke, oldXStateError, unimplemented, unsupported } from './supported.js';
@@ -58,8 +59,11 @@ export interface StepperHost {
   log(name: Address, ...values: unknown[]): void;
   /** The time for timers that keep their deadlines. */
   unixMs(): number;
-  /** Called at each start without a stored state, for the input and the initial context. */
-  freshData(self: object): FreshData;
+  /**
+   * Only for an actor that has the module to itself. It is called at each start without a stored
+   * state. Actors that share a module get copies of its plain data instead.
+   */
+  readonly ownData?: ((self: object) => FreshData) | undefined;
   /** Receives each microstep, even if no transition takes its event. */
   onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
 }
@@ -98,6 +102,7 @@ export class MachineStepper {
   #isShared = false;
   readonly #options: StepperOptions;
   readonly #scope: ActorScope;
+  readonly #withCopies: WithCopies | undefined;
   /** The effects of the current step. Undefined between steps. */
   #effects: Effect[] | undefined;
   /** Events that the machine has sent to itself. As in XState, no other event can overtake them. */
@@ -114,6 +119,7 @@ export class MachineStepper {
   constructor(options: StepperOptions) {
     this.#options = options;
     this.#scope = this.#createScope() as never;
+    if (!options.host.ownData) this.#withCopies = withCopiedAssignments(options.spec.machine);
   }
 
   get state(): ActorState {
@@ -130,7 +136,7 @@ export class MachineStepper {
     return this.#run(() => {
       const actions: Action[] = [];
       this.#firstActions = actions;
-      const fresh = host.freshData(this.#scope.self);
+      const fresh = host.ownData?.(this.#scope.self) ?? copiedData();
       const input = fresh(spec.input, 'declared');
       const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
       this.#enter(withFreshContext(spec.machine, fresh, start));
@@ -200,7 +206,7 @@ export class MachineStepper {
     const { self } = this.#scope;
     const address = nameOfPeer(self);
     visitObjects(value, (object) => {
-      if (nameOfPeer(object) !== address || 'send' in object) return;
+      if (nameOfPeer(object) !== address || 'send' in object || Object.isFrozen(object)) return;
       Object.defineProperties(object, Object.getOwnPropertyDescriptors(self));
     });
   }
@@ -241,17 +247,8 @@ export class MachineStepper {
     this.#effects = effects;
     this.#microsteps = 0;
     try {
-      begin();
-      while (this.snapshot.status === 'active') {
-        if (this.#deferredEvents !== undefined) {
-          for (const event of this.#deferredEvents) this.#ownEvents.push(event);
-          this.#deferredEvents = undefined;
-        }
-        const event = this.#ownEvents.shift();
-        if (event === undefined) break;
-        this.#transition(withSender({ ...event }, this.#options.name));
-      }
-      if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
+      if (this.#withCopies === undefined) this.#complete(begin);
+      else this.#withCopies(() => this.#complete(begin));
     } catch (error) {
       this.#ownEvents.length = 0;
       this.#deferredEvents = undefined;
@@ -261,6 +258,21 @@ export class MachineStepper {
       this.#earlySends = undefined;
     }
     return [this.snapshot, effects];
+  }
+
+  /** Continues the step until the machine has handled its own events. */
+  #complete(begin: () => void): void {
+    begin();
+    while (this.snapshot.status === 'active') {
+      if (this.#deferredEvents !== undefined) {
+        for (const event of this.#deferredEvents) this.#ownEvents.push(event);
+        this.#deferredEvents = undefined;
+      }
+      const event = this.#ownEvents.shift();
+      if (event === undefined) break;
+      this.#transition(withSender({ ...event }, this.#options.name));
+    }
+    if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
   }
 
   #explained(error: unknown): Error {

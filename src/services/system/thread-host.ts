@@ -12,7 +12,7 @@ import { assignmentsOf } from './assignments.js';
 import type { SystemActor } from './define.js';
 import type { FeedCounters } from './feed.js';
 import type { MachineHost, PartitionHost } from './host.js';
-import { copiedData, resetData } from './plain-data.js';
+import { resetData } from './plain-data.js';
 import { Reporter } from './reporter.js';
 import { startInvoke } from './thread-invokes.js';
 
@@ -95,7 +95,7 @@ export function threadHost(
     monotonicMs: () => processClock.now() / 1000,
     unixMs,
     isClosing,
-    freshData: input.sharesThread ? copiedData : keepsModule,
+    ownData: input.sharesThread ? undefined : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
     invoke: (name, invoke, listener) =>

@@ -8,7 +8,6 @@ import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import { type SystemNames, threadNames } from './addresses.js';
-import { separateAssignments } from './assignments.js';
 import type { SystemDefinition, SystemFamily } from './define.js';
 import type { PartitionHost } from './host.js';
 import { requireSystem } from './load.js';
@@ -41,7 +40,6 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   if (spec === undefined) {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
   }
-  if (input.sharesThread) separateAssignments(spec.machine);
   const hostOf = (context: PortContext): PartitionHost => {
     if (!shared.isReported && context.incarnation > 1) {
       context.thread?.report('debug', MODULE_LOADED_EVENT, 'has loaded the module again', {});

@@ -1,7 +1,9 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
 import { usage } from '../../runtime/support/errors.js';
+import { copiedFieldsOf } from '../../services/system/assignments.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
 import { type Counters, FACTS, type Fact, missing, subjectsOf } from '../system-sim/coverage.js';
+import { specsOf } from '../system-sim/families.js';
 import { LONG_RUN, SEARCH_SEEDS } from '../system-sim/scenario.js';
 import { nearestName, type Vocabulary, vocabularyOf } from '../system-sim/vocabulary.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
@@ -23,6 +25,8 @@ export interface SystemSearch {
   readonly conditions: readonly string[];
   readonly checks: readonly string[];
   readonly vocabulary: Vocabulary;
+  /** The fields to which an `assign` gives a copy of a non-empty object. */
+  readonly copiedFields: readonly string[];
 }
 
 export function searchOf(system: SystemDefinition): SystemSearch {
@@ -33,7 +37,9 @@ export function searchOf(system: SystemDefinition): SystemSearch {
   });
   const conditions = Object.keys(system.sometimes ?? {});
   const checks = CHECKS.filter((it) => (it === 'sometimes' ? conditions.length > 0 : system[it]));
-  return { allowed, conditions, checks, vocabulary: vocabularyOf(system) };
+  const copied = [...specsOf(system).values()].flatMap(({ machine }) => copiedFieldsOf(machine));
+  const copiedFields = [...new Set(copied)];
+  return { allowed, conditions, checks, vocabulary: vocabularyOf(system), copiedFields };
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -114,7 +120,15 @@ function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefi
   return "'eventually' returned undefined, null or 0, which passes; return false to fail.";
 }
 
-function warningsOf({ vocabulary }: SystemSearch, counters: Counters): string[] {
+function copyWarning(fields: readonly string[]): string {
+  return (
+    `the search copies the data in assign({ ${fields.join(', ')} }), so '===' with the module's ` +
+    "object is false here, but true on an actor's own thread; freeze the data at every depth " +
+    'with Object.freeze, or create it in a function'
+  );
+}
+
+function warningsOf({ vocabulary, copiedFields }: SystemSearch, counters: Counters): string[] {
   const unknown = (fact: Fact, noun: string, known: readonly string[]): string[] =>
     subjectsOf(counters, fact).map((name) => {
       const nearest = nearestName(name, known);
@@ -122,6 +136,7 @@ function warningsOf({ vocabulary }: SystemSearch, counters: Counters): string[] 
       return `a check asks for the ${noun} '${name}', which no machine of the system has${advice}`;
     });
   return [
+    ...(copiedFields.length > 0 ? [copyWarning(copiedFields)] : []),
     ...unknown('unknownState', 'state', vocabulary.states),
     ...unknown('unknownTag', 'tag', vocabulary.tags),
     ...unknown('unknownEvent', 'event', vocabulary.events),

@@ -1,6 +1,5 @@
 /** Turns a user's system into scenarios of the simulator. This code also runs in browsers. */
 import { PLAIN_LINK } from '../../runtime/router/link-settings.js';
-import { separateAssignments } from '../../services/system/assignments.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
@@ -72,7 +71,6 @@ type Goal = Pick<SystemScenarioRun, 'isDone' | 'counters' | 'simulated'>;
 
 function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Scenario {
   assertStubs(system);
-  for (const { machine } of specsOf(system).values()) separateAssignments(machine);
   const names = [...specsOf(system).keys()];
   return {
     name: 'system',

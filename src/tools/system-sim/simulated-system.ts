@@ -1,6 +1,7 @@
 /** One run of a user's system in the simulator: its actors, their stubs, and the user's checks. */
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
+import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import { Supervisor } from '../../runtime/host/supervision.js';
@@ -13,7 +14,6 @@ import { machineBinding } from '../../services/system/machine-actor.js';
 import { decodeMemberRecord } from '../../services/system/member-log.js';
 import { RESTORED } from '../../services/system/messages.js';
 import { partitionBinding } from '../../services/system/partition.js';
-import { copiedData } from '../../services/system/plain-data.js';
 import { decodeRecord } from '../../services/system/records.js';
 import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
@@ -22,7 +22,6 @@ import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
 import { actorOf, laneOf, simulatedNames, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
-import { isolated } from './isolation.js';
 import { Linearizability } from './linearizability.js';
 import { narrateLosses } from './story.js';
 import { Stubs } from './stubs.js';
@@ -56,7 +55,7 @@ export class SimulatedSystem {
     if (this.#names.families.size > 0) sim.splitLinks(laneOf);
     // The input may be a part of the memory, whose changes a restarted actor must not see.
     for (const [name, spec] of specsOf(system)) {
-      this.#spawn(name, { ...spec, input: isolated(spec.input) });
+      this.#spawn(name, { ...spec, input: copyData(spec.input) });
     }
     this.#hasStarted = true;
     this.#check();
@@ -153,7 +152,6 @@ export class SimulatedSystem {
       monotonicMs: () => sim.now / 1000,
       unixMs: () => EPOCH_MS + sim.now / 1000,
       isClosing: () => false,
-      freshData: copiedData,
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
       run: (name, step, event) => {

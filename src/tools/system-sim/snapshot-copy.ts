@@ -1,6 +1,6 @@
 /** The copies of the actors' snapshots that the checks get. */
 import type { AnyMachineSnapshot } from 'xstate';
-import { isolated, replaceParts, shallowCopy } from './isolation.js';
+import { copyData, replaceParts, shallowCopy } from '../../../actors/copy-data.js';
 
 /** Deeper data, which includes all cyclic data, gets a new copy for each check. */
 const DEPTH_MAX = 500;
@@ -26,7 +26,7 @@ export class StableCopies {
     } catch (error) {
       if (error !== TOO_DEEP) throw error;
       const copies = new Map<object, object>();
-      const copy = isolated(value, copies);
+      const copy = copyData(value, copies);
       this.work += copies.size;
       return copy;
     }
@@ -42,10 +42,9 @@ export class StableCopies {
       known.pass = this.#pass;
       return known.copy;
     }
-    let copy = shallowCopy(value);
+    const copy = shallowCopy(value);
     if (copy === value) return value;
     replaceParts(copy, (part) => this.#copyOf(part, depth + 1));
-    if (isImmutable(value) && this.#isCurrent(value, value, depth + 1)) copy = value;
     this.#known.set(value, { copy, pass: this.#pass });
     return copy;
   }
@@ -96,11 +95,6 @@ export class SnapshotCopy {
     }
     return this.#last.snapshot;
   }
-}
-
-/** `Object.freeze` does not protect the contents of a map, a set, a date or a buffer. */
-function isImmutable(value: object): boolean {
-  return Object.isFrozen(value) && (Array.isArray(value) || value.constructor === Object);
 }
 
 /** Lists the direct contents of an object. */

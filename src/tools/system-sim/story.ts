@@ -1,6 +1,7 @@
 /** How the story of a failure describes a user's system. */
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
+import { copyData } from '../../../actors/copy-data.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
@@ -14,7 +15,6 @@ import type { StoryStyle } from '../sim/story/story.js';
 import { actorOf, endsOf } from './families.js';
 import { flowOf } from './flow.js';
 import { selectRows } from './influence.js';
-import { isolated } from './isolation.js';
 import { messageText, statePhrase, stateText, stepText } from './words.js';
 
 /** The context of each snapshot as it was at the end of its step. */
@@ -51,7 +51,7 @@ function withEarlierContext(step: Observation): Observation {
   const before = step.before as AnyMachineSnapshot | undefined;
   const after = step.after as AnyMachineSnapshot;
   const context = before && (contexts.get(before) ?? before.context);
-  contexts.set(after, isolated(after.context));
+  contexts.set(after, copyData(after.context));
   return { ...step, before: before && { ...before, context } };
 }
 

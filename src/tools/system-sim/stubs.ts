@@ -1,5 +1,6 @@
 /** Runs the user's stubs instead of the invoked promises, callbacks and observables. */
 import type { AnyActorLogic, AnyEventObject } from 'xstate';
+import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -18,7 +19,6 @@ import type { SimPortContext } from '../sim/sim-ports.js';
 import { isCode } from './coverage.js';
 import { specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
-import { isolated, isolatedError } from './isolation.js';
 import type { SystemRun } from './system-run.js';
 import { invokeText } from './words.js';
 
@@ -78,7 +78,7 @@ export class Stubs {
     const { spec, invoke, listener } = call;
     const publish = (context: unknown): void => {
       if (!hasOnSnapshot(spec.machine, invoke)) return;
-      const snapshot = { status: 'active', context: isolated(context), input: invoke.input };
+      const snapshot = { status: 'active', context: copyData(context), input: invoke.input };
       listener.send({ type: `xstate.snapshot.${invoke.id}`, snapshot });
     };
     // XState reports a first snapshot, without a value, for every kind of logic.
@@ -95,7 +95,7 @@ export class Stubs {
     const actor = sim.actor(context.name);
     const text = invokeText(invoke);
     // Real I/O reads its input at once, but the stub runs later.
-    const input = isolated(invoke.input);
+    const input = copyData(invoke.input);
     let isAborted = false;
     const isAbandoned = (): boolean => {
       return isAborted || !actor.isAlive || actor.incarnation !== context.incarnation;
@@ -110,7 +110,7 @@ export class Stubs {
       sim.narrate(name, isIgnored ? `has abandoned ${text}, but it runs` : `runs ${text}`);
       const outcome = this.#call(call, () => {
         const output = this.#callStub(call, { input, ...this.#refusedTools(invoke) });
-        return isolated(output);
+        return copyData(output);
       });
       if (!isIgnored) later(`the result of ${text}`, () => listener.settle(outcome));
     };
@@ -145,7 +145,7 @@ export class Stubs {
       if (outcome !== undefined && 'error' in outcome) end(outcome);
     };
     const tools: CallbackTools = {
-      sendBack: (event) => isStopped || listener.send(isolated(event)),
+      sendBack: (event) => isStopped || listener.send(copyData(event)),
       receive: (receiver) => receivers.push(receiver),
       next: (value) => isStopped || next(value),
       complete: () => end({ output: undefined }),
@@ -159,10 +159,10 @@ export class Stubs {
       },
     };
     guarded(() => {
-      cleanup = this.#callStub(call, { input: isolated(call.invoke.input), ...tools });
+      cleanup = this.#callStub(call, { input: copyData(call.invoke.input), ...tools });
     });
     const send = (event: AnyEventObject): void => {
-      for (const receiver of receivers) guarded(() => receiver(isolated(event)));
+      for (const receiver of receivers) guarded(() => receiver(copyData(event)));
     };
     return { isPromise: false, send, stop };
   }
@@ -208,10 +208,20 @@ export class Stubs {
       return { output: this.#run.watched(activity, () => this.#run.globalsOf(random)(work)) };
     } catch (error) {
       this.#run.sim.narrate(name, `has a stub that throws: ${this.#run.errorText(error)}`);
-      return { error: isolatedError(error) };
+      return { error: withCopiedFields(error) };
     } finally {
       this.isRunning = wasRunning;
       this.#parts.onRun();
     }
   }
+}
+
+/** An error keeps its identity, so its own fields are replaced by copies. */
+function withCopiedFields(error: unknown): unknown {
+  if (!(error instanceof Error)) return copyData(error);
+  for (const key of [...Object.keys(error), 'cause']) {
+    const { value } = Object.getOwnPropertyDescriptor(error, key) ?? {};
+    if (typeof value === 'object') Reflect.set(error, key, copyData(value));
+  }
+  return error;
 }

@@ -75,7 +75,7 @@ test('exceptions: a bad step that changes nothing in place leaves the context as
 });
 
 test('exceptions: an actor without persist starts afresh, and keeps its mailbox', async (t) => {
-  for (const options of [{}, { freshData: resetData() }]) {
+  for (const options of [{}, { ownData: resetData() }]) {
     const host = new TestHost({ machine, input: input() }, [], options);
     host.receive(call(add(1)), call(bad), call(add(2)), call(bad), call(add(3)));
     t.same(typesOf(host.sent), ['handled', 'refused', 'handled', 'refused', 'handled']);
@@ -110,7 +110,7 @@ test('exceptions: an actor with its own module gets the same objects back, uncha
     const spec = {
       machine: x.createMachine({ context, on: { bad: { actions: [change, fail] } } }),
     };
-    const host = new TestHost(spec, [], { freshData: resetData() }).turn(bad, bad);
+    const host = new TestHost(spec, [], { ownData: resetData() }).turn(bad, bad);
     t.equal(host.snapshot.context.shared, shared);
     t.strictSame(shared, create());
   }

@@ -4,7 +4,6 @@ import * as x from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { threadNames } from '../../../src/services/system/addresses.js';
 import { peer } from '../../../src/services/system/index.js';
-import { copiedData } from '../../../src/services/system/plain-data.js';
 import { MachineStepper, type Step } from '../../../src/services/system/stepper.js';
 import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.js';
 
@@ -19,7 +18,7 @@ function startStepper(
   const stepper = new MachineStepper({
     name: 'me',
     spec: { machine },
-    host: { names, log: (_, ...values) => log(values), unixMs: () => 0, freshData: copiedData },
+    host: { names, log: (_, ...values) => log(values), unixMs: () => 0 },
     sendLate() {},
   });
   stepper.initial();

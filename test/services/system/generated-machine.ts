@@ -5,6 +5,9 @@ import type { Prng } from '../../../src/runtime/random/prng.js';
 
 export const EVENTS = ['a', 'b', 'c', 'd'];
 
+/** Two of these constants differ only in their identity. */
+const MODES = ['open', 'open', 'shut'].map((it) => Object.freeze({ labels: Object.freeze([it]) }));
+
 export interface Surroundings {
   /** The target of `sendTo`. */
   readonly other: unknown;
@@ -28,7 +31,7 @@ export function generateMachine(x: any, random: Prng, around: Surroundings): Any
   const action = () => generateAction(x, random, around, rarity);
   // A guard that runs twice, or in another order, changes the list of actions.
   const isEven = ({ context }: any) => {
-    around.act(`guard ${context.n}`);
+    around.act(`guard ${context.n} in mode ${MODES.indexOf(context.mode)}`);
     return context.n % 2 === 0;
   };
   const transition = () => ({
@@ -63,7 +66,7 @@ export function generateMachine(x: any, random: Prng, around: Surroundings): Any
   };
   return x.setup({ actors: { promise: around.promise }, actions, delays }).createMachine({
     ...root,
-    context: { n: 1, trail: [] },
+    context: { n: 1, trail: [], mode: MODES[0] },
     output: ({ context }: any) => context.n,
     on: { a: transition(), b: transition(), '*': { actions: note() } },
   });
@@ -105,8 +108,13 @@ function generateAction(x: any, random: Prng, around: Surroundings, rarity: numb
   const event = ({ context }: any) => ({ type, n: context.n });
   const later = { id: random.pick(['x', 'y', undefined]), delay: random.pick([1, 15, 'dynamic']) };
   const ordinary = [
-    { type: 'act', params: ({ context }: any) => `named ${context.n}` },
+    {
+      type: 'act',
+      params: ({ context }: any) => `named ${context.n} ${MODES.indexOf(context.mode)}`,
+    },
     { type: 'add', params: 2 },
+    // The list needs a copy, and the constant next to it does not.
+    x.assign({ mode: random.pick(MODES), ...(random.bernoulli(1, 2) && { trail: ['reset'] }) }),
     x.cancel(random.pick(['x', 'y'])),
     x.emit(event),
     x.sendTo(other, event),

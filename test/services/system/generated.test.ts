@@ -3,9 +3,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { test } from 'tap';
 import * as oldest from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
-import { peer } from '../../../src/services/system/index.js';
+import { assignmentsOf } from '../../../src/services/system/assignments.js';
+import { defineSystem, peer } from '../../../src/services/system/index.js';
+import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
+import { resetData } from '../../../src/services/system/plain-data.js';
+import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
+import { storyScenario } from '../../../src/tools/system-sim/scenario.js';
+import { SimulatedSystem } from '../../../src/tools/system-sim/simulated-system.js';
+import { SystemRun } from '../../../src/tools/system-sim/system-run.js';
 import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.js';
-import { TestHost } from './test-host.js';
+import { message, TestHost } from './test-host.js';
 
 /** The name is a variable, because TypeScript cannot compare the types of two copies of XState. */
 const NEWEST = 'xstate-newest';
@@ -54,7 +61,29 @@ interface Counts {
   changingState: number;
 }
 
-async function compare(seed: number, persist: boolean, counts: Counts): Promise<void> {
+type Place = 'an actor on its own thread' | 'an actor on a shared thread' | 'a member';
+
+/** Returns a function that starts an incarnation, and one that reads its latest snapshot. */
+function hostIn(place: Place, spec: { machine: oldest.AnyStateMachine; persist: boolean }) {
+  let latest: unknown;
+  const options = {
+    isFamily: place === 'a member',
+    observe: (...step: unknown[]) => (latest = step[3]),
+    ...(place === 'an actor on its own thread' && {
+      ownData: resetData(assignmentsOf(spec.machine)),
+    }),
+  };
+  return {
+    start: (records: Uint8Array[] = []) => new TestHost(spec, records, options).settle(),
+    read: (host: TestHost) => (options.isFamily ? latest : host.snapshot) as typeof host.snapshot,
+    message(event: oldest.AnyEventObject) {
+      const payload = withRoute(encodeMessage('event', event), { from: 'other', to: 'me#a' });
+      return message(event, options.isFamily ? { payload } : {});
+    },
+  };
+}
+
+async function compare(seed: number, place: Place, persist: boolean, counts: Counts) {
   const x = seed % 2 ? oldest : newest;
   const { actor, seen, promises, timers, clock } = startReference(x, seed);
   const actions: string[] = [];
@@ -64,18 +93,24 @@ async function compare(seed: number, persist: boolean, counts: Counts): Promise<
   const random = stream(seed, 'steps');
   const isActive = () => actor.getSnapshot().status === 'active';
   const interpreted = watchInterpreter(spec.machine);
-  let host = new TestHost(spec);
+  const hosts = hostIn(place, spec);
+  let host = hosts.start();
+  if (place === 'a member') {
+    actor.send({ type: 'create' });
+    host.receive(hosts.message({ type: 'create' }));
+  }
   for (let step = 0; ; step++) {
-    const { sent, emitted, snapshot } = host.sync();
+    const { sent, emitted } = host.sync();
+    const snapshot = hosts.read(host);
     deepStrictEqual(essenceOf(snapshot), essenceOf(actor.getSnapshot()));
     deepStrictEqual({ sent, emitted, actions }, seen);
     if (step === STEPS || timers.size > TIMERS_MAX || !isActive()) return;
     counts.steps++;
     deepStrictEqual([...host.promises.keys()], [...promises.keys()]);
-    deepStrictEqual(
-      [...host.timers.values()],
-      [...timers].map(({ at }) => at),
-    );
+    const deadlines = [...timers].map(({ at }) => at);
+    // A partition sets one timer for all of its members.
+    if (place === 'a member') deadlines.sort((a, b) => a - b).splice(1);
+    deepStrictEqual([...host.timers.values()], deadlines);
     const choice = random.pick(['event', 'event', 'timer', 'promise', 'restart']);
     if (choice === 'timer' && timers.size > 0) {
       clock.now = Math.min(...host.timers.values());
@@ -92,7 +127,10 @@ async function compare(seed: number, persist: boolean, counts: Counts): Promise<
       host.turn();
       await null;
     } else if (choice === 'restart' && persist) {
-      host = new TestHost(spec, host.records);
+      host = hosts.start(host.records);
+      // A restart reads a copy of the constant from the disk.
+      const { context } = actor.getSnapshot();
+      context.mode = structuredClone(context.mode);
       Object.assign(seen, { sent: [], emitted: [] });
       clock.now = 0;
       for (const timer of timers) timer.at = timer.micros;
@@ -100,19 +138,27 @@ async function compare(seed: number, persist: boolean, counts: Counts): Promise<
       const event = { type: random.pick(EVENTS) };
       actor.send(event);
       interpreted.length = 0;
-      const isSame = isDeepStrictEqual(snapshot.value, host.turn(event).snapshot.value);
+      const { value } = hosts.read(host.receive(hosts.message(event)));
+      const isSame = isDeepStrictEqual(snapshot.value, value);
       counts.events++;
       if (interpreted.length === 0) counts[isSame ? 'keepingState' : 'changingState']++;
     }
   }
 }
 
-for (const persist of [false, true]) {
+const CASES: [Place, persist: boolean][] = [
+  ['an actor on its own thread', false],
+  ['an actor on a shared thread', false],
+  ['an actor on a shared thread', true],
+  ['a member', false],
+  ['a member', true],
+];
+for (const [place, persist] of CASES) {
   const restarts = persist ? ', also across restarts' : '';
-  test(`system: generated machines behave as under createActor${restarts}`, async (t) => {
+  test(`generated machines: ${place} behaves as under createActor${restarts}`, async (t) => {
     const counts = { steps: 0, events: 0, keepingState: 0, changingState: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
-      await compare(seed, persist, counts).catch((error) => {
+      await compare(seed, place, persist, counts).catch((error) => {
         throw new Error(`seed ${seed}: ${error.stack}`);
       });
     }
@@ -122,3 +168,43 @@ for (const persist of [false, true]) {
     t.ok(counts.changingState > counts.events / 20, 'the fast path often changes the state');
   });
 }
+
+/** The simulator orders the messages, timers and results, and the reference gets the same ones. */
+function compareSimulated(seed: number): number {
+  const x = seed % 2 ? oldest : newest;
+  const { actor, seen } = startReference(x, seed);
+  const actions: string[] = [];
+  const promise = x.fromPromise(async () => {});
+  const around = { other: peer('other'), promise, act: (text: string) => actions.push(text) };
+  const machine = generateMachine(x, stream(seed, 'machine'), around);
+  const random = stream(seed, 'steps');
+  const send = oldest.sendTo(peer('me'), () => ({ type: random.pick(EVENTS) }));
+  const sending = { after: { 7: { target: 'sending', reenter: true, actions: send } } };
+  const other = oldest.createMachine({ initial: 'sending', states: { sending } } as never);
+  const stubs = { promise: () => 'result' };
+  const system = defineSystem({ actors: { me: { machine }, other: { machine: other } }, stubs });
+  const steps: { event: unknown; after: unknown; before: unknown; actions: string[] }[] = [];
+  const scenario = storyScenario(system, ({ sim }) => {
+    const simulated = new SimulatedSystem(new SystemRun(sim, system, {}), {
+      onStep: (name, step) => name === 'me' && steps.push({ ...step, actions: [...actions] }),
+      onInvoke: (_name, _what, proceed) => proceed(),
+    });
+    return { simulated, isDone: () => steps.length > STEPS || sim.now > 500_000 };
+  });
+  const run = new PreparedRun({ scenario, seed, recorder: undefined, isOpen: false });
+  deepStrictEqual(run.runToViolation(), undefined);
+  for (const { before, event, after, actions } of steps) {
+    if (before !== undefined) actor.send(event as never);
+    deepStrictEqual(essenceOf(after as never), essenceOf(actor.getSnapshot()));
+    deepStrictEqual(actions, seen.actions);
+  }
+  return steps.length;
+}
+
+test('generated machines: a simulated actor behaves as under createActor', async (t) => {
+  let steps = 0;
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    t.doesNotThrow(() => (steps += compareSimulated(seed)), `seed ${seed}`);
+  }
+  t.ok(steps > (SEEDS * STEPS) / 2, 'most machines stay active');
+});

@@ -14,7 +14,6 @@ import type {
 import { machineBinding } from '../../../src/services/system/machine-actor.js';
 import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
 import { partitionBinding } from '../../../src/services/system/partition.js';
-import { copiedData } from '../../../src/services/system/plain-data.js';
 import { loadMembers } from '../../../src/services/system/stored-members.js';
 
 export function message(event: AnyEventObject, more: Partial<Envelope> = {}): Input {
@@ -117,7 +116,6 @@ export class TestHost {
       monotonicMs: () => this.now / 1000,
       unixMs: () => startMs + this.now / 1000,
       isClosing: () => false,
-      freshData: copiedData,
       log: (_, value) => this.emitted.push(value),
       run: (_, step) => step(),
       invoke: (_, { input }, listener) => {

@@ -1,11 +1,11 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
+import { copyData } from '../../../actors/copy-data.js';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
 import { ActivityBoard, LoopWatchdog, seedRun } from '../../../src/tools/cli/loop-watchdog.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
 import { simulateVerified } from '../../../src/tools/sim/verified.js';
 import { EPOCH_MS, loadSimulated } from '../../../src/tools/system-sim/clock.js';
-import { isolated } from '../../../src/tools/system-sim/isolation.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { NONE, search, x } from './runs.js';
 
@@ -148,7 +148,7 @@ test('checks: they see each change in place, also in cyclic data', async (t) => 
 });
 
 test('stubs: a match keeps its groups', async (t) => {
-  t.equal(isolated('id=7'.match(/id=(?<id>\d)/))?.groups?.['id'], '7');
+  t.equal(copyData('id=7'.match(/id=(?<id>\d)/))?.groups?.['id'], '7');
 });
 
 test('long runs: a growing context ends the run early', async (t) => {

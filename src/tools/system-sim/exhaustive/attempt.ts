@@ -7,6 +7,7 @@ import type { SystemActor, SystemDefinition } from '../../../services/system/def
 import { simulatedGlobals, type WithGlobals } from '../clock.js';
 import type { RunTools } from '../system-run.js';
 import type { Budget } from './budget.js';
+import { Constants } from './constants.js';
 import { FaultRules } from './fault-rules.js';
 import { fingerprint, type Order, UnsupportedModule } from './fingerprint.js';
 import { otherChoices, type Sample, sampledNumber } from './samples.js';
@@ -61,6 +62,7 @@ export class Attempt {
   clockReads = 0;
   readonly #watched: NonNullable<RunTools['watched']>;
   readonly #withGlobals: WithGlobals;
+  readonly #constants = new Constants();
   #sample: Sample = { salt: 0, choices: [] };
   #numbersUsed = 0;
   #calls = 0;
@@ -126,8 +128,10 @@ export class Attempt {
     const untried: number[][] = [[]];
     for (const choices of untried) {
       const sample = { salt, choices };
-      this.#use(sample);
-      const result = run();
+      const result = this.#constants.discover(() => {
+        this.#use(sample);
+        return run();
+      });
       const count = this.#numbersUsed;
       if (count > 0) this.sampled.add(kind);
       untried.push(...otherChoices(choices, count));
@@ -146,7 +150,7 @@ export class Attempt {
   }
 
   keyOf(data: unknown, owner: string, order?: Order): string {
-    const key = fingerprint(data, owner, order);
+    const key = fingerprint(data, owner, order, this.#constants);
     this.budget.spend('character', key.length);
     return key;
   }

@@ -2,13 +2,14 @@
  * Runs the user's checks and stubs, which share the `memory`. Each distinct memory has a number,
  * and a check runs only once for each combination of the things that it can see.
  */
+
+import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { SystemCheck, SystemStub } from '../../../services/system/define.js';
 import { visitObjects } from '../../../services/system/plain-data.js';
 import type { Invoke } from '../../../services/system/records.js';
 import { runCheck } from '../../sim/run-check.js';
 import { firstMemory } from '../checks.js';
-import { isolated } from '../isolation.js';
 import { stubNameOf } from '../stubs.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { CheckMemo, type Seen } from './check-memo.js';
@@ -94,7 +95,7 @@ export class CheckResults {
         },
       };
     }
-    this.#idOf(isolated(firstMemory(system, (create) => attempt.check("'memory'", create))));
+    this.#idOf(copyData(firstMemory(system, (create) => attempt.check("'memory'", create))));
   }
 
   get bytes(): number {
@@ -140,14 +141,14 @@ export class CheckResults {
       return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job) }, () => {
         const tools = this.#toolsWith(memory, {
           ...CALLBACK_TOOLS,
-          input: isolated(job.invoke.input),
+          input: copyData(job.invoke.input),
           actor: names[job.actor] as string,
           random: () => attempt.uint32() / 2 ** 32,
         });
         let outcome: StubResult['outcome'];
         try {
           const stub = system.stubs?.[name] as SystemStub;
-          outcome = { output: isolated(attempt.call(subject, () => stub(tools))) };
+          outcome = { output: copyData(attempt.call(subject, () => stub(tools))) };
         } catch (error) {
           if (error instanceof UnsupportedModule) throw error;
           outcome = { error };
@@ -223,7 +224,7 @@ export class CheckResults {
   /** Memories that differ only in the order of a map or a set are one, until the code iterates. */
   #watchedCopyOf(data: unknown): unknown {
     const copies = new Map<object, object>();
-    const copy = isolated(data, copies);
+    const copy = copyData(data, copies);
     for (const part of this.#attempt.model.readsOrder ? [] : copies.values()) {
       if (part instanceof Map || part instanceof Set)
         Object.defineProperties(part, this.#iterators);
@@ -243,7 +244,7 @@ export class CheckResults {
     return this.memories.of(key, (id) => {
       this.#attempt.hold(key + key);
       // The data may share parts with the copies of the snapshots, which later calls can change.
-      return { id, data: isolated(data) };
+      return { id, data: copyData(data) };
     }).id;
   }
 }

@@ -4,7 +4,6 @@
  */
 import type { AnyActorLogic } from 'xstate';
 import { catalogOf } from '../../../runtime/xstate/internals.js';
-import { separateAssignments } from '../../../services/system/assignments.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { invokesOf, isPromise } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
@@ -50,7 +49,6 @@ export function explore(system: SystemDefinition, options: ExploreOptions = {}):
   const explorer = new Explorer(system, options);
   try {
     assertSupported(system);
-    for (const { machine } of Object.values(system.actors)) separateAssignments(machine);
     let model: Model | undefined = {};
     while (model !== undefined) model = explorer.attempt(model);
     return explorer.result;

@@ -1,6 +1,7 @@
 /** Turns the user's data into a text, so that the search recognizes a state that it has seen. */
 import { builtInClassOf } from '../../../runtime/structured/structured-writer.js';
 import { nameOfPeer, senderIfAny } from '../../../services/system/peers.js';
+import type { Constants } from './constants.js';
 
 /** Deeper data would overflow the stack. Messages and records have the same limit. */
 const DEPTH_MAX = 1000;
@@ -11,12 +12,19 @@ export class UnsupportedModule extends Error {}
 /**
  * Equal texts mean equal data, with the same order of fields and the same shared parts. Throws
  * `UnsupportedModule` for a value that can hide state. `owner` names the data in that error.
+ * With `constants`, equal texts also mean the same frozen constants.
  */
-export function fingerprint(value: unknown, owner: string, order: Order = 'kept'): string {
-  const walk = { owner, order, seen: new Map(), isShared: false };
+export function fingerprint(
+  value: unknown,
+  owner: string,
+  order: Order = 'kept',
+  constants?: Constants,
+): string {
+  const walk = { owner, order, constants, seen: new Map(), isShared: false };
   const text = textOf(value, walk, 0);
   // The numbers of shared parts depend on the order.
-  return walk.isShared && order === 'ignored' ? `kept ${fingerprint(value, owner)}` : text;
+  if (!walk.isShared || order === 'kept') return text;
+  return `kept ${fingerprint(value, owner, 'kept', constants)}`;
 }
 
 /** Whether the order of the entries in maps and sets counts. */
@@ -27,6 +35,7 @@ interface Walk {
   /** Numbers the objects, so that a shared or cyclic part becomes a reference. */
   readonly seen: Map<object, number>;
   readonly order: Order;
+  readonly constants: Constants | undefined;
   isShared: boolean;
 }
 
@@ -41,6 +50,11 @@ function textOf(value: unknown, walk: Walk, depth: number): string {
   if (known !== undefined) return `^${known}`;
   walk.seen.set(value, walk.seen.size);
   if (depth > DEPTH_MAX) refuse(walk, `data that is nested more than ${DEPTH_MAX} levels deep`);
+  const identity = walk.constants && Object.isFrozen(value) && `!${walk.constants.numberOf(value)}`;
+  return (identity || '') + objectText(value, walk, depth);
+}
+
+function objectText(value: object, walk: Walk, depth: number): string {
   const prototype = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === null) {
     // `self` differs from another reference to the actor only in its hidden methods.

@@ -1,7 +1,8 @@
 /** Numbers the histories of `linearizable`, and checks each one once. History 0 is empty. */
+
+import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { CallHistory, type HistoryState } from '../call-history.js';
-import { isolated } from '../isolation.js';
 import type { Attempt } from './attempt.js';
 import { FAILED } from './check-results.js';
 import { Interned } from './fingerprint.js';
@@ -34,7 +35,7 @@ export class Histories {
     if (model === undefined || (outcome.calls.length === 0 && !isFresh)) return id;
     const { state, next } = this.#all.all[id] as History;
     return getOrAdd(next, outcome, () => {
-      const history = new CallHistory(model, isolated(state));
+      const history = new CallHistory(model, copyData(state));
       const client = names[actor] as string;
       if (isFresh) history.abandon(client);
       const isMalformed = (event: Outcome['calls'][number]): boolean => {

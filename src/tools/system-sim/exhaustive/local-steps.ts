@@ -3,13 +3,13 @@
  * object, so the real stepper runs only once for each pair of a local state and an input.
  */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import { copyData } from '../../../../actors/copy-data.js';
 import type { Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
 import type { SystemActor } from '../../../services/system/define.js';
 import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
 import { decodeMessage, RESTORED, type SystemMessage } from '../../../services/system/messages.js';
 import { hideSender, withSender } from '../../../services/system/peers.js';
-import { copiedData } from '../../../services/system/plain-data.js';
 import {
   decodeRecord,
   encodeRecord,
@@ -20,7 +20,6 @@ import { type Checkpoint, type Effect, MachineStepper } from '../../../services/
 import { isHistoryEvent } from '../call-history.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
-import { isolated } from '../isolation.js';
 import type { Attempt, Sampled } from './attempt.js';
 import type { LinkRules } from './fault-rules.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
@@ -99,7 +98,7 @@ export class LocalSteps {
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
     const names = simulatedNames(attempt.system);
-    const host = { names, log: () => {}, unixMs: () => EPOCH_MS, freshData: copiedData };
+    const host = { names, log: () => {}, unixMs: () => EPOCH_MS };
     this.#steppers = attempt.names.map((name, actor) => {
       const sendLate = (): never => {
         throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
@@ -216,7 +215,7 @@ export class LocalSteps {
       return [...(isHandled ? step({ type: RESTORED }) : []), ...input.overdue.flatMap(fire)];
     }
     const invoke = stepper.state.invokes[input.at] as Invoke;
-    const outcome = isolated(input.result.outcome);
+    const outcome = copyData(input.result.outcome);
     stepper.takeInvoke(invoke);
     const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
     return step({ type, ...outcome, actorId: invoke.id });
@@ -271,7 +270,7 @@ export class LocalSteps {
   #copyOf({ snapshot, timers, invokes }: Checkpoint): Checkpoint {
     const copies = new Map<object, object>();
     const { changesInPlace } = this.#attempt.model;
-    const copy = <T>(data: T): T => (changesInPlace ? isolated(data, copies) : data);
+    const copy = <T>(data: T): T => (changesInPlace ? copyData(data, copies) : data);
     const timerCopies = new Map<string, Timer>();
     // The stepper itself changes its timers.
     for (const [name, it] of timers) timerCopies.set(name, { ...it, event: copy(it.event) });
