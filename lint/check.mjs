@@ -8,6 +8,7 @@ const CHECKS = {
   'formatting and lint rules': 'biome ci --error-on-warnings .',
   'line length': 'node lint/lines.mjs',
   'import cycles between folders': 'node lint/folders.mjs',
+  "XState's private members": 'node lint/xstate-internals.mjs',
   determinism: 'node lint/determinism.mjs',
   'types of the browser code': `node ${TSC} -p src/tools/viz/page`,
   'direction of imports': 'depcruise machines actors src test bench',

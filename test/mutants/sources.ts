@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { globSync } from 'tinyglobby';
 import ts from 'typescript';
 
-/** The protocols, storage, clients, the key/value machine and durable statecharts. */
+/** The protocols, storage, clients, the key/value machine, durable statecharts and systems. */
 const CHANGED = [
   'machines/**/*.ts',
   'actors/{client,durable,kv,mover,raft,rsm,shards}/**/*.ts',
   'actors/log-cache.ts',
-  'src/{runtime/storage,runtime/xstate,services/durable,store/clients,store/remote}/**/*.ts',
+  'src/{runtime/storage,runtime/xstate,services/durable,services/system,store/clients,store/remote}/**/*.ts',
 ];
 /** The registry of size limits, through which the simulator configures a run. */
 export const LIMITS = 'machines/limits.ts';

@@ -5,7 +5,7 @@ import { DEFAULT_SUPERVISION } from '../host/supervision.js';
 import type { ActorSpec, ActorSystemOptions, ThreadOptions } from '../host/system-options.js';
 import { type NamesOf, refuseMisspelt, warnOfUnknownOptions } from '../support/misspelt.js';
 
-const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
+export const SYSTEM_OPTIONS: NamesOf<ActorSystemOptions> = {
   network: 0,
   namesMax: 0,
   dataDir: 0,

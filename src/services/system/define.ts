@@ -1,5 +1,6 @@
 /** The definition of a system: its actors, and what the simulator needs to test them. */
 import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'xstate';
+import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
 import { isNear, type NamesOf } from '../../runtime/support/misspelt.js';
@@ -285,6 +286,8 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
     const rule = `a name has no spaces, '@' or '#', and '${APPLICATION}' is reserved`;
     throw usage(`${kind === 'actor' ? 'an actor' : 'a family'} cannot be named '${name}': ${rule}`);
   }
+  const otherVersion = unsupportedVersionOf(actor) ?? unsupportedVersionOf(actor?.machine);
+  if (otherVersion !== undefined) throw usage(`${where} has ${otherVersion}`);
   if (!isMachine(actor)) checkFields(where, actor, kind === 'actor' ? ACTOR_FIELDS : FAMILY_FIELDS);
   if (!isMachine(actor.machine)) {
     throw usage(`${where} needs an XState 5 machine, as in ${name}: { machine }`);

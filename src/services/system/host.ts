@@ -52,6 +52,8 @@ export interface MachineHost extends StepperHost {
   reportException(name: Address, message: string, error: unknown): void;
   /** Reports an event that did not reach a member or an invoke. */
   reportDrop(message: string): void;
+  /** Returns true only once for each invoke that the machine declares. */
+  isFirstDrop?(invoke: Invoke): boolean;
 }
 
 export interface MemberStatus {

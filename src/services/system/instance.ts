@@ -13,7 +13,7 @@ import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { APPLICATION, withoutServer } from './addresses.js';
 import type { SystemActor } from './define.js';
 import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
-import { assertEvent, RESTORED, type SystemMessage } from './messages.js';
+import { assertEvent, plainEvent, RESTORED, type SystemMessage } from './messages.js';
 import type { Outbox } from './outbox.js';
 import { hideSender, withSender } from './peers.js';
 import {
@@ -365,12 +365,16 @@ export class MachineInstance {
     // The invoke may consume its input, but a restart needs all of it.
     const own = spec.persist ? copyData(invoke) : invoke;
     if (spec.persist) stepper.reviveSelf(own.input);
-    const isCurrent = (): boolean => this.#stepper === stepper && stepper.isPending(invoke);
-    const send = (event: AnyEventObject): void => this.#receiveLate(event, isCurrent);
+    const send = (given: AnyEventObject): void => {
+      this.#receiveLate(given, stepper, (event) => {
+        if (stepper.isPending(invoke)) this.#handleLate(event);
+        else if (!event.type?.startsWith('xstate.')) this.#reportStopped(invoke, event);
+      });
+    };
     const settle = (outcome: Outcome): void => {
       driver.post('invoke', invoke.id, () => {
         driver.running.delete(invoke);
-        if (isCurrent()) this.#settle(invoke, outcome);
+        if (this.#stepper === stepper && stepper.isPending(invoke)) this.#settle(invoke, outcome);
       });
     };
     driver.outbox.whenStored(() => {
@@ -394,15 +398,29 @@ export class MachineInstance {
     this.#driver.host.checkLateSend(this.name);
     assertEvent(event);
     if (invoke !== undefined) this.#sendToInvoke(invoke, event);
-    else this.#receiveLate(event, () => this.#stepper === stepper, this.name);
+    else this.#receiveLate(event, stepper, (it) => this.#handleLate(withSender(it, this.name)));
   }
 
   /** The sender may change the event before a turn handles it, so the machine gets a copy. */
-  #receiveLate(event: AnyEventObject, isCurrent: () => boolean, sender?: Address): void {
-    const copy = this.#driver.spec.persist ? copyData({ ...event }) : { ...event };
-    this.#driver.postEvent(() => {
-      if (!isCurrent() || this.snapshot?.status !== 'active') return;
-      this.#handle(sender === undefined ? copy : withSender(copy, sender));
-    });
+  #receiveLate(
+    given: AnyEventObject,
+    stepper: MachineStepper,
+    handle: (event: AnyEventObject) => void,
+  ): void {
+    const event = this.#driver.spec.persist ? copyData(plainEvent(given)) : plainEvent(given);
+    this.#driver.postEvent(() => this.#stepper === stepper && handle(event));
+  }
+
+  #handleLate(event: AnyEventObject): void {
+    if (this.snapshot?.status === 'active') this.#handle(event);
+  }
+
+  /** Under `createActor`, the machine would have stopped the callback before it sent the event. */
+  #reportStopped(invoke: Invoke, { type }: AnyEventObject): void {
+    const { host } = this.#driver;
+    if (host.isFirstDrop?.(invoke) === false) return;
+    const dropped = `dropped '${type}' from the invoke '${invoke.id}' of '${this.name}'`;
+    const advice = 'to keep all events of a stream, invoke it in a parent state';
+    host.reportDrop(`${dropped}, because the machine has left that invoke's state; ${advice}`);
   }
 }

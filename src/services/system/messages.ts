@@ -96,6 +96,21 @@ export function assertEvent(event: AnyEventObject): void {
   }
 }
 
+/**
+ * Returns a shallow copy. A standard `Event` has its type and its data in getters, which become
+ * fields. Its other members, such as `target` and `bubbles`, are left out.
+ */
+export function plainEvent(event: AnyEventObject): AnyEventObject {
+  if (Object.hasOwn(event, 'type')) return { ...event };
+  const plain = Object.fromEntries(Object.entries(event));
+  for (let owner = event; Object.getPrototypeOf(owner); owner = Object.getPrototypeOf(owner)) {
+    for (const [key, { get }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      if (get !== undefined && !(key in Event.prototype)) plain[key] = event[key];
+    }
+  }
+  return { ...plain, type: event.type };
+}
+
 /** Throws `USAGE` if the value is not an event, or cannot be encoded. */
 export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject): Uint8Array {
   assertEvent(event);

@@ -5,6 +5,7 @@ import type {
   AnyMachineSnapshot,
   AnyStateMachine,
   EventFromLogic,
+  Observer,
   SnapshotFrom,
 } from 'xstate';
 import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/system-options.js';
@@ -81,8 +82,13 @@ export interface RemoteRef<M extends AnyStateMachine = AnyStateMachine> {
 export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends RemoteRef<M> {
   /** Reads the current snapshot. If the actor is down, this waits for its restart. */
   getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M>>;
-  /** Calls the listener with each later snapshot. */
-  subscribe(listener: (snapshot: SnapshotFrom<M>) => void): { unsubscribe(): void };
+  /**
+   * Calls the listener with each later snapshot. An observer's `complete` follows a final state or
+   * `close`, and its `error` follows `ACTOR_FAILED`. Either ends the subscription.
+   */
+  subscribe(listener: ((snapshot: SnapshotFrom<M>) => void) | Observer<SnapshotFrom<M>>): {
+    unsubscribe(): void;
+  };
   /**
    * Resolves with the first snapshot from now on that passes the test. Rejects with `FINISHED` if
    * the machine finishes first, and with `ACTOR_FAILED` if the supervisor gives up on the actor.

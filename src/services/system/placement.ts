@@ -1,5 +1,7 @@
 /** Decides which actors of the router run a system, and on which threads. */
 import { availableParallelism } from 'node:os';
+import type { AnyStateMachine } from 'xstate';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { crashLogBytes, Supervisor } from '../../runtime/host/supervision.js';
 import { usage } from '../../runtime/support/errors.js';
@@ -8,6 +10,7 @@ import type { SystemActor, SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import type { SystemOptions } from './options.js';
 import { SnapshotReader } from './snapshot-reader.js';
+import { invokesOf } from './supported.js';
 import { FAMILY_COUNTERS, type ThreadInput } from './thread-host.js';
 
 const DEFAULT_THREADS_MAX = 8;
@@ -21,7 +24,10 @@ export interface Placement {
   readonly supervisor: Supervisor;
   /** The index of its shared thread, or undefined if it has a thread of its own. */
   readonly sharedThread: number | undefined;
-  readonly input: Pick<ThreadInput, 'name' | 'sharesThread' | 'feed' | 'crashLog' | 'partition'>;
+  readonly input: Pick<
+    ThreadInput,
+    'name' | 'sharesThread' | 'feed' | 'reportedInvokes' | 'crashLog' | 'partition'
+  >;
 }
 
 /** Returns the placements by their names in the router. Throws `USAGE` for a bad option or size. */
@@ -34,6 +40,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   }
   assertFits(system);
   const placements = new Map<Address, Placement>();
+  const reported = new Map<AnyStateMachine, Int32Array>();
   let tenants = 0;
   const add = (name: string, spec: SystemActor, partition?: ThreadInput['partition']): void => {
     if (spec.persist && dataDir === undefined) {
@@ -52,6 +59,9 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
         name,
         sharesThread,
         feed: reader.counters,
+        reportedInvokes: getOrAdd(reported, spec.machine, () =>
+          sharedCounters(invokesOf(spec.machine).length),
+        ),
         crashLog,
         ...(partition && { partition }),
       },

@@ -3,14 +3,19 @@
  * partition.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateMachine, Subscription } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { failureError } from '../../runtime/host/failure.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
-import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
-import { clearTimeout, setTimeout, TIMER_MS_MAX } from '../../runtime/support/timers.js';
+import {
+  clearTimeout,
+  queueMicrotask,
+  setTimeout,
+  TIMER_MS_MAX,
+} from '../../runtime/support/timers.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -22,7 +27,7 @@ import {
 } from './feed.js';
 import type { MemberStatus } from './host.js';
 import { decodeMessage, type SystemMessage } from './messages.js';
-import type { CallOptions, SystemOptions } from './options.js';
+import type { CallOptions, MachineRef, SystemOptions } from './options.js';
 import { decodeRecord } from './records.js';
 
 /** Gets a snapshot, undefined for a key without a member, or the reason why there is neither. */
@@ -86,11 +91,29 @@ export class SnapshotReader {
     for (const query of this.#queries.values()) query.fail(reason);
   }
 
-  subscribe(name: Address, listener: (it: AnyMachineSnapshot) => void): { unsubscribe(): void } {
-    const unsubscribe = this.#watch(name, (snapshot) => {
+  subscribe(name: Address, subscriber: Parameters<MachineRef['subscribe']>[0]): Subscription {
+    const observer = typeof subscriber === 'function' ? { next: subscriber } : subscriber;
+    if (typeof observer !== 'object' || observer === null) {
+      throw usage('subscribe needs a function, or an observer such as { next, error, complete }');
+    }
+    const unwatch = this.#watch(name, (snapshot) => {
       if (snapshot instanceof Error) warnIfUnreadable(snapshot);
-      else if (snapshot !== undefined) listener(snapshot);
+      else if (snapshot !== undefined) notify(() => observer.next?.(snapshot));
     });
+    if (!observer.complete && !observer.error) return { unsubscribe: unwatch };
+    const stop = new AbortController();
+    const unsubscribe = (): void => {
+      unwatch();
+      stop.abort();
+    };
+    const end = (error?: unknown): void => {
+      if (stop.signal.aborted) return;
+      unsubscribe();
+      const isComplete = error === undefined || hasCode(error, 'CLOSED');
+      notify(() => (isComplete ? observer.complete?.() : observer.error?.(error)));
+    };
+    const options = { timeoutMs: Infinity, signal: stop.signal };
+    this.waitFor(name, (it) => it?.status === 'done', options).then(() => end(), end);
     return { unsubscribe };
   }
 
@@ -208,6 +231,17 @@ export class SnapshotReader {
       const message = `cannot read a snapshot of '${name}': ${messageOf(cause)}`;
       return new ConclaveError('APP', message, { cause });
     }
+  }
+}
+
+/** As in XState, a listener's exception is thrown later, so that the other listeners still run. */
+function notify(call: () => void): void {
+  try {
+    call();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
   }
 }
 

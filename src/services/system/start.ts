@@ -20,6 +20,7 @@ import {
 import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
+import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from './addresses.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
@@ -35,7 +36,9 @@ const DEFAULT_DRAIN_MS = 2_000;
 /** The router keeps this many names for the application, its endpoints and other servers. */
 const SPARE_NAMES = 64;
 
-const OPTIONS: NamesOf<SystemOptions> = {
+type InternalOption = 'onSummary' | 'beforeStart' | 'redirectsOutput';
+
+const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
   module: 0,
   dataDir: 0,
   fsync: 0,
@@ -53,9 +56,6 @@ const OPTIONS: NamesOf<SystemOptions> = {
   onEvent: 0,
   onSnapshot: 0,
   onEmit: 0,
-  onSummary: 0,
-  beforeStart: 0,
-  redirectsOutput: 0,
   signal: 0,
 };
 
@@ -69,14 +69,13 @@ interface OpenSystem {
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
-  refuseMisspelt('startSystem', options, OPTIONS);
+  const { onSummary, beforeStart, redirectsOutput, ...documented } = options;
+  refuseMisspelt('startSystem', documented, OPTIONS);
   return abortableStart('startSystem', signalOf(options), () => open(options));
 }
 
 async function open(options: SystemOptions): Promise<RunningSystem> {
-  const { module, supervision, limits, threads, shareThreads, ...others } = options;
-  const { onSnapshot, onEmit, onSummary, beforeStart, redirectsOutput, ...rest } = others;
-  const url = urlOf(module);
+  const url = urlOf(options.module);
   const definition = await load(url);
   const placements = place(definition, options);
   const eventObserver = (event: SystemEvent): void => {
@@ -92,7 +91,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   const system = await ActorSystem.start({
-    ...rest,
+    ...Object.fromEntries(Object.entries(options).filter(([name]) => name in SYSTEM_OPTIONS)),
     namesMax,
     eventObserver,
     storesRequests: true,
@@ -101,7 +100,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const opened = { definition, system, placements, counters };
     const running = runningSystem(opened);
-    await beforeStart?.(system);
+    await options.beforeStart?.(system);
     if (options.dataDir !== undefined) warnOfUnusedState(opened, options.dataDir);
     await spawnAll(opened, url, options);
     return running;

@@ -14,7 +14,7 @@ import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import type { SystemActor } from './define.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
-import { encodeMessage, RESTORED } from './messages.js';
+import { encodeMessage, plainEvent, RESTORED } from './messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from './peers.js';
 import { copiedData, type FreshData, visitObjects } from './plain-data.js';
 import { receiverOf } from './receivers.js';
@@ -153,7 +153,7 @@ export class MachineStepper {
       for (const timer of timers) this.#setTimer({ ...timer });
       // An invoke that has ended stays a child until its state is left, and ignores its events.
       for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
-        snapshot.children[id] = { id, send: () => {} };
+        snapshot.children[id] = this.#standIn({ id, send: () => {} });
       }
       for (const invoke of invokes) {
         // XState needs only the id of a child to stop it.
@@ -270,7 +270,7 @@ export class MachineStepper {
       }
       const event = this.#ownEvents.shift();
       if (event === undefined) break;
-      this.#transition(withSender({ ...event }, this.#options.name));
+      this.#transition(withSender(plainEvent(event), this.#options.name));
     }
     if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
   }
@@ -335,8 +335,14 @@ export class MachineStepper {
       }
     } else {
       const id = typeof target === 'string' ? target : (target as Partial<Actor>).id;
-      if (id !== undefined && namesInvoke(spec.machine, id)) this.#sendToInvoke(id, params);
-      else throw unsupported('sendTo or forwardTo without peer()', this.#where);
+      if (id === undefined || !namesInvoke(spec.machine, id)) {
+        throw unsupported('sendTo or forwardTo without peer()', this.#where);
+      }
+      // The running child has another parent than the one in the snapshot.
+      const { _parent: parent = this.#scope.self } = target as Partial<Actor>;
+      if (parent !== this.#scope.self)
+        throw unsupported("an invoke's self as a target", this.#where);
+      this.#sendToInvoke(id, params);
     }
   }
 
@@ -419,13 +425,30 @@ export class MachineStepper {
 
   #invoke(invoke: Invoke, child: Pick<Actor, 'send'>): void {
     this.#unshare();
-    this.#invokes.set(invoke, child);
+    this.#invokes.set(invoke, this.#standIn(child));
     this.#effects?.push({ type: 'invoke', invoke });
     // A machine can reach the child through `snapshot.children`.
     child.send = (event) => {
       if (this.#effects === undefined) this.#options.sendLate(event, invoke);
       else this.#sendToInvoke(invoke.id, { event, to: child });
     };
+  }
+
+  /** A child in the snapshot never runs, so it refuses whatever only the running child knows. */
+  #standIn<Child extends object>(child: Child): Child {
+    const unknown = this.#refusing('the value or the result of a child');
+    const external = this.#refusing('subscribe(), on() or stop() of a child');
+    const getSnapshot = (): object => {
+      const [pending] = [...this.#invokes].find(([, it]) => it === child) ?? unknown();
+      const snapshot = {
+        status: 'active',
+        output: undefined,
+        error: undefined,
+        input: pending.input,
+      };
+      return Object.defineProperty(snapshot, 'context', { get: unknown });
+    };
+    return Object.assign(child, { getSnapshot, subscribe: external, on: external, stop: external });
   }
 
   #stopChild(stopped: unknown): void {
@@ -450,19 +473,22 @@ export class MachineStepper {
     this.#effects?.push({ type: 'microstep', snapshot: snapshot as never, transitions });
   }
 
-  #createScope(): object {
-    const { name, host } = this.#options;
-    const refuse = (feature: Parameters<typeof unsupported>[0]) => (): never => {
+  #refusing(feature: Parameters<typeof unsupported>[0]): () => never {
+    return () => {
       throw unsupported(feature, this.#where);
     };
+  }
+
+  #createScope(): object {
+    const { name, host } = this.#options;
     const system = {
       get: peer,
       getAll: () => Object.fromEntries([...host.names.actors].map((it) => [it, peer(it)])),
       _bookId: () => name,
-      _set: refuse('systemId'),
+      _set: this.#refusing('systemId'),
       _sendInspectionEvent: (inspection: Inspection) => this.#inspect(inspection),
     };
-    const external = refuse('self.subscribe(), self.on() or self.stop()');
+    const external = this.#refusing('self.subscribe(), self.on() or self.stop()');
     // An event or a record keeps only the enumerable field, so `self` arrives there as a peer.
     const self = { $peer: name + host.names.server };
     const members = {
@@ -486,7 +512,7 @@ export class MachineStepper {
       sessionId: name,
       logger: (...values: unknown[]) => host.log(name, ...values),
       // Only `spawn` defers work without passing through the executor.
-      defer: refuse('spawn'),
+      defer: this.#refusing('spawn'),
       actionExecutor: (action: Action) => this.#execute(action),
     };
   }

@@ -23,6 +23,11 @@ const ALTERNATIVES = {
   'sendTo or forwardTo without peer()':
     'make the target peer(name), member(family, key), sender, self or the id of an invoke',
   'self.subscribe(), self.on() or self.stop()': 'subscribe or stop in the application',
+  'the value or the result of a child':
+    'keep it in the context, with onSnapshot, onDone or onError',
+  'subscribe(), on() or stop() of a child': 'use onSnapshot or sendBack, or leave its state',
+  "an invoke's self as a target": 'send to the id of the invoke',
+  'self._parent for more than send()': "pass the data as the invoke's input",
 };
 
 export function unsupported(feature: keyof typeof ALTERNATIVES, where: string): Error {
@@ -56,6 +61,11 @@ export function invokesOf(machine: AnyStateMachine): AnyStateNode['invoke'] {
   return getOrAdd(invokes, machine, () =>
     [...nodesOf(machine).values()].flatMap((it) => it.invoke),
   );
+}
+
+/** The position of an invoke's declaration in `invokesOf`. */
+export function indexOfInvoke(machine: AnyStateMachine, { id, src }: Invoke): number {
+  return invokesOf(machine).findIndex((it) => it.id === id && it.src === src);
 }
 
 export function hasOnSnapshot(machine: AnyStateMachine, { id, src }: Invoke): boolean {

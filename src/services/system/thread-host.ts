@@ -14,6 +14,7 @@ import type { FeedCounters } from './feed.js';
 import type { MachineHost, PartitionHost } from './host.js';
 import { resetData } from './plain-data.js';
 import { Reporter } from './reporter.js';
+import { indexOfInvoke } from './supported.js';
 import { startInvoke } from './thread-invokes.js';
 
 /** An actor or a partition reports this many problems in each interval, and counts the rest. */
@@ -35,6 +36,8 @@ export interface ThreadInput {
   readonly name: string;
   readonly sharesThread: boolean;
   readonly feed: FeedCounters;
+  /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
+  readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
   readonly crashLog: SharedArrayBuffer;
   /** Only for a partition: its index, and the family's counters (`FAMILY_COUNTERS`). */
@@ -67,7 +70,7 @@ export function threadHost(
   context: PortContext,
 ): MachineHost & PartitionHost {
   const thread = context.thread as ThreadContext;
-  const { supervision, system } = input;
+  const { supervision, system, reportedInvokes } = input;
   const reporter = new Reporter(thread, input.feed);
   const isClosing = (): boolean => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1;
   context.onStop(() => reporter.stop({ isLast: isClosing() }));
@@ -115,6 +118,11 @@ export function threadHost(
     },
     emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
     reportException,
+    isFirstDrop: (invoke) => {
+      // A restart may have loaded an edited machine.
+      const at = indexOfInvoke(spec.machine, invoke);
+      return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
+    },
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
   };
 }

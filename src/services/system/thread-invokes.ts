@@ -8,7 +8,7 @@ import {
 import { type Actor, catalogOf, newActor } from '../../runtime/xstate/internals.js';
 import type { InvokeListener, RunningInvoke } from './host.js';
 import type { Invoke } from './records.js';
-import { hasOnSnapshot, isPromise } from './supported.js';
+import { hasOnSnapshot, isPromise, unsupported } from './supported.js';
 
 /** `onCleanupError` receives the exception of a cleanup function. */
 export function startInvoke(
@@ -43,7 +43,12 @@ export function startInvoke(
       listener.settle(status === 'error' ? { error } : { output });
     }
   };
-  const parent = { system: createEmptyActor().system, _send: receive } as unknown as Actor;
+  const refuse = (): never => {
+    throw unsupported('self._parent for more than send()', `the invoke '${id}'`);
+  };
+  const refused = { getSnapshot: refuse, subscribe: refuse, on: refuse };
+  const { system } = createEmptyActor();
+  const parent = { system, _send: receive, send: receive, ...refused } as unknown as Actor;
   const syncSnapshot = hasOnSnapshot(machine, invoke);
   const child = newActor(logic, { id, input, parent, syncSnapshot });
   child.start();

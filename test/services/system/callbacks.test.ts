@@ -168,3 +168,82 @@ test('callbacks: an event to one that has ended is ignored, also after a restart
   const closing = new TestHost(spec, [], { isClosing: () => true }).turn(go).settle();
   t.match(closing.exceptions, [{ message: /dropped 'go' for the invoke 'a'/ }]);
 });
+
+test('callbacks: a standard Event reaches the machine with its type and its data', async (t) => {
+  class Line extends Event {
+    readonly text = 'own';
+    get length() {
+      return 3;
+    }
+  }
+  const events = [
+    new MessageEvent('message', { data: [1] }),
+    new CustomEvent('custom', { detail: 2 }),
+    new Line('line'),
+  ];
+  const src = x.fromCallback(({ sendBack }: any) => {
+    const target = new EventTarget();
+    for (const event of events) {
+      target.addEventListener(event.type, sendBack);
+      target.dispatchEvent(event);
+    }
+  });
+  const keep = x.assign({ all: ({ context, event }: any) => [...context.all, event] });
+  const machine = x.createMachine({
+    context: { all: [] },
+    invoke: { src },
+    on: { '*': { actions: keep } },
+  });
+  for (const persist of [false, true]) {
+    t.match(hostOf(machine, persist).settle().snapshot.context.all, [
+      { type: 'message', data: [1] },
+      { type: 'custom', detail: 2 },
+      { type: 'line', text: 'own', length: 3 },
+    ]);
+  }
+});
+
+test('callbacks: a child gives the same result as under createActor, or refuses by name', async (t) => {
+  const invoke = [
+    { id: 'job', src: x.fromPromise(async () => 7), onDone: {} },
+    {
+      id: 'price',
+      src: x.fromObservable(() => ({
+        subscribe: ({ next }: any) => ({ unsubscribe: () => {}, _: next(7) }),
+      })),
+    },
+    {
+      id: 'socket',
+      input: 5,
+      src: x.fromCallback(({ self }: any) => self._parent.send({ type: 'hello', from: self })),
+    },
+  ];
+  const resultsOf = async (use: (children: any, context: any) => unknown) => {
+    const on = {
+      hello: { actions: x.assign({ from: ({ event }: any) => event.from }) },
+      go: {
+        actions: x.assign({
+          result: ({ self, context }: any) => use(self.getSnapshot().children, context),
+        }),
+      },
+      reply: { actions: x.sendTo(({ context }: any) => context.from, go) },
+    };
+    const errors: string[] = [];
+    const machine = x.createMachine({ context: {}, invoke, on });
+    const host = new TestHost({ machine }, [], {
+      invoke: (_, it, listener) => startInvoke(machine, it, listener, () => {}),
+      reportException: (_name, _problem, error) => errors.push((error as Error).message),
+    });
+    await null;
+    const { result } = host.settle().turn(go).snapshot.context;
+    host.settle().turn({ type: 'reply' });
+    t.match(errors.pop(), /uses an invoke's self as a target, which a system does not support/);
+    return errors[0] ?? result;
+  };
+  t.match(await resultsOf(({ socket }) => socket.getSnapshot()), { status: 'active', input: 5 });
+  t.equal(await resultsOf((_, { from }) => from.id), 'socket', 'self._parent.send works');
+  t.match(await resultsOf(({ job }) => job.getSnapshot()), /the result of a child, which/);
+  t.match(await resultsOf(({ price }) => price.getSnapshot().context), /the value or the result/);
+  t.match(await resultsOf(({ price }) => price.subscribe(() => {})), /subscribe\(\), on\(\) or/);
+  t.match(await resultsOf((_, { from }) => from._parent.getSnapshot()), /self._parent for more/);
+});

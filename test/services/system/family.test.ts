@@ -177,6 +177,16 @@ test('family: removal stops the timers and invokes, and is answered when stored'
   t.same([list(restarted), read(restarted, 'b').context.list], [['b active'], ['new']]);
 });
 
+test('family: a member that is removed during its backoff does not restart', async (t) => {
+  const host = familyOf()
+    .receive(call('a', { type: 'break' }))
+    .settle();
+  host.now = 1000;
+  t.same([host.turn().exceptions.length, host.timers.size], [1, 1]);
+  t.equal(host.receive(remove('a')).settle().timers.size, 0);
+  t.same([list(host), list(familyOf(host.records))], [[], []]);
+});
+
 test('family: the log stays near the size of the live data, and keeps all of it', async (t) => {
   const host = familyOf();
   const kept = () => host.records.slice(Math.max(0, host.forgotten - 1));

@@ -236,6 +236,9 @@ test('system: a misspelled or malformed field is refused', async (t) => {
     'type function, not array': { invariant: [] },
     "did you mean 'persist'": { actors: { a: { machine, persistent: true } } },
     'needs an XState 5 machine': { actors: { a: machine } },
+    'has an XState 6 machine': {
+      actors: { a: { machine: { getInitialSnapshot() {}, root: { machine: { sources: {} } } } } },
+    },
     'cannot be named': { actors: { application: { machine } } },
     'needs actors': { actors: {} },
     "did you mean 'crash'": { faults: { crashes: false } },
