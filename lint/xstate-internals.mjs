@@ -28,7 +28,6 @@ src/services/durable/xstate/record.ts
 src/services/durable/xstate/stored-delays.ts
 src/services/durable/xstate/upgrade.ts
 src/services/system/fast-path.ts
-src/services/system/instance.ts
 src/services/system/machine-overrides.ts
 src/services/system/partition.ts
 src/services/system/records.ts

@@ -67,6 +67,11 @@ function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMac
   return Object.assign(stopped, { status: snapshot.status });
 }
 
+/** Whether an active state has a transition that names this type. A wildcard does not count. */
+export function namesEvent({ _nodes: states }: AnyMachineSnapshot, type: string): boolean {
+  return states.some(({ transitions }) => transitions.has(type));
+}
+
 export function isSameState(a: StateValue, b: StateValue): boolean {
   return leavesOf(a).toSorted().join('\n') === leavesOf(b).toSorted().join('\n');
 }

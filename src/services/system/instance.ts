@@ -13,7 +13,8 @@ import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { APPLICATION, withoutServer } from './addresses.js';
 import type { SystemActor } from './define.js';
 import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
-import { assertEvent, plainEvent, RESTORED, type SystemMessage } from './messages.js';
+import { eventOfTimer, restartInputs, settleInvoke } from './machine-inputs.js';
+import { assertEvent, plainEvent, type SystemMessage } from './messages.js';
 import type { Outbox } from './outbox.js';
 import { hideSender, withSender } from './peers.js';
 import {
@@ -123,7 +124,7 @@ export class MachineInstance {
       this.#stepper = undefined;
       return step;
     }
-    const hasWork = stored && (this.#handlesRestored() || this.#overdueTimers().length > 0);
+    const hasWork = stored && !restartInputs(stepper, this.#driver).next().done;
     this.#postponed = hasWork ? [] : undefined;
     this.#publish();
     this.#perform(undefined, cause, step);
@@ -134,13 +135,14 @@ export class MachineInstance {
   recover(): void {
     const postponed = this.#postponed;
     if (postponed === undefined) return;
-    if (this.#handlesRestored()) this.#crashOn(this.#step({ type: RESTORED }));
-    for (const name of this.#overdueTimers()) {
-      if (!this.#stepper?.timers.has(name)) continue;
-      this.#driver.cancelTimer(this, name);
-      this.fireTimer(name);
+    for (const input of restartInputs(this.#stepper as MachineStepper, this.#driver)) {
+      if ('event' in input) this.#crashOn(this.#step(input.event));
+      else {
+        this.#driver.cancelTimer(this, input.timer);
+        this.fireTimer(input.timer);
+      }
+      if (this.#stepper === undefined) return;
     }
-    if (this.#stepper === undefined) return;
     this.#postponed = undefined;
     this.#publish();
     for (const effect of postponed) this.#performEffect(effect);
@@ -170,13 +172,12 @@ export class MachineInstance {
     if (!stepper?.timers.has(name)) return;
     const before = stepper.checkpoint();
     const timer = stepper.takeTimer(name);
-    const { event, to, invoke } = timer;
+    const event = eventOfTimer(timer, this.name);
     let failure: StepFailure | undefined;
-    if (to === this.name) failure = this.#step(withSender({ ...event }, to));
-    else if (to === undefined && invoke === undefined) failure = this.#step(event);
+    if (event !== undefined) failure = this.#step(event);
     else {
       // The new record keeps a restart from sending the event again.
-      const step = this.#attempt(event, () => stepper.sendDelayed(timer));
+      const step = this.#attempt(timer.event, () => stepper.sendDelayed(timer));
       if ('error' in step) failure = step;
       else for (const effect of step[1]) this.#performEffect(effect);
     }
@@ -189,22 +190,6 @@ export class MachineInstance {
       this.#store(this.#encode());
     }
     this.#crashOn(failure);
-  }
-
-  #handlesRestored(): boolean {
-    const { status, _nodes: states } = this.snapshot as AnyMachineSnapshot;
-    return status === 'active' && states.some(({ transitions }) => transitions.has(RESTORED));
-  }
-
-  /** Returns the names of the timers that have missed their deadline, the earliest first. */
-  #overdueTimers(): string[] {
-    if (!this.#driver.spec.keepDeadlines) return [];
-    const nowMs = this.#driver.host.unixMs();
-    return [...(this.#stepper?.timers ?? [])]
-      .map(([name, { dueMs = Infinity }]) => ({ name, dueMs }))
-      .filter(({ dueMs }) => dueMs <= nowMs)
-      .sort((a, b) => a.dueMs - b.dueMs)
-      .map(({ name }) => name);
   }
 
   /** Handles a message, or an event from a callback. Returns false if its step has failed. */
@@ -385,11 +370,8 @@ export class MachineInstance {
   }
 
   #settle(invoke: Invoke, outcome: Outcome): void {
-    const stepper = this.#stepper as MachineStepper;
-    stepper.takeInvoke(invoke);
-    if (stepper.snapshot.status !== 'active') return;
-    const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
-    const failure = this.#step({ type, ...outcome, actorId: invoke.id });
+    const event = settleInvoke(this.#stepper as MachineStepper, invoke, outcome);
+    const failure = event && this.#step(event);
     // A restart would repeat the request, and then fail in the same way.
     this.#crashOn(failure && { error: failure.error, isFinal: failure.isUnstorable === true });
   }
