@@ -74,6 +74,11 @@ export interface TaskContext {
   /** Failures that count towards `maxAttempts`. */
   readonly failuresCount: number;
   readonly lastFailure: AttemptFailure | null;
+  /**
+   * The attempts that have timed out since a record was last skipped. Each gives the following
+   * attempts more time (`stallLimitMicros`). Absent before the first timeout.
+   */
+  readonly timeoutsCount?: number;
   /** The number of attempts that failed on each record. */
   readonly deaths: readonly { readonly record: RecordId; readonly count: number }[];
   /** The bad records that later attempts skip, ordered by (input, offset). */
@@ -177,8 +182,26 @@ function isExhausted([{ failuresCount, limits, lastFailure }]: Result): boolean 
   return failuresCount >= limits.maxAttempts || isFatal(lastFailure);
 }
 
-function isStalled({ limits }: TaskContext, attempt: LiveAttempt, now: number): boolean {
-  return now - attempt.progressAt >= 2 * limits.taskTimeoutMicros;
+/**
+ * The stall limit doubles at most this often. With the default timeout, ten attempts that hang then
+ * take 20 + 40 + 8 × 80 = 700 s.
+ */
+const DOUBLINGS_MAX = 2;
+
+/** Returns how long an attempt may make no progress. A slow task gets more time on each retry. */
+function stallLimitMicros({ limits, timeoutsCount = 0 }: TaskContext): Micros {
+  return 2 * limits.taskTimeoutMicros * 2 ** Math.min(timeoutsCount, DOUBLINGS_MAX);
+}
+
+function isSilent({ limits }: TaskContext, attempt: LiveAttempt, now: number): boolean {
+  return now - attempt.heardAt >= limits.taskTimeoutMicros;
+}
+
+/** More time cannot help a worker that sends no heartbeats, so its limit never grows. */
+function isStalled(context: TaskContext, attempt: LiveAttempt, now: number): boolean {
+  const firstLimit = 2 * context.limits.taskTimeoutMicros;
+  const limit = isSilent(context, attempt, now) ? firstLimit : stallLimitMicros(context);
+  return now - attempt.progressAt >= limit;
 }
 
 function assign(context: TaskContext, event: On<'attemptAssigned'>): Result {
@@ -266,22 +289,21 @@ function revoke(context: TaskContext, event: On<'attemptRevoked'>): Result {
 }
 
 /**
- * Ends attempts that made no progress for twice the timeout. If the worker sent a heartbeat within
- * the last timeout, the attempt is hung and counts as a failure. Otherwise the worker is dead or
- * partitioned, which does not count against the task.
+ * Ends the stalled attempts. If the worker sent a heartbeat within the last timeout, the attempt is
+ * hung and counts as a failure. Otherwise the worker is dead or partitioned, which does not count
+ * against the task.
  */
 function passDeadline(context: TaskContext, event: On<'deadlinePassed'>): Result {
   let next = context;
   const effects: TaskEffect[] = [];
-  const { taskTimeoutMicros } = context.limits;
   for (const attempt of context.live) {
     if (!isStalled(context, attempt, event.now)) continue;
     next = without(next, attempt);
-    if (event.now - attempt.heardAt >= taskTimeoutMicros) {
+    if (isSilent(context, attempt, event.now)) {
       effects.push(ended(attempt, 'silent'));
       continue;
     }
-    const failure = hanging(attempt, taskTimeoutMicros);
+    const failure = hanging(attempt, stallLimitMicros(context));
     const [blamed, more] = blame(next, failure);
     next = blamed;
     effects.push(ended(attempt, 'timedOut', failure), ...more);
@@ -315,8 +337,8 @@ function dropLive(context: TaskContext): Result {
   ];
 }
 
-function hanging(attempt: LiveAttempt, taskTimeoutMicros: number): AttemptFailure {
-  const milliseconds = Math.round((2 * taskTimeoutMicros) / 1000);
+function hanging(attempt: LiveAttempt, limitMicros: Micros): AttemptFailure {
+  const milliseconds = Math.round(limitMicros / 1000);
   const { record } = attempt.progress;
   return {
     kind: 'timeout',
@@ -328,13 +350,14 @@ function hanging(attempt: LiveAttempt, taskTimeoutMicros: number): AttemptFailur
 /**
  * Counts a failure. If skipping is enabled and `RECORD_DEATHS_MAX` attempts have failed on one
  * record, later attempts skip that record (MapReduce §4.6). Those failures then stop counting, so a
- * split with many bad records can still finish.
+ * split with many bad records can still finish, and the stall limit returns to its first value.
  */
 function blame(context: TaskContext, failure: AttemptFailure): Result {
   const counted = {
     ...context,
     failuresCount: context.failuresCount + 1,
     lastFailure: failure,
+    ...(failure.kind === 'timeout' && { timeoutsCount: (context.timeoutsCount ?? 0) + 1 }),
   };
   const { record } = failure;
   if (record === undefined || !context.limits.skipBadRecords) return [counted, []];
@@ -347,6 +370,7 @@ function blame(context: TaskContext, failure: AttemptFailure): Result {
     {
       ...counted,
       failuresCount: Math.max(0, counted.failuresCount - count),
+      timeoutsCount: 0,
       deaths: deaths.filter((it) => !isSame(it.record, record)),
       skip: [...context.skip, record].sort(byPosition),
     },

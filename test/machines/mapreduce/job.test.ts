@@ -340,15 +340,17 @@ test('job: a record that killed three attempts is left out and reported (MapRedu
 
 test('job: after three attempts hang, the last reported record is skipped', (t) => {
   const table = new Table({ skipBadRecords: true, maxAttempts: 4 }, 1);
-  for (const attempt of ['m0.1', 'm0.2', 'm0.3']) {
+  for (const [attempt, limitSeconds] of Object.entries({ 'm0.1': 20, 'm0.2': 40, 'm0.3': 80 })) {
     t.equal(table.ask('a'), attempt);
     table.progress('a', attempt, 100, { input: 0, offset: 30 });
     // The next record has begun and nothing else has changed: no progress.
     table.progress('a', attempt, 100, { input: 0, offset: 40 });
     // Reports overtake each other.
     table.progress('a', attempt, 100, { input: 0, offset: 30 });
-    table.pass(15 * SECOND);
-    t.equal(table.progress('a', attempt, 100, { input: 0, offset: 40 }), 'continue');
+    for (let seconds = 5; seconds < limitSeconds; seconds += 5) {
+      table.pass(5 * SECOND);
+      t.equal(table.progress('a', attempt, 100, { input: 0, offset: 40 }), 'continue');
+    }
     table.pass(5 * SECOND);
     t.equal(table.progress('a', attempt, 100, { input: 0, offset: 40 }), 'abort');
   }

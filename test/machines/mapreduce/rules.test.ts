@@ -100,6 +100,40 @@ test('task: failures are counted per record, and forgiven once it is skipped', a
   t.strictSame([context.skip, context.failuresCount], [[], 9]);
 });
 
+/** Lets attempts hang one after another. Returns how long each one ran, in task timeouts. */
+function hangAll(task: TaskState, attempts: readonly Partial<Progress>[]) {
+  let now = 0;
+  const durations = attempts.map((position) => {
+    const start = now;
+    [task] = stepTask(task, assign(now));
+    while (task.value === 'running') {
+      now += TIMEOUT / 10;
+      [task] = stepTask(task, progress(`m0.${task.context.attemptsCount}`, now, position));
+      [task] = stepTask(task, { type: 'deadlinePassed', now });
+    }
+    return (now - start) / TIMEOUT;
+  });
+  return { durations, task };
+}
+
+test('task: the stall limit doubles after each timeout, up to four times the first', async (t) => {
+  const { durations, task } = hangAll(taskAfter([], { maxAttempts: 10 }), Array(10).fill({}));
+  t.same(durations, [2, 4, 8, 8, 8, 8, 8, 8, 8, 8]);
+  t.match(task, { value: 'failed', context: { lastFailure: { message: 'no progress for 8 ms' } } });
+  t.same(hangAll(taskAfter([assign(), fail('m0.1')]), [{}]).durations, [2], 'not after a failure');
+});
+
+test('task: skipping a record resets the stall limit', async (t) => {
+  const [a, b] = [record(0, 0), record(0, 5)];
+  t.same(hangAll(taskAfter([]), [a, a, a, b, b, b, {}]).durations, [2, 4, 8, 2, 4, 8, 2]);
+});
+
+test('task: a worker without heartbeats never gets more time', async (t) => {
+  const [running] = stepTask(hangAll(taskAfter([]), [{}, {}]).task, assign(10 * TIMEOUT));
+  const [, effects] = stepTask(running, { type: 'deadlinePassed', now: 12 * TIMEOUT });
+  t.match(effects, [{ end: 'silent' }]);
+});
+
 test('task: an event ends only the attempts that it concerns', async (t) => {
   const deadline = (now: number): TaskEvent => ({ type: 'deadlinePassed', now });
   const revoke = (attempt: string): TaskEvent => ({ type: 'attemptRevoked', attempt });
