@@ -117,7 +117,7 @@ function build(cwd: string, commit: string): void {
     renameSync(join(cwd, 'packages/node_modules'), join(cwd, 'node_modules'));
   }
   const tsc = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
-  const omitted = ['--declaration', '--sourceMap', '--inlineSources'];
+  const omitted = ['--composite', '--declaration', '--sourceMap', '--inlineSources'];
   run(process.execPath, tsc, '--noCheck', ...omitted.flatMap((flag) => [flag, 'false']));
   for (const script of BUILD_SCRIPTS) {
     if (existsSync(join(cwd, 'build', script))) run(process.execPath, `build/${script}`);
