@@ -9,6 +9,7 @@ import type {
   CounterName,
   JobSpec,
   MapTask,
+  NamedCounts,
   RecordId,
   ReduceInput,
   ResultFile,
@@ -119,15 +120,18 @@ export function decodeNextTask(bytes: Uint8Array): NextTask {
 function fromReport(report: Report): Encodable {
   if (report.type === 'failed') return ['failed', report.attempt, plain(report.failure)];
   const { attempt, files, counters } = report;
-  const { skipped, warning } = counters;
-  // The optional fields come last, and are left out if neither is present.
-  const optional =
-    (skipped ?? warning) === undefined ? [] : [skipped ? plain(skipped) : null, warning ?? null];
+  const { skipped, warning, named } = counters;
+  // The optional fields come last, and are left out if none is present.
+  const fields = [skipped ? plain(skipped) : null, warning ?? null, named ?? null];
+  const optional = fields.every((field) => field === null) ? [] : fields;
   return ['finished', attempt, files.map(FILE.pack), COUNTERS.pack(counters), ...optional];
 }
 
 function toReport(value: unknown): Report {
-  const [type, attempt, third, numbers, skipped = null, warning = null] = array(value, 3);
+  const [type, attempt, third, numbers, skipped = null, warning = null, named = null] = array(
+    value,
+    3,
+  );
   if (type === 'failed') {
     return { type, attempt: text(attempt), failure: object<AttemptFailure>(third) };
   }
@@ -137,8 +141,15 @@ function toReport(value: unknown): Report {
     ...COUNTERS.read(numbers),
     ...(skipped !== null && { skipped: object<SkippedRecords>(skipped) }),
     ...(warning !== null && { warning: text(warning) }),
+    ...(named !== null && { named: array(named, 0).map(toNamedCount) }),
   };
   return { type, attempt: text(attempt), files, counters };
+}
+
+function toNamedCount(value: unknown): NamedCounts[number] {
+  const [name, total] = array(value, 2);
+  if (typeof total !== 'number') throw new MalformedMessage('a counter without a total');
+  return [text(name), total];
 }
 
 export function encodeNextTaskResult({ sequence, previous, next }: NextTaskResult): Uint8Array {

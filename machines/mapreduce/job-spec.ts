@@ -48,6 +48,8 @@ export interface JobSpec {
   readonly combine: boolean;
   /** The app processes independent records, so files can be split and records skipped. */
   readonly splittable: boolean;
+  /** The app reads each file as a stream, so a map needs no memory for the file's size. */
+  readonly streamsFiles?: true;
   /** Skip a record on which `map` fails `RECORD_DEATHS_MAX` times. Requires `splittable`. */
   readonly skipBadRecords: boolean;
   /** The job fails when this many attempts at one task have failed. At least 1. */
@@ -189,9 +191,30 @@ export function totalSkipped(
   };
 }
 
-/** Returns the first warning of the winning attempts. The others have the same remedy. */
-export function warningsOf(winners: readonly Counters[]): readonly string[] {
-  return winners.flatMap(({ warning }) => warning ?? []).slice(0, 1);
+/** An attempt that uses more counters fails, and a report lists no more than this many. */
+export const NAMED_COUNTERS_MAX = 100;
+
+/**
+ * Returns the warnings of the winning attempts, and the totals of their named counters, sorted by
+ * name. Only the first warning of an attempt is kept, because the others have the same remedy.
+ */
+export function summarizeWinners(winners: readonly Counters[]): {
+  readonly warnings: readonly string[];
+  readonly named: NamedCounts;
+} {
+  const warnings = winners.flatMap(({ warning }) => warning ?? []).slice(0, 1);
+  const totals = new Map<string, number>();
+  for (const { named = [] } of winners) {
+    for (const [name, total] of named) totals.set(name, (totals.get(name) ?? 0) + total);
+  }
+  if (totals.size > NAMED_COUNTERS_MAX) {
+    warnings.push(
+      `the tasks used ${totals.size} different counters, and the report has only the first ` +
+        `${NAMED_COUNTERS_MAX}; to count by a value from the input, emit that value as a key`,
+    );
+  }
+  const sorted = [...totals].sort(([a], [b]) => (a < b ? -1 : 1));
+  return { warnings, named: sorted.slice(0, NAMED_COUNTERS_MAX) };
 }
 
 interface AttemptBase {
@@ -249,9 +272,14 @@ export interface Counters {
   readonly skipped?: SkippedRecords;
   /** The first sign that the attempt's output may not be what the app intended, if any. */
   readonly warning?: string;
+  /** The app's own counters. Absent if there are none. */
+  readonly named?: NamedCounts;
 }
 
-export type CounterName = Exclude<keyof Counters, 'skipped' | 'warning'>;
+export type CounterName = Exclude<keyof Counters, 'skipped' | 'warning' | 'named'>;
+
+/** The names and totals of an app's counters. It is a list, because a name may be `__proto__`. */
+export type NamedCounts = readonly (readonly [name: string, total: number])[];
 
 /** Why an attempt failed. */
 export type FailureKind =
@@ -261,7 +289,7 @@ export type FailureKind =
   | 'exit'
   /** The memory limit of the attempt was reached. */
   | 'memory'
-  /** The attempt made no progress for twice the task timeout. */
+  /** The attempt made no progress for two to eight times the task timeout. */
   | 'timeout'
   /** A section of map output was missing, truncated or corrupt. `lostMap` identifies the map. */
   | 'inputLost'

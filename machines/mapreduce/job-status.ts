@@ -5,8 +5,8 @@ import {
   type CounterName,
   type Counters,
   type ResultFile,
+  summarizeWinners,
   totalSkipped,
-  warningsOf,
 } from './job-spec.js';
 import { type JobContext, type JobEvent, phaseOf } from './job-state.js';
 import type { JobReport, JobStatusResult, PhaseReport, TaskCounts } from './messages.js';
@@ -61,7 +61,7 @@ function resultsOf(context: JobContext): readonly ResultFile[] {
 export function reportOf(context: JobContext): JobReport {
   const { map, reduce, commit } = context.wallMicros;
   const skipped = totalSkipped(context.skipped, countersOf(context.maps));
-  const warnings = warningsOf(countersOf(context.maps));
+  const { warnings, named } = summarizeWinners(countersOf([...context.maps, ...context.reduces]));
   return {
     map: phaseReport(context.maps, map),
     reduce: phaseReport(context.reduces, reduce),
@@ -70,6 +70,7 @@ export function reportOf(context: JobContext): JobReport {
     skipped: skipped.examples,
     skippedCount: skipped.count,
     ...(warnings.length > 0 && { warnings }),
+    ...(named.length > 0 && { named }),
   };
 }
 

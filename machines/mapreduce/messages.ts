@@ -11,6 +11,7 @@ import type {
   CounterName,
   Counters,
   JobSpec,
+  NamedCounts,
   Progress,
   ResultFile,
   SkippedRecord,
@@ -127,7 +128,7 @@ export interface Tally {
   readonly backupsLost: number;
   readonly failures: number;
   /**
-   * `timeouts` and `silences` count attempts that made no progress for twice the task timeout.
+   * `timeouts` and `silences` count attempts that were ended because they made no progress.
    * `timeouts` counts those that hung, and `silences` counts those whose worker was unresponsive.
    */
   readonly timeouts: number;
@@ -172,6 +173,8 @@ export interface JobReport {
   readonly skippedCount: number;
   /** Absent if there are none. */
   readonly warnings?: readonly string[];
+  /** The totals of the app's counters. Absent if there are none. */
+  readonly named?: NamedCounts;
 }
 
 /** Why a job failed permanently. */

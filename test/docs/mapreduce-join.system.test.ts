@@ -11,18 +11,34 @@ file.setTimeout(0);
 
 const { files } = examplesOf(readFileSync(join(ROOT, 'docs/guides/mapreduce.md'), 'utf8'));
 
-async function joined(t: Test, customers: string): Promise<string> {
+const ORDERS = { 'in/orders.csv': 'cents,id\n100,c1\n200,c2\n300,c3\n' };
+
+async function runJoin(t: Test, customers: string, others: Readonly<Record<string, string>>) {
   const cwd = workshop(t, {
     'join.mjs': files.get('join.js') as string,
     'in/customers.csv': customers,
-    'in/orders.csv': 'cents,id\n100,c1\n200,c2\n300,c3\n',
+    ...others,
   });
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
   const job = { app: join(cwd, 'join.mjs'), inputs: [join(cwd, 'in')], out: join(cwd, 'out') };
   const limits = { reduces: 1, workers: 1, maxAttempts: 1, taskTimeoutMs: 1_000_000 };
-  await mapReduce({ ...job, ...limits, format: 'values' });
-  return readFileSync(join(cwd, 'out/mr-out-0'), 'utf8');
+  const { counters } = await mapReduce({ ...job, ...limits, format: 'values' });
+  return { counters, csv: readFileSync(join(cwd, 'out/mr-out-0'), 'utf8') };
 }
+
+const joined = async (t: Test, customers: string) => (await runJoin(t, customers, ORDERS)).csv;
+
+test("the guide's join accepts orders on either side, and counts skipped rows", async (t) => {
+  const others = { ...ORDERS, 'in/2025.csv': 'id,cents\nc1,5\n,6\n', 'in/empty.csv': '' };
+  t.same(await runJoin(t, 'id,name\nc1,Ada\n,Nameless\nc9,Edsger\n', others), {
+    csv: 'c1,100,Ada\nc1,5,Ada\n',
+    counters: {
+      'customers without orders': 1,
+      'orders without a customer': 2,
+      'rows without an id': 2,
+    },
+  });
+});
 
 test("the guide's join keeps the quoted rows of a spreadsheet's export", async (t) => {
   const rows = ['\ufeffID,Name', 'c1,"Hopper, Grace"', '"c2","Ada"', ',', '', 'c3,"A ""B""\nC"'];

@@ -11,6 +11,8 @@ import {
   FREQUENT_OUTPUT,
   FREQUENT_WORDS,
   outputOf,
+  STREAMED_COUNTERS,
+  STREAMED_WORDS,
 } from '../tools/cli/workshop.js';
 import { until } from '../until.js';
 import { type RunningScript, skip, TestCluster } from './cluster/cluster.js';
@@ -134,6 +136,16 @@ test('--submit reports a failed task, and --resume keeps the maps', { skip }, as
   rmSync(job.path('mapped'));
   t.match(await job.start('--submit --resume').ended, { code: 0 });
   t.equal(job.mapped(), '');
+  job.checkOutput(t);
+});
+
+test('streams, iterators and counters work in pods, across --resume', { skip }, async (t) => {
+  const job = createJob('streams', 'fail');
+  writeFileSync(job.path('app.mjs'), STREAMED_WORDS);
+  t.match(await job.start('--submit').ended, { code: 1, stderr: /2 of 2 maps done/ });
+  rmSync(job.path('fail'));
+  const { stdout } = await job.start('--submit --resume --json').ended;
+  t.same(Object.entries(JSON.parse(stdout).counters), STREAMED_COUNTERS);
   job.checkOutput(t);
 });
 

@@ -16,11 +16,12 @@ import {
   type UserModule,
 } from '../../runtime/support/user-module.js';
 import { type App, BUILTIN_APPS } from './app.js';
+import { appOf, hasAppExports } from './app-exports.js';
 import { makeGrep } from './apps/grep.js';
 import * as indexer from './apps/indexer.js';
 import * as sort from './apps/sort.js';
 import * as wc from './apps/wc.js';
-import { AppError, WrongExportsError } from './attempt-errors.js';
+import { AppError } from './attempt-errors.js';
 
 /**
  * Resolves `app`, which is a built-in name or the path or URL of a module. Throws `USAGE` if it is
@@ -72,8 +73,7 @@ export async function loadApp(reference: AppReference, options: AppOptions): Pro
   let module: UserModule;
   try {
     module = await loadModule(reference.url);
-    const isMade = ['map', 'mapBytes', 'reduce'].some((name) => module.named(name) !== undefined);
-    if (!isMade) module = await module.made();
+    if (!hasAppExports(module)) module = await module.made();
   } catch (cause) {
     throw new AppError(`${path} failed to load: ${messageOf(cause)}`, { cause });
   }
@@ -97,27 +97,4 @@ function builtinApp(name: string, options: AppOptions): App {
     default:
       throw new AppError(`there is no built-in app '${name}'`);
   }
-}
-
-/** Builds an app from a module's exports. Throws WrongExportsError if they are invalid. */
-function appOf(name: string, module: UserModule): App {
-  const names = ['map', 'mapBytes', 'reduce', 'combine', 'partition'];
-  const [map, mapBytes, reduce, combine, partition] = names.map((it) => module.named(it));
-  if (typeof map !== 'function' && typeof mapBytes !== 'function') {
-    throw new WrongExportsError(`${name} exports no function map (or mapBytes)`);
-  }
-  if (typeof reduce !== 'function')
-    throw new WrongExportsError(
-      `${name} exports no function reduce; to keep all pairs, export (key, values) => values`,
-    );
-  if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {
-    throw new WrongExportsError(`${name}: combine must be a function or 'sum'`);
-  }
-  if (partition !== undefined && typeof partition !== 'function') {
-    throw new WrongExportsError(`${name}: partition must be a function (key, partitions) → number`);
-  }
-  const granularity = module.named('splittable') === true ? 'lines' : 'files';
-  const mapper = typeof mapBytes === 'function' ? { mapBytes } : { map };
-  const functions: object = { ...mapper, reduce, combine, partition };
-  return { name, granularity, output: 'pairs', ...functions } as App;
 }

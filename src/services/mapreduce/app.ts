@@ -2,6 +2,7 @@
  * The definition of an app: `map`, `reduce` and the optional functions. Built-in apps and user
  * modules have the same form once they are loaded (app-loader.ts).
  */
+import type { Readable } from 'node:stream';
 
 /**
  * Emits one key and value. Both are stored as strings, so after `emit(word, 1)`, `reduce` receives
@@ -28,6 +29,24 @@ export type Emit = (key: string | number, value: string | number) => void;
  */
 export type EmitBytes = (start: number, end: number, count?: number) => void;
 
+/**
+ * The last argument of an app's functions. For `map` it is the same object as `place`. `reduce`,
+ * `combine` and `mapBytes` receive it only if they declare the parameter, without a default value.
+ *
+ * @example
+ * export function reduce(key: string, values: readonly string[], { count }: Counting): string {
+ *   if (values.length > 1) count('repeated keys');
+ *   return values.join();
+ * }
+ */
+export interface Counting {
+  /**
+   * Adds an integer (default 1) to a counter of the job's report. A job may have 100 counters, with
+   * names of up to 64 characters.
+   */
+  readonly count: (name: string, amount?: number) => void;
+}
+
 /** The position in its file of the text that `map` receives. */
 export interface Place {
   /** In bytes. */
@@ -51,18 +70,44 @@ type Nothing = undefined | void;
 export type MapResult = Nothing | Pairs;
 
 /**
+ * The pairs of a `map` that is an asynchronous generator.
+ *
+ * @example
+ * export const map: MapFunction<AsyncPairs> = async function* (file, contents) {
+ *   yield [file, await Promise.resolve(contents.trim())];
+ * };
+ */
+export type AsyncPairs = AsyncIterable<readonly [string | number, string | number]>;
+
+/**
  * An app's `map`. `contents` is the whole file, or a run of whole lines if the module exports
  * `splittable = true`.
  *
  * @example
  * export const map: MapFunction = (file, contents, emit) => emit(file, contents.length);
  */
-export type MapFunction = (
+export type MapFunction<Result extends MapResult | AsyncPairs = MapResult> = (
   file: string,
   contents: string,
   emit: Emit,
   place: Place,
-) => MapResult | Promise<MapResult>;
+) => Result | Promise<Result>;
+
+/**
+ * An alternative to `map` for files that do not fit into memory. `stream` yields one whole file as
+ * buffers of UTF-8. The function must read it to its end, or destroy it, before it returns.
+ *
+ * @example
+ * export const mapStream: MapStreamFunction = async (file, stream, emit) => {
+ *   for await (const chunk of stream) emit(file, chunk.length);
+ * };
+ */
+export type MapStreamFunction = (
+  file: string,
+  stream: Readable,
+  emit: Emit,
+  counting: Counting,
+) => MapResult | AsyncPairs | Promise<MapResult | AsyncPairs>;
 
 /**
  * An alternative to `map` that works on UTF-8 bytes. It is faster because it allocates no strings.
@@ -109,6 +154,23 @@ export type ReduceFunction<Result extends ReduceResult = string> = (
 ) => Result | Promise<Result>;
 
 /**
+ * An alternative to `reduce` for keys whose values do not fit into memory. `values` has the same
+ * order, and allows one pass, which may stop early.
+ *
+ * @example
+ * export const reduceIterator: ReduceIteratorFunction = (key, values) => {
+ *   let sum = 0;
+ *   for (const value of values) sum += Number(value);
+ *   return sum;
+ * };
+ */
+export type ReduceIteratorFunction = (
+  key: string,
+  values: IterableIterator<string>,
+  counting: Counting,
+) => ReduceResult | Promise<ReduceResult>;
+
+/**
  * An app's combiner, which shrinks the output of each map task. It is either a function like
  * `reduce` that returns one value, or `'sum'`, which adds up integer values and is much faster.
  *
@@ -119,20 +181,33 @@ export type Combine = 'sum' | ReduceFunction;
 
 export const BUILTIN_APPS: readonly string[] = ['wc', 'indexer', 'grep', 'sort'];
 
+/** A function as the engine calls it, with `Counting` as an additional argument. */
+export type WithCounting<F extends (...args: never[]) => unknown> = (
+  ...args: [...Parameters<F>, Counting]
+) => ReturnType<F>;
+
 export interface App {
   readonly name: string;
-  /** An app has either `map` or `mapBytes`. */
-  readonly map?: MapFunction;
+  /** An app has one of `map`, `mapBytes` and `mapStream`. */
+  readonly map?: (
+    file: string,
+    contents: string,
+    emit: Emit,
+    place: Place & Counting,
+  ) => ReturnType<MapStreamFunction>;
+  readonly mapStream?: MapStreamFunction;
   /** Works on bytes instead of text: much faster when keys are parts of the input. */
-  readonly mapBytes?: MapBytesFunction;
+  readonly mapBytes?: WithCounting<MapBytesFunction>;
   /**
    * For built-in apps: the value of every key that `mapBytes` emits for a file, instead of a count.
    * The engine drops most repetitions of a key within the file.
    */
   readonly valueOfFile?: (file: string) => string;
-  readonly reduce: ReduceFunction<ReduceResult>;
+  /** An app has either `reduce` or `reduceIterator`. */
+  readonly reduce?: WithCounting<ReduceFunction<ReduceResult>>;
+  readonly reduceIterator?: ReduceIteratorFunction;
   /** Shrinks a map's output before it is written. It may run any number of times, or never. */
-  readonly combine?: Combine;
+  readonly combine?: 'sum' | WithCounting<ReduceFunction>;
   /** Replaces the hash of the key. Returns a partition from 0 to `partitions` - 1. */
   readonly partition?: (key: string, partitions: number) => number;
   /**
@@ -147,6 +222,8 @@ export interface App {
    * With `keys`, the output repeats each key as often as it was counted. `reduce` is not called.
    */
   readonly output: 'pairs' | 'keys';
+  /** A warning for each export of a module that has no effect, but was probably meant to. */
+  readonly exportWarnings?: readonly string[];
 }
 
 /** Returns how the job stores values between map and reduce: as text, or as integer counts. */
@@ -166,6 +243,9 @@ export interface AppTraits {
   readonly sorts: boolean;
   /** `map` gets each file as one string. */
   readonly takesWholeTexts: boolean;
+  /** The app has `mapStream`. */
+  readonly streamsFiles: boolean;
+  readonly exportWarnings: readonly string[];
 }
 
 export function traitsOf(app: App): AppTraits {
@@ -173,6 +253,8 @@ export function traitsOf(app: App): AppTraits {
     splittable: app.granularity === 'lines',
     combines: app.combine !== undefined,
     sorts: app.output === 'keys',
-    takesWholeTexts: app.granularity === 'files' && app.mapBytes === undefined,
+    takesWholeTexts: app.granularity === 'files' && app.map !== undefined,
+    streamsFiles: app.mapStream !== undefined,
+    exportWarnings: app.exportWarnings ?? [],
   };
 }

@@ -31,6 +31,9 @@ export class TooLargeError extends Error {}
 /** A key or value cannot be written in the output format. A retry cannot help. */
 export class BadOutputError extends Error {}
 
+/** An attempt uses too many counters. No single record is the cause, so none is skipped. */
+export class TooManyCountersError extends Error {}
+
 /** The app's module cannot be loaded. */
 export class AppError extends Error {}
 
@@ -40,7 +43,7 @@ export class WrongExportsError extends AppError {}
 function kindOf(error: unknown): FailureKind {
   if (error instanceof InputLostError) return 'inputLost';
   if (error instanceof BadInputError) return 'badInput';
-  if (error instanceof BadOutputError) return 'badOutput';
+  if (error instanceof BadOutputError || error instanceof TooManyCountersError) return 'badOutput';
   if (error instanceof TooLargeError) return 'tooLarge';
   if (error instanceof AppError) return 'app';
   return error instanceof IoError ? 'io' : 'exception';

@@ -7,13 +7,17 @@
 import '../../runtime/host/refuse-bundling.js';
 
 export type {
+  AsyncPairs,
   Combine,
+  Counting,
   Emit,
   EmitBytes,
   MapBytesFunction,
   MapFunction,
+  MapStreamFunction,
   Pairs,
   ReduceFunction,
+  ReduceIteratorFunction,
   ReduceResult,
 } from './app.js';
 export { mapReduce } from './job/job.js';

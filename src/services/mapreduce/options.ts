@@ -213,6 +213,8 @@ export interface MapReduceReport {
   readonly skippedRecords: readonly SkippedRecord[];
   /** The total number of skipped records. */
   readonly skippedRecordsCount: number;
+  /** The totals of the module's counters, by name. Each task counts once, however often it ran. */
+  readonly counters?: Readonly<Record<string, number>>;
   /** Signs that the output may be wrong, such as a `null` that `combine = 'sum'` counted as 0. */
   readonly warnings?: readonly string[];
   /** Changes to the module that may make the job faster, such as a combiner. */

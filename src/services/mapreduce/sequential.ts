@@ -4,19 +4,29 @@
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import { Readable } from 'node:stream';
 import type { AppOptions, AppReference } from '../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
+import type { Counting } from './app.js';
 import { loadApp } from './app-loader.js';
+
+type EmitText = (key: string, value: string) => void;
+
+/** The reference compares only output, so it ignores counters. */
+const COUNTING: Counting = { count: () => {} };
 
 /** An app in its simplest form. `map` can emit or return its pairs, and may be asynchronous. */
 export interface SequentialApp {
-  map?(file: string, contents: string, emit: (key: string, value: string) => void): unknown;
+  map?(file: string, contents: string, emit: EmitText, counting: Counting): unknown;
+  mapStream?(file: string, stream: Readable, emit: EmitText, counting: Counting): unknown;
   mapBytes?(
     file: string,
     bytes: Uint8Array,
     emit: (start: number, end: number, count?: number) => void,
+    counting: Counting,
   ): unknown;
-  reduce(key: string, values: string[]): unknown;
+  reduce?(key: string, values: string[], counting: Counting): unknown;
+  reduceIterator?(key: string, values: Iterable<string>, counting: Counting): unknown;
   /** The output has only the key, once per value (`sort`). */
   readonly keysOnly?: boolean;
 }
@@ -46,7 +56,9 @@ export async function runSequentially(
     const values = groups.get(key) as string[];
     if (app.keysOnly === true) for (const _ of values) lines.push(key);
     else {
-      const result = await app.reduce(key, values);
+      const result = await (app.reduce === undefined
+        ? app.reduceIterator?.(key, values.values(), COUNTING)
+        : app.reduce(key, values, COUNTING));
       if (typeof result !== 'object') lines.push(lineOf(key, result));
       else for await (const item of (result ?? []) as unknown[]) lines.push(lineOf(key, item));
     }
@@ -63,18 +75,20 @@ async function mapOne(
   app: SequentialApp,
   file: string,
   bytes: Buffer,
-  emit: (key: string, value: string) => void,
+  emit: EmitText,
 ): Promise<void> {
   const contents = bytes.toString('utf8');
-  if (app.map !== undefined) {
-    const pairs = (await app.map(file, contents, emit)) as Iterable<[string, string]> | undefined;
-    for (const [key, value] of pairs ?? []) emit(key, value);
+  const utf8 = Buffer.from(contents);
+  if (app.mapBytes !== undefined) {
+    const emitBytes = (start: number, end: number, count = 1) =>
+      emit(utf8.toString('utf8', start, end), String(count));
+    await app.mapBytes(file, utf8, emitBytes, COUNTING);
     return;
   }
-  const utf8 = Buffer.from(contents);
-  await app.mapBytes?.(file, utf8, (start, end, count = 1) =>
-    emit(utf8.toString('utf8', start, end), String(count)),
-  );
+  const pairs = await (app.map === undefined
+    ? app.mapStream?.(file, Readable.from(utf8), emit, COUNTING)
+    : app.map(file, contents, emit, COUNTING));
+  for await (const [key, value] of (pairs ?? []) as [string, string][]) emit(key, value);
 }
 
 /** Returns a simple, independent version of a built-in app, or loads a user module. */

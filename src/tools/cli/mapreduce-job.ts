@@ -150,9 +150,17 @@ function summaryOf(report: MapReduceReport, output: Output): string {
     (skipped === 0 ? '' : `; ${plural(skipped, 'record')} skipped`);
   const table = renderTable(COLUMNS, [row('map', map), row('reduce', reduce)], output.colours);
   const hints = (report.hints ?? []).map((hint) => `hint: ${hint}`);
-  return [output.colours.bold(escapeControls(head)), table, ...hints, escapeControls(tail)].join(
-    '\n',
-  );
+  const title = output.colours.bold(escapeControls(head));
+  return [title, table, ...counterTable(report, output), ...hints, escapeControls(tail)].join('\n');
+}
+
+/** The names come last, so that wide characters in a name do not misalign the totals. */
+function counterTable({ counters = {} }: MapReduceReport, output: Output): string[] {
+  const rows = Object.entries(counters).map(([name, total]) => {
+    return [formatCount(total), escapeControls(name)];
+  });
+  if (rows.length === 0) return [];
+  return [renderTable({ total: 'right', counter: 'left' }, rows, output.colours)];
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 } from '../../../actors/mapreduce/wire.js';
 import type { MessageKind } from '../../../actors/message-kinds.js';
 import type { JobSpec } from '../../../machines/mapreduce/job-spec.js';
+import { reportOf } from '../../../machines/mapreduce/job-status.js';
 
 const SECOND = 1_000_000;
 
@@ -97,6 +98,20 @@ test('replicated-job: replicas agree, including one that was restored from a sna
   }
   t.same(restored.apply(encodeJobSweep(), at(60)), always.apply(encodeJobSweep(), at(60)));
   t.same(restored.snapshot(), always.snapshot());
+});
+
+test('replicated-job: counters survive a snapshot, and a repeated report counts once', async (t) => {
+  const [first, second] = [job(), job()];
+  const named = [['__proto__', 2 ** 40] as const, ['lost', -1] as const];
+  const sizes = { bytesIn: 0, recordsIn: 0, pairsOut: 0, bytesOut: 0, spills: 0, cpuMicros: 0 };
+  const counters = { ...sizes, named };
+  const previous = { type: 'finished', attempt: 'm0.1', files: [], counters } as const;
+  const payload = encodeNextTask({ worker: 'w1', incarnation: 1, sequence: 2, previous });
+  first.apply(ask('w1'), at(1));
+  first.apply(call('w1', 'nextTask', payload), at(2));
+  second.restore(first.snapshot());
+  second.apply(call('w1', 'nextTask', payload), at(3));
+  t.same(reportOf(second.state.context).named, named);
 });
 
 test('replicated-job: an invalid command changes nothing', async (t) => {

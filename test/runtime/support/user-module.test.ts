@@ -47,9 +47,10 @@ test('modules: an app is found in any export form, and its methods keep their `t
   for (const [name, url] of written(t, forms('between', "'-'", [map, reduce]))) {
     const app = await loadApp({ type: 'module', url }, {});
     const keys: unknown[] = [];
-    await app.map?.('file', 'a-b', (key) => keys.push(key), { offset: 0, line: 1 });
+    const place = { offset: 0, line: 1, count() {} };
+    await app.map?.('file', 'a-b', (key) => keys.push(key), place);
     t.same(keys, ['a', 'b'], name);
-    t.equal(await app.reduce('a', ['1', '2']), '1-2', name);
+    t.equal(await app.reduce?.('a', ['1', '2'], place), '1-2', name);
   }
 });
 

@@ -405,7 +405,14 @@ test('apps: an invalid app is refused before the job starts', async (t) => {
   await refused(write('d.mjs', 'export const = 5'), {}, 'APP', /failed to load/);
   await refused(write('e.mjs', 'process.exit(0)'), {}, 'APP', /called process\.exit\(0\)/);
   const app = write('f.mjs', `export function map() {} export const splittable = true; ${REDUCE}`);
-  const traits = { splittable: true, combines: false, sorts: false, takesWholeTexts: false };
+  const traits = {
+    splittable: true,
+    combines: false,
+    sorts: false,
+    takesWholeTexts: false,
+    streamsFiles: false,
+    exportWarnings: [],
+  };
   t.same((await prepareApp(app, {})).traits, traits);
   t.same((await prepareApp('sort', {})).traits, { ...traits, combines: true, sorts: true });
 });

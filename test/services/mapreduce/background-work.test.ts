@@ -14,7 +14,9 @@ test('mapreduce: endless background work delays one attempt, and is reported onc
   active = [...active, 'Timeout'];
   await backgroundWork.ended(10);
   t.equal(told.length, 1);
-  t.throws(() => backgroundWork.emittedLate(), { message: /await the code that calls it/ });
+  t.throws(() => backgroundWork.calledLate('emit', 'map'), {
+    message: /await the code that calls it/,
+  });
   await t.rejects(
     backgroundWork.ended(10),
     { message: /await the code that calls it/ },

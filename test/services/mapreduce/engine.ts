@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type {
   JobSpec,
   MapTask,
+  NamedCounts,
   ReduceInput,
   ResultFile,
 } from '../../../machines/mapreduce/job-spec.js';
@@ -70,6 +71,8 @@ export interface EngineRun {
   readonly lines: readonly string[];
   readonly spills: number;
   readonly tasks: number;
+  /** The named counters of each map attempt, and then of each reduce attempt. */
+  readonly named: NamedCounts;
 }
 
 export interface EngineOptions {
@@ -96,18 +99,22 @@ export async function runEngine(options: EngineOptions): Promise<EngineRun> {
   const tasks = planMapTasks(files, { splittable, workers: 2, splitSizeBytes });
   const maps: ResultFile[][] = [];
   let spills = 0;
+  const named: NamedCounts[number][] = [];
   for (const task of tasks) {
     const result = await runMap(app, job, task, options.mapContext);
     maps.push([...result.files]);
     spills += result.spills;
+    named.push(...result.named);
   }
   const contents: Buffer[] = [];
   for (let index = 0; index < job.reduces; index++) {
-    contents.push(readFileSync(await runReduce(app, job, index, maps)));
+    const result = await runReduce(app, job, index, maps);
+    contents.push(readFileSync((result.files[0] as ResultFile).path));
+    named.push(...result.named);
   }
   const outputs = contents.map(String);
   const lines = sortedLines(outputs.join(''));
-  return { outputs, bytes: Buffer.concat(contents), lines, spills, tasks: tasks.length };
+  return { outputs, bytes: Buffer.concat(contents), lines, spills, tasks: tasks.length, named };
 }
 
 function runMap(app: App, job: JobSpec, task: MapTask, changes?: Partial<AttemptContext>) {
@@ -118,21 +125,20 @@ function runMap(app: App, job: JobSpec, task: MapTask, changes?: Partial<Attempt
   );
 }
 
-async function runReduce(
+function runReduce(
   app: App,
   job: JobSpec,
   index: number,
   maps: readonly (readonly ResultFile[])[],
-): Promise<string> {
+) {
   const inputs: ReduceInput[] = maps
     .map((files, map) => ({ map, attempt: `m${map}.1`, file: files[index] as ResultFile }))
     .filter(({ file }) => file.records > 0);
   const id = `r${index}.1`;
-  const result = await runReduceAttempt(
+  return runReduceAttempt(
     { id, attempt: 1, task: { kind: 'reduce', index }, inputs },
     contextOf(app, job, id),
   );
-  return (result.files[0] as ResultFile).path;
 }
 
 function contextOf(app: App, job: JobSpec, id: string) {

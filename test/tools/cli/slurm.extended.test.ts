@@ -23,6 +23,9 @@ import {
   FREQUENT_OUTPUT,
   FREQUENT_WORDS,
   outputOf,
+  STREAMED_COUNTERS,
+  STREAMED_OUTPUT,
+  STREAMED_WORDS,
   workshop,
 } from './workshop.js';
 
@@ -93,6 +96,19 @@ test('mapreduce --on slurm: tasks inherit the environment, and can drop keys', {
   const job = ['mapreduce', './app.mjs', 'in', '--reduces', '2', '--on', 'slurm'];
   t.match(await conclave(job, { cwd, env }), { code: 0, stderr: '' });
   t.same(outputOf(join(cwd, 'mr-out')), FREQUENT_OUTPUT);
+});
+
+test('mapreduce --on slurm: streams, iterators and counters work across --resume', {
+  skip,
+}, async (t) => {
+  const { env } = await cluster(t);
+  const cwd = workshop(t, { ...BOOKS, 'app.mjs': STREAMED_WORDS, fail: '' });
+  const job = 'mapreduce ./app.mjs in --reduces 2 --max-attempts 2 --on slurm --json'.split(' ');
+  t.match(await conclave(job, { cwd, env }), { code: 1, stderr: /2 of 2 maps done/ });
+  rmSync(join(cwd, 'fail'));
+  const { stdout } = await conclave([...job, '--resume'], { cwd, env });
+  t.same(Object.entries(JSON.parse(stdout).counters), STREAMED_COUNTERS);
+  t.same(outputOf(join(cwd, 'mr-out')), STREAMED_OUTPUT);
 });
 
 test('mapreduce --on slurm: outlives the loss of a node in either phase', { skip }, async (t) => {

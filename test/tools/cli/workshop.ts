@@ -27,6 +27,26 @@ export const FREQUENT_ENV = { MIN_COUNT: '2.000001', TZ: 'Asia/Tokyo' };
 /** The output of `FREQUENT_WORDS` for `BOOKS` and `FREQUENT_ENV`. */
 export const FREQUENT_OUTPUT = ['the in/a.txt 9', 'the in/b.txt 9'];
 
+/** Counts words with a stream, an iterator and counters. The file `fail` makes reduces throw. */
+export const STREAMED_WORDS = `import { existsSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+export async function* mapStream(file, input, emit, { count }) {
+  for await (const line of createInterface({ input })) {
+    count('lines');
+    for (const word of line.match(/\\w+/g)) yield [word, 1];
+  }
+}
+export function reduceIterator(word, ones, { count }) {
+  count('__proto__');
+  if (existsSync('fail')) throw new Error('the database is down');
+  return [...ones].length;
+}`;
+export const STREAMED_OUTPUT = ['and 1', 'cat 1', 'dog 1', 'end 1', 'the 3'];
+export const STREAMED_COUNTERS = [
+  ['__proto__', 5],
+  ['lines', 2],
+];
+
 export const outputOf = (folder: string): string[] =>
   readdirSync(folder)
     .filter((name) => name.startsWith('mr-out-'))

@@ -40,7 +40,8 @@ test('mapreduce: the outcome of a job must match its input and its user’s acti
 
 test('mapreduce: a wrong output is reported by its first differing line', (t) => {
   const job: SimJob = { variant: 'none', inputs: ['a be be\n'], plan: [], reduces: 1 };
-  const status = { phase: 'succeeded', report: { skipped: [] } } as unknown as JobStatusResult;
+  const report = { skipped: [], named: [['reduce', 1]] };
+  const status = { phase: 'succeeded', report } as unknown as JobStatusResult;
   const check = (...committed: string[]) => {
     return checkJob(status, { job, news: { type: 'committed' }, committed, sometimes: () => {} });
   };
@@ -53,5 +54,7 @@ test('mapreduce: a wrong output is reported by its first differing line', (t) =>
   t.match(check('a 1\nbe 2'), '"be 2" without a newline in line 2');
   t.match(check('a 1\nbe 2\nsea 1\n'), /"sea 1" in line 3, .* nothing$/);
   t.match(check(), 'the number of output files is 0');
+  report.named = [['reduce', 2]];
+  t.match(check(...sequentialRun(job)), 'the counters show 0 maps and 2 reduces');
   t.end();
 });

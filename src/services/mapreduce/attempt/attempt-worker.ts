@@ -97,6 +97,7 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
       cpuMicros: cpuMicros() - startMicros,
       ...(result.skipped !== undefined && { skipped: result.skipped }),
       ...(result.warning !== undefined && { warning: result.warning }),
+      ...(result.named.length > 0 && { named: result.named }),
     };
     return { type: 'finished', files: result.files, counters };
   } finally {

@@ -3,6 +3,7 @@
  * would be missing from a job that appears to succeed. An attempt therefore waits for the work to
  * end, and fails if the work throws or emits late.
  */
+import type { TaskKind } from '../../../../machines/mapreduce/job-spec.js';
 import { nextTurn, performance, sleep } from '../../../runtime/support/timers.js';
 
 /** Work that never ends, such as an open connection, delays one attempt by at most this long. */
@@ -23,7 +24,7 @@ export class BackgroundWork {
   #shouldWait = true;
   /** The resources that were active when the attempt began. */
   #before: readonly string[] = [];
-  #lateEmit: Error | undefined;
+  #lateCall: Error | undefined;
 
   constructor({ active, warn }: BackgroundWorkOptions) {
     // Bun does not have this function.
@@ -37,7 +38,7 @@ export class BackgroundWork {
    * are present in several consecutive samples count.
    */
   async begin(): Promise<void> {
-    this.#lateEmit = undefined;
+    this.#lateCall = undefined;
     this.#before = this.#active();
     for (let same = 0; same < STABLE_SAMPLES; ) {
       await sleep(1);
@@ -48,13 +49,14 @@ export class BackgroundWork {
   }
 
   /**
-   * Throws for a pair emitted after `map` returned. The attempt fails even if the app catches it.
+   * Throws for a pair or a count that arrives after its function has returned. The attempt fails
+   * even if the app catches the error.
    */
-  emittedLate(): never {
-    this.#lateEmit ??= new Error(
-      'emit was called after map had ended; await the code that calls it',
+  calledLate(callee: 'emit' | 'count', caller: TaskKind): never {
+    this.#lateCall ??= new Error(
+      `${callee} was called after ${caller} had ended; await the code that calls it`,
     );
-    throw this.#lateEmit;
+    throw this.#lateCall;
   }
 
   /**
@@ -65,7 +67,7 @@ export class BackgroundWork {
     const endMs = performance.now() + Math.min(WAIT_MS_MAX, stalledMs / 2);
     // One turn of the event loop settles all promises that wait only for other promises.
     await nextTurn();
-    while (this.#shouldWait && this.#lateEmit === undefined && this.#pending().length > 0) {
+    while (this.#shouldWait && this.#lateCall === undefined && this.#pending().length > 0) {
       if (performance.now() > endMs) {
         this.#shouldWait = false;
         const kinds = [...new Set(this.#pending())].join(', ');
@@ -75,7 +77,7 @@ export class BackgroundWork {
         );
       } else await sleep(POLL_MS);
     }
-    if (this.#lateEmit !== undefined) throw this.#lateEmit;
+    if (this.#lateCall !== undefined) throw this.#lateCall;
   }
 
   /** Lists the resources that were created during the attempt and are still active. */

@@ -5,6 +5,7 @@ import { constants, isUtf8 } from 'node:buffer';
 import type {
   JobSpec,
   MapAttempt,
+  NamedCounts,
   RecordId,
   ResultFile,
   SkippedRecords,
@@ -12,8 +13,18 @@ import type {
 } from '../../../../machines/mapreduce/job-spec.js';
 import { codeOf, messageOf } from '../../../runtime/support/errors.js';
 import { firstBadLine } from '../../../runtime/text/text-encoding.js';
-import type { App, Emit, EmitBytes, MapResult, Place } from '../app.js';
+import type {
+  App,
+  AsyncPairs,
+  Counting,
+  Emit,
+  EmitBytes,
+  MapResult,
+  MapStreamFunction,
+  Place,
+} from '../app.js';
 import { BadInputError, BadOutputError, TooLargeError } from '../attempt-errors.js';
+import { withFileStream } from '../input/file-stream.js';
 import { ChunkReader, countLineFeeds, readWhole } from '../input/split-reader.js';
 import {
   baseHeapMebibytes,
@@ -23,11 +34,13 @@ import {
   type TextPlace,
 } from '../input/text-limit.js';
 import { requireWholeCharacters } from '../output-line.js';
+import { isAsyncIterable } from '../reduce-result.js';
 import { ByteBlock, EMPTY_BLOCK } from '../sort/byte-block.js';
 import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
 import type { ProgressWriter } from './attempt-progress.js';
 import type { BackgroundWork } from './background-work.js';
+import { NamedCounters, requireValidCount } from './named-counters.js';
 import { RecordSkipper } from './record-skipper.js';
 
 const LINE_FEED = 10;
@@ -50,6 +63,7 @@ export interface AttemptContext {
 export interface AttemptResult {
   readonly files: readonly ResultFile[];
   readonly spills: number;
+  readonly named: NamedCounts;
   readonly skipped?: SkippedRecords | undefined;
   readonly warning?: string | undefined;
   /** The pairs that counted as progress, but were discarded because `map` then threw. */
@@ -68,16 +82,25 @@ export async function runMapAttempt(
   for (const split of attempt.task.splits) {
     progress.beginInput(split.input);
     output.beginFile(split.file);
-    await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
+    if (app.mapStream !== undefined) await runner.runStream(split, app.mapStream);
+    else await (app.granularity === 'files' ? runner.runWhole(split) : runner.runLines(split));
   }
   progress.endInput();
   const { skipped, droppedPairs } = skipper;
+  const named = runner.counters.totals();
   const files = await output.finish();
-  return { files, spills: output.spills, warning: output.warning, skipped, droppedPairs };
+  return { files, spills: output.spills, named, warning: output.warning, skipped, droppedPairs };
 }
 
-/** Passes splits to the app as whole files, chunks or single lines. */
+/** The functions that one call of the app receives. They work only until that call ends. */
+interface Callbacks extends Counting {
+  readonly emit: Emit;
+  readonly emitBytes: EmitBytes;
+}
+
+/** Passes splits to the app as streams, whole files, chunks or single lines. */
 class MapRunner {
+  readonly counters = new NamedCounters();
   readonly #context: AttemptContext;
   readonly #output: MapOutput | RecordSkipper;
   readonly #skip: readonly RecordId[];
@@ -98,6 +121,20 @@ class MapRunner {
     this.#isBuiltin = context.job.app.type === 'builtin';
     this.#buffer = Buffer.allocUnsafeSlow(chunkBytes(context));
     this.#skip = skip;
+  }
+
+  async runStream(split: Split, mapStream: MapStreamFunction): Promise<void> {
+    const { progress } = this.#context;
+    const onChunk = (bytes: Buffer, offset: number): Buffer => {
+      progress.addBytes(bytes.length);
+      return this.#asText(bytes, offset);
+    };
+    await this.#callApp(({ emit, count }) =>
+      withFileStream(split, onChunk, async (stream) => {
+        await this.#emitAll(await mapStream(split.file, stream, emit, { count }), emit);
+      }),
+    );
+    progress.addRecords(1);
   }
 
   async runWhole(split: Split): Promise<void> {
@@ -178,36 +215,52 @@ class MapRunner {
       // Valid UTF-8 for `mapBytes` is never converted to one string, so it needs no heap.
       if (app.mapBytes === undefined || !isUtf8(bytes)) requireHeapFor(bytes, textPlace);
     }
+    await this.#callApp(({ emit, emitBytes, count }) => {
+      if (app.mapBytes !== undefined) {
+        this.#chunk = new ByteBlock(this.#asText(bytes, place.offset));
+        const emitRange = this.#isBuiltin ? this.#emitBytes : emitBytes;
+        const result = app.mapBytes(split.file, this.#chunk.bytes, emitRange, { count });
+        return this.#noteIfAsync(result) ? result : undefined;
+      }
+      // `count` is not enumerable, so `place` remains plain data that a module can copy or store.
+      const counting = Object.defineProperty(place, 'count', { value: count }) as Place & Counting;
+      const result = app.map?.(split.file, this.#asString(bytes, place.offset), emit, counting);
+      if (!this.#noteIfAsync(result)) return this.#emitAll(result, emit);
+      return Promise.resolve(result).then((pairs) => this.#emitAll(pairs, emit));
+    });
+  }
+
+  async #callApp(call: (callbacks: Callbacks) => Promise<unknown> | undefined): Promise<void> {
     let state: 'running' | 'returned' | 'threw' = 'running';
-    // The unfinished work of a call that threw may still emit. Those pairs are dropped.
-    const isOpen = (): boolean => {
-      if (state === 'returned') this.#context.backgroundWork.emittedLate();
+    // The unfinished work of a call that threw may still emit or count. That is ignored.
+    const isOpen = (callee: 'emit' | 'count'): boolean => {
+      if (state === 'returned') this.#context.backgroundWork.calledLate(callee, 'map');
       return state === 'running';
     };
     try {
-      if (app.mapBytes !== undefined) {
-        this.#chunk = new ByteBlock(this.#asText(bytes, place.offset));
-        const emit: EmitBytes = (start, end, count) => {
-          if (isOpen()) this.#emitBytes(start, end, count);
-        };
-        const isTrusted = this.#isBuiltin;
-        const result = app.mapBytes(
-          split.file,
-          this.#chunk.bytes,
-          isTrusted ? this.#emitBytes : emit,
-        );
-        if (this.#noteIfAsync(result)) await result;
-      } else if (app.map !== undefined) {
-        const emit: Emit = (key, value) => {
-          if (isOpen()) this.#emit(key, value);
-        };
-        const result = app.map(split.file, this.#asString(bytes, place.offset), emit, place);
-        this.#emitAll(this.#noteIfAsync(result) ? await result : result);
-      }
+      const pending = call({
+        emit: (key, value) => {
+          if (isOpen('emit')) this.#emit(key, value);
+        },
+        emitBytes: (start, end, count) => {
+          if (isOpen('emit')) this.#emitBytes(start, end, count);
+        },
+        count: (name, amount = 1) => {
+          if (isOpen('count')) this.#count(name, amount);
+        },
+      });
+      if (pending !== undefined) await pending;
       state = 'returned';
     } finally {
       if (state === 'running') state = 'threw';
     }
+  }
+
+  #count(name: string, amount: number): void {
+    requireValidCount(name, amount);
+    if (this.#output instanceof RecordSkipper) {
+      this.#output.hold(name.length, () => this.counters.add(name, amount));
+    } else this.counters.add(name, amount);
   }
 
   /** Returns whether `map` has returned a promise, and reports that to the skipper. */
@@ -256,18 +309,26 @@ class MapRunner {
     this.#output.emitText(key, value);
   }
 
-  /** Emits the pairs that `map` returned, if any. */
-  #emitAll(pairs: MapResult): void {
-    if (pairs === undefined || pairs === null) return;
-    if (typeof pairs[Symbol.iterator] !== 'function') {
-      throw new TypeError('map must return nothing or an array of [key, value] pairs');
+  /** Emits the pairs that `map` returned, if any. Returns a promise if they are asynchronous. */
+  #emitAll(pairs: MapResult | AsyncPairs, emit: Emit): Promise<void> | undefined {
+    if (pairs === undefined || pairs === null) return undefined;
+    if (Symbol.iterator in Object(pairs)) {
+      for (const pair of pairs as Iterable<unknown>) emitPair(pair, emit);
+      return undefined;
     }
-    for (const pair of pairs) {
-      if (!Array.isArray(pair) || pair.length !== 2) {
-        throw new TypeError('map returned something that is not a [key, value] pair');
-      }
-      this.#emit(pair[0], pair[1]);
+    // `=> parser.on('data', …)` returns a stream by accident. Its items are rows, not pairs.
+    if (isAsyncIterable(pairs) && Object(pairs).readableFlowing !== true) {
+      return this.#emitEach(pairs, emit);
     }
+    throw new TypeError(
+      'map must return nothing or an array of [key, value] pairs, or be a generator of pairs; ' +
+        'to wait for a stream, await its end',
+    );
+  }
+
+  async #emitEach(pairs: AsyncIterable<unknown>, emit: Emit): Promise<void> {
+    if (this.#output instanceof RecordSkipper) this.#output.isMapAsync = true;
+    for await (const pair of pairs) emitPair(pair, emit);
   }
 
   /**
@@ -290,6 +351,13 @@ class MapRunner {
     this.#context.progress.addPair();
     this.#output.emitBytes(this.#chunk, start, end, count);
   };
+}
+
+function emitPair(pair: unknown, emit: Emit): void {
+  if (!Array.isArray(pair) || pair.length !== 2) {
+    throw new TypeError('map returned something that is not a [key, value] pair');
+  }
+  emit(pair[0], pair[1]);
 }
 
 /** These errors fail a job at once. As plain errors they count against the current record. */

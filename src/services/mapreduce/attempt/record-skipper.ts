@@ -1,6 +1,6 @@
 /**
- * Skips the records on which `map` throws, without failing the attempt. A record's pairs are held
- * back until `map` returns, so a skipped record adds nothing to the output.
+ * Skips the records on which `map` throws, without failing the attempt. A record's pairs and
+ * counts are held back until `map` returns, so a skipped record adds nothing to the job's results.
  *
  * An app that has lost a connection throws on valid records too. Its attempt fails instead, so that
  * the task restarts in a new process.
@@ -41,7 +41,7 @@ export class RecordSkipper {
   readonly #examplesMax: number;
   readonly #examples: SkippedRecord[] = [];
   #count = 0;
-  /** Each function adds one validated pair of the current record to the output. */
+  /** Each function adds one validated pair or count of the current record. */
   #held: (() => void)[] = [];
   /** The size of all pairs that the current call of `map` has emitted. Infinite if not held. */
   #emittedBytes = 0;
@@ -111,7 +111,7 @@ export class RecordSkipper {
     const keyText = this.#output.checkedKey(key);
     const checked = this.#output.checkedValue(keyText, value);
     const bytes = keyText.length + String(checked).length;
-    this.#hold(bytes, () => this.#output.addChecked(keyText, checked));
+    this.hold(bytes, () => this.#output.addChecked(keyText, checked));
   }
 
   emitBytes(block: ByteBlock, start: number, end: number, count: number): void {
@@ -125,10 +125,11 @@ export class RecordSkipper {
     this.#output.checkKeyBytes(block, start, end);
     // Copy the key, because the app may change the bytes before it returns.
     const key = Buffer.from(block.bytes.subarray(start, end));
-    this.#hold(key.length, () => this.#output.emitBytes(new ByteBlock(key), 0, key.length, count));
+    this.hold(key.length, () => this.#output.emitBytes(new ByteBlock(key), 0, key.length, count));
   }
 
-  #hold(bytes: number, add: () => void): void {
+  /** Calls `add` if and when the pairs of the current call reach the output. */
+  hold(bytes: number, add: () => void): void {
     if (this.#isProbing) return;
     this.#held.push(add);
     this.#emittedBytes += bytes + PAIR_OVERHEAD_BYTES;

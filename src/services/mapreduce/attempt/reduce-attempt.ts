@@ -3,7 +3,7 @@
  * order of the keys' bytes, and writes the output file.
  */
 import type { OutputFormat, ReduceAttempt } from '../../../../machines/mapreduce/job-spec.js';
-import { valueKind } from '../app.js';
+import { type Counting, valueKind } from '../app.js';
 import { requireText, requireUnicode } from '../output-line.js';
 import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { copy, textOf } from '../sort/byte-block.js';
@@ -12,7 +12,9 @@ import { releaseMapBuffers } from '../sort/map-output.js';
 import { mergeSections } from '../sort/merge-sections.js';
 import { type RecordStream, readCount, repeatsKey, writeText } from '../sort/record-stream.js';
 import { SectionFile } from '../sort/run-writer.js';
+import { ValueIterator } from '../value-iterator.js';
 import type { AttemptContext, AttemptResult } from './map-attempt.js';
+import { openReduceCounters } from './named-counters.js';
 
 const LINE_FEED = 10;
 const SPACE = 32;
@@ -32,10 +34,12 @@ export async function runReduceAttempt(
     },
   );
   const output = new LineWriter(path, job.format);
+  const { counting, close } = openReduceCounters(context.backgroundWork);
   if (app.output === 'keys') writeKeys(stream, output, context);
-  else await reduceAll(new Groups(stream, valueKind(app, job.combine)), output, context);
+  else await reduceAll(new Groups(stream, valueKind(app, job.combine)), output, counting, context);
+  const named = close();
   output.endSection(attempt.task.index);
-  return { files: output.commit(), spills: 0 };
+  return { files: output.commit(), spills: 0, named };
 }
 
 /** Writes each key as often as it was counted, without calling `reduce`. */
@@ -55,6 +59,7 @@ function writeKeys(stream: RecordStream, output: LineWriter, { progress }: Attem
 async function reduceAll(
   groups: Groups,
   output: LineWriter,
+  counting: Counting,
   { app, job, progress }: AttemptContext,
 ): Promise<void> {
   const isSumming = app.combine === 'sum' && job.combine;
@@ -63,15 +68,29 @@ async function reduceAll(
     output.write(groups, key, textOfItem(key, item));
     progress.addPair();
   };
+  // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
+  const readAll = () => (isSumming ? [String(groups.sum())] : groups.values(onMany));
+  const readNext = (): string | undefined => {
+    progress.addStep();
+    return groups.nextValue() ? groups.valueText : undefined;
+  };
   while (groups.next()) {
     const key = groups.keyText;
-    // With `combine = 'sum'`, combine once more, so that `reduce` receives only the total.
-    const values = isSumming ? [String(groups.sum())] : groups.values(onMany);
-    const returned = app.reduce(key, values);
-    const result = typeof returned === 'string' ? returned : await returned;
-    if (typeof result === 'string') write(key, result);
-    else if (isAsyncIterable(result)) for await (const item of result) write(key, item);
-    else for (const item of itemsOf(key, result)) write(key, item);
+    let iterator: ValueIterator | undefined;
+    try {
+      let returned: unknown;
+      if (app.reduceIterator === undefined) returned = app.reduce?.(key, readAll(), counting);
+      else {
+        iterator = isSumming ? ValueIterator.of(key, readAll()) : new ValueIterator(key, readNext);
+        returned = app.reduceIterator(key, iterator, counting);
+      }
+      const result = typeof returned === 'string' ? returned : await returned;
+      if (typeof result === 'string') write(key, result);
+      else if (isAsyncIterable(result)) for await (const item of result) write(key, item);
+      else for (const item of itemsOf(key, result)) write(key, item);
+    } finally {
+      iterator?.close();
+    }
     progress.endKey();
     progress.addRecords(1);
   }

@@ -35,7 +35,7 @@ export function mapInputName(app: App, warn: (message: string) => void): string 
       ? 'pass whole files, and set mapreduce_map_input_start=0'
       : "set mapreduce.input.fileinputformat.split.minsize above the largest file's size";
     const problem = `${app.name} needs whole files, but the engine may have split this one`;
-    if (app.name === 'grep') throw usage(`${problem}: ${remedy}`);
+    if (app.name === 'grep' || app.mapStream !== undefined) throw usage(`${problem}: ${remedy}`);
     // Many modules work on any run of lines without declaring it.
     warn(`${problem}: export splittable if map accepts any run of lines, or ${remedy}`);
   }

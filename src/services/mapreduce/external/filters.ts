@@ -20,6 +20,7 @@ import { findApp } from '../app-loader.js';
 import { makeProgressBuffer, ProgressWriter } from '../attempt/attempt-progress.js';
 import { BackgroundWork } from '../attempt/background-work.js';
 import { type AttemptContext, runMapAttempt } from '../attempt/map-attempt.js';
+import { openReduceCounters } from '../attempt/named-counters.js';
 import { failureOf } from '../attempt-errors.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
@@ -30,7 +31,9 @@ import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
 import { withUserLine } from '../user-line.js';
+import { ValueIterator } from '../value-iterator.js';
 import { loadFilterApp } from './filter-app.js';
+import { reportCounters } from './filter-counters.js';
 import { mapInputName, refuseCombiner } from './filter-engine.js';
 import { rulesOf, USE_MAP_OUTPUT } from './filter-rules.js';
 import { reportStatusToHadoop } from './hadoop-status.js';
@@ -62,14 +65,21 @@ export async function filterMap(options: FilterOptions): Promise<void> {
   // apply until `reduce`.
   const { job, app, progress, backgroundWork } = await prepare({ ...options, format: 'jsonl' });
   const file = mapInputName(app, options.warn);
+  if (app.partition !== undefined) {
+    options.warn(
+      'the filters ignore partition, so keys that it keeps together may reach different reduce ' +
+        'filters; use one reducer, or partition the pairs in the same way in your engine',
+    );
+  }
   const directory = mkdtempSync(join(tmpdir(), 'conclave-map-'));
   try {
     const input = { file, path: '/dev/stdin', sizeBytes: 0, isStream: true } as const;
     const { encoding, signal } = options;
-    const keepsCr = app.granularity === 'files' ? keepCrAndWarn(options.warn) : undefined;
+    const traits = traitsOf(app);
+    const keepsCr = app.granularity === 'files' ? keepCrAndWarn(traits, options.warn) : undefined;
     const [text] = await textsOf([input], { directory, encoding, signal, keepsCr });
     const { path, sizeBytes } = text as typeof input;
-    if (traitsOf(app).takesWholeTexts) requireWholeTexts([{ file, path, sizeBytes }]);
+    if (traits.takesWholeTexts) requireWholeTexts([{ file, path, sizeBytes }]);
     const splits = [{ input: 0, file, path, start: 0, end: sizeBytes }];
     const task = { kind: 'map', index: 0, splits, bytes: sizeBytes } as const;
     const paths = { scratch: join(directory, 'scratch'), path: join(directory, 'pairs') };
@@ -91,6 +101,13 @@ export async function filterReduce(
   if (job.app.type === 'module') await backgroundWork.begin();
   const isSumming = app.combine === 'sum' && (job.combine || job.app.type === 'builtin');
   const { decode } = rulesOf(app);
+  const { counting, close } = openReduceCounters(backgroundWork);
+  if (app.reduceIterator !== undefined) {
+    options.warn(
+      'the reduce filter holds all values of a key in memory, also for reduceIterator; if they ' +
+        'do not fit, run the app as a job',
+    );
+  }
   for await (const group of groupsOf(lines, foreignLineHandler(job, options))) {
     const { key, values } = decode?.(group) ?? group;
     options.signal.throwIfAborted();
@@ -101,14 +118,21 @@ export async function filterReduce(
       continue;
     }
     await callApp(app, async () => {
-      const result = await app.reduce(key, isSumming ? [String(sumOf(values))] : values);
+      const all = isSumming ? [String(sumOf(values))] : values;
+      const iterator = ValueIterator.of(key, all);
+      const result = await (app.reduceIterator === undefined
+        ? app.reduce?.(key, all, counting)
+        : app.reduceIterator(key, iterator, counting));
       const write = (item: unknown) => text.add(lineOf(job, key, textOfItem(key, item)));
       if (isAsyncIterable(result)) for await (const item of result) await write(item);
       else for (const item of itemsOf(key, result)) await write(item);
+      iterator.close();
     });
   }
+  const named = await callApp(app, close);
   if (job.app.type === 'module') await callApp(app, () => backgroundWork.ended(STALLED_MS));
   await text.end();
+  reportCounters(named, options.warn);
 }
 
 /** A built-in app refuses such lines. A module may be written for them, so it gets one warning. */
@@ -135,7 +159,8 @@ async function prepare(options: FilterOptions): Promise<Omit<AttemptContext, 'sc
   const reference = findApp(options.app, appOptions);
   const app = await loadFilterApp(reference, appOptions, warn);
   for (const notice of ignoredOptions({ pattern }, reference, traitsOf(app))) warn(notice);
-  const { combines, splittable } = traitsOf(app);
+  const { combines, splittable, exportWarnings } = traitsOf(app);
+  for (const message of exportWarnings) warn(message);
   if (options.combine === true && !combines) {
     throw new ConclaveError('USAGE', `${options.app} has no combiner: remove --combine`);
   }
@@ -179,7 +204,7 @@ async function mapAndWrite(
   const { app, job, backgroundWork, scratch } = context;
   const isModule = job.app.type === 'module';
   if (isModule) await backgroundWork.begin();
-  const { files, warning } = await callApp(app, async () => {
+  const { files, warning, named } = await callApp(app, async () => {
     const result = await runMapAttempt(attempt, context);
     if (isModule) await backgroundWork.ended(STALLED_MS);
     return result;
@@ -196,6 +221,7 @@ async function mapAndWrite(
     else while (pairs.nextValue()) await text.add(lineOfPair(key, pairs.valueText));
   }
   await text.end();
+  reportCounters(named, warn);
 }
 
 /** Formats a line like a job's output. `value` is undefined for apps that output only keys. */

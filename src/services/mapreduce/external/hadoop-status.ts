@@ -25,18 +25,26 @@ export interface StatusThreadData {
   readonly stalledMs: number;
 }
 
+/** Returns `StatusThreadData.prefix`, or undefined outside of Hadoop. */
+export function reporterPrefix(): string | undefined {
+  const { env } = process;
+  if (!Object.keys(env).some((name) => HADOOP_VARIABLE.test(name))) return undefined;
+  return env['stream_stderr_reporter_prefix'] ?? 'reporter:';
+}
+
 /** Reports the status until the process exits. Does nothing outside of Hadoop. */
 export function reportStatusToHadoop(
   progress: SharedArrayBuffer,
   warn: (message: string) => void,
 ): void {
   const { env } = process;
-  if (!Object.keys(env).some((name) => HADOOP_VARIABLE.test(name))) return;
+  const prefix = reporterPrefix();
+  if (prefix === undefined) return;
   const configured = Number(env['mapreduce_task_timeout'] ?? env['mapred_task_timeout']);
   const timeoutMs = configured > 0 ? configured : DEFAULT_TASK_TIMEOUT_MS;
   const workerData: StatusThreadData = {
     progress,
-    prefix: env['stream_stderr_reporter_prefix'] ?? 'reporter:',
+    prefix,
     intervalMs: Math.min(INTERVAL_MS_MAX, timeoutMs / REPORTS_PER_TIMEOUT),
     stalledMs: timeoutMs,
   };

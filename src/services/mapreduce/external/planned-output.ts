@@ -3,9 +3,9 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type CounterName,
+  summarizeWinners,
   type TaskKind,
   totalSkipped,
-  warningsOf,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import { speedHints } from '../job/job-advice.js';
@@ -106,6 +106,7 @@ function reportOf(
     maps.flatMap((it) => it.skipped),
     maps.map((it) => it.counters),
   );
+  const { warnings, named } = summarizeWinners([...maps, ...reduces].map((it) => it.counters));
   return {
     jobId: plan.spec.jobId,
     app: plan.appName,
@@ -117,7 +118,8 @@ function reportOf(
     reduce,
     skippedRecords: skipped.examples,
     skippedRecordsCount: skipped.count,
-    warnings: warningsOf(maps.map((it) => it.counters)),
+    counters: Object.fromEntries(named),
+    warnings,
     hints: speedHints(plan, map, reduce),
     wallSeconds: map.wallSeconds + reduce.wallSeconds,
   };

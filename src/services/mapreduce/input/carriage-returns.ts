@@ -4,6 +4,7 @@
  */
 import { open } from 'node:fs/promises';
 import { readFully } from '../../../runtime/storage/files/full-transfers.js';
+import type { AppTraits } from '../app.js';
 
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;
@@ -28,10 +29,15 @@ export function hasCrLineEndings(fd: number, sizeBytes: number): boolean {
  * Returns `TextOptions.keepsCr` for a module that maps whole files. Such a module parses its own
  * format, in which CR may be a separator, as in HL7. The first such file causes a warning.
  */
-export function keepCrAndWarn(warn: (message: string) => void): (file: string) => boolean {
+export function keepCrAndWarn(
+  { streamsFiles }: AppTraits,
+  warn: (message: string) => void,
+): (file: string) => boolean {
   let hasWarned = false;
   return (file) => {
-    const remedy = 'to read each CR as an LF, export splittable';
+    const remedy = streamsFiles
+      ? 'check that its parser accepts them'
+      : 'to read each CR as an LF, export splittable';
     if (!hasWarned) warn(`${file} has CR line endings, which map receives unchanged; ${remedy}`);
     hasWarned = true;
     return true;

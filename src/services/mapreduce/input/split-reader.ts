@@ -20,7 +20,7 @@ export interface Chunk {
 }
 
 /** Opens the split's file and checks it against the plan. */
-function openInput(split: Split): number {
+export function openInput(split: Split): number {
   const fd = reading(split, () => openSync(split.path, 'r'));
   try {
     checkInput(split, fd);
@@ -31,12 +31,12 @@ function openInput(split: Split): number {
   }
 }
 
-function checkInput(split: Split, fd: number): void {
+export function checkInput(split: Split, fd: number): void {
   reading(split, () => requireUnchanged(fd, split.file, split.fingerprint));
 }
 
 /** Fills `buffer` from `position`. The caller knows that the file had these bytes. */
-function fill(split: Split, fd: number, buffer: Buffer, position: number): void {
+export function fill(split: Split, fd: number, buffer: Buffer, position: number): void {
   const count = reading(split, () => readFully(fd, buffer, position));
   if (count < buffer.length) throw inputChanged(split.file, 'it was truncated');
 }

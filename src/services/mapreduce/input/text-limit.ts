@@ -23,8 +23,8 @@ export const SHORT_TEXT_BYTES = MEBIBYTE;
 const WHOLE_TEXT_BYTES_MAX = constants.MAX_STRING_LENGTH * 3;
 /** The error message for a file that exceeds the maximum size of a string or buffer. */
 export const FILE_TOO_LARGE_MESSAGE =
-  'it is too large to pass to the app as a whole; export splittable = true from the module to ' +
-  'receive it in chunks of whole lines';
+  'it is too large to pass to the app as a whole; export mapStream instead of map to read it as ' +
+  'a stream, or export splittable = true if map accepts any run of whole lines';
 
 /** Rejects files that cannot fit into a string. Smaller files are checked when they are read. */
 export function requireWholeTexts(inputs: readonly InputFile[]): void {
@@ -36,7 +36,7 @@ export function requireWholeTexts(inputs: readonly InputFile[]): void {
 /** The minimum heap limit of an attempt's thread. */
 const HEAP_MIB_MIN = 256;
 
-/** Returns the heap limit for reduces, and for the maps of a splittable app. */
+/** Returns the heap limit for reduces, and for maps that do not hold a whole file. */
 export function baseHeapMebibytes(job: JobSpec): number {
   return Math.max(HEAP_MIB_MIN, Math.ceil(job.memoryBytes / MEBIBYTE));
 }
@@ -44,9 +44,9 @@ export function baseHeapMebibytes(job: JobSpec): number {
 /** An unsplit file is in memory both as bytes and as a string of up to two bytes per character. */
 const WHOLE_FILE_FACTOR = 4;
 
-/** Returns the additional memory for the largest of these files, or 0 for a splittable app. */
+/** Returns the additional memory for the largest of these files, if a map holds them whole. */
 export function wholeFileMebibytes(job: JobSpec, splits: readonly Split[]): number {
-  if (job.splittable) return 0;
+  if (job.splittable || job.streamsFiles) return 0;
   const largest = splits.reduce((max, { start, end }) => Math.max(max, end - start), 0);
   return Math.ceil((largest * WHOLE_FILE_FACTOR) / MEBIBYTE);
 }

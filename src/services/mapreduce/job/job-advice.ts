@@ -22,7 +22,10 @@ export function ignoredOptions(
     notices.push(`--pattern is ignored, because only grep uses it${remedy}`);
   }
   if (options.splitSizeBytes !== undefined && !traits.splittable) {
-    const why = isModule ? 'the module does not export splittable' : `${app.name} maps whole files`;
+    const reason = traits.streamsFiles
+      ? 'mapStream reads whole files'
+      : 'the module does not export splittable';
+    const why = isModule ? reason : `${app.name} maps whole files`;
     notices.push(`--split-size is ignored, because ${why}`);
   }
   return notices;
@@ -48,9 +51,11 @@ export function speedHints(
     );
   }
   const hasLargeFile = tasks.some(({ bytes }) => bytes > WHOLE_FILE_BYTES_MAX);
-  if (!spec.splittable && (needsCombiner || hasLargeFile)) {
+  if (!spec.splittable && !spec.streamsFiles && (needsCombiner || hasLargeFile)) {
+    const otherwise = hasLargeFile ? '; otherwise, mapStream needs less memory than map' : '';
     hints.push(
-      'if map accepts any run of whole lines, export const splittable = true to run faster',
+      'if map accepts any run of whole lines, export const splittable = true to run faster' +
+        otherwise,
     );
   }
   return hints;

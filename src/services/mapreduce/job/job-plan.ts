@@ -12,6 +12,7 @@ import {
   OUTPUT_FORMATS,
 } from '../../../../machines/mapreduce/job-spec.js';
 import { usage } from '../../../runtime/support/errors.js';
+import { warnOnce } from '../../../runtime/support/misspelt.js';
 import { requireEncoding } from '../../../runtime/text/text-encoding.js';
 import type { AppTraits } from '../app.js';
 import { keepCrAndWarn } from '../input/carriage-returns.js';
@@ -67,13 +68,17 @@ export async function planJob(
   const out = options.out ?? DEFAULT_OUT;
   const onNotice = (message: string) => options.onEvent?.({ level: 'warn', message });
   for (const notice of ignoredOptions(options, reference, traits)) onNotice(notice);
+  for (const message of traits.exportWarnings) {
+    if (options.onEvent) onNotice(message);
+    else warnOnce('CONCLAVE_IGNORED_EXPORT', message);
+  }
   const files = findInputs(options.inputs, { out, onNotice: options.onEvent ? onNotice : warn });
   if (traits.takesWholeTexts) requireWholeTexts(files);
   const jobId = newJobId();
   const output = await OutputDirectory.open({ out, jobId, force: options.force ?? false });
   try {
     const mapsWholeFiles = reference.type === 'module' && !traits.splittable;
-    const keepsCr = mapsWholeFiles ? keepCrAndWarn(onNotice) : undefined;
+    const keepsCr = mapsWholeFiles ? keepCrAndWarn(traits, onNotice) : undefined;
     const inputs = await textsOf(files, { directory: output.directory, encoding, signal, keepsCr });
     const spec: JobSpec = {
       jobId,
@@ -86,6 +91,7 @@ export async function planJob(
       format: options.format ?? 'text',
       combine: options.combine ?? traits.combines,
       splittable: traits.splittable,
+      ...(traits.streamsFiles && { streamsFiles: true }),
       skipBadRecords: options.skipBadRecords ?? false,
       maxAttempts: numbers.maxAttempts,
       taskTimeoutMicros: numbers.taskTimeoutMs * 1000,
@@ -165,7 +171,10 @@ function requireTraits(
     throw usage(`${name} has no combiner: remove --combine`);
   }
   if (options.skipBadRecords === true && !traits.splittable) {
-    const remedy = isModule ? ', or export splittable from the module' : '';
+    const alternative = traits.streamsFiles
+      ? ', and skip and count bad records in mapStream'
+      : ', or export splittable from the module';
+    const remedy = isModule ? alternative : '';
     throw usage(
       `${name} takes whole files, so it cannot skip records: remove --skip-bad-records${remedy}`,
     );

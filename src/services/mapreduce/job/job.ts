@@ -108,6 +108,7 @@ async function runJob(
       reduce: phaseOf(report.reduce),
       skippedRecords: report.skipped,
       skippedRecordsCount: report.skippedCount,
+      counters: Object.fromEntries(report.named ?? []),
       warnings: report.warnings ?? [],
       hints: speedHints(plan, report.map, report.reduce),
       wallSeconds: (performance.now() - startedAt) / 1000,

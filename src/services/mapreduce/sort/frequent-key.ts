@@ -17,7 +17,9 @@ export interface FrequentKey {
 }
 
 export function describeKey({ key, values }: FrequentKey): string {
-  const remedy = 'combine them, or spread them over several keys';
+  const remedy =
+    'combine them, spread them over several keys, or export reduceIterator instead of reduce ' +
+    'to read them one at a time';
   return `the key ${quoted(key)} has at least ${values} values (${remedy})`;
 }
 

@@ -98,6 +98,17 @@ export class Groups {
     return values;
   }
 
+  /** Reads the key's next values, up to the size of a frequent key. Empty if none remain. */
+  batch(): string[] {
+    const values: string[] = [];
+    let bytes = 0;
+    while (values.length < FREQUENT_VALUES && bytes < FREQUENT_BYTES && this.nextValue()) {
+      values.push(this.valueText);
+      bytes += this.#stream.valueEnd - this.#stream.valueStart;
+    }
+    return values;
+  }
+
   /** Sums the key's remaining counts. */
   sum(): number {
     let sum = 0;

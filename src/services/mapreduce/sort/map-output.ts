@@ -15,7 +15,13 @@
  */
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
-import { type App, type ReduceFunction, valueKind } from '../app.js';
+import {
+  type App,
+  type Counting,
+  type ReduceFunction,
+  valueKind,
+  type WithCounting,
+} from '../app.js';
 import {
   describeType,
   quoted,
@@ -186,7 +192,7 @@ export class MapOutput {
     for (let partition = 0; partition < job.reduces; partition++) {
       const stream = this.#merged(partition, last);
       if (typeof app.combine === 'function' && job.combine) {
-        await writeCombined(new Groups(stream, this.#kind), writer, app.combine, this.#onStep);
+        await writeCombined(new Groups(stream, this.#kind), writer, app, app.combine, this.#onStep);
       } else if (this.#isSumming) {
         writer.writeSums(stream);
       } else {
@@ -353,25 +359,34 @@ function requireCount(count: number, key: string): number {
   );
 }
 
+/** A combiner may run any number of times, so its counts are ignored. It may also be `reduce`. */
+const NOT_COUNTING: Counting = { count: () => {} };
+
+/**
+ * An app that uses a stream or an iterator may have more values for a key than fit into memory, so
+ * its combiner receives them in batches. Any other app's combiner is called once for each key.
+ */
 async function writeCombined(
   groups: Groups,
   writer: RunWriter,
-  combine: ReduceFunction,
-  onKey: () => void,
+  { mapStream, reduceIterator }: App,
+  combine: WithCounting<ReduceFunction>,
+  onCall: () => void,
 ): Promise<void> {
+  const isBatched = mapStream !== undefined || reduceIterator !== undefined;
+  const read = () => (isBatched ? groups.batch() : groups.values());
   while (groups.next()) {
-    onKey();
     const key = groups.keyText;
-    const result = combine(key, groups.values());
-    const combined = typeof result === 'string' ? result : await result;
-    const text = textOfCombined(key, combined);
-    const value = Buffer.from(requireUnicode(text, 'value', key));
-    const { key: block, keyLength: keyEnd, sharedBytes } = groups;
-    writer.write(
-      { block, keyStart: 0, keyEnd, sharedBytes },
-      new ByteBlock(value),
-      0,
-      value.length,
-    );
+    const { key: block, keyLength: keyEnd } = groups;
+    let { sharedBytes } = groups;
+    for (let values = read(); values.length > 0; values = read()) {
+      onCall();
+      const result = combine(key, values, NOT_COUNTING);
+      const combined = typeof result === 'string' ? result : await result;
+      const value = Buffer.from(requireUnicode(textOfCombined(key, combined), 'value', key));
+      const keyBytes = { block, keyStart: 0, keyEnd, sharedBytes };
+      writer.write(keyBytes, new ByteBlock(value), 0, value.length);
+      sharedBytes = keyEnd;
+    }
   }
 }

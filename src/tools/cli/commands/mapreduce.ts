@@ -139,6 +139,8 @@ export const mapreduce = {
     'UTF-16 files with a byte order mark, and gzip or zstd files, are decoded automatically.',
     'A module exports map(file, contents, emit) or mapBytes(file, bytes, emit), and ' +
       'reduce(key, values). It may also export combine, partition and splittable.',
+    'For files and keys that do not fit into memory, export mapStream(file, stream, emit) and ' +
+      'reduceIterator(key, values) instead.',
     'reduce returns the value of one line, null for no line, or an array or a generator for ' +
       'several lines.',
     "'mapreduce map <app>' and 'mapreduce reduce <app>' are filters for Hadoop Streaming, " +

@@ -232,6 +232,7 @@ class Run {
       bytesOut: sum(results.map((file) => file.bytes)),
       spills: 0,
       cpuMicros: 1,
+      named: [[this.#attempt.task.kind, 1] as const],
     };
   }
 

@@ -28,7 +28,15 @@ export function checkJob(status: JobStatusResult, ending: Ending): string | unde
   }
   if (isPoisoned) return `the job ended as ${status.phase} in spite of a poisoned record`;
   if (news.type !== 'committed') return `the job ended as ${status.phase} without its output`;
-  return checkSkipped(status, ending) ?? checkOutput(ending);
+  return checkSkipped(status, ending) ?? checkOutput(ending) ?? checkCounters(status, job);
+}
+
+/** Every attempt adds 1 to the counter of its phase, but only a task's winner may count. */
+function checkCounters({ report }: JobStatusResult, job: SimJob): string | undefined {
+  const { map = 0, reduce = 0 } = Object.fromEntries(report?.named ?? []);
+  if (map === job.plan.length && reduce === job.reduces) return undefined;
+  const tasks = `${job.plan.length} maps and ${job.reduces} reduces`;
+  return `the counters show ${map} maps and ${reduce} reduces, but the job has ${tasks}`;
 }
 
 function checkSkipped({ report }: JobStatusResult, { job, sometimes }: Ending): string | undefined {

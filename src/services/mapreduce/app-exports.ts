@@ -1,0 +1,87 @@
+/** Builds an app from the exports of a user's module, and warns of exports that have no effect. */
+import { isNear } from '../../runtime/support/misspelt.js';
+import type { UserModule } from '../../runtime/support/user-module.js';
+import type { App } from './app.js';
+import { WrongExportsError } from './attempt-errors.js';
+
+/**
+ * The alternatives for each phase. An app uses the first one that its module exports. The newer
+ * names come last, because an older module may use them for its own helper functions.
+ */
+const MAPPERS = ['mapBytes', 'map', 'mapStream'];
+const REDUCERS = ['reduce', 'reduceIterator'];
+const OPTIONAL = ['combine', 'partition', 'splittable'];
+
+/**
+ * The number of arguments before `Counting`. An older module may give the next parameter a default
+ * value of its own, so these functions receive `Counting` only if they declare it without one.
+ */
+const ARGUMENTS: Readonly<Record<string, number>> = { mapBytes: 3, reduce: 2, combine: 2 };
+
+/** Returns false if the app may come from a default export that is a class or a factory. */
+export function hasAppExports(module: UserModule): boolean {
+  const has = (name: string) => module.named(name) !== undefined;
+  return ['map', 'mapBytes', 'reduce'].some(has) || ['mapStream', 'reduceIterator'].every(has);
+}
+
+/** Throws WrongExportsError if the exports are invalid. */
+export function appOf(name: string, module: UserModule): App {
+  const functionsOf = (names: readonly string[]) =>
+    names.filter((it) => typeof module.named(it) === 'function');
+  const missing = (names: readonly string[], problem: string): never => {
+    throw new WrongExportsError([`${name} ${problem}`, ...misspellings(module, names)].join('; '));
+  };
+  const mapper =
+    functionsOf(MAPPERS)[0] ??
+    missing(MAPPERS, 'exports no function map (or mapBytes or mapStream)');
+  const reducer =
+    functionsOf(REDUCERS)[0] ??
+    missing(
+      REDUCERS,
+      'exports no function reduce; to keep all pairs, export (key, values) => values',
+    );
+  const [combine, partition, splittable] = OPTIONAL.map((it) => module.named(it));
+  if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {
+    throw new WrongExportsError(`${name}: combine must be a function or 'sum'`);
+  }
+  if (partition !== undefined && typeof partition !== 'function') {
+    throw new WrongExportsError(`${name}: partition must be a function (key, partitions) → number`);
+  }
+  if (mapper === 'mapStream' && splittable === true) {
+    throw new WrongExportsError(
+      `${name}: mapStream reads whole files, so remove splittable; or export map instead, which ` +
+        'then receives runs of whole lines',
+    );
+  }
+  const ignored = functionsOf(['mapStream', 'reduceIterator'])
+    .filter((it) => it !== mapper && it !== reducer)
+    .map((it) => `${it} is ignored; to use it, remove ${it === 'mapStream' ? mapper : reducer}`);
+  const absent = OPTIONAL.filter((it) => module.named(it) === undefined);
+  const exportWarnings = [...ignored, ...misspellings(module, absent)].map(
+    (it) => `${name}: ${it}`,
+  );
+  const used = [mapper, reducer, 'combine', 'partition'].map((it) => [it, callable(module, it)]);
+  const granularity = splittable === true ? 'lines' : 'files';
+  return { name, granularity, output: 'pairs', exportWarnings, ...Object.fromEntries(used) };
+}
+
+/** Returns an export in the form that the engine calls, which always passes `Counting`. */
+function callable(module: UserModule, name: string): unknown {
+  const value = module.named(name);
+  const length = ARGUMENTS[name];
+  if (typeof value !== 'function' || length === undefined || value.length > length) return value;
+  if (length === 2) return (key: unknown, values: unknown) => value(key, values);
+  return (file: unknown, bytes: unknown, emit: unknown) => value(file, bytes, emit);
+}
+
+/** Describes each export that resembles one of the names, as `splitable` and `partitioner` do. */
+function misspellings(module: UserModule, names: readonly string[]): string[] {
+  const exported = new Set(module.entries().map(([name]) => name));
+  return [...exported].flatMap((name) => {
+    if (names.includes(name)) return [];
+    const isMeant = (it: string) => isNear(name, it) || isNear(name, `${it}er`);
+    // `isNear` ignores the suffix `Bytes`, so `map` must be tried before `mapBytes`.
+    const meant = names.toSorted().find(isMeant);
+    return meant === undefined ? [] : `the export '${name}' is ignored; did you mean '${meant}'?`;
+  });
+}
