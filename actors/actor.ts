@@ -130,6 +130,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   /** Messages from earlier turns that are still waiting for the disk, oldest first. */
   #held: Held[] = [];
   #isInTurn = false;
+  #unhandledCount = 0;
 
   constructor(definition: ActorDefinition<M, P, In>, host: ActorHost<P>) {
     this.#definition = definition;
@@ -160,6 +161,15 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   }
 
   /**
+   * The number of inputs at the end of the last turn's list that its driver has left for later.
+   *
+   * @internal
+   */
+  get unhandledCount(): number {
+    return this.#unhandledCount;
+  }
+
+  /**
    * Starts the incarnation: enters the initial state and performs its effects as the first turn.
    */
   start(boot: Omit<Boot<In>, 'now' | 'draw'>): void {
@@ -174,7 +184,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
   turn(inputs: readonly Input[]): void {
     this.#isInTurn = true;
     this.#now = this.#host.clock.now();
-    if (inputs.length > 0) this.#advance(inputs);
+    this.#unhandledCount = inputs.length > 0 ? this.#advance(inputs) : 0;
     for (;;) {
       const timer = this.#timers.takeDue(this.#now);
       if (timer === undefined) break;
@@ -221,12 +231,10 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
     for (const effect of effects) this.#perform(effect);
   }
 
-  #advance(inputs: readonly Input[]): void {
+  /** Returns the number of unhandled inputs. */
+  #advance(inputs: readonly Input[]): number {
     this.#host.record?.(this.#now, inputs);
-    if (this.#driver !== undefined) {
-      this.#driver.receive(inputs, this.#now);
-      return;
-    }
+    if (this.#driver !== undefined) return this.#driver.receive(inputs, this.#now);
     const turn = { now: this.#now, draw: this.#draw };
     const events = this.#definition.receive(inputs, turn, this.#ports);
     for (const event of events) {
@@ -236,6 +244,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       if (this.#host.observe !== undefined) this.#observe(before, event, state, effects);
       for (const effect of effects) this.#perform(effect);
     }
+    return 0;
   }
 
   #perform(effect: { readonly type: string }): void {

@@ -106,7 +106,8 @@ export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts
  */
 export interface Driver {
   start(records: Iterable<Uint8Array>, now: Micros): void;
-  receive(inputs: readonly Input[], now: Micros): void;
+  /** Returns the number of inputs at the end for which the turn had no time left. */
+  receive(inputs: readonly Input[], now: Micros): number;
 }
 
 /**

@@ -86,6 +86,8 @@ export interface ThreadContext {
    * @internal
    */
   onDrain(isBusy: () => boolean): void;
+  /** @internal */
+  watchMailbox(watcher: MailboxWatcher): void;
   /**
    * Runs a port's work immediately, between turns. As in a turn, an exception crashes the actor.
    * Does nothing once the actor has ended.
@@ -115,6 +117,14 @@ export interface ThreadContext {
    * instead. Throws `STORAGE`.
    */
   openSnapshots(): SnapshotFiles | undefined;
+}
+
+/** @internal */
+export interface MailboxWatcher {
+  /** Receives the number of waiting inputs after each turn, and from time to time as it grows. */
+  onLength(length: number): void;
+  /** Returns the answer to a message that the full mailbox drops, if it has one. */
+  answerOverflow(envelope: Envelope): Outgoing | undefined;
 }
 
 /** The default export name of a module's `ActorBinding`. */

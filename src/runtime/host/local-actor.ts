@@ -31,7 +31,7 @@ import { longTask } from '../support/long-task.js';
 import { setImmediate, setTimeout, unixMs } from '../support/timers.js';
 import { type ActorRecorder, recordActor } from '../trace/actor-recording.js';
 import { encodeRecording } from '../trace/recording-codec.js';
-import type { ActorBinding, EndpointContext, ThreadContext } from './binding.js';
+import type { ActorBinding, EndpointContext, MailboxWatcher, ThreadContext } from './binding.js';
 import {
   type Activity,
   type ActorSetup,
@@ -51,6 +51,8 @@ import type { ThreadObserver } from './thread-observer.js';
 
 /** The maximum number of inputs per turn, so that a flood of messages cannot starve timers. */
 const TURN_INPUTS_MAX = 4_096;
+/** See `MailboxWatcher.onLength`. */
+const WATCHED_INPUTS = 1_024;
 /** The pause before a segment deletion that a full disk prevented is tried again. */
 const DELETION_RETRY_MS = 1_000;
 
@@ -136,6 +138,7 @@ export class LocalActor implements Mailbox, Resident {
   #show: (() => unknown) | undefined;
   #keepalives: ((state: unknown) => readonly Outgoing[]) | undefined;
   #onDrain: (() => boolean) | undefined;
+  #watcher: MailboxWatcher | undefined;
   #inbox: Input[] = [];
   #alarm: Micros | undefined;
   /** Records below this number are being deleted. 0: no deletion is in progress. */
@@ -246,6 +249,9 @@ export class LocalActor implements Mailbox, Resident {
       onDrain: (isBusy) => {
         this.#onDrain = isBusy;
       },
+      watchMailbox: (watcher) => {
+        this.#watcher = watcher;
+      },
       guard: (work) => options.host.guard(this, work),
       secureLog: () => log.secure?.(),
       syncMicros: () => this.#commits.syncMicros,
@@ -327,6 +333,8 @@ export class LocalActor implements Mailbox, Resident {
     if (this.#inbox.length >= MAILBOX_INPUTS_MAX) {
       this.#droppedCount++;
       this.#options.onOverflow('mailbox', received);
+      const answer = this.#watcher?.answerOverflow(received);
+      if (answer !== undefined) this.#send(answer);
       return 'overflow';
     }
     const envelope = this.#numbers.incoming(received);
@@ -351,8 +359,11 @@ export class LocalActor implements Mailbox, Resident {
     const batch = all ? inbox : inbox.slice(0, turnInputsMax);
     this.#inbox = all ? [] : inbox.slice(turnInputsMax);
     this.#turnCount++;
-    this.#inputCount += batch.length;
     this.#actor.turn(batch);
+    const handled = batch.length - this.#actor.unhandledCount;
+    if (handled < batch.length) this.#inbox = batch.slice(handled).concat(this.#inbox);
+    this.#inputCount += handled;
+    this.#watcher?.onLength(this.#inbox.length);
     this.#notifyTurn(now);
     if (this.isFinished) this.#options.onFinished();
     return this.#inbox.length > 0;
@@ -443,7 +454,8 @@ export class LocalActor implements Mailbox, Resident {
 
   /** Queues an input. The mailbox limit applies only to messages, so completions are never lost. */
   #put(input: Input): void {
-    this.#inbox.push(input);
+    const length = this.#inbox.push(input);
+    if (length % WATCHED_INPUTS === 0) this.#watcher?.onLength(length);
     this.#options.host.ready(this);
   }
 }

@@ -20,7 +20,8 @@ export const ERROR_CODES = {
   NO_SUCH_ACTOR: 'No actor or endpoint has this name.',
   NAME_IN_USE: 'A running actor or endpoint already has this name.',
   NAMES_EXHAUSTED: 'The actor system has reached its limit on names. Raise namesMax.',
-  TIMEOUT: 'No reply arrived in time. The operation may or may not have taken effect.',
+  TIMEOUT:
+    "No reply arrived in time, or an actor's step threw. The operation may have taken effect.",
   CLOSED: 'The system or handle has been closed.',
   GROUP_EXISTS: 'A group with this number has already joined the store.',
   UNKNOWN_GROUP: 'The store has no group with this number.',
@@ -38,10 +39,10 @@ export const ERROR_CODES = {
   MEMORY_FULL: 'The data has reached the memory limit, so writes that add data are refused.',
   STORAGE: 'A file cannot be read, written or synced. Unacknowledged writes may be lost.',
   INTERRUPTED: 'A process signal or an AbortSignal stopped the operation.',
-  NOT_FOUND: 'The durable instance does not exist.',
+  NOT_FOUND: 'The durable instance, or the member of a family, does not exist.',
   STEP_FAILED:
     'A durable machine threw, looped or made a state that cannot be stored. See `cause`.',
-  EVENT_IGNORED: 'A strict send takes no transition, or a failed durable instance ignores a send.',
+  EVENT_IGNORED: 'A strict call takes no transition, or a failed durable instance ignores a send.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
   INCOMPATIBLE: 'A stored instance does not fit the machine, or a later deploy keeps it.',
@@ -55,6 +56,14 @@ export const ERROR_CODES = {
 export type ErrorCode = keyof typeof ERROR_CODES;
 
 /**
+ * Why a `send` or an `ask` to an actor of a system was rejected.
+ *
+ * @example
+ * const hadNoEffect = (reason: RejectionReason) => ['ignored', 'absent', 'full'].includes(reason);
+ */
+export type RejectionReason = 'threw' | 'full' | 'ignored' | 'absent' | 'unanswered';
+
+/**
  * The base class of the library's errors. Match on `code`, because messages may change.
  *
  * @example
@@ -65,6 +74,8 @@ export class ConclaveError extends Error {
   /** The machine and the id of the durable instance that the error concerns, if any. */
   declare readonly machine?: string;
   declare readonly id?: string;
+  /** Only for a `send` or an `ask` to an actor of a system. */
+  declare readonly reason?: RejectionReason;
 
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
     super(message, options);

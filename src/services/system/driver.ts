@@ -3,7 +3,6 @@
  * of the actor loop into calls of its `MachineInstance`s, and writes their records once per batch.
  * Threads and the simulator run this same code, each with its own `MachineHost`.
  */
-import type { AnyEventObject } from 'xstate';
 import type { AnyActorDefinition, Driver, StepListener } from '../../../actors/define-actor.js';
 import type { ActorPorts, Address, Envelope, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
@@ -13,7 +12,7 @@ import { outgoing, replyAddress, senderAddress } from './addresses.js';
 import type { SystemActor } from './define.js';
 import type { MachineHost, RunningInvoke } from './host.js';
 import type { Delivery, InstanceDriver, MachineInstance, StepFailure } from './instance.js';
-import { decodeMessage, encodeMessage, type Refusal, routeOf } from './messages.js';
+import { decodeMessage, encodeMessage, refusalOf, routeOf } from './messages.js';
 import { Outbox } from './outbox.js';
 import { nameOfPeer, type Peer } from './peers.js';
 import { visitObjects } from './plain-data.js';
@@ -24,6 +23,11 @@ import type { Invoke } from './records.js';
  * persistent actor keeps long turns, because each one costs a sync.
  */
 const VOLATILE_TURN_INPUTS_MAX = 64;
+
+/** On a thread, a turn ends after this time, so that its answers leave and others get a turn. */
+const TURN_MICROS_MAX = 20_000;
+/** The clock is slow compared with a simple step. It is read after the first steps, then seldom. */
+const STEPS_PER_CLOCK_READ = 8;
 
 const ANSWERS = {
   handled: encodeMessage('handled', { type: 'handled' }),
@@ -63,6 +67,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly host: Host;
   readonly outbox = new Outbox();
   readonly running = new Map<Invoke, RunningInvoke>();
+  /** The number of messages that its instances have sent. */
+  sentCount = 0;
   protected readonly context: PortContext;
   protected readonly ports: ActorPorts;
   protected readonly onStep: StepListener;
@@ -85,7 +91,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     context.onStop(() => {
       for (const invoke of this.running.keys()) this.stopInvoke(invoke);
     });
-    context.thread?.onDrain(() => this.#drain());
+    context.thread?.onDrain(() => this.drain());
   }
 
   abstract start(records: Iterable<Uint8Array>, now: Micros): void;
@@ -102,8 +108,10 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected abstract write(): void;
   protected abstract synced(upTo: number): void;
 
-  receive(inputs: readonly Input[], now: Micros): void {
+  receive(inputs: readonly Input[], now: Micros): number {
     this.now = now;
+    const isTurnOver = this.turnLimit(now);
+    let left = inputs.length;
     for (const input of inputs) {
       if (input.type === 'message') this.#receiveMessage(input.envelope);
       else if (input.type === 'completed') this.#posted.shift()?.();
@@ -112,8 +120,24 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
         this.outbox.synced(input.upTo);
         this.synced(input.upTo);
       }
+      if (--left > 0 && isTurnOver()) break;
     }
     this.write();
+    return left;
+  }
+
+  /** Returns a function to call after each step. It returns true when the time is used up. */
+  turnLimit(since = this.stepTime()): () => boolean {
+    let steps = 0;
+    return () => {
+      const isRead = ++steps < STEPS_PER_CLOCK_READ || steps % STEPS_PER_CLOCK_READ === 0;
+      return isRead && this.stepTime() - since > TURN_MICROS_MAX;
+    };
+  }
+
+  /** The time now. On a thread, earlier steps of the turn may have taken long. */
+  protected stepTime(): Micros {
+    return this.host.now?.() ?? this.now;
   }
 
   post(port: string, label: string, work: () => void): void {
@@ -141,6 +165,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   send(from: Address, to: Address, payload: Uint8Array): void {
     const message = outgoing(this.host.names, { from, to }, payload);
+    this.sentCount++;
     if (this.outbox.isEmpty) this.ports.router.send(message);
     else this.outbox.whenStored(() => this.ports.router.send(message));
   }
@@ -151,10 +176,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   refuse({ caller, envelope }: Delivery, error: Error): void {
     if (caller === undefined) return;
-    const { from: to, correlation } = envelope;
-    const refusal: Refusal = { type: 'refused', correlation, error: describeFailure(error) };
-    const payload = encodeMessage('refused', refusal as AnyEventObject);
-    this.outbox.whenStored(() => this.ports.router.send({ to, kind: 'custom', payload }));
+    const refusal = refusalOf(envelope, describeFailure(error));
+    this.outbox.whenStored(() => this.ports.router.send(refusal));
   }
 
   stopInvoke(invoke: Invoke): void {
@@ -172,27 +195,31 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       warnOnce('CONCLAVE_MESSAGE', `${problem}, because they are not events of a system`);
       return;
     }
-    const { kind, event } = message;
+    const { kind, event, isStrict, mayCreate } = message;
     const route = routeOf(payload);
     const from = senderAddress(envelope, route);
     if (from.includes('@')) visitObjects(event, markServer);
     const caller = rpc === 'request' ? replyAddress(envelope, this.host.names.server) : undefined;
-    this.deliver({ kind, event, envelope, from, to: route?.to ?? envelope.to, caller });
+    const to = route?.to ?? envelope.to;
+    this.deliver({ kind, event, isStrict, mayCreate, envelope, from, to, caller });
   }
 
   /**
-   * Cuts off all sources of new work, and returns true while effects wait for the disk. A callback
-   * keeps running until the stop, so that it still receives the machine's last events.
+   * Cuts off all sources of new work, and returns true while effects wait for the disk, or
+   * `close` waits for a promise. A callback keeps running until the stop, so that it still receives
+   * the machine's last events.
    */
-  #drain(): boolean {
-    for (const [invoke, { isPromise }] of this.running) if (isPromise) this.stopInvoke(invoke);
+  protected drain(): boolean {
+    const promises = [...this.running].filter(([, { isPromise }]) => isPromise);
+    const waits = promises.length > 0 && this.host.finishesPromises?.();
+    if (!waits) for (const [invoke] of promises) this.stopInvoke(invoke);
     if (!this.#isDraining && this.host.names.server !== '') {
       this.post('drain', '', () => {
         this.#ignoresServers = true;
       });
     }
     this.#isDraining = true;
-    return !this.outbox.isEmpty;
+    return waits || !this.outbox.isEmpty;
   }
 }
 

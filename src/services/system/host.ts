@@ -2,7 +2,7 @@
 
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
-import type { Address } from '../../../actors/ports.js';
+import type { Address, Micros } from '../../../actors/ports.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { Invoke } from './records.js';
@@ -37,8 +37,12 @@ export interface MachineHost extends StepperHost {
   readonly countsEveryException: boolean;
   /** The time in milliseconds on the supervisor's clock. */
   monotonicMs(): number;
+  /** The actor's clock. The simulator has none, because no time passes during its turns. */
+  readonly now?: (() => Micros) | undefined;
   /** Whether the application has called `close`. */
   isClosing(): boolean;
+  /** Whether `close` waits for the running promises. */
+  finishesPromises?(): boolean;
   /** Calls the user's code. `event` is undefined at the start. */
   run(name: Address, step: () => Step, event: AnyEventObject | undefined): Step;
   invoke(name: Address, invoke: Invoke, listener: InvokeListener): RunningInvoke;
@@ -81,6 +85,8 @@ export interface PartitionHost extends MachineHost {
   /** Counts a new member. Returns false instead if the family already has `membersMax`. */
   addMember(membersMax: number): boolean;
   removeMember(): void;
+  /** Whether any mailbox of the system is over a quarter full. */
+  isCongested?(): boolean;
   /** Creates the supervisor of one member. */
   newSupervisor(): Supervisor;
   /** Called when the supervisor has given up on a member. */

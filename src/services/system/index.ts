@@ -5,6 +5,7 @@
 import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 
+export type { RejectionReason } from '../../runtime/support/errors.js';
 export {
   type CallbackTools,
   type CheckTools,

@@ -10,6 +10,7 @@ import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { APPLICATION, withoutServer } from './addresses.js';
 import type { SystemActor } from './define.js';
 import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
@@ -24,6 +25,7 @@ import {
   type Invoke,
   isSameBytes,
 } from './records.js';
+import { type IdleStage, STOPPED, type Stage } from './stages.js';
 import { type Effect, MachineStepper, type Step } from './stepper.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
@@ -85,10 +87,7 @@ export class MachineInstance {
   /** The record of a persistent instance's latest step. */
   record: Uint8Array | undefined;
   readonly #driver: InstanceDriver;
-  /** Each start has its own, so late events of an earlier start are recognized. */
-  #stepper: MachineStepper | undefined;
-  /** Until `recover` has ended, the effects on invokes wait here. */
-  #postponed: Effect[] | undefined;
+  #stage: Stage = STOPPED;
   /** The records to publish once the outbox's `write` is on disk. Only the last one is written. */
   #batch: { readonly write: unknown; readonly records: Uint8Array[] } | undefined;
 
@@ -98,13 +97,17 @@ export class MachineInstance {
     this.record = record;
   }
 
-  /** Undefined while the instance is stopped. */
+  get stage(): Stage {
+    return this.#stage;
+  }
+
+  /** Undefined in the idle stages. */
   get snapshot(): AnyMachineSnapshot | undefined {
     return this.#stepper?.snapshot;
   }
 
-  get isRecovering(): boolean {
-    return this.#postponed !== undefined;
+  get #stepper(): MachineStepper | undefined {
+    return this.#stage.stepper;
   }
 
   /** Starts from a stored state, or else afresh. `recover` must follow before any input. */
@@ -116,16 +119,16 @@ export class MachineInstance {
       host,
       sendLate: (event, invoke) => this.#sendLate(stepper, event, invoke),
     });
-    this.#stepper = stepper;
+    this.#stage = { name: 'running', stepper };
     const step = this.#attempt(undefined, () =>
       stored ? stepper.restore(stored) : stepper.initial(),
     );
     if ('error' in step) {
-      this.#stepper = undefined;
+      this.#stage = STOPPED;
       return step;
     }
     const hasWork = stored && !restartInputs(stepper, this.#driver).next().done;
-    this.#postponed = hasWork ? [] : undefined;
+    if (hasWork) this.#stage = { name: 'recovering', stepper, postponed: [] };
     this.#publish();
     this.#perform(undefined, cause, step);
     return undefined;
@@ -133,37 +136,40 @@ export class MachineInstance {
 
   /** After a restart, handles the restart event and the overdue timers, and starts the invokes. */
   recover(): void {
-    const postponed = this.#postponed;
-    if (postponed === undefined) return;
-    for (const input of restartInputs(this.#stepper as MachineStepper, this.#driver)) {
+    const stage = this.#stage;
+    if (stage.name !== 'recovering') return;
+    for (const input of restartInputs(stage.stepper, this.#driver)) {
       if ('event' in input) this.#crashOn(this.#step(input.event));
       else {
         this.#driver.cancelTimer(this, input.timer);
         this.fireTimer(input.timer);
       }
-      if (this.#stepper === undefined) return;
+      if (this.#stage !== stage) return;
     }
-    this.#postponed = undefined;
+    this.#stage = { name: 'running', stepper: stage.stepper };
     this.#publish();
-    for (const effect of postponed) this.#performEffect(effect);
+    for (const effect of stage.postponed) this.#performEffect(effect);
   }
 
   /** Cancels the timers and invokes. The effects of earlier steps still leave. */
-  stop(): void {
+  stop(next: IdleStage = STOPPED): void {
     const driver = this.#driver;
     const { timers = [], invokes = [] } = this.#stepper?.checkpoint() ?? {};
     for (const [name] of timers) driver.cancelTimer(this, name);
     for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
-    this.#stepper = undefined;
-    this.#postponed = undefined;
+    this.#stage = next;
   }
 
   receive(delivery: Delivery): void {
-    const { kind, event, from, caller } = delivery;
+    const { kind, event, from, caller, isStrict } = delivery;
     const isAwaited = kind === 'awaited';
     if (this.snapshot?.status !== 'active') this.#driver.answer(delivery, 'finished');
     else if (this.#handle(withSender(event, isAwaited ? from : (caller ?? from)), delivery)) {
-      if (isAwaited) this.#driver.answer(delivery, 'handled');
+      if (isStrict && !this.#stepper?.hasTakenTransition) {
+        const state = `in the state '${leavesOf(this.snapshot.value).join(', ')}'`;
+        const message = `'${this.name}' takes no transition for '${event.type}' ${state}`;
+        this.#driver.refuse(delivery, new ConclaveError('EVENT_IGNORED', message));
+      } else if (isAwaited) this.#driver.answer(delivery, 'handled');
     }
   }
 
@@ -292,7 +298,7 @@ export class MachineInstance {
   #publish(): void {
     const { outbox, host } = this.#driver;
     const { record } = this;
-    if (this.#postponed !== undefined) return;
+    if (this.#stage.name === 'recovering') return;
     if (record === undefined) host.publish(this.name, this.snapshot as PublishedState);
     else if (this.#batch?.write !== undefined && this.#batch.write === outbox.unwritten) {
       const { records } = this.#batch;
@@ -321,7 +327,7 @@ export class MachineInstance {
     else if (effect.type === 'cancelTimer') driver.cancelTimer(this, effect.name);
     else if (effect.type === 'emit') {
       driver.outbox.whenStored(() => driver.host.emit(this.name, effect.payload));
-    } else if (this.#postponed !== undefined) this.#postponed.push(effect);
+    } else if (this.#stage.name === 'recovering') this.#stage.postponed.push(effect);
     else if (effect.type === 'sendToInvoke') {
       this.#sendToInvoke(effect.invoke, effect.event);
     } else if (effect.type === 'invoke') this.#invoke(effect.invoke);

@@ -39,17 +39,19 @@ class MachineActor extends MachineDriver {
   /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
   #bytesSinceForget = FORGET_BYTES;
 
-  start(records: Iterable<Uint8Array>): void {
+  start(records: Iterable<Uint8Array>, now: Micros): void {
+    this.now = now;
     const record = lastRecordOf(this.spec, records);
     const failure = this.#instance.start(record && decodeRecord(record, this.spec.machine));
     if (failure !== undefined) throw failure.error;
     // A failure of the recovery is an ordinary crash. In the boot, it would refuse the whole start.
-    if (this.#instance.isRecovering) this.post('recovery', '', () => {});
+    if (this.#instance.stage.name === 'recovering') this.post('recovery', '', () => {});
   }
 
-  override receive(inputs: readonly Input[], now: Micros): void {
+  override receive(inputs: readonly Input[], now: Micros): number {
+    this.now = now;
     this.#instance.recover();
-    super.receive(inputs, now);
+    return super.receive(inputs, now);
   }
 
   observe(_: MachineInstance, ...step: Parameters<StepListener>): void {
@@ -67,7 +69,7 @@ class MachineActor extends MachineDriver {
   }
 
   setTimer(_: MachineInstance, name: string, micros: Micros): void {
-    this.ports.timers.set(name, micros);
+    this.ports.timers.set(name, this.stepTime() - this.now + micros);
   }
 
   cancelTimer(_: MachineInstance, name: string): void {

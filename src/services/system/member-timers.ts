@@ -31,10 +31,6 @@ export class MemberTimers<Member> {
     this.#heap.push(timer);
   }
 
-  has(member: Member, name: string): boolean {
-    return this.#pending.get(member)?.some((timer) => timer.name === name) === true;
-  }
-
   cancel(member: Member, name: string): void {
     const timers = this.#pending.get(member);
     const at = timers?.findIndex((timer) => timer.name === name) ?? -1;
@@ -60,6 +56,15 @@ export class MemberTimers<Member> {
     const timer = this.#heap.pop() as MemberTimer<Member>;
     this.cancel(timer.member, timer.name);
     return timer;
+  }
+
+  /** Like `takeDue`, among the timers of one member. */
+  takeDueOf(member: Member, now: Micros): MemberTimer<Member> | undefined {
+    if ((this.next() ?? Infinity) > now) return undefined;
+    const first = this.#pending.get(member)?.reduce((a, b) => (isBefore(b, a) ? b : a));
+    if (first === undefined || first.deadline > now) return undefined;
+    this.cancel(member, first.name);
+    return first;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The messages of a system. The router carries them with the kind `custom`:
  *
- *     MARK | kind | length of the label | label | event
+ *     MARK | kind and options | length of the label | label | event
  *
  * The label is the start of the event's type. It comes first because the live view sees only the
  * first bytes of a payload. The event is in the format of `runtime/structured/`.
@@ -13,10 +13,10 @@
  */
 import type { AnyEventObject } from 'xstate';
 import { encodeInPool } from '../../../actors/codec/positional.js';
-import type { Address } from '../../../actors/ports.js';
+import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import { decodeStructured, encodeStructured } from '../../runtime/structured/structured.js';
-import { messageOf, usage } from '../../runtime/support/errors.js';
+import { messageOf, type RejectionReason, usage } from '../../runtime/support/errors.js';
 import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
 
 /** These identify the formats. Another version needs another mark. */
@@ -41,6 +41,14 @@ const KINDS = [
   'remove',
 ] as const;
 
+/**
+ * The options of a call are the high bits of its kind. Release 0.8.0 does not know the resulting
+ * kinds, so it drops such a call instead of running it without its options.
+ */
+const STRICT = 0x40;
+const NO_CREATION = 0x80;
+const KIND_MASK = 0x3f;
+
 /** The event that a persistent actor receives after a restart. */
 export const RESTORED = 'conclave.restored';
 
@@ -57,9 +65,18 @@ export interface Refusal {
   /** The router's number of the request. */
   readonly correlation: number;
   readonly error: Failure;
+  /** Set if the caller cannot tell the reason from the error. */
+  readonly reason?: RejectionReason | undefined;
 }
 
-export interface SystemMessage {
+export interface MessageOptions {
+  /** The actor refuses the call if its event takes no transition. */
+  readonly isStrict: boolean;
+  /** The message creates its member if the key has none. */
+  readonly mayCreate: boolean;
+}
+
+export interface SystemMessage extends MessageOptions {
   readonly kind: (typeof KINDS)[number];
   readonly event: AnyEventObject;
 }
@@ -112,7 +129,11 @@ export function plainEvent(event: AnyEventObject): AnyEventObject {
 }
 
 /** Throws `USAGE` if the value is not an event, or cannot be encoded. */
-export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject): Uint8Array {
+export function encodeMessage(
+  kind: SystemMessage['kind'],
+  event: AnyEventObject,
+  options?: MessageOptions,
+): Uint8Array {
   assertEvent(event);
   let flatBytes: number | undefined;
   let body: Uint8Array = flatEvent;
@@ -127,6 +148,8 @@ export function encodeMessage(kind: SystemMessage['kind'], event: AnyEventObject
   const payload = new Uint8Array(start + (flatBytes ?? body.length));
   payload[0] = MARK;
   payload[1] = KINDS.indexOf(kind);
+  if (options)
+    payload[1] |= (options.isStrict ? STRICT : 0) | (options.mayCreate ? 0 : NO_CREATION);
   payload[2] = written;
   for (let at = 0; at < written; at++) payload[HEADER_BYTES + at] = label[at] as number;
   if (flatBytes === undefined) payload.set(body, start);
@@ -142,10 +165,18 @@ export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
     const event = decodeStructured(
       payload.subarray(labelEnd(payload), eventEnd(payload)),
     ) as AnyEventObject;
-    return typeof event.type === 'string' ? { kind, event } : undefined;
+    if (typeof event.type !== 'string') return undefined;
+    const bits = payload[1] as number;
+    return { kind, event, isStrict: (bits & STRICT) !== 0, mayCreate: (bits & NO_CREATION) === 0 };
   } catch {
     return undefined;
   }
+}
+
+/** Returns the message that makes a call reject with the error. */
+export function refusalOf(call: Envelope, error: Failure, reason?: RejectionReason): Outgoing {
+  const refusal: Refusal = { type: 'refused', correlation: call.correlation, error, reason };
+  return { to: call.from, kind: 'custom', payload: encodeMessage('refused', refusal) };
 }
 
 /** Needs only the first 64 bytes. Returns undefined if the payload is in another format. */
@@ -186,7 +217,7 @@ function writeLabel(type: string): number {
 
 function kindOf(payload: Uint8Array): SystemMessage['kind'] | undefined {
   const isOurs = payload[0] === MARK || payload[0] === ROUTED_MARK;
-  return isOurs ? KINDS[payload[1] as number] : undefined;
+  return isOurs ? KINDS[(payload[1] as number) & KIND_MASK] : undefined;
 }
 
 function labelEnd(payload: Uint8Array): number {

@@ -58,9 +58,23 @@ export interface CallOptions extends Abortable {
   readonly timeoutMs?: number;
 }
 
+export interface EventOptions extends CallOptions {
+  /** Rejects with `EVENT_IGNORED` if the event takes no transition. */
+  readonly strict?: boolean;
+  /** With false, the call rejects with `NOT_FOUND` instead of creating a member. Default true. */
+  readonly create?: boolean;
+}
+
+export interface CloseOptions {
+  /** The longest wait for the actors. Default 2,000. */
+  readonly drainMs?: number;
+  /** Lets running promises finish within `drainMs`. By default, they are aborted at once. */
+  readonly finishPromises?: boolean;
+}
+
 /**
  * Sends events to an actor, which may be on another server. A call rejects with `FINISHED` if the
- * machine is in a final state. After `TIMEOUT`, the event may or may not have been handled.
+ * machine is in a final state. The error's `reason` says whether the event may have been handled.
  *
  * @example
  * const add = (counter: RemoteRef) => counter.send({ type: 'add', amount: 2 });
@@ -68,9 +82,9 @@ export interface CallOptions extends Abortable {
 export interface RemoteRef<M extends AnyStateMachine = AnyStateMachine> {
   readonly name: string;
   /** Resolves when the actor has handled the event and, with `persist`, has stored the step. */
-  send(event: EventFromLogic<M>, options?: CallOptions): Promise<void>;
+  send(event: EventFromLogic<M>, options?: EventOptions): Promise<void>;
   /** Resolves with the first event that an actor sends to this event's sender. */
-  ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: CallOptions): Promise<Reply>;
+  ask<Reply = AnyEventObject>(event: EventFromLogic<M>, options?: EventOptions): Promise<Reply>;
 }
 
 /**
@@ -154,10 +168,9 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   /** Kills the actor or the family if it is running, and starts it again. */
   restart(name: NameIn<S>, options?: Abortable): Promise<void>;
   /**
-   * Refuses new calls, lets the actors finish the messages in flight, and stops them. It waits for
-   * at most `drainMs`, by default 2,000.
+   * Refuses new calls, lets the actors finish the messages in flight, and stops them.
    */
-  close(options: { readonly drainMs?: number }): Promise<void>;
+  close(options: CloseOptions): Promise<void>;
   // This signature comes last, so that `close` still fits wherever a callback is expected.
   close(): Promise<void>;
 }

@@ -3,7 +3,12 @@
  * supervisor, the partition is a single actor. It supervises its members itself.
  */
 
-import { type AnyStateNode, createMachine, initialTransition } from 'xstate';
+import {
+  type AnyMachineSnapshot,
+  type AnyStateNode,
+  createMachine,
+  initialTransition,
+} from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
@@ -19,18 +24,18 @@ import type { MemberQueries, MemberStatus, PartitionHost } from './host.js';
 import { CREATION, type Delivery, MachineInstance, type StepFailure } from './instance.js';
 import type { MemberLog } from './member-log.js';
 import { MemberTimers } from './member-timers.js';
+import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
 import { keyOf, withSender } from './peers.js';
 import { type ActorState, decodeRecord } from './records.js';
 import type { StoredMembers } from './stored-members.js';
 
 /** The default of `membersMax`. That many small members take about 1 GB. */
 const MEMBERS_MAX = 250_000;
-/** A turn starts this many stored members, or fires this many timers. Messages then get a turn. */
-const TURN_MEMBERS_MAX = 1024;
 /** The log deletes only whole files, so small ones keep it close to the size of the live data. */
 const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 8 * 1024 * 1024 };
-/** The partition's only timer in the actor loop. */
+/** The partition's timers in the actor loop: for all members, and for the next batch of starts. */
 const MEMBER_TIMERS = 'members';
+const START_TIMER = 'start';
 /** The timer that ends a member's backoff. The names of a machine's timers contain `#`. */
 const RESTART = 'restart';
 
@@ -51,15 +56,18 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
   readonly #members = new Map<Address, MachineInstance>();
   readonly #timers = new MemberTimers<MachineInstance>();
-  /** The stored members that have not started yet. A message or a read starts one early. */
-  readonly #unstarted = new Map<MachineInstance, ActorState>();
+  readonly #pacer = new Pacer(this);
+  /** The members in the stage `stored`, in the order of their start. */
+  readonly #stored = new Set<MachineInstance>();
+  /** The lists that wait for those members, because an overdue timer may finish one. */
+  readonly #lists: Parameters<MemberQueries['list']>[0][] = [];
   /** Only a member that has thrown has one. */
   readonly #supervisors = new Map<MachineInstance, Supervisor>();
-  /** The members on which their supervisors have given up. */
-  readonly #failures = new Map<MachineInstance, Error>();
   #log!: MemberLog;
   /** The deadline for which `MEMBER_TIMERS` is set. */
   #alarm: Micros | undefined;
+  /** Timers may fire up to this time. It stops advancing at `close`. */
+  #timersUpTo: Micros = 0;
   #isCompactionPosted = false;
 
   constructor(
@@ -76,7 +84,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     for (const [name, record] of log.records()) {
       const member = new MachineInstance(name, this, record);
       this.#members.set(name, member);
-      this.#unstarted.set(member, states.get(name) as ActorState);
+      member.stop({ name: 'stored', state: states.get(name) as ActorState });
+      this.#stored.add(member);
     }
     this.host.open(this.#members.size, this);
     const [snapshot] = initialTransition(
@@ -91,37 +100,32 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   read(name: Address, answer: Parameters<MemberQueries['read']>[1]): void {
     this.post('read', '', () => {
       const member = this.#members.get(name);
-      if (member !== undefined && this.#unstarted.has(member)) this.#start(member);
-      if (member !== undefined && this.#timers.has(member, RESTART)) return;
-      const state = member && (this.#failures.get(member) ?? member.record ?? member.snapshot);
+      if (member !== undefined) this.#catchUp(member);
+      const { stage, record, snapshot } = member ?? {};
+      if (stage?.name === 'backoff') return;
+      const state = stage?.name === 'failed' ? stage.error : (record ?? snapshot);
       this.outbox.whenStored(() => answer(state));
     });
   }
 
   list(answer: (members: readonly MemberStatus[]) => void): void {
     this.post('list', '', () => {
-      // An overdue timer may finish a member, so the list waits until all have started.
-      if (this.#unstarted.size > 0 && !this.host.isClosing()) {
-        this.list(answer);
-        return;
-      }
-      const members = [...this.#members.values()].map((member): MemberStatus => {
-        const { status } = member.snapshot ?? this.#unstarted.get(member)?.snapshot ?? {};
-        const running = status === 'done' ? 'done' : 'active';
-        return { key: keyOf(member.name), status: this.#failures.has(member) ? 'failed' : running };
-      });
-      this.outbox.whenStored(() => answer(members));
+      this.#lists.push(answer);
+      this.#answerLists();
     });
   }
 
   count(): MemberCounts {
     const counts = new Map<AnyStateNode, number>();
+    let failed = 0;
     for (const member of this.#members.values()) {
-      const snapshot = member.snapshot ?? this.#unstarted.get(member)?.snapshot;
-      for (const state of snapshot?._nodes ?? []) counts.set(state, (counts.get(state) ?? 0) + 1);
+      if (member.stage.name === 'failed') failed++;
+      for (const state of snapshotOf(member)?._nodes ?? []) {
+        counts.set(state, (counts.get(state) ?? 0) + 1);
+      }
     }
     const states = Object.fromEntries([...counts].map(([{ path }, it]) => [pathOf(path), it]));
-    return { total: this.#members.size, failed: this.#failures.size, states };
+    return { total: this.#members.size, failed, states };
   }
 
   observe({ name }: MachineInstance, ...step: Parameters<StepListener>): void {
@@ -138,7 +142,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   setTimer(member: MachineInstance, name: string, micros: Micros): void {
     // At least 1 µs, so that a timer that resets itself cannot make a turn run forever.
-    this.#timers.set(member, name, this.now + Math.max(1, micros));
+    this.#timers.set(member, name, this.stepTime() + Math.max(1, micros));
   }
 
   cancelTimer(member: MachineInstance, name: string): void {
@@ -154,13 +158,14 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
     if (backoffMs !== undefined) {
       this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
+      member.stop({ name: 'backoff' });
       this.setTimer(member, RESTART, Math.round(backoffMs * 1000));
       return;
     }
     const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
     const advice = 'Fix the cause and restart its family, or remove the member';
     const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
-    this.#failures.set(member, failure);
+    member.stop({ name: 'failed', error: failure });
     this.outbox.whenStored(() => this.host.publishFailure(name, failure));
   }
 
@@ -172,12 +177,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
     const member = this.#members.get(delivery.to) ?? this.#create(delivery);
     if (member === undefined) return;
+    this.#catchUp(member);
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
-    if (member.snapshot === undefined && !this.#failures.has(member)) this.#start(member);
-    const { snapshot } = member;
+    if (member.stage.name === 'backoff') this.#start(member);
+    const { snapshot, stage } = member;
     if (snapshot === undefined) {
-      const message = `the member '${member.name}' crashed at its restart`;
-      this.#drop(delivery, this.#failures.get(member) ?? new ConclaveError('TIMEOUT', message));
+      const message = `the member '${member.name}' crashed before it could take the event`;
+      this.#drop(
+        delivery,
+        stage.name === 'failed' ? stage.error : new ConclaveError('TIMEOUT', message),
+      );
       return;
     }
     if (snapshot.status === 'done') {
@@ -186,20 +195,30 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     member.receive(delivery);
   }
 
-  protected fireTimer(): void {
-    this.#alarm = undefined;
-    for (let left = TURN_MEMBERS_MAX; left > 0; left--) {
-      const timer = this.#timers.takeDue(this.now);
-      if (timer === undefined) return;
-      if (timer.name === RESTART) this.#start(timer.member);
-      else timer.member.fireTimer(timer.name);
+  protected fireTimer(name: string): void {
+    if (name === START_TIMER) {
+      this.#startStoredSoon();
+      return;
     }
+    this.#alarm = undefined;
+    this.#timersUpTo = this.now;
+    this.#pacer.run(this.now, () => {
+      const timer = this.#timers.takeDue(this.now);
+      if (timer?.name === RESTART) this.#start(timer.member);
+      else timer?.member.fireTimer(timer.name);
+      return timer !== undefined;
+    });
+  }
+
+  protected override drain(): boolean {
+    if (this.#lists.length > 0) this.post('list', '', () => this.#answerLists());
+    return super.drain();
   }
 
   protected write(): void {
     const { storage, timers } = this.ports;
     this.outbox.written(this.#log.write(storage));
-    const next = this.#timers.next();
+    const next = this.#pacer.timeOf(this.#timers.next());
     if (next === this.#alarm) return;
     this.#alarm = next;
     if (next === undefined) timers.cancel(MEMBER_TIMERS);
@@ -219,23 +238,44 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   #startStoredSoon(): void {
-    if (this.#unstarted.size === 0 || this.host.isClosing()) return;
+    this.#answerLists();
+    if (this.#stored.size === 0 || this.host.isClosing()) return;
     this.post('start', '', () => {
-      let left = TURN_MEMBERS_MAX;
-      for (const member of this.#unstarted.keys()) {
-        if (left-- === 0) break;
-        this.#start(member);
-      }
-      this.outbox.whenStored(() => this.#startStoredSoon());
+      const members = this.#stored.values();
+      this.#pacer.run(this.now, () => {
+        const { done, value } = members.next();
+        if (!done) this.#start(value);
+        return !done;
+      });
+      if (this.#pacer.isCongested) this.ports.timers.set(START_TIMER, CONGESTION_POLL_MICROS);
+      else this.outbox.whenStored(() => this.#startStoredSoon());
     });
+  }
+
+  #answerLists(): void {
+    if (this.#lists.length === 0 || (this.#stored.size > 0 && !this.host.isClosing())) return;
+    const members = Array.from(this.#members.values(), statusOf);
+    for (const answer of this.#lists.splice(0)) this.outbox.whenStored(() => answer(members));
+  }
+
+  /** Starts the member and fires its overdue timers, ahead of the pacer's batches. */
+  #catchUp(member: MachineInstance): void {
+    if (member.stage.name === 'stored') this.#start(member);
+    // On a thread, a timer can be late. The simulator tries both orders instead.
+    while (this.host.now !== undefined && member.stage.name === 'running') {
+      if (!this.host.isClosing()) this.#timersUpTo = this.now;
+      const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
+      if (timer === undefined) break;
+      member.fireTimer(timer.name);
+    }
   }
 
   /** Starts a member that is stored, or has crashed. */
   #start(member: MachineInstance): void {
-    const { record } = member;
+    const { record, stage } = member;
     const stored =
-      this.#unstarted.get(member) ?? (record && decodeRecord(record, this.spec.machine));
-    this.#unstarted.delete(member);
+      stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
+    this.#stored.delete(member);
     this.#timers.cancel(member, RESTART);
     const failure = member.start(stored);
     if (failure === undefined) member.recover();
@@ -249,6 +289,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (!this.#owns(name)) {
       const problem = `'${name}' is not the address of a member of '${this.context.name}'`;
       return this.#drop(delivery, new ConclaveError('USAGE', problem));
+    }
+    if (!delivery.mayCreate) {
+      return this.#drop(delivery, new ConclaveError('NOT_FOUND', `'${name}' does not exist`));
     }
     if (!this.host.addMember(membersMax)) {
       const problem = `cannot create '${name}', because its family has ${membersMax} members`;
@@ -285,7 +328,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     member.stop();
     this.#timers.cancel(member, RESTART);
     this.#members.delete(name);
-    for (const it of [this.#unstarted, this.#supervisors, this.#failures]) it.delete(member);
+    this.#stored.delete(member);
+    this.#supervisors.delete(member);
     this.host.removeMember();
     if (this.spec.persist) {
       this.outbox.holdBack();
@@ -298,4 +342,13 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
     return supervisor.onDeath(this.host.monotonicMs(), error);
   }
+}
+
+function snapshotOf({ stage, snapshot }: MachineInstance): AnyMachineSnapshot | undefined {
+  return stage.name === 'stored' ? stage.state.snapshot : snapshot;
+}
+
+function statusOf(member: MachineInstance): MemberStatus {
+  const running = snapshotOf(member)?.status === 'done' ? 'done' : 'active';
+  return { key: keyOf(member.name), status: member.stage.name === 'failed' ? 'failed' : running };
 }

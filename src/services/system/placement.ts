@@ -26,7 +26,7 @@ export interface Placement {
   readonly sharedThread: number | undefined;
   readonly input: Pick<
     ThreadInput,
-    'name' | 'sharesThread' | 'feed' | 'reportedInvokes' | 'crashLog' | 'partition'
+    'name' | 'sharesThread' | 'feed' | 'mailboxes' | 'reportedInvokes' | 'crashLog' | 'partition'
   >;
 }
 
@@ -38,7 +38,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   if (!Number.isInteger(threads) || threads < 1) {
     throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
   }
-  assertFits(system);
+  const lengths = sharedCounters(countPlacements(system));
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
   let tenants = 0;
@@ -59,6 +59,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
         name,
         sharesThread,
         feed: reader.counters,
+        mailboxes: { lengths, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),
         ),
@@ -76,9 +77,10 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   return placements;
 }
 
-function assertFits({ actors, families = {} }: SystemDefinition): void {
+/** Throws `USAGE` if there are too many. */
+function countPlacements({ actors, families = {} }: SystemDefinition): number {
   const count = Object.keys(actors).length + PARTITIONS * Object.keys(families).length;
-  if (count <= PLACEMENTS_MAX) return;
+  if (count <= PLACEMENTS_MAX) return count;
   const problem = `the system has ${count} named actors and partitions (${PARTITIONS} per family)`;
   throw usage(`${problem}, and the limit is ${PLACEMENTS_MAX}; make similar actors one family`);
 }

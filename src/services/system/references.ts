@@ -4,7 +4,7 @@ import type { Address, Envelope } from '../../../actors/ports.js';
 import type { Endpoint } from '../../runtime/host/endpoint.js';
 import { failureError } from '../../runtime/host/failure.js';
 import { signalOf } from '../../runtime/support/aborted.js';
-import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { ConclaveError, type RejectionReason, usage } from '../../runtime/support/errors.js';
 import { warnOfUnknownOptions } from '../../runtime/support/misspelt.js';
 import {
   APPLICATION,
@@ -19,15 +19,25 @@ import {
 import {
   decodeMessage,
   encodeMessage,
+  type MessageOptions,
   type Refusal,
   routeOf,
   type SystemMessage,
 } from './messages.js';
-import type { CallOptions, FamilyRef, MachineRef, MemberRef, RemoteRef } from './options.js';
+import type {
+  CallOptions,
+  EventOptions,
+  FamilyRef,
+  MachineRef,
+  MemberRef,
+  RemoteRef,
+} from './options.js';
 import { withSender } from './peers.js';
 import type { Placement } from './placement.js';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
+const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
+const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0 };
 const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
 
 export class References {
@@ -105,23 +115,26 @@ export class References {
     method: keyof typeof KINDS,
     name: Address,
     event: AnyEventObject,
-    options: CallOptions | undefined,
+    options: EventOptions | undefined,
   ): Promise<AnyEventObject> {
-    const body = encodeMessage(KINDS[method], event);
-    const { timeoutMs, signal } = this.#checked(method, options);
+    const wanted = checkedCall(method, options);
+    const { timeoutMs, signal } = wanted;
+    const body = encodeMessage(KINDS[method], event, wanted);
     const { to, kind, payload } = outgoing(this.#names, { from: APPLICATION, to: name }, body);
     const suffix = serverOf(to) === this.#names.server ? this.#names.server : '';
-    this.#assertAlive(suffix === '' ? to : withoutServer(to));
     let envelope: Envelope;
     try {
+      this.#assertReachable(suffix === '' ? to : withoutServer(to));
       envelope = await this.#endpoint.request({ to, kind, payload, timeoutMs, signal });
     } catch (error) {
       const { code, message, cause } = error as ConclaveError;
       // The endpoint knows only the router's kind of the message, and the name of a partition.
-      const named = message
+      let named = message
         .replace("'custom'", () => `'${event.type}'`)
         .replace(`'${to}'`, () => `'${name}'`);
-      throw new ConclaveError(code, named, cause ? { cause } : {});
+      const isNew = (wanted.isStrict || !wanted.mayCreate) && serverOf(to) !== suffix;
+      if (isNew && code === 'TIMEOUT') named += "; a server of 0.8.0 drops 'strict' and 'create'";
+      throw withReason(new ConclaveError(code, named, cause ? { cause } : {}), 'unanswered');
     }
     const reply = checkedReply(decodeMessage(envelope.payload), name, event);
     const from = senderAddress(envelope, routeOf(envelope.payload));
@@ -129,26 +142,43 @@ export class References {
   }
 
   /** The thread may know before the main thread that the supervisor has given up. */
-  #assertAlive(placed: Address): void {
+  #assertReachable(placed: Address): void {
+    if (this.closed !== undefined) throw this.closed;
     const { supervisor, reader } = this.#placements.get(placed) ?? {};
     if (!supervisor?.hasGivenUp) return;
     const message = `the actor '${placed}' crashed, and will not restart`;
     throw reader?.endReason ?? new ConclaveError('ACTOR_FAILED', message);
   }
 
-  #checked(
-    method: string,
-    options: CallOptions = {},
-    defaultMs = DEFAULT_TIMEOUT_MS,
-  ): Required<CallOptions> {
-    warnOfUnknownOptions(method, options, { timeoutMs: 0, signal: 0 });
-    const { timeoutMs = defaultMs } = options;
-    if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) {
-      throw usage(`timeoutMs of ${method} must be a number of milliseconds, not ${timeoutMs}`);
-    }
+  #checked(method: string, options: CallOptions = {}, defaultMs?: number): Required<CallOptions> {
+    warnOfUnknownOptions(method, options, CALL_OPTIONS);
+    const timeoutMs = timeoutOf(method, options, defaultMs);
     if (this.closed !== undefined) throw this.closed;
     return { timeoutMs, signal: signalOf(options) };
   }
+}
+
+function checkedCall(
+  method: keyof typeof KINDS,
+  options: EventOptions = {},
+): Required<CallOptions> & MessageOptions {
+  warnOfUnknownOptions<CallOptions>(
+    method,
+    options,
+    method === 'remove' ? CALL_OPTIONS : EVENT_OPTIONS,
+  );
+  const { strict = false, create = true } = method === 'remove' ? {} : options;
+  if (typeof strict !== 'boolean' || typeof create !== 'boolean') {
+    throw usage(`'strict' and 'create' of ${method} must be true or false`);
+  }
+  const timeoutMs = timeoutOf(method, options);
+  return { timeoutMs, signal: signalOf(options), isStrict: strict, mayCreate: create };
+}
+
+function timeoutOf(method: string, options: CallOptions, defaultMs = DEFAULT_TIMEOUT_MS): number {
+  const { timeoutMs = defaultMs } = options;
+  if (typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs;
+  throw usage(`timeoutMs of ${method} must be a number of milliseconds, not ${timeoutMs}`);
 }
 
 function checkedReply(
@@ -156,8 +186,26 @@ function checkedReply(
   name: Address,
   { type }: AnyEventObject,
 ): AnyEventObject {
-  if (reply === undefined) throw new ConclaveError('APP', `the reply of '${name}' is not an event`);
-  if (reply.kind === 'refused') throw failureError((reply.event as Refusal).error);
+  if (reply === undefined) {
+    const error = new ConclaveError('APP', `the reply of '${name}' is not an event`);
+    throw withReason(error, 'unanswered');
+  }
+  if (reply.kind === 'refused') {
+    const refusal = reply.event as Refusal;
+    throw withReason(failureError(refusal.error), refusal.reason ?? reasonOf(refusal));
+  }
   if (reply.kind !== 'finished') return reply.event;
-  throw new ConclaveError('FINISHED', `'${type}' reached '${name}' in its final state`);
+  const error = new ConclaveError('FINISHED', `'${type}' reached '${name}' in its final state`);
+  throw withReason(error, 'ignored');
+}
+
+/** A server of 0.8.0 sends no reason, so the code implies the reason wherever it can. */
+function reasonOf({ error: { code, cause } }: Refusal): RejectionReason {
+  if (code === 'EVENT_IGNORED') return 'ignored';
+  if (code === 'NOT_FOUND' || code === 'LIMIT') return 'absent';
+  return code === 'TIMEOUT' && cause !== undefined ? 'threw' : 'unanswered';
+}
+
+function withReason(error: Error, reason: RejectionReason): Error {
+  return Object.assign(error, { reason });
 }

@@ -25,7 +25,7 @@ import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from 
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import { requireSystem } from './load.js';
-import type { RunningSystem, SystemOptions } from './options.js';
+import type { CloseOptions, RunningSystem, SystemOptions } from './options.js';
 import { type Placement, place } from './placement.js';
 import { References } from './references.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './thread-host.js';
@@ -79,7 +79,9 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   const definition = await load(url);
   const placements = place(definition, options);
   const eventObserver = (event: SystemEvent): void => {
-    const reader = placements.get(event.actor)?.reader;
+    const { reader, input } = placements.get(event.actor) ?? {};
+    // The mailbox has ended with its actor, and must not hold back the families.
+    if (event.type === 'exited' && input) input.mailboxes.lengths[input.mailboxes.index] = 0;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
     if (event.type !== 'exited' || event.death.cause !== 'failed') return;
@@ -190,8 +192,8 @@ function runningSystem(opened: OpenSystem): RunningSystem {
     };
   };
   let closing: Promise<void> | undefined;
-  const close = async (options?: { readonly drainMs?: number }): Promise<void> => {
-    closing ??= stop(opened, references, drainMsOf(options));
+  const close = async (options?: CloseOptions): Promise<void> => {
+    closing ??= stop(opened, references, checkedClose(options));
     await closing;
   };
   return {
@@ -216,17 +218,26 @@ function runningSystem(opened: OpenSystem): RunningSystem {
 }
 
 /** A program may pass `close` as a callback, which then gets other arguments. */
-function drainMsOf(options: { readonly drainMs?: number } | undefined): number {
-  if (options?.constructor === Object) warnOfUnknownOptions('close', options, { drainMs: 0 });
+function checkedClose(options: CloseOptions | undefined): Required<CloseOptions> {
+  if (options?.constructor === Object) {
+    warnOfUnknownOptions('close', options, { drainMs: 0, finishPromises: 0 });
+  }
   const drainMs = options?.drainMs ?? DEFAULT_DRAIN_MS;
-  if (typeof drainMs === 'number' && drainMs >= 0) return drainMs;
+  const finishPromises = options?.finishPromises ?? false;
+  if (typeof finishPromises !== 'boolean') throw usage('finishPromises must be true or false');
+  if (typeof drainMs === 'number' && drainMs >= 0) return { drainMs, finishPromises };
   throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
 }
 
-async function stop(opened: OpenSystem, references: References, drainMs: number): Promise<void> {
+async function stop(
+  opened: OpenSystem,
+  references: References,
+  { drainMs, finishPromises }: Required<CloseOptions>,
+): Promise<void> {
   const { system, placements, counters } = opened;
   const closed = new ConclaveError('CLOSED', 'the system is closed');
   references.closed = closed;
+  Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
   Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
   if (drainMs > 0) await system.drain(drainMs);
   await system.close();

@@ -64,6 +64,8 @@ export interface StepperHost {
    * state. Actors that share a module get copies of its plain data instead.
    */
   readonly ownData?: ((self: object) => FreshData) | undefined;
+  /** Receives the rejection of an action's promise. Without this, the rejection is unhandled. */
+  reportRejection?(name: Address, action: string, error: unknown): void;
   /** Receives each microstep, even if no transition takes its event. */
   onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
 }
@@ -94,6 +96,8 @@ interface SendParams {
 
 export class MachineStepper {
   snapshot!: AnyMachineSnapshot;
+  /** Whether the last step has taken a transition with a target or an action. */
+  hasTakenTransition = false;
   /** The pending timers, by their names in the actor's timer port. */
   #timers = new Map<string, Timer>();
   /** The pending invokes, each with the child that stands for it in the snapshot. */
@@ -246,6 +250,7 @@ export class MachineStepper {
     const effects: Effect[] = [];
     this.#effects = effects;
     this.#microsteps = 0;
+    this.hasTakenTransition = false;
     try {
       if (this.#withCopies === undefined) this.#complete(begin);
       else this.#withCopies(() => this.#complete(begin));
@@ -315,7 +320,14 @@ export class MachineStepper {
     } else if (type === 'xstate.spawnChild') this.#startChild(params as never);
     else if (type === 'xstate.stopChild') this.#stopChild(params);
     else if (exec === undefined) throw unimplemented('action', type, this.#where);
-    else exec(info, params);
+    else this.#watch(exec(info, params), type);
+  }
+
+  /** Other thenables are left alone, because `then` may start their work. */
+  #watch(result: unknown, action: string): void {
+    const { name, host } = this.#options;
+    if (!(result instanceof Promise) || host.reportRejection === undefined) return;
+    result.catch((error) => host.reportRejection?.(name, action, error));
   }
 
   #sendTo(params: SendParams): void {
@@ -470,6 +482,7 @@ export class MachineStepper {
     }
     this.#options.host.onMicrostep?.(event as AnyEventObject, transitions);
     if (transitions.length === 0) return;
+    this.hasTakenTransition ||= transitions.some(hasEffect);
     this.#effects?.push({ type: 'microstep', snapshot: snapshot as never, transitions });
   }
 
@@ -516,4 +529,8 @@ export class MachineStepper {
       actionExecutor: (action: Action) => this.#execute(action),
     };
   }
+}
+
+function hasEffect({ target, actions }: AnyTransitionDefinition): boolean {
+  return target !== undefined || actions.length > 0;
 }

@@ -1,10 +1,11 @@
 /** The `MachineHost` of a worker thread. */
 import type { Address } from '../../../actors/ports.js';
-import type { PortContext, ThreadContext } from '../../runtime/host/binding.js';
+import type { MailboxWatcher, PortContext, ThreadContext } from '../../runtime/host/binding.js';
 import { processClock } from '../../runtime/host/clock.js';
 import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { type SupervisionPolicy, Supervisor } from '../../runtime/host/supervision.js';
+import { MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, unixMs } from '../../runtime/support/timers.js';
 import type { SystemNames } from './addresses.js';
@@ -12,6 +13,7 @@ import { assignmentsOf } from './assignments.js';
 import type { SystemActor } from './define.js';
 import type { FeedCounters } from './feed.js';
 import type { MachineHost, PartitionHost } from './host.js';
+import { refusalOf } from './messages.js';
 import { resetData } from './plain-data.js';
 import { Reporter } from './reporter.js';
 import { indexOfInvoke } from './supported.js';
@@ -32,6 +34,8 @@ export interface ThreadInput {
   readonly supervision: Partial<SupervisionPolicy> | undefined;
   /** The system's counters; see `SYSTEM_COUNTERS`. */
   readonly system: Int32Array;
+  /** The number of waiting inputs of each actor and partition, and the place of this one. */
+  readonly mailboxes: { readonly lengths: Int32Array; readonly index: number };
   /** The name of the actor or the family. */
   readonly name: string;
   readonly sharesThread: boolean;
@@ -49,7 +53,9 @@ export const SYSTEM_COUNTERS = {
   loading: 0,
   /** 1 once the application has called `close`. */
   closing: 1,
-  length: 2,
+  /** 1 if `close` has the option `finishPromises`. */
+  finishesPromises: 2,
+  length: 3,
 } as const;
 
 export const FAMILY_COUNTERS = {
@@ -84,6 +90,7 @@ export function threadHost(
         <T>(data: T): T =>
           data
     : resetData(assignmentsOf(spec.machine));
+  thread.watchMailbox(mailboxWatcher(input));
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
   return {
@@ -97,7 +104,10 @@ export function threadHost(
     countsEveryException: supervision !== undefined,
     monotonicMs: () => processClock.now() / 1000,
     unixMs,
+    now: thread.now,
     isClosing,
+    finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
+    isCongested: () => input.mailboxes.lengths.some((it) => it >= MAILBOX_INPUTS_MAX / 4),
     ownData: input.sharesThread ? undefined : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
@@ -118,12 +128,27 @@ export function threadHost(
     },
     emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
     reportException,
+    reportRejection: (name, action, error) => {
+      reportException(name, `the promise of the action '${action}' was rejected`, error);
+    },
     isFirstDrop: (invoke) => {
       // A restart may have loaded an edited machine.
       const at = indexOfInvoke(spec.machine, invoke);
       return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
     },
     reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
+  };
+}
+
+function mailboxWatcher({ mailboxes: { lengths, index }, name }: ThreadInput): MailboxWatcher {
+  const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
+  const full = { name: 'ConclaveError', code: 'TIMEOUT', message };
+  return {
+    onLength: (length) => {
+      // A write would take the cache line away from the other threads.
+      if (lengths[index] !== length) lengths[index] = length;
+    },
+    answerOverflow: (it) => (it.rpc === 'request' ? refusalOf(it, full, 'full') : undefined),
   };
 }
 

@@ -51,9 +51,9 @@ const machine = x.createMachine({
 });
 const spec = { machine, persist: true, input: { list: [] } };
 
-function call(key: string, event: any, kind: 'awaited' | 'remove' = 'awaited') {
+function call(key: string, event: any, kind: 'awaited' | 'remove' = 'awaited', options?: any) {
   const route = { from: 'application', to: memberAddress('me', key) };
-  const payload = withRoute(encodeMessage(kind, event), route);
+  const payload = withRoute(encodeMessage(kind, event, options), route);
   return message(event, { from: 'application', rpc: 'request', payload });
 }
 const add = (key: string, text?: string) => call(key, { type: 'add', text });
@@ -175,6 +175,110 @@ test('family: removal stops the timers and invokes, and is answered when stored'
   t.ok(host.published.includes(undefined), 'a pending read learns of the removal');
   const restarted = familyOf(host.records);
   t.same([list(restarted), read(restarted, 'b').context.list], [['b active'], ['new']]);
+});
+
+test('family: a call can refuse to create a member, or to be ignored', async (t) => {
+  const host = familyOf();
+  const answer = (type: string, isStrict: boolean, mayCreate: boolean) => {
+    const { sent } = host.receive(
+      call('a', { type, text: '' }, 'awaited', { isStrict, mayCreate }),
+    );
+    const { type: kind, error } = (host.sync() && sent.at(-1)) as any;
+    return error?.code ?? kind;
+  };
+  t.same([answer('add', true, false), list(host), host.records], ['NOT_FOUND', [], []]);
+  t.same([answer('add', true, true), answer('add', true, false)], ['handled', 'handled']);
+  t.same(
+    [answer('other', true, false), answer('other', false, false)],
+    ['EVENT_IGNORED', 'handled'],
+  );
+  t.same([answer('finish', true, false), answer('other', true, false)], ['handled', 'finished']);
+});
+
+/** A partition on a thread, whose clock the test moves and whose system the test congests. */
+function onThread(records: Uint8Array[], more = {}, startMs = 0) {
+  const state = { isCongested: false, isClosing: false, now: () => 0 };
+  const host = familyOf(records, more, {
+    startMs,
+    now: () => state.now(),
+    isCongested: () => state.isCongested,
+    isClosing: () => state.isClosing,
+  });
+  state.now = () => host.now;
+  const runUntil = (micros: number) => {
+    for (host.settle(); Math.min(...host.timers.values()) <= micros; host.turn().settle()) {
+      host.now = Math.min(...host.timers.values());
+    }
+    host.now = micros;
+  };
+  return Object.assign(state, { host, runUntil });
+}
+const waiting = (count: number) =>
+  Array.from({ length: count }, (_, at) => call(`${at}`, { type: 'wait' }));
+
+test('family: congestion slows the timers, but a message or a read first fires its own', async (t) => {
+  const thread = onThread([]);
+  const { host, runUntil } = thread;
+  host.receive(...waiting(500));
+  const finished = () => list(host).filter((it) => it.endsWith('done')).length;
+  thread.isCongested = true;
+  runUntil(1_000_000);
+  t.equal(finished(), 32);
+  runUntil(2_000_000);
+  t.equal(finished(), 64);
+  t.same(host.receive(add('499', 'late')).sync().sent.at(-1), { type: 'finished' });
+  t.same([read(host, '498').status, finished()], ['done', 66]);
+  thread.isClosing = true;
+  t.same(host.receive(add('497', 'late')).sync().sent.at(-1), { type: 'finished' });
+  Object.assign(thread, { isCongested: false, isClosing: false });
+  runUntil(2_050_000);
+  t.equal(finished(), 500);
+});
+
+test('family: congestion slows the start of stored members, and a list waits without turns', async (t) => {
+  const more = { keepDeadlines: true };
+  const { records } = familyOf([], more).receive(...waiting(500));
+  const thread = onThread(records, more, 200);
+  const { host, runUntil } = thread;
+  const lists: unknown[][] = [];
+  thread.isCongested = true;
+  host.queries.list((members) => lists.push(members.filter((it) => it.status === 'done')));
+  runUntil(1_500_000);
+  t.same([host.records.length - records.length, lists, host.inbox], [64, [], []]);
+  t.same(host.receive(add('499', 'late')).sync().sent, [{ type: 'finished' }]);
+  thread.isCongested = false;
+  runUntil(1_550_000);
+  t.equal(lists[0]?.length, 500);
+});
+
+test('family: timers stop while many of their messages wait for the disk', async (t) => {
+  const giveBack = Array(100).fill(x.sendTo(peer('other'), { type: 'giveBack' }));
+  const states = { open: { after: { 100: 'expired' } }, expired: { entry: giveBack } };
+  const { host, runUntil } = onThread([], {
+    machine: x.createMachine({ initial: 'open', states }),
+  });
+  host.receive(...waiting(200)).settle().sent.length = 0;
+  host.now = 100_000;
+  t.same([host.turn().timers.size, host.sync().sent.length], [0, 2100]);
+  runUntil(200_000);
+  t.equal(host.sent.length, 200 * 100);
+});
+
+test('family: on a thread, a turn is limited by time, and a timer counts from its step', async (t) => {
+  for (const isFamily of [false, true]) {
+    let clock = 0;
+    const states = {
+      open: { on: { add: { actions: () => (clock += 7000) }, wait: 'waiting' } },
+      waiting: { after: { 100: 'open' } },
+    };
+    const slow = { machine: x.createMachine({ initial: 'open', states }), persist: true };
+    const host = new TestHost(slow, [], { isFamily, now: () => clock }).settle();
+    host.receive(add('a'), add('a'), call('a', { type: 'wait' }));
+    t.same([host.actor.unhandledCount, [...host.timers.values()]], [0, [114_000]]);
+    host.now = clock = 114_000;
+    host.turn().receive(...Array(10).fill(add('a')));
+    t.same([host.actor.unhandledCount, host.sync().sent.length], [7, 6]);
+  }
 });
 
 test('family: a member that is removed during its backoff does not restart', async (t) => {

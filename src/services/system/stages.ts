@@ -1,0 +1,34 @@
+/**
+ * The lifecycle of a member. A named actor has only the stages `stopped`, `recovering` and
+ * `running`, because its crash ends the router's actor.
+ *
+ *     stored ───start──▶ recovering ──recover──▶ running
+ *     stopped ──start──▶ running
+ *     recovering, running ──crash──▶ backoff ──start──▶ recovering
+ *                         └─crash too often──▶ failed
+ *
+ * A start skips `recovering` if no restart event and no overdue timer is waiting. A removal leads
+ * from any stage to `stopped`. A machine in a final state stays in `running`.
+ */
+import type { ActorState } from './records.js';
+import type { Effect, MachineStepper } from './stepper.js';
+
+/** The stages in which the machine takes no steps. */
+export type IdleStage =
+  /** Before the first step, and after a removal. */
+  | { readonly name: 'stopped' }
+  /** Its state has been read from the log. A message or a read starts it ahead of the others. */
+  | { readonly name: 'stored'; readonly state: ActorState }
+  /** It has crashed, and waits for its restart timer or for a message. */
+  | { readonly name: 'backoff' }
+  /** Its supervisor has given up. Calls reject with the error. */
+  | { readonly name: 'failed'; readonly error: Error };
+
+/** Each start has its own stepper, so late events of an earlier start are recognized. */
+export type Stage =
+  | (IdleStage & { readonly stepper?: undefined })
+  /** It handles the restart event and its overdue timers. The effects on invokes wait. */
+  | { readonly name: 'recovering'; readonly stepper: MachineStepper; readonly postponed: Effect[] }
+  | { readonly name: 'running'; readonly stepper: MachineStepper };
+
+export const STOPPED: IdleStage = { name: 'stopped' };
