@@ -1,4 +1,4 @@
-/** Workers and callers of releases 0.4.0 to 0.7.0 share a store with processes of this release. */
+/** Workers and callers of releases 0.4.0 to 0.8.0 share a store with processes of this release. */
 import { pathToFileURL } from 'node:url';
 import { t as file } from 'tap';
 import * as current from '../../src/entry/durable.js';
@@ -99,7 +99,7 @@ repeatTest(
   },
 );
 
-const OLDER = firstOrRest(['0.7.0', '0.6.0', '0.5.0'] as const).flatMap((release) =>
+const OLDER = firstOrRest(['0.8.0', '0.7.0', '0.6.0', '0.5.0'] as const).flatMap((release) =>
   ['server', 'worker', 'caller'].map((older) => ({ release, older })),
 );
 

@@ -4,6 +4,6 @@ import { upgradeFrom } from './rolling.js';
 
 file.setTimeout(0);
 
-test('upgrade: release 0.7.0 is upgraded, with a rollback and a move', { skip }, (t) => {
-  return upgradeFrom(t, '0.7.0', 6);
+test('upgrade: release 0.8.0 is upgraded, with a rollback and a move', { skip }, (t) => {
+  return upgradeFrom(t, '0.8.0', 6);
 });

@@ -12,7 +12,7 @@ import { previousRelease, type Release, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
-for (const from of firstOrRest(['0.7.0', '0.6.0'] as const)) {
+for (const from of firstOrRest(['0.8.0', '0.7.0', '0.6.0'] as const)) {
   const name = `upgrade: a client with a lease has a spare before each server of ${from} stops`;
   scaledTest(name, { skip }, (t) => upgradeWithLeases(t, from));
 }

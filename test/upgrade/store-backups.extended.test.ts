@@ -8,7 +8,9 @@ import { checkRevisions } from './revisions.js';
 
 file.setTimeout(0);
 
-for (const release of ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const) {
+const RELEASES = ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const;
+
+for (const release of RELEASES) {
   test(`a backup of ${release} is restored with revisions`, { skip }, async (t) => {
     const from = join(t.testdir(), 'backup');
     const dataDir = join(t.testdirName, 'restored');

@@ -20,7 +20,7 @@ const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 const shardOfKey = (key: string): number => shardOf(slotOf(Buffer.from(key)), SHARDS);
 
 scaledTest('group outage: old and new clients keep using other groups', { skip }, async (t) => {
-  const url = pathToFileURL(previousRelease('src/index.js', HAS_REPEATS ? '0.3.0' : '0.7.0'));
+  const url = pathToFileURL(previousRelease('src/index.js', HAS_REPEATS ? '0.3.0' : '0.8.0'));
   const released: typeof Conclave = await import(url.href);
   const { servers, stores } = await startServers(t, 3, { groups: 3, replicas: 1, shards: SHARDS });
   const [victim, survivor] = stores as [Conclave.KvStore, Conclave.KvStore];
