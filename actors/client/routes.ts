@@ -1,17 +1,20 @@
 /**
  * A client's routing table from shards to groups. The route of `UNSHARDED` is fixed. For the other
  * shards, the old owner serves a shard until the new owner has it, and then redirects clients. The
- * client follows these redirects, and asks the controller only when it has none to follow.
+ * client follows these redirects, and asks the controller only when it has none to follow. The new
+ * owner has no redirect before it starts the move, so the client then tries the earlier owners.
  */
 import {
   type GroupId,
+  type GroupSpec,
   NO_GROUP,
   type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
+import { getOrAdd } from '../get-or-add.js';
 import type { Address, Micros } from '../ports.js';
 import type { Done, Outcome } from '../rsm/requests.js';
-import { decodeFound, encodeQuery, NEWEST } from '../shards/controller-commands.js';
+import { decodeFound, encodeQuery, type Found, NEWEST } from '../shards/controller-commands.js';
 import { elsewhereIn } from '../shards/group-commands.js';
 import { Group, type GroupOwner } from './group.js';
 import { UNSHARDED } from './request.js';
@@ -35,6 +38,12 @@ export class Routes {
   configuration: ShardConfiguration | undefined;
   /** The configuration known before it, which has the addresses of groups that have just left. */
   #previous: ShardConfiguration | undefined;
+  /** The groups that have left, but still have shards to hand over. */
+  #leaving: readonly GroupSpec[] = [];
+  /** The earlier owners of each shard whose move may be unfinished. */
+  readonly #sources = new Map<Shard, GroupId[]>();
+  /** How often each of those shards has been located in the newest configuration. */
+  readonly #searches = new Map<Shard, number>();
   readonly #owner: GroupOwner;
   readonly #askController: (query: Uint8Array, done: Done) => void;
   /** The groups whose replicas have all failed since the controller last replied. */
@@ -103,10 +112,19 @@ export class Routes {
 
   /** Routes the queue by the newest known configuration. */
   #locate(queue: ShardQueue): void {
-    const { shard } = queue;
-    const gid = shard === UNSHARDED ? FIXED_GROUP : (this.configuration?.owners[shard] ?? NO_GROUP);
+    const gid = queue.shard === UNSHARDED ? FIXED_GROUP : this.#nextOwner(queue.shard);
     queue.isLost = !this.#connect(gid);
     queue.gid = queue.isLost ? NO_GROUP : gid;
+  }
+
+  /** Returns a shard's newest owner. For a moving shard, later calls cycle through all owners. */
+  #nextOwner(shard: Shard): GroupId {
+    const newest = this.configuration?.owners[shard] ?? NO_GROUP;
+    const sources = this.#sources.get(shard);
+    if (sources === undefined) return newest;
+    const searches = this.#searches.get(shard) ?? 0;
+    this.#searches.set(shard, searches + 1);
+    return [newest, ...sources][searches % (sources.length + 1)] as GroupId;
   }
 
   /** Adds the group to `groups`. Returns false if its replicas are unknown. */
@@ -118,7 +136,7 @@ export class Routes {
 
   #nodesOf(gid: GroupId): readonly Address[] | undefined {
     const specs = [...(this.configuration?.groups ?? []), ...(this.#previous?.groups ?? [])];
-    return specs.find((it) => it.gid === gid)?.servers;
+    return [...this.#leaving, ...specs].find((it) => it.gid === gid)?.servers;
   }
 
   // ---- the controller
@@ -139,11 +157,23 @@ export class Routes {
     });
     const found = outcome.ok ? decodeFound(outcome.result) : undefined;
     if (found?.ok !== true) return;
-    if (found.configuration.number > (this.configuration?.number ?? -1)) {
-      this.#previous = this.configuration;
-      this.configuration = found.configuration;
-    }
+    this.#learn(found);
     this.#reroute();
+  }
+
+  #learn({ configuration, sources }: Found): void {
+    const known = this.configuration?.number ?? -1;
+    if (configuration.number < known) return;
+    if (configuration.number > known) {
+      this.#previous = this.configuration;
+      this.configuration = configuration;
+      this.#searches.clear();
+    }
+    this.#leaving = sources?.groups.filter(({ servers }) => servers.length > 0) ?? [];
+    this.#sources.clear();
+    for (const [shard, gid] of sources?.owners ?? []) {
+      getOrAdd(this.#sources, shard, () => []).push(gid);
+    }
   }
 
   /** Reroutes the queues that are lost, or whose group has left or is unreachable. */

@@ -132,6 +132,25 @@ export function appended<T>(field: Schema<T>, fallback: T): Schema<T> {
   return { write: field.write, read: (reader) => (reader.isAtEnd ? fallback : field.read(reader)) };
 }
 
+/** An object with an optional last field, which readers of the plain `head` ignore. */
+export function extended<T extends object, Name extends string, V>(
+  head: Schema<T>,
+  name: Name,
+  field: Schema<V>,
+): Schema<T & { readonly [_ in Name]?: V }> {
+  return {
+    write: (writer, value) => {
+      head.write(writer, value);
+      const last: V | undefined = value[name];
+      if (last !== undefined) field.write(writer, last);
+    },
+    read: (reader) => {
+      const value = head.read(reader);
+      return reader.isAtEnd ? value : { ...value, [name]: field.read(reader) };
+    },
+  };
+}
+
 export function pair<A, B>(first: Schema<A>, second: Schema<B>): Schema<readonly [A, B]> {
   return {
     write: (writer, [a, b]) => {

@@ -17,7 +17,6 @@ import { encodeCommand } from '../rsm/wire.js';
 import {
   decodeFound,
   decodeServers,
-  encodeLoad,
   encodeQuery,
   encodeServersQuery,
   encodeSettled,
@@ -25,9 +24,9 @@ import {
 } from '../shards/controller-commands.js';
 import { encodeConfigure, encodeSeparateClocks } from '../shards/group-commands.js';
 import type { GroupMachine } from '../shards/group-machine.js';
-import { LoadMeter, type LoadOptions } from '../shards/load-meter.js';
 import { Pace } from '../shards/pace.js';
 import { ShardMove } from '../shards/shard-move.js';
+import type { LoadOptions } from './balancer.js';
 import { MAIN_TIMER, type Peer, Peers } from './peers.js';
 
 export interface MoverOptions extends LoadOptions {
@@ -75,7 +74,6 @@ export class Mover implements LeaderWork {
   readonly #machine: GroupMachine;
   readonly #options: MoverOptions;
   readonly #peers: Peers;
-  readonly #meter: LoadMeter;
   readonly #pace: Pace;
   #controllers: readonly Address[];
   #wake: () => void = () => {};
@@ -100,7 +98,6 @@ export class Mover implements LeaderWork {
     this.#options = options;
     this.#controllers = options.controllers;
     this.#peers = new Peers();
-    this.#meter = new LoadMeter(machine, options);
     this.#pace = new Pace(options.bytesPerSecond);
   }
 
@@ -126,7 +123,7 @@ export class Mover implements LeaderWork {
   resigned(): void {
     this.#send({ type: 'steppedDown' });
     this.#machine.dropCopies();
-    this.#meter.reset();
+    this.#machine.meter.reset();
     this.#peers.close();
   }
 
@@ -144,7 +141,8 @@ export class Mover implements LeaderWork {
 
   drive(now: Micros, timers: TimersPort): readonly Uint8Array[] {
     this.#now = now;
-    const { configuration, isSettled } = this.#machine;
+    const { configuration, isSettled, meter } = this.#machine;
+    meter.sample(now);
     const current = configuration.number;
     if (this.#machine.needsSeparateClocks && now >= this.#separateAt) {
       this.#separateAt = now + this.#options.retryMicros;
@@ -159,7 +157,6 @@ export class Mover implements LeaderWork {
     if (isSettled) this.#send({ type: 'groupSettled', now, current });
     else this.#send({ type: 'shardsMoving' });
     this.#report();
-    this.#measure();
     this.#peers.flush(now, timers);
     if (!this.#isIdle) {
       const waitMicros = isSettled ? 0 : this.#pace.waitMicros(now);
@@ -173,7 +170,7 @@ export class Mover implements LeaderWork {
   get #isIdle(): boolean {
     const { isSettled, needsSeparateClocks } = this.#machine;
     const isWaiting = this.#state.context.dueAt === null;
-    return isWaiting && isSettled && !needsSeparateClocks && this.#options.loadMicros === 0;
+    return isWaiting && isSettled && !needsSeparateClocks;
   }
 
   get #leads(): boolean {
@@ -224,13 +221,6 @@ export class Mover implements LeaderWork {
     this.#ask(CONTROLLER, 'plain', encodeSettled(gid, settled), (result) => {
       if (result === undefined) this.#reported = -1;
     });
-  }
-
-  #measure(): void {
-    const load = this.#meter.measure(this.#now);
-    if (load === undefined) return;
-    const report = encodeLoad(this.#machine.gid, load.number, load.rates);
-    this.#ask(CONTROLLER, 'plain', report, () => {});
   }
 
   // ---- moves

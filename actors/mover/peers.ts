@@ -1,5 +1,5 @@
 /**
- * The clients that a group's leader uses to reach other groups and the controller. They share the
+ * The clients that a leader uses to reach other groups and the controller. They share the
  * replica's router, mailbox and timers, and use no sessions.
  */
 import { Client } from '../client/client.js';
@@ -25,7 +25,8 @@ export class Peers {
   #router: RouterPort | undefined;
   #wake: () => void = () => {};
   #now: Micros = 0;
-  #correlation = 0;
+  /** The number of the actor's latest request. Other work of the same actor may share it. */
+  readonly #correlations: { last: number };
   readonly #clients = new Map<string, Client>();
   readonly #calls = new Map<number, Call>();
   /** The callbacks of the running timers. A slot is reused after its timer has fired. */
@@ -37,7 +38,7 @@ export class Peers {
     now: () => this.#now,
     send: (call) => {
       const { to, kind, timeoutMicros } = call;
-      const [correlation, payload] = [++this.#correlation, call.encode()];
+      const [correlation, payload] = [++this.#correlations.last, call.encode()];
       this.#calls.set(correlation, call);
       this.#router?.send({ to, kind, rpc: 'request', correlation, payload, timeoutMicros });
     },
@@ -51,6 +52,10 @@ export class Peers {
     },
     wantFlush: () => this.#wake(),
   };
+
+  constructor(correlations = { last: 0 }) {
+    this.#correlations = correlations;
+  }
 
   begin(router: RouterPort, wake: () => void): void {
     this.#router = router;

@@ -26,14 +26,16 @@ export class Announcer implements LeaderWork {
   #servers = new Set<Address>();
   /** The receivers of the pending requests since the latest change, by correlation. */
   readonly #requests = new Map<number, Address>();
-  #correlation = 0;
+  /** The number of the actor's latest request. Other work of the same actor may share it. */
+  readonly #correlations: { last: number };
   #backoffMicros = BACKOFF_MICROS_MIN;
   #dueAt: Micros = Number.POSITIVE_INFINITY;
 
   /** `endpoint` is the name of the endpoint that receives the announcements on each server. */
-  constructor(machine: ControllerMachine, endpoint = 'operator') {
+  constructor(machine: ControllerMachine, endpoint = 'operator', correlations = { last: 0 }) {
     this.#machine = machine;
     this.#endpoint = endpoint;
+    this.#correlations = correlations;
   }
 
   begin(router: RouterPort): void {
@@ -68,7 +70,7 @@ export class Announcer implements LeaderWork {
     const replicas = this.#machine.unsettledReplicas;
     for (const to of replicas) this.#router?.send({ ...ANNOUNCEMENT, to });
     for (const to of this.#servers) {
-      const correlation = ++this.#correlation;
+      const correlation = ++this.#correlations.last;
       this.#requests.set(correlation, to);
       this.#router?.send({ ...REQUEST, to, correlation });
     }

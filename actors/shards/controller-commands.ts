@@ -3,7 +3,9 @@ import type { Change, ChangeError } from '../../machines/shards/changes.js';
 import {
   GROUPS_MAX,
   type GroupId,
+  type GroupSpec,
   SHARDS_MAX,
+  type Shard,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
 import type {
@@ -19,6 +21,7 @@ import {
   count,
   decode,
   encode,
+  extended,
   flag,
   list,
   pair,
@@ -38,7 +41,7 @@ export type ControllerCommand =
   | { readonly type: 'change'; readonly change: Change }
   /** The group has finished all of its shard moves for this configuration. */
   | { readonly type: 'settled'; readonly gid: GroupId; readonly number: number }
-  /** The operation rates of the group's shards, measured in this configuration. */
+  /** The operation rates of the group's shards. Only releases up to 0.8.0 send this command. */
   | {
       readonly type: 'load';
       readonly gid: GroupId;
@@ -227,6 +230,16 @@ export interface Found {
   readonly newest: number;
   /** All shard moves up to this configuration have finished. */
   readonly complete: number;
+  /** Only in the reply to `NEWEST`, while shards are moving. Releases up to 0.8.0 send none. */
+  readonly sources?: MoveSources;
+}
+
+/** The groups that may still serve shards which the newest configuration gives to others. */
+export interface MoveSources {
+  /** Each such shard with each of its earlier owners. */
+  readonly owners: readonly (readonly [shard: Shard, gid: GroupId])[];
+  /** The earlier owners that the newest configuration does not list. */
+  readonly groups: readonly GroupSpec[];
 }
 
 export interface ControllerProgress {
@@ -239,7 +252,11 @@ export interface ControllerProgress {
 }
 
 const CHANGED = struct({ number: count, isNew: flag });
-const FOUND = struct({ newest: count, complete: count, configuration: CONFIGURATION });
+const FOUND = extended(
+  struct({ newest: count, complete: count, configuration: CONFIGURATION }),
+  'sources',
+  struct({ owners: list(pair(u32, u32)), groups: GROUPS }),
+);
 const PROGRESS = struct({ newest: count, complete: count, oldest: count, settled: SETTLED });
 const TOPOLOGY_RESULT = json<TopologyResult>();
 

@@ -13,6 +13,7 @@ import {
   emptyConfiguration,
   type GroupId,
   groupIn,
+  NO_GROUP,
   SHARDS_MAX,
   type ShardConfiguration,
 } from '../../machines/shards/configuration.js';
@@ -43,6 +44,7 @@ import {
   encodeServers,
   encodeTopologyResult,
   type Follower,
+  type MoveSources,
   NEWEST,
   PLACEMENT,
   type Placement,
@@ -303,7 +305,7 @@ export class ControllerMachine implements StateMachine {
     return result.ok;
   }
 
-  /** Handles a load report. Reports are ignored during moves, which distort the measurements. */
+  /** Applies a load report of release 0.8.0 or earlier. Reports are ignored during moves. */
   #relieve({ gid, number, rates }: Extract<ControllerCommand, { type: 'load' }>): Uint8Array {
     const { newest } = this;
     if (number !== newest.number || number !== this.#complete) return encodeChanged(number, false);
@@ -392,7 +394,26 @@ export class ControllerMachine implements StateMachine {
     if (configuration === undefined) {
       return encodeControllerError('forgotten', `the oldest configuration kept is ${oldest}`);
     }
-    return encodeFound({ configuration, newest: newest.number, complete: this.#complete });
+    const found = { configuration, newest: newest.number, complete: this.#complete };
+    const isForClient = number === NEWEST && follower === undefined;
+    const sources = isForClient ? this.#moveSources() : undefined;
+    return encodeFound({ ...found, ...(sources && { sources }) });
+  }
+
+  /** A client that has just started cannot find a moving shard from the newest owners alone. */
+  #moveSources(): MoveSources | undefined {
+    const { newest } = this;
+    const earlier = this.#live.slice(0, -1);
+    if (earlier.length === 0) return undefined;
+    const owners = newest.owners.flatMap((owner, shard) => {
+      const gids = new Set(earlier.map((it) => it.owners[shard] ?? NO_GROUP));
+      const others = [...gids].filter((gid) => gid !== owner && gid !== NO_GROUP);
+      return others.map((gid) => [shard, gid] as const);
+    });
+    const groups = [...new Set(owners.map(([, gid]) => gid))]
+      .filter((gid) => groupIn(newest, gid) === undefined)
+      .map((gid) => ({ gid, servers: this.#serversOf(gid), weight: 1 }));
+    return owners.length === 0 ? undefined : { owners, groups };
   }
 
   #serversOf(gid: GroupId): readonly string[] {

@@ -14,7 +14,9 @@ import {
   count,
   decode,
   encode,
+  extended,
   flag,
+  float,
   list,
   pair,
   type Schema,
@@ -57,7 +59,8 @@ export type GroupCommand =
 export type GroupQuery =
   | { readonly type: 'ask'; readonly shard: Shard; readonly queries: Uint8Array }
   | ({ readonly type: 'pull'; readonly wanted: WantedChunk } & ShardInConfiguration)
-  | { readonly type: 'status' };
+  /** Releases up to 0.8.0 ignore `withUsage`. */
+  | { readonly type: 'status'; readonly withUsage: boolean };
 
 /** Identifies the next chunk of a copy. */
 export type NextChunk = Pick<Chunk, 'copy' | 'at'>;
@@ -99,7 +102,7 @@ const COMMAND = union('a command', {
 
 const QUERY = union('a query', {
   pull: [17, struct({ ...SHARD, wanted: struct({ ...NEXT_CHUNK, isContent: flag }) })],
-  status: [18, struct({})],
+  status: [18, struct({ withUsage: appended(flag, false) })],
 });
 
 /** The size of the header before a shard's batch or queries. */
@@ -169,7 +172,12 @@ export function encodePull(of: ShardInConfiguration, wanted: WantedChunk): Uint8
 }
 
 export function encodeStatusQuery(): Uint8Array {
-  return encode(QUERY, { type: 'status' });
+  return encode(QUERY, { type: 'status', withUsage: false });
+}
+
+/** Asks for the status, including its `usage`. */
+export function encodeUsageQuery(): Uint8Array {
+  return encode(QUERY, { type: 'status', withUsage: true });
 }
 
 export function decodeGroupQuery(bytes: Uint8Array): GroupQuery {
@@ -242,9 +250,36 @@ export interface GroupStatus {
   readonly number: number;
   readonly isSettled: boolean;
   readonly shards: readonly (readonly [shard: Shard, value: string])[];
+  /** Never in the result of an entry, because it differs between replicas. */
+  readonly usage?: GroupUsage;
 }
 
-const STATUS = struct({ gid: u32, number: count, isSettled: flag, shards: list(pair(u32, text)) });
+/** The size and load of the shards that a group holds, as its leader has measured them. */
+export interface GroupUsage {
+  /** See `LoadMeter.epoch`. */
+  readonly epoch: number;
+  readonly shards: readonly {
+    readonly shard: Shard;
+    readonly keys: number;
+    readonly bytes: number;
+    /** The replica's counter of operations, and their recent rate per second. */
+    readonly operations: number;
+    readonly rate: number;
+  }[];
+}
+
+const SHARD_USAGE = struct({
+  shard: u32,
+  keys: float,
+  bytes: float,
+  operations: count,
+  rate: float,
+});
+const STATUS = extended(
+  struct({ gid: u32, number: count, isSettled: flag, shards: list(pair(u32, text)) }),
+  'usage',
+  struct({ epoch: float, shards: list(SHARD_USAGE) }),
+);
 
 export function encodeGroupStatus(status: GroupStatus): Uint8Array {
   return encode(STATUS, status);

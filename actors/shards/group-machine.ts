@@ -49,6 +49,8 @@ import {
   encodePulled,
   encodeStepResult,
   type GroupCommand,
+  type GroupStatus,
+  type GroupUsage,
   type NextChunk,
   type ShardInConfiguration,
   type StepContext,
@@ -57,6 +59,7 @@ import {
   type WantedChunk,
 } from './group-commands.js';
 import { groupRestoring, writeGroupSnapshot } from './group-snapshot.js';
+import { LoadMeter } from './load-meter.js';
 import { passTime, replay } from './shard-copy.js';
 import { resultsOf, ShardSlot } from './shard-slot.js';
 import { ShardTimes, timeIn, unixMicrosAt } from './shard-time.js';
@@ -94,12 +97,15 @@ export class GroupMachine implements StateMachine {
   /** Whether content was dropped since the last snapshot. */
   #hasDropped = false;
   readonly times: ShardTimes;
+  /** Not replicated. The leader's `Mover` feeds it. */
+  readonly meter: LoadMeter;
 
   constructor(options: GroupOptions) {
     this.#options = options;
     this.gid = options.gid;
     this.slots = Array.from({ length: options.shards }, () => new ShardSlot());
     this.times = new ShardTimes(this.slots);
+    this.meter = new LoadMeter(this.slots);
     this.#configuration = emptyConfiguration(options.shards);
     this.#before = this.#configuration;
   }
@@ -163,7 +169,7 @@ export class GroupMachine implements StateMachine {
         return encodeStepResult(this.#configure(command.configuration, context));
       case 'reset':
         this.#reset(command.configuration, context);
-        return encodedStatus(this);
+        return encodeGroupStatus(statusOf(this));
       case 'separateClocks':
         this.times.areSeparate = true;
         this.times.advance(context);
@@ -188,7 +194,9 @@ export class GroupMachine implements StateMachine {
     try {
       const query = decodeGroupQuery(bytes);
       if (query.type === 'ask') return this.#ask(query.shard, query.queries, context);
-      return query.type === 'pull' ? this.#pull(query, query.wanted, context) : encodedStatus(this);
+      if (query.type === 'pull') return this.#pull(query, query.wanted, context);
+      const status = statusOf(this);
+      return encodeGroupStatus(query.withUsage ? { ...status, usage: usageOf(this) } : status);
     } catch (error) {
       if (error instanceof MalformedMessage) return NOT_EXECUTED;
       throw error;
@@ -514,9 +522,18 @@ function shownGroup({ gid, slots, configuration }: GroupMachine): ShownGroup {
   return { type: 'group', gid, configuration: configuration.number, shards };
 }
 
-function encodedStatus({ gid, slots, configuration, isSettled }: GroupMachine): Uint8Array {
+function statusOf({ gid, slots, configuration, isSettled }: GroupMachine): GroupStatus {
   const shards = slots.flatMap(({ state: { value } }, shard) => {
     return value === 'absent' ? [] : [[shard, value] as const];
   });
-  return encodeGroupStatus({ gid, number: configuration.number, isSettled, shards });
+  return { gid, number: configuration.number, isSettled, shards };
+}
+
+function usageOf({ slots, meter }: GroupMachine): GroupUsage {
+  const shards = slots.flatMap(({ content, operations }, shard) => {
+    if (content === undefined) return [];
+    const { keys = 0, heapBytes = 0, bufferBytes = 0 } = content.machine.memoryUse?.() ?? {};
+    return [{ shard, keys, bytes: heapBytes + bufferBytes, operations, rate: meter.rateOf(shard) }];
+  });
+  return { epoch: meter.epoch, shards };
 }

@@ -1,54 +1,51 @@
-/** Measures each shard's operation rate, so that the controller can move hot shards. */
+/**
+ * Measures each shard's operation rate on a group's leader. It needs no timer, because the leader
+ * samples the shards' counters in the turns that it takes anyway. An idle group can still sleep.
+ */
 import type { Shard } from '../../machines/shards/configuration.js';
 import type { Micros } from '../ports.js';
-import type { GroupMachine } from './group-machine.js';
-import type { ShardRates } from './load-reports.js';
-
-export interface LoadOptions {
-  /** The reporting interval. 0 turns off reports, and with them rebalancing by load. */
-  readonly loadMicros: Micros;
-  /** A shard with fewer operations per second counts as idle, and is not worth moving. */
-  readonly idleRate: number;
-}
+import type { ShardSlot } from './shard-slot.js';
 
 const SECOND = 1_000_000;
+const SAMPLE_MICROS = SECOND;
+/** A rate is the average over at most this time. */
+const WINDOW_MICROS = 5 * SECOND;
 
 export class LoadMeter {
-  readonly #machine: GroupMachine;
-  readonly #options: LoadOptions;
-  /** The configuration of the current measurement. */
-  #number: number | undefined;
-  #since: Micros = 0;
-  #before: readonly number[] = [];
+  /**
+   * The time of this leader's first turn, or 0. Only a leader counts reads, so two readings of a
+   * counter are comparable only if they have the same epoch.
+   */
+  epoch: Micros = 0;
+  readonly #slots: readonly Pick<ShardSlot, 'operations'>[];
+  /** The counters at earlier times, oldest first. */
+  #samples: { readonly at: Micros; readonly counts: readonly number[] }[] = [];
+  #now: Micros = 0;
 
-  constructor(machine: GroupMachine, options: LoadOptions) {
-    this.#machine = machine;
-    this.#options = options;
+  constructor(slots: readonly Pick<ShardSlot, 'operations'>[]) {
+    this.#slots = slots;
   }
 
-  /** Returns the rates once per interval. Returns undefined in between and while shards move. */
-  measure(now: Micros): { number: number; rates: ShardRates } | undefined {
-    const { loadMicros, idleRate } = this.#options;
-    const { configuration, isSettled, slots } = this.#machine;
-    const { number } = configuration;
-    if (loadMicros === 0 || !isSettled) return undefined;
-    const micros = now - this.#since;
-    if (this.#number === number && micros < loadMicros) return undefined;
-    const counts = slots.map(({ operations }) => operations);
-    const rates: (readonly [Shard, number])[] = [];
-    for (const [shard, count] of counts.entries()) {
-      const rate = Math.round(((count - (this.#before[shard] ?? 0)) * SECOND) / micros);
-      if (rate >= idleRate && rate > 0) rates.push([shard, rate]);
-    }
-    const isWhole = this.#number === number;
-    this.#number = number;
-    this.#since = now;
-    this.#before = counts;
-    return isWhole ? { number, rates } : undefined;
+  /** Called at the start of each turn of a leader. */
+  sample(now: Micros): void {
+    this.#now = now;
+    const last = this.#samples.at(-1);
+    if (last === undefined) this.epoch = now;
+    else if (now < last.at + SAMPLE_MICROS) return;
+    this.#samples = this.#samples.filter(({ at }) => at >= now - WINDOW_MICROS);
+    this.#samples.push({ at: now, counts: this.#slots.map(({ operations }) => operations) });
   }
 
-  /** Discards the current measurement. Called when the replica steps down. */
+  /** The shard's recent operations per second. */
+  rateOf(shard: Shard): number {
+    const [oldest] = this.#samples;
+    if (oldest === undefined) return 0;
+    const count = (this.#slots[shard]?.operations ?? 0) - (oldest.counts[shard] ?? 0);
+    return (count * SECOND) / Math.max(SAMPLE_MICROS, this.#now - oldest.at);
+  }
+
+  /** Discards the samples. Called when the replica steps down. */
   reset(): void {
-    this.#number = undefined;
+    this.#samples = [];
   }
 }

@@ -1,7 +1,9 @@
 /**
- * Collects the groups' load reports for the newest configuration. Rebalancing waits for several
- * reports from every group, so a short burst moves nothing. Reports are cleared at each new
- * configuration, so the effect of one move is measured before the next.
+ * Collects the load reports that releases up to 0.8.0 put into the controller's log. This state is
+ * replicated, so its rules must never change. `actors/mover/balancer.ts` has replaced them.
+ *
+ * Rebalancing waits for several reports from every group, so a short burst moves nothing. Reports
+ * are cleared at each new configuration, so the effect of one move is measured before the next.
  */
 
 import type { GroupId, Shard, ShardConfiguration } from '../../machines/shards/configuration.js';

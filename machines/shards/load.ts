@@ -1,5 +1,9 @@
 /**
- * Rebalancing by measured load. A group's load is its operations per second divided by its weight.
+ * The balancing rule of releases up to 0.8.0, which the controller runs when it applies their
+ * `load` entries. Its results must never change, or a stored log would replay to other owners. The
+ * present rule is in `balance.ts`.
+ *
+ * A group's load is its operations per second divided by its weight.
  * Rebalancing starts when the busiest group is 25% above the mean and stops when it is within 10%.
  * This hysteresis keeps small fluctuations from moving shards.
  *
@@ -8,7 +12,6 @@
  * around. Every move replaces a load with lower ones, so the process terminates.
  */
 
-import { limit } from '../limits.js';
 import type { GroupId, GroupSpec, Shard } from './configuration.js';
 
 /** Thresholds, as multiples of the mean load. */
@@ -19,7 +22,7 @@ const GAIN_SHARE = 0.05;
  * The maximum number of moves per configuration. Later rebalancing corrects any remaining
  * imbalance.
  */
-const MOVES_MAX = limit('controller.loadMoves', 8, [1, 2]);
+const MOVES_MAX = 8;
 
 interface GroupLoad {
   readonly gid: GroupId;
@@ -49,7 +52,7 @@ export function relieve(
   const mean = parts.reduce((sum, part) => sum + part.rate, 0) / weight;
   const next = [...owners];
   let isBegun = false;
-  for (let moves = 0; moves < MOVES_MAX(); moves++) {
+  for (let moves = 0; moves < MOVES_MAX; moves++) {
     // Ties go to the lowest group id.
     const busiest = parts.reduce((most, it) => (loadOf(it) > loadOf(most) ? it : most));
     const idlest = parts.reduce((least, it) => (loadOf(it) < loadOf(least) ? it : least));

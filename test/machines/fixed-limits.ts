@@ -20,6 +20,11 @@ const DEFAULTS = `
   src/store/remote/client-protocol.ts CALL_BYTES_MAX
 `;
 
+/** Stored entries of earlier releases must replay with exactly these values. */
+const RELEASED_RULES = `
+  machines/shards/load.ts MOVES_MAX
+`;
+
 /** Input beyond them is refused. A small value would only refuse the simulator's workload. */
 const INPUT_LIMITS = `
   actors/durable/protocol.ts HISTORY_BYTES_MAX HISTORY_STEPS_MAX
@@ -170,6 +175,7 @@ export function entriesOf(table: string): string[] {
 export const FIXED_LIMITS = [
   SCENARIO_OPTIONS,
   DEFAULTS,
+  RELEASED_RULES,
   INPUT_LIMITS,
   ENDS_OF_GUARANTEES,
   LOOP_BOUNDS,

@@ -26,6 +26,7 @@ export type {
   ShardAdmin,
   StoreReport,
 } from '../../store/topology/shard-admin.js';
+export type { MoveReport, ShardReport } from '../../store/topology/shard-survey.js';
 export type { CreateStateMachine, UserStateMachine } from '../replicated/plain-machine.js';
 export {
   type OperationOptions,

@@ -37,7 +37,7 @@ export interface StoreOptions
   /** The number of shards; default 16. It cannot be changed after the store is created. */
   readonly shards?: number;
   /**
-   * The interval at which groups report their load, so that busy shards move automatically;
+   * The interval at which the groups' load is measured, so that busy shards move automatically;
    * default: no load balancing.
    */
   readonly balanceMs?: number;

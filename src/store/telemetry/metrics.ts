@@ -20,6 +20,7 @@ export const METRICS = {
   replica_log_bytes: ['gauge', 'group replica', 'The size of the uncompacted log.'],
   commit_duration_seconds: ['histogram', 'group replica', 'From append to commit, on a leader.'],
   fsync_duration_seconds: ['histogram', 'group replica', 'Syncs of the write-ahead log.'],
+  unfinished_shard_moves: ['gauge', '', 'Running and waiting shard moves, in the whole store.'],
   commands_total: ['counter', 'command', "Redis commands, or the library's reads and writes."],
   command_errors_total: ['counter', 'code', 'Error replies, or failed requests of the library.'],
   connected_clients: ['gauge', '', 'Open Redis connections.'],

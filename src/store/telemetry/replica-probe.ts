@@ -4,6 +4,7 @@
  * operator should know of. A turn without such a change allocates nothing and sends no message.
  */
 import type { LogLevel, Micros } from '../../../actors/ports.js';
+import { membersOf } from '../../../machines/raft/configuration.js';
 import type { RaftContext } from '../../../machines/raft/state.js';
 import { observe } from './buckets.js';
 import { CommitTimer } from './commit-timer.js';
@@ -39,6 +40,8 @@ export class ReplicaProbe {
   readonly #commits: CommitTimer;
   /** The last entry in the log at boot. Undefined before the first turn. */
   #bootIndex: number | undefined;
+  /** The entry that made this replica a member. Undefined until the log has that entry. */
+  #joinIndex: number | undefined;
   /** The last term in which this replica knew a leader, or 0. */
   #leaderTerm = 0;
   #isLeader = false;
@@ -54,14 +57,19 @@ export class ReplicaProbe {
     this.#commits = new CommitTimer(replica.stats.commits);
   }
 
-  /** Whether an entry was already in the log at boot. Applying it again is not news. */
+  /**
+   * Whether an entry was already in the log at boot, or is older than this replica's membership.
+   * Applying such an entry is not news.
+   */
   isReplayed(index: number): boolean {
-    return index <= (this.#bootIndex ?? Number.POSITIVE_INFINITY);
+    if (this.#bootIndex === undefined || this.#joinIndex === undefined) return true;
+    return index <= this.#bootIndex || index < this.#joinIndex;
   }
 
   turn({ value, context }: RaftState, startedAt: Micros, now: Micros): void {
     const { log, commitIndex, leaderId, id, currentTerm } = context;
     if (this.#bootIndex === undefined) this.#booted(context);
+    this.#joinIndex ??= log.configurations.find(([, it]) => membersOf(it).includes(id))?.[0];
     const isCampaigning = value.role === 'preCandidate' || value.role === 'candidate';
     const isLeader = leaderId === id;
     if (this.#isLeader && !isLeader) this.#steppedDown();
@@ -172,6 +180,7 @@ export class ReplicaProbe {
     this.#configurationIndex = index;
     if (outgoing.length > 0 || members === this.#members) return;
     this.#members = members;
+    if (this.#joinIndex === undefined) return;
     const others = learners.length === 0 ? '' : `; the learners are ${learners.join(', ')}`;
     const message = `the voters are now ${voters.join(', ')}${others}`;
     this.#replica.report('info', 'membership_changed', message, { index, voters, learners });

@@ -1,9 +1,12 @@
-/** The events and metrics that only a sharded store has: its layout, and the other servers. */
+/** The events and metrics that only a sharded store has: its layout, moves and peers. */
+import { mustPoll } from '../../../actors/cluster-version.js';
 import { groupState, knownGroup, type StoreLayout } from '../../../machines/topology/layout.js';
+import type { Replicas } from '../replicas/replicas.js';
 import type { LogEvent } from '../telemetry/events.js';
 import type { Collector } from '../telemetry/metrics.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { MeasuredServer, ServerReport } from './server-report.js';
+import { type SurveyedStore, surveyShards } from './shard-survey.js';
 
 const GROUP_MESSAGES: Readonly<Record<string, string>> = {
   joining: 'is joining the store',
@@ -42,6 +45,30 @@ export function layoutEvents(before: StoreLayout, now: StoreLayout): readonly Lo
     events.push({ event: 'group_changed', level: 'info', source, message, fields });
   }
   return events;
+}
+
+/**
+ * The number of unfinished shard moves. A survey wakes sleeping groups, so a scrape starts one only
+ * if the last survey found a move, or the controller has announced a change since.
+ */
+export function moveMetrics(store: SurveyedStore & { readonly replicas: Replicas }): Collector {
+  const { replicas } = store;
+  let count: number | undefined;
+  let isOutdated = true;
+  replicas.events.on('announced', () => {
+    isOutdated = true;
+  });
+  return {
+    refresh: async () => {
+      if (!replicas.lifecycle.hasServed) return;
+      if (!isOutdated && count === 0 && !mustPoll(replicas.system.clusterVersion)) return;
+      isOutdated = false;
+      const { moves } = await surveyShards(store);
+      if (moves === undefined) isOutdated = true;
+      else count = moves.length;
+    },
+    collect: (add) => add('unfinished_shard_moves', count),
+  };
 }
 
 /** The metrics of the connections to other servers. */

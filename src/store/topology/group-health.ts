@@ -10,6 +10,7 @@ import { specOf } from '../../../machines/topology/advance.js';
 import {
   allGroups,
   type GroupLayout,
+  groupState,
   groupTitle,
   hasJoined,
   LAYOUT_VERSION,
@@ -23,6 +24,8 @@ import type { Replicas } from '../replicas/replicas.js';
 import type { ProgressClient } from './progress.js';
 import type { Reconciler } from './reconciler.js';
 
+/** The groups of a new or restored store get their shards in this configuration. */
+const FIRST_CONFIGURATION = 1;
 const POLL_MS = 10;
 /** After this time the groups are looked up again, because they may have changed. */
 const REQUEST_MS = 2_000;
@@ -64,15 +67,15 @@ interface StartingStore {
 }
 
 /**
- * Resolves when the controller owns the layout, the shard moves that were pending at the start
- * have finished, and every group has a leader. After `quietMs`, which a normal start does not
- * reach, it reports what it is waiting for. Rejects with `CLOSED`.
+ * Resolves when the controller owns the layout, every shard exists, and every group has a leader.
+ * It does not wait for shard moves, because a group serves a shard until it has handed it over.
+ * After `quietMs`, which a normal start does not reach, it reports what it is waiting for. Rejects
+ * with `CLOSED`.
  */
 export async function untilReady(store: StartingStore, quietMs: number): Promise<void> {
   const over = new AbortController();
   void reportWaiting(store, quietMs, over.signal);
   try {
-    let wanted: number | undefined;
     for (; ; await sleep(POLL_MS)) {
       try {
         const { current } = store.placement;
@@ -83,8 +86,8 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
         // A closed store goes on to the request, which rejects with `CLOSED`.
         if ((!isAdopted || isRepairing(current)) && !store.placement.isClosed) continue;
         const { newest, complete } = await store.progress.now(REQUEST_MS);
-        wanted ??= newest;
-        if (complete >= wanted && (await askGroups(store))) return;
+        const hasShards = complete >= Math.min(newest, FIRST_CONFIGURATION);
+        if (hasShards && (await askGroups(store))) return;
       } catch (error) {
         if (!hasCode(error, 'TIMEOUT')) throw error;
       }
@@ -98,7 +101,9 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
 async function askGroups({ placement, progress }: StartingStore): Promise<boolean> {
   if (!(await new Promise((resolve) => placement.refresh(resolve)))) return false;
   const { current } = placement;
-  const groups = current.groups.filter(hasJoined).map((group) => specOf(current, group));
+  const groups = current.groups
+    .filter((group) => hasJoined(group) || groupState(group) === 'leaving')
+    .map((group) => specOf(current, group));
   await Promise.all(groups.map(({ gid, servers }) => progress.group(gid, servers, REQUEST_MS)));
   return current.servers !== undefined || !placement.isInCluster;
 }

@@ -11,6 +11,7 @@ import {
 import {
   decodeGroupStatus,
   encodeStatusQuery,
+  encodeUsageQuery,
   type GroupStatus,
 } from '../../../actors/shards/group-commands.js';
 import type { GroupId, ShardConfiguration } from '../../../machines/shards/configuration.js';
@@ -75,6 +76,12 @@ export class ProgressClient {
   group(gid: GroupId, nodes: readonly string[], timeoutMs?: number): Promise<GroupStatus> {
     const client = this.clientOf(gid, nodes);
     return client.result('read', encodeStatusQuery(), decodeGroupStatus, timeoutMs);
+  }
+
+  /** Like `group`, with the sizes and rates of the shards if the group's leader reports them. */
+  usage(gid: GroupId, nodes: readonly string[], timeoutMs?: number): Promise<GroupStatus> {
+    const client = this.clientOf(gid, nodes);
+    return client.result('read', encodeUsageQuery(), decodeGroupStatus, timeoutMs);
   }
 
   close(): void {

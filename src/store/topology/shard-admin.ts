@@ -55,6 +55,7 @@ import { PendingRequest } from './pending-request.js';
 import type { ProgressClient } from './progress.js';
 import type { Reconciler } from './reconciler.js';
 import type { MeasuredServer } from './server-report.js';
+import { type ShardSurvey, surveyShards } from './shard-survey.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
 /** A group to add: its id, or its id with options. */
@@ -86,7 +87,7 @@ export interface GroupReport {
 }
 
 /** The result of `ShardAdmin.status`. */
-export interface StoreReport {
+export interface StoreReport extends ShardSurvey {
   /** The cluster's id. Absent on a single server. */
   readonly clusterId?: string;
   /** The newest configuration. All shard moves up to configuration `complete` have finished. */
@@ -232,8 +233,8 @@ export class ShardAdmin {
   }
 
   /**
-   * Moves shards to a group, where they stay until a group joins or leaves. Rejects with
-   * `UNKNOWN_GROUP`, `UNKNOWN_SHARD` and `MEMORY_FULL`.
+   * Moves shards to a group. A later join or leave may move them again, and so may `balanceMs`.
+   * Rejects with `UNKNOWN_GROUP`, `UNKNOWN_SHARD` and `MEMORY_FULL`.
    */
   async move(moving: Shard | readonly Shard[], gid: GroupId, options?: Abortable): Promise<void> {
     this.#assertDivisible('move');
@@ -402,7 +403,7 @@ export class ShardAdmin {
     });
   }
 
-  /** The status of every replica, and the owner of each shard. */
+  /** The status of every replica, the owner, size and rate of each shard, and the shard moves. */
   status(options?: Abortable): Promise<StoreReport> {
     return this.#call('status', options, () => this.#status());
   }
@@ -439,6 +440,7 @@ export class ShardAdmin {
       const own = owners.flatMap((owner, shard) => (owner === gid ? [shard] : []));
       return { gid, ...(await this.#report(nodes)), shards: own };
     });
+    const survey = surveyShards(this.#store);
     const { cluster } = this.#store;
     return {
       ...(cluster !== undefined && { clusterId: cluster }),
@@ -448,6 +450,7 @@ export class ShardAdmin {
       clusterVersion: replicas.system.clusterVersion,
       controller: await this.#report(controllers),
       groups: await Promise.all(reports),
+      ...(await survey),
       ...(lostShards.length > 0 && { lostShards }),
     };
   }

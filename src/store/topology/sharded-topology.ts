@@ -58,7 +58,7 @@ import {
   systemOptionsOf,
   withPortAdvice,
 } from './cluster-member.js';
-import { layoutEvents } from './cluster-telemetry.js';
+import { layoutEvents, moveMetrics } from './cluster-telemetry.js';
 import { ClusterUpgrade } from './cluster-upgrade.js';
 import { exchangeDiskReports } from './disk-reports.js';
 import { untilReady } from './group-health.js';
@@ -81,7 +81,7 @@ export interface ShardedOptions extends Omit<ReplicaGroupOptions, 'replicas'>, C
   /** The number of shards, the units in which keys move; default 16. It can never change. */
   readonly shards?: number;
   /**
-   * The interval at which groups report their load, so that busy shards move automatically;
+   * The interval at which the groups' load is measured, so that busy shards move automatically;
    * default: shards move only on command, or when groups join or leave.
    */
   readonly balanceMs?: number;
@@ -222,6 +222,7 @@ export class ShardedTopology implements Topology {
       replicas.operator.reply(message, this.placement.announced());
       replicas.events.emit('announced');
     };
+    replicas.health.collectors.push(moveMetrics(this));
     replicas.events.on('actor', (event) => this.#track(event));
     replicas.events.on('compaction', () => this.deleteRetired(0));
   }

@@ -15,6 +15,8 @@ import {
   WITH_WARNINGS,
 } from '../../services/redis/admin/admin-request.js';
 import type { MeasuredServer } from '../../store/topology/server-report.js';
+import type { ShardSurvey } from '../../store/topology/shard-survey.js';
+import { rangesOf, showMoves, showTopShards, terminalWidth } from './admin-shards.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
@@ -144,7 +146,7 @@ function addressOf(values: AdminInvocation['values'], output: Output): ServerAdd
   return { host, port, password, tls: usesTls ? { cacert, cert, key, sni } : undefined };
 }
 
-interface Status {
+interface Status extends ShardSurvey {
   readonly clusterId?: string;
   readonly conflict?: string;
   readonly servers?: readonly MeasuredServer[];
@@ -152,20 +154,36 @@ interface Status {
   readonly lostShards?: readonly number[];
   readonly disk: { readonly isShort: boolean } | null;
   readonly configuration: number | null;
-  readonly groups: readonly {
-    readonly group: number;
-    readonly shards: readonly number[];
-    readonly replicas: readonly {
-      readonly node: string;
-      readonly isAlive: boolean;
-      readonly isLeader: boolean;
-      readonly commitIndex: number | null;
-    }[];
+  readonly groups: readonly GroupStatus[];
+  readonly leavingGroups?: readonly GroupStatus[];
+}
+
+interface GroupStatus {
+  readonly group: number;
+  /** The group's shards in the newest configuration. */
+  readonly shards: readonly number[];
+  readonly replicas: readonly {
+    readonly node: string;
+    readonly isAlive: boolean;
+    readonly isLeader: boolean;
+    readonly commitIndex: number | null;
   }[];
 }
 
+/** All groups, each with the shards that it serves now. Release 0.8.0 reports future owners. */
+function currentGroups({ groups, leavingGroups = [], shardDetails }: Status): GroupStatus[] {
+  const leaving = leavingGroups.filter((it) => !groups.some(({ group }) => group === it.group));
+  return [...groups, ...leaving]
+    .sort((a, b) => a.group - b.group)
+    .map((it) => {
+      const served = shardDetails?.filter(({ group }) => group === it.group);
+      return { ...it, shards: served?.map(({ shard }) => shard) ?? it.shards };
+    });
+}
+
 function showStatus(output: Output, status: Status): void {
-  const { configuration, groups, disk, servers, lostShards } = status;
+  const { configuration, disk, servers, lostShards, moves, shardDetails } = status;
+  const groups = currentGroups(status);
   const rows = groups.flatMap(({ group, shards, replicas }) =>
     replicas.map((it, at) => [
       at === 0 ? String(group) : '',
@@ -182,7 +200,7 @@ function showStatus(output: Output, status: Status): void {
     committed: 'right',
     shards: 'left',
   } as const;
-  output.print(renderTable(columns, rows, output.colours));
+  output.print(renderTable(columns, rows, output.colours, terminalWidth()));
   if (status.clusterId !== undefined) output.print(`cluster ${status.clusterId}`);
   if (status.conflict !== undefined) {
     output.print(`not serving: ${status.conflict}`);
@@ -209,6 +227,11 @@ function showStatus(output: Output, status: Status): void {
   if (status.unfinishedUpgrade !== undefined) {
     output.print(output.pasteable(status.unfinishedUpgrade));
   }
+  if (moves !== undefined) showMoves(output, moves);
+  else if (shardDetails !== undefined) {
+    output.print('shard moves unknown: the controller is not responding');
+  }
+  showTopShards(output, shardDetails ?? []);
   if (servers === undefined) return;
   output.print('');
   showServers(output, servers);
@@ -280,15 +303,4 @@ function showConfiguration(output: Output, { number, isComplete, groups }: Confi
   const columns = { group: 'right', shards: 'left' } as const;
   const rows = groups.map(({ group, shards }) => [String(group), rangesOf(shards)]);
   output.print(renderTable(columns, rows, output.colours));
-}
-
-/** Formats sorted shard numbers as ranges, such as `0-3, 7`. */
-function rangesOf(shards: readonly number[]): string {
-  const ranges: [number, number][] = [];
-  for (const shard of shards) {
-    const last = ranges.at(-1);
-    if (last !== undefined && last[1] === shard - 1) last[1] = shard;
-    else ranges.push([shard, shard]);
-  }
-  return ranges.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`)).join(', ');
 }

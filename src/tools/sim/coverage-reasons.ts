@@ -53,6 +53,10 @@ const CODE_REASONS: readonly (readonly [reason: string, isOne: (piece: Piece) =>
     ({ text, within }) => CONSTANT.test(text) && within?.includes(`?? ${text}`) === true,
   ],
   ['only the worker thread host calls them', ({ text }) => /^(get \w+|memoryUse)\(/.test(text)],
+  [
+    'they apply the load reports of earlier releases, which an upgrade test covers',
+    ({ file }) => /shards\/load(-reports)?\.ts$/.test(file),
+  ],
   ['a differential test compares them with Redis itself', ({ file }) => REDIS_ARGUMENTS.test(file)],
 ];
 

@@ -30,12 +30,13 @@ import {
   encodeFreeze,
   encodeOperate,
   encodePull,
+  encodeReset,
   encodeSeparateClocks,
   encodeStatusQuery,
   encodeStepResult,
+  encodeUsageQuery,
 } from '../../../actors/shards/group-commands.js';
 import { GroupMachine } from '../../../actors/shards/group-machine.js';
-import { LoadMeter } from '../../../actors/shards/load-meter.js';
 import { bucketOf, shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { withLimitValues } from '../../limit-values.js';
 import { namedCommand, RecordingMachine, snapshotBytesOf } from '../recording-machine.js';
@@ -221,25 +222,32 @@ test('group: a full reply omits results, except at cluster version 1', async (t)
   );
 });
 
-test('load meter: each whole interval reports the rates of the busy shards', async (t) => {
-  const group = groupAfter(1, ['11']);
-  const meter = new LoadMeter(group, { loadMicros: 2 * SECOND, idleRate: 3 });
-  const at = (seconds: number) => meter.measure(seconds * SECOND);
+test('group: its usage has the size of each shard, and the rate of the last 5 s', async (t) => {
+  const group = groupAfter(1, ['112']);
+  const usageAt = (seconds: number) => {
+    group.meter.sample(seconds * SECOND);
+    return decodeGroupStatus(read(group, encodeUsageQuery())).usage;
+  };
+  const ratesAt = (seconds: number) => usageAt(seconds)?.shards.map(({ rate }) => rate);
   write(group, 0);
-  t.equal(at(1), undefined);
+  t.strictSame(ratesAt(1), [0, 0], 'the operations of an earlier leader do not count');
   write(group, 0);
   for (const shard of [0, 1]) ask(group, shard, 4);
   t.equal(group.operationCount, 12);
-  t.strictSame([2, 3, 4, 5].map(at), [
-    undefined,
-    { number: 1, rates: [[0, 3]] },
-    undefined,
-    { number: 1, rates: [] },
-  ]);
-  meter.reset();
-  t.equal(at(10), undefined);
-  step(group, encodeConfigure(configurationOf(2, '12')));
-  t.strictSame([20, 30].map(at), [undefined, undefined], 'a shard is moving');
+  t.strictSame(usageAt(3), {
+    epoch: SECOND,
+    shards: [
+      { shard: 0, keys: 1, bytes: 320, operations: 8, rate: 3 },
+      { shard: 1, keys: 1, bytes: 320, operations: 4, rate: 2 },
+    ],
+  });
+  t.strictSame(ratesAt(100), [0, 0], 'the load has stopped');
+  ask(group, 1, 10);
+  t.strictSame(ratesAt(102), [0, 5], 'an idle time does not lower a later rate');
+  group.meter.reset();
+  t.equal(usageAt(200)?.epoch, 200 * SECOND);
+  const result = group.apply(encodeReset(configurationOf(2, '112')), AT);
+  t.notOk('usage' in decodeGroupStatus(result), 'all replicas have the same result of an entry');
 });
 
 function moverOf(group: GroupMachine, options: Partial<MoverOptions> = {}) {
@@ -272,11 +280,11 @@ function moverOf(group: GroupMachine, options: Partial<MoverOptions> = {}) {
 const found = (number: number, newest = number, complete = newest) =>
   encodeFound({ configuration: configurationOf(number, '2'), newest, complete });
 
-test('mover: an idle group keeps a timer only to poll or to measure load', async (t) => {
+test('mover: an idle group keeps a timer only to poll', async (t) => {
   for (const [version, loadMicros, delay, polls] of [
     [4, 0, undefined, 0],
     [2, 0, 100_000, 1],
-    [4, SECOND, 100_000, 0],
+    [4, SECOND, undefined, 0],
   ] as const) {
     const group = groupAfter(1, ['1'], version);
     if (group.needsSeparateClocks) step(group, encodeSeparateClocks());

@@ -172,7 +172,7 @@ test('startStore: shard moves, membership changes and snapshots are logged', asy
   const reopened = await startStore({ dataDir: options.dataDir, telemetry: again.telemetry });
   t.teardown(() => reopened.close());
   await again.ready();
-  t.notMatch(await again.everything(), /shard_move|membership_/, 'a replay is not logged');
+  t.notMatch(await again.everything(), /"shard_move|membership_/, 'a replay is not logged');
 
   await reopened.close();
   const dataDir = join(t.testdirName, 'restored');

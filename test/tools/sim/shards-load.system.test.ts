@@ -35,20 +35,19 @@ function loadsOf({ run }: SimulationSession, sinceMicros: number): readonly numb
   return loads;
 }
 
-test('shards: busy shards spread over the groups, and then stop moving', (t) => {
+test('shards: busy shards spread over the groups in one configuration, which all checkers accept', (t) => {
   const session = new SimulationSession({ scenario: skewed, seed: 1, nodes: NODES, isCalm: true });
   const all = Array.from({ length: SHARDS }, (_, shard) => shard);
   session.runUntil(SECOND);
   session.act({ type: 'ask', request: { type: 'move', shards: all, gid: 1 } });
   session.runUntil(2 * SECOND);
   t.same(loadsOf(session, SECOND).slice(1), [0, 0], 'all of the load is on the first');
-  session.runUntil(14 * SECOND);
-  const loads = loadsOf(session, 10 * SECOND);
+  session.runUntil(22 * SECOND);
+  const loads = loadsOf(session, 19 * SECOND);
   const mean = loads.reduce((sum, load) => sum + load, 0) / NODES;
   t.ok(Math.max(...loads) < 1.4 * mean, `${loads}`);
-  // There was time for eight.
   const newest = session.run.shards?.().newest ?? 0;
-  t.ok(newest > 2 && newest <= 6, `${newest - 2} configurations were made because of the load`);
+  t.ok(newest === 3, `${newest - 2} configurations were made because of the load`);
   t.same(session.violations, []);
   t.end();
 });

@@ -14,6 +14,7 @@ import {
 } from '../../../runtime/support/listening.js';
 import { isShort } from '../../../store/replicas/shortage.js';
 import type { Store } from '../../../store/store.js';
+import { surveyShards } from '../../../store/topology/shard-survey.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { Refusal, RequestParser } from '../protocol/request-parser.js';
 import {
@@ -23,7 +24,7 @@ import {
   removeAdminToken,
   TOKEN_FILE_VERB,
 } from './admin-token.js';
-import { groupStatus, surveyGroup } from './group-status.js';
+import { groupStatus, statusReader, surveyGroup } from './group-status.js';
 import { ServerAdmin } from './server-admin.js';
 
 export const ADMIN_HOST = '127.0.0.1';
@@ -102,15 +103,17 @@ function writeLine(socket: Socket, line: string): Promise<void> {
 
 async function statusOf(store: Store<ShardedTopology>): Promise<string> {
   const { topology, replicas } = store;
+  const survey = surveyShards(topology);
   const admin = store.admin({ timeoutMs: CONTROLLER_TIMEOUT_MS });
   const configuration = await admin.query().catch(() => undefined);
-  const ask = async (node: string) => (await replicas.survey([node])).answers.get(node) ?? null;
+  const ask = statusReader(replicas);
   const groups = topology.groups.map((it) => surveyGroup(it, configuration, ask).then(groupStatus));
   return JSON.stringify({
     ...topology.summary(),
     configuration: configuration?.number ?? null,
     disk: { isShort: isShort(replicas.capacity?.disk) },
     groups: await Promise.all(groups),
+    ...(await survey),
     servers: await topology.peers?.measure(),
   });
 }

@@ -32,7 +32,12 @@ function row<V extends string>(verb: V, operands: string, words: [number, number
 }
 
 export const ADMIN_VERBS = [
-  row('status', '', [0, 0], 'show the groups, their replicas and their shards'),
+  row(
+    'status',
+    '',
+    [0, 0],
+    'show replicas, shards, shard moves, and the largest and busiest shards',
+  ),
   row('join', 'GID[:REPLICAS]…', [1, MANY], 'start groups and give them their share of the shards'),
   row('leave', 'GID…', [1, MANY], "move the groups' shards to other groups, and stop them"),
   row('move', 'SHARD[,SHARD…] GID', [2, 2], 'move shards to a group'),

@@ -5,6 +5,7 @@ import {
   type ShardConfiguration,
   shardsOf,
 } from '../../../../machines/shards/configuration.js';
+import type { Replicas } from '../../../store/replicas/replicas.js';
 
 /** The status that each replica of a group reports, and the leader with the highest term. */
 export interface GroupReport {
@@ -12,6 +13,12 @@ export interface GroupReport {
   readonly shards: readonly number[];
   readonly replicas: readonly { readonly node: string; readonly status: Status | null }[];
   readonly leader: Status | undefined;
+}
+
+/** The `statusOf` of `surveyGroup` on the main thread. */
+export function statusReader(replicas: Pick<Replicas, 'survey'>) {
+  return async (node: string): Promise<Status | null> =>
+    (await replicas.survey([node])).answers.get(node) ?? null;
 }
 
 /** `statusOf` resolves with null for a replica that does not answer. */

@@ -9,9 +9,11 @@ import { usage } from '../../../runtime/support/errors.js';
 import { setImmediate } from '../../../runtime/support/timers.js';
 import { takeBackup } from '../../../store/backup/take-backup.js';
 import type { Store } from '../../../store/store.js';
+import { surveyShards } from '../../../store/topology/shard-survey.js';
 import type { ShardedTopology } from '../../../store/topology/sharded-topology.js';
 import { parseAdminRequest, WITH_WARNINGS } from './admin-request.js';
 import { BackupDownloads } from './backup-download.js';
+import { groupStatus, statusReader, surveyGroup } from './group-status.js';
 
 export class ServerAdmin {
   readonly #store: Store<ShardedTopology>;
@@ -42,7 +44,7 @@ export class ServerAdmin {
       case 'servers':
         return JSON.stringify(await this.#store.admin({}).servers());
       case 'status':
-        return JSON.stringify(this.#store.topology.summary());
+        return JSON.stringify(await this.#status());
       case 'backup':
         throw usage("the server writes no files for a client: run 'conclave admin backup FILE'");
       case 'stop':
@@ -59,6 +61,19 @@ export class ServerAdmin {
         await request.apply(admin);
     }
     return wantsWarnings && warnings.length > 0 ? JSON.stringify(warnings) : 'OK';
+  }
+
+  /** The fields that the Redis thread adds to its own status, whose groups have not left. */
+  async #status(): Promise<object> {
+    const { topology, replicas } = this.#store;
+    const leaving = topology.groups
+      .filter(({ state }) => state === 'leaving')
+      .map((group) => surveyGroup(group, undefined, statusReader(replicas)).then(groupStatus));
+    const [survey, leavingGroups] = await Promise.all([
+      surveyShards(topology),
+      Promise.all(leaving),
+    ]);
+    return { ...topology.summary(), ...survey, ...(leaving.length > 0 && { leavingGroups }) };
   }
 
   async #query(number: number | undefined): Promise<object> {

@@ -10,7 +10,8 @@ import { groupReports, type PortServices } from '../port/port-services.js';
 import { bulk, refusal, wordAt } from '../protocol/arguments.js';
 import type { Reply } from '../store/reply.js';
 
-async function statusDocument(services: PortServices, more: object = {}): Promise<string> {
+/** `more` has further fields, which the caller fetches at the same time. */
+async function statusDocument(services: PortServices, more?: Promise<object>): Promise<string> {
   const { input, counters, clients, port, startedMs, cluster, space } = services;
   const groups = await groupReports(services);
   const configuration = await services.configuration();
@@ -27,7 +28,7 @@ async function statusDocument(services: PortServices, more: object = {}): Promis
     disk: space === undefined ? null : { ...space, isShort: isShort(space) },
     clients: clients.size,
     counters,
-    ...more,
+    ...(await more),
     ...(servers !== undefined && 'text' in servers && { servers: JSON.parse(servers.text) }),
     groups: groups.map((it) => groupStatus(it, cluster && (cluster.ports.get(it.gid) ?? null))),
   });
@@ -49,8 +50,10 @@ const admin: LocalCommand = async ({ argv, client, services }) => {
     if (adminTrustLoopback !== true) return NO_AUTH;
   }
   if (words[0]?.toLowerCase() === 'status' && words.length === 1) {
-    const more = await services.administer(['status']);
-    return bulk(await statusDocument(services, 'text' in more ? JSON.parse(more.text) : {}));
+    const more = services
+      .administer(['status'])
+      .then((it) => ('text' in it ? JSON.parse(it.text) : {}));
+    return bulk(await statusDocument(services, more));
   }
   const outcome = await services.administer(words);
   // Refresh the slot map first, so that redirects are correct once the client has the reply.

@@ -1,12 +1,14 @@
 /** A replica of the shard controller. */
+
+import { controllerWork, type LoadOptions } from '../../../../actors/mover/balancer.js';
 import type { RsmSpawnInput } from '../../../../actors/rsm/rsm-actor.js';
-import { Announcer } from '../../../../actors/shards/announcer.js';
 import { ControllerMachine } from '../../../../actors/shards/controller-machine.js';
 import type { ActorBinding } from '../../../runtime/host/binding.js';
 import { workingReplicaBinding } from './replica-node.js';
 
 export interface ControllerReplicaInput extends RsmSpawnInput {
   readonly shards: number;
+  readonly mover: LoadOptions;
 }
 
 /**
@@ -30,10 +32,10 @@ class SecureController extends ControllerMachine {
 
 /** The `BindingFactory` of a controller replica. */
 export function actor(input: unknown): ActorBinding {
-  const { shards } = input as ControllerReplicaInput;
+  const { shards, mover } = input as ControllerReplicaInput;
   const binding = workingReplicaBinding(input, ({ thread }) => {
     const machine = new SecureController(shards, () => thread?.secureLog());
-    return { machine, work: new Announcer(machine) };
+    return { machine, work: controllerWork(machine, mover) };
   });
   return { ...binding, isMostlyIdle: true };
 }

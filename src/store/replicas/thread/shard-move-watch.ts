@@ -13,7 +13,7 @@ export class ShardMoveWatch {
     this.#report = report;
   }
 
-  /** Called after each step of a move. Steps that are replayed after a restart are not reported. */
+  /** Called after each step of a move. Steps that the replica only replays are not reported. */
   stepped(slots: readonly ShardSlot[], isReplayed: boolean): void {
     for (const [shard, { state, serving }] of slots.entries()) {
       const { number, peer: from } = state.context;

@@ -35,8 +35,11 @@ export function shardsSubject(
     machine: () => new GroupMachine(options),
     sessions,
     inspect: inspectGroup,
-    // Only the leader has the copy from which another group pulls a shard.
-    isReplicated: (query) => decodeGroupQuery(query).type !== 'pull',
+    // Only the leader has the copy from which another group pulls a shard, and the shards' rates.
+    isReplicated: (bytes) => {
+      const query = decodeGroupQuery(bytes);
+      return query.type === 'status' ? !query.withUsage : query.type !== 'pull';
+    },
   };
 }
 

@@ -65,7 +65,6 @@ export class ControllerChecker {
     }
     if (newest.number !== before.newest.number) {
       const type = command.type === 'change' ? command.change.type : command.type;
-      if (type === 'load') this.#world.sometimes('shards: moved by load');
       this.#checkNew(name, before.newest, newest, type === 'join' || type === 'leave');
     }
     for (; this.#complete < complete; this.#complete++) this.#checkComplete(this.#complete + 1);

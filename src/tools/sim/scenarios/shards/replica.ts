@@ -5,6 +5,7 @@
 
 import type { ClientHost } from '../../../../../actors/client/host.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
+import { controllerWork } from '../../../../../actors/mover/balancer.js';
 import type { Mover, MoverOptions } from '../../../../../actors/mover/mover.js';
 import { SnapshotStore } from '../../../../../actors/raft/snapshot-store.js';
 import type { LeaderWork } from '../../../../../actors/rsm/leader-work.js';
@@ -12,7 +13,6 @@ import type { Replicated } from '../../../../../actors/rsm/replicated.js';
 import type { Pace, RsmHost, RsmOptions } from '../../../../../actors/rsm/rsm.js';
 import { Sessions } from '../../../../../actors/rsm/sessions.js';
 import type { ApplyContext, StateMachine } from '../../../../../actors/rsm/state-machine.js';
-import { Announcer } from '../../../../../actors/shards/announcer.js';
 import {
   ControllerMachine,
   type ControllerOptions,
@@ -289,7 +289,7 @@ export function replicaPorts(cluster: Cluster, restores?: RestoreChecker): SimPo
       ...(machine instanceof GroupMachine && {
         work: work(new cluster.parts.mover(machine, cluster.mover), machine),
       }),
-      ...(machine instanceof ControllerMachine && { work: new Announcer(machine) }),
+      ...(machine instanceof ControllerMachine && { work: controllerWork(machine, cluster.mover) }),
     };
     const service: ShardsRsm = new ShardsRsm(machine, cluster, host, context);
     restores?.watch(service.replicated);
