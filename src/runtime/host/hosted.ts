@@ -12,8 +12,10 @@ import { RENAMES_OPEN_FILES } from '../platform/system.js';
 import { payloadCopy } from '../router/payload.js';
 import type { GatewayMailbox } from '../router/thread-router.js';
 import { corruptionBehind } from '../storage/corruption.js';
+import { verifiedIdentity } from '../storage/directory/actor-log-check.js';
 import { checkPresence, mayHaveHoles, verifyContents } from '../storage/directory/replica-check.js';
 import { ReplicaRepair } from '../storage/directory/replica-repair.js';
+import { ActorLogFiles } from '../storage/disk/actor-log-files.js';
 import { openDiskLog } from '../storage/disk/disk-log.js';
 import { repairIfInDoubt } from '../storage/disk/disk-repair.js';
 import { DiskIdentityFile } from '../storage/disk/log-identity-file.js';
@@ -315,7 +317,7 @@ export class Hosted {
     };
   };
 
-  #openLog({ isMostlyIdle, segmentSizes, storesNothing }: ActorBinding): ActorLog {
+  #openLog({ isMostlyIdle, segmentSizes, storesNothing, neededRecords }: ActorBinding): ActorLog {
     const { name, storageDir, incarnation, isReplica, isVerified, journalError } = this.setup;
     if (storageDir === undefined || storesNothing) return new MemoryLog();
     const error = isReplica ? checkPresence(storageDir) : undefined;
@@ -330,10 +332,14 @@ export class Hosted {
       onLog({ type: 'log', actor: name, at: now(), level: 'warn', message, fields: undefined });
     };
     if (where !== undefined) warn(`${CUT_LOG} ${where}`);
-    this.#files = new NodeFiles(storageDir);
+    const actorFiles = neededRecords && new ActorLogFiles(storageDir, neededRecords);
+    this.#files = actorFiles ?? new NodeFiles(storageDir);
     const journal = this.#journal?.join(basename(storageDir), !isMostlyIdle, warn);
     const options = { directory: storageDir, fsync, files: this.#files, journal } as const;
-    if (!isReplica) return openDiskLog({ ...options, ...(segmentSizes && { segmentSizes }) });
+    if (!isReplica) {
+      const identity = actorFiles && verifiedIdentity(actorFiles, fsync, incarnation);
+      return openDiskLog({ ...options, identity, ...(segmentSizes && { segmentSizes }) });
+    }
     if (!isVerified || incarnation > 1) verifyContents(storageDir);
     const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
     const flags = new Int32Array(boot.flags);

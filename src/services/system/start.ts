@@ -1,6 +1,7 @@
 /** Starts a system on worker threads, and stops it. */
 import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
 import { UNUSED_STATE_EVENT } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
@@ -25,6 +26,7 @@ import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from 
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import { requireSystem } from './load.js';
+import { checkStoredState, forgetIfDeleted } from './lost-state.js';
 import type { CloseOptions, RunningSystem, SystemOptions } from './options.js';
 import { type Placement, place } from './placement.js';
 import { References } from './references.js';
@@ -66,6 +68,8 @@ interface OpenSystem {
   readonly placements: ReadonlyMap<Address, Placement>;
   /** See `SYSTEM_COUNTERS`. */
   readonly counters: Int32Array;
+  /** An absolute path. */
+  readonly dataDir: string | undefined;
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
@@ -100,10 +104,11 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   });
   try {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
-    const opened = { definition, system, placements, counters };
+    const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
+    const opened = { definition, system, placements, counters, dataDir };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
-    if (options.dataDir !== undefined) warnOfUnusedState(opened, options.dataDir);
+    if (options.dataDir !== undefined) checkDataDir(opened, options.dataDir);
     await spawnAll(opened, url, options);
     return running;
   } catch (error) {
@@ -138,10 +143,13 @@ async function load(url: string): Promise<SystemDefinition> {
   }
 }
 
-function warnOfUnusedState({ definition, system, placements }: OpenSystem, dataDir: string): void {
+/** Throws if stored state is incomplete, and warns of state that the module does not load. */
+function checkDataDir({ definition, system, placements }: OpenSystem, dataDir: string): void {
   const specs = { ...definition.actors, ...definition.families };
   const persistent = [...placements].filter(([, { input }]) => specs[input.name]?.persist);
-  const names = unusedState(dataDir, new Map(persistent).keys());
+  const used = persistent.map(([name]) => name);
+  checkStoredState(dataDir, used);
+  const names = unusedState(dataDir, used);
   if (names.length === 0) return;
   const message =
     `${dataDir} has the stored state of ${listOf(names)}, which the module does not load. The ` +
@@ -175,7 +183,7 @@ async function spawnAll(opened: OpenSystem, module: string, options: SystemOptio
 }
 
 function runningSystem(opened: OpenSystem): RunningSystem {
-  const { definition, system, placements } = opened;
+  const { definition, system, placements, dataDir } = opened;
   const names = threadNames(definition, system.addressOf(''));
   const references = new References(system.endpoint(APPLICATION), names, placements);
   for (const family of names.families) system.network.alias(family, partitionsOf(family));
@@ -188,6 +196,9 @@ function runningSystem(opened: OpenSystem): RunningSystem {
         throw new ConclaveError('NO_SUCH_ACTOR', message);
       }
       const placed = names.families.has(name) ? partitionsOf(name) : [name];
+      if (method === 'restart' && dataDir !== undefined && names.families.has(name)) {
+        forgetIfDeleted(dataDir, placed);
+      }
       await Promise.all(placed.map((it) => system[method](it, options)));
     };
   };

@@ -59,6 +59,7 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   return {
     ...machineBinding(spec, hostOf),
     storesNothing: !spec.persist,
+    neededRecords: 'last',
     segmentSizes: ACTOR_SEGMENT_SIZES,
     beforeBoot: async (records) => {
       const last = lastRecordOf(spec, records);
@@ -90,6 +91,7 @@ function partitionOnThread(
   return {
     ...partitionBinding(spec, hostOf, () => stored.pop() as StoredMembers),
     storesNothing: !spec.persist,
+    neededRecords: 'all',
     beforeBoot: async (records) => {
       const members = loadMembers(name, spec, records);
       const { unloadable } = members;

@@ -30,7 +30,8 @@ test('shareThreads: only a persistent actor has a log, and its first file is sma
   const { dataDir } = await start(t, 10, 3);
   const sizesOf = (actor: string): number[] => {
     const directory = actorPath(dataDir, actor);
-    return readdirSync(directory).map((name) => statSync(join(directory, name)).size);
+    const logs = readdirSync(directory).filter((name) => name.endsWith('.log'));
+    return logs.map((name) => statSync(join(directory, name)).size);
   };
   t.same(['n0', 'n9', 'family partition 1'].map(sizesOf), [[16 * 1024], [], []]);
 });

@@ -36,6 +36,7 @@ import {
   writeJournalRecord,
 } from '../journal/journal-record.js';
 import { type LostJournal, setLostJournals } from '../journal/lost-journals.js';
+import { hasIncompleteActorLog } from './actor-log-check.js';
 import { actorPath } from './actor-path.js';
 import { checkReplica, hasIncompleteLog } from './replica-check.js';
 import { keepCorruptFile } from './retired-files.js';
@@ -43,9 +44,10 @@ import { keepCorruptFile } from './retired-files.js';
 /**
  * Replays and deletes the intact journals. A corrupt or missing journal stays as it is, and its
  * members fail `checkReplica` until they are replaced. Only a store can rebuild its actors, so in
- * any other directory a corrupt journal throws `DATA_CORRUPT`.
+ * any other directory a corrupt journal throws `DATA_CORRUPT`. The journals also stay if
+ * `actorsNeedThem` returns true.
  */
-export function recoverJournals(actors: string): void {
+export function recoverJournals(actors: string, actorsNeedThem = hasIncompleteActorLog): void {
   const obsolete: string[] = [];
   const lost: LostJournal[] = [];
   for (const journal of new Set([...journalsIn(actors), ...recordedJournalsIn(actors)])) {
@@ -57,7 +59,7 @@ export function recoverJournals(actors: string): void {
   }
   setLostJournals(actors, lost);
   // A missing or corrupt segment may be put back, and a journal may have its last batches.
-  if (obsolete.length === 0 || hasIncompleteLog(actors)) return;
+  if (obsolete.length === 0 || hasIncompleteLog(actors) || actorsNeedThem(actors)) return;
   for (const journal of obsolete) removeJournal(journal);
 }
 

@@ -194,7 +194,7 @@ function newestSegmentIn(directory: string): string | undefined {
   return segments.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10))[0];
 }
 
-function readSector(directory: string, segment: string, offset: number): Uint8Array {
+export function readSector(directory: string, segment: string, offset: number): Uint8Array {
   const file = new NodeFiles(directory).open(segment);
   try {
     return file.read(offset, SECTOR_BYTES);

@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import type { FsyncPolicy } from '../log/actor-log.js';
 import { LOG_ID_BYTES } from '../log/log-format.js';
 import { type RepairedLog, type RepairOptions, repairLog } from '../log/log-repair.js';
+import { forgetActorLog } from './actor-log-files.js';
 import { NodeFiles } from './node-files.js';
 import { isInDoubt, syncMarkOf } from './sync-mark.js';
 
@@ -23,6 +24,8 @@ export function repairDiskLog(directory: string, read?: RepairOptions['read']): 
  */
 export function repairIfInDoubt(directory: string, fsync: FsyncPolicy): string | undefined {
   if (!isInDoubt(directory, fsync)) return undefined;
+  // The repair may delete the newest segments.
+  forgetActorLog(directory);
   const { log, cutAt } = repairDiskLog(directory);
   log.close();
   syncMarkOf(directory).write(true);

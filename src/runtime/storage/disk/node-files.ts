@@ -32,7 +32,8 @@ import type { LogFiles, SegmentFile } from '../log/log-files.js';
 import { truncated } from '../log/log-recovery.js';
 
 export const SEGMENT_NAME = /^\d{8,}\.log$/;
-const UNNAMED = /^segment-[0-9a-f]+\.tmp$/;
+/** The name of a temporary file, but not of a start mark (`actor-log-files.ts`). */
+const UNNAMED = /^segment-(?!\d{8,15}\.)[0-9a-f]+\.tmp$/;
 /**
  * Preallocation writes chunks of this size. After each chunk it pauses for `PAUSE_FACTOR` times the
  * duration of the write. The pauses matter because all replicas start a segment at the same moment.

@@ -1,0 +1,160 @@
+/**
+ * Compares the files of a persistent actor or partition with its records (`actor-log-files.ts`).
+ * The log is the only copy of the state, so the actor must not start with a part of it.
+ */
+import { readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { ConclaveError, storageError } from '../../support/errors.js';
+import {
+  ACTOR_SUFFIX,
+  type ActorLogFiles,
+  forgetActorLog,
+  startMarksIn,
+} from '../disk/actor-log-files.js';
+import { readLogIdentity, readSector, unlessAbsent } from '../disk/disk-log-identity.js';
+import { identityPath, LOG_IDS } from '../disk/log-identity-file.js';
+import { SEGMENT_NAME } from '../disk/node-files.js';
+import { NO_REPAIR, ReadOnlyFiles } from '../disk/read-only-files.js';
+import type { FsyncPolicy } from '../log/actor-log.js';
+import { decodeSegmentHeader } from '../log/log-format.js';
+import type { LogIdentity, LogIdentityRecorder } from '../log/log-identity.js';
+import { openSegments, recoverRecords, segmentName } from '../log/log-recovery.js';
+
+/** An error names the losses of this many logs. */
+const LOSSES_MAX = 8;
+
+/** A log whose identity applies to the files in its directory. */
+export interface RecordedLog {
+  readonly directory: string;
+  readonly identity: LogIdentity;
+  /** The numbers of the present segments, in ascending order. */
+  readonly segments: readonly number[];
+  /** The oldest segment that the log needs, or 0 if it needs only its newest, or has no mark. */
+  readonly start: number;
+}
+
+export interface Loss {
+  readonly code: 'DATA_MISSING' | 'DATA_CORRUPT';
+  readonly problem: string;
+  /** The files that the operator must delete to start without the lost data. */
+  readonly obstacles: readonly string[];
+}
+
+/** The directories that have an identity file, whether or not they exist. */
+export function actorLogsIn(actors: string): string[] {
+  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
+  const own = names.filter((name) => name.endsWith(ACTOR_SUFFIX));
+  return own.map((name) => join(actors, basename(name, ACTOR_SUFFIX)));
+}
+
+/** Returns undefined if the log has no valid identity, or an outdated one. */
+export function recordedLogOf(directory: string): RecordedLog | undefined {
+  const identity = readLogIdentity(directory + ACTOR_SUFFIX);
+  if (identity === undefined) return undefined;
+  const names = unlessAbsent(() => readdirSync(directory)) ?? [];
+  const segments = names.filter((it) => SEGMENT_NAME.test(it)).map((it) => Number.parseInt(it, 10));
+  segments.sort((a, b) => a - b);
+  const marks = startMarksIn(names);
+  if (segments[0] !== undefined) {
+    // An earlier release may have truncated a log without fsync, after a power failure.
+    if (marks.length === 0 && identity.syncedEnd === 0) return undefined;
+    // The actor has started afresh in an earlier release, or its directory was replaced.
+    const header = decodeSegmentHeader(readSector(directory, segmentName(segments[0]), 0), crc32);
+    const isOther =
+      typeof header !== 'string' && Buffer.compare(header.logId, identity.logId) !== 0;
+    if (isOther) return undefined;
+  }
+  return { directory, identity, segments, start: Math.max(0, ...marks) };
+}
+
+/** Whether the actor's files were deleted. A partition's start mark is one of its files. */
+export function isDeleted({ segments, start }: RecordedLog): boolean {
+  return segments.length === 0 && start === 0;
+}
+
+/** Changes no file. Throws `DATA_CORRUPT` if the newest segment is corrupt. */
+export function lossOf(log: RecordedLog): Loss | undefined {
+  const { directory, identity, segments } = log;
+  const obstacles = [identityPath(directory + ACTOR_SUFFIX)];
+  const pathOf = (segment: number): string => join(directory, segmentName(segment));
+  const [oldest, newest] = [segments[0], segments.at(-1)];
+  if (oldest === undefined || newest === undefined) {
+    return { code: 'DATA_MISSING', problem: `${join(directory, '*.log')} is missing`, obstacles };
+  }
+  const missing: string[] = [];
+  for (let at = log.start || oldest; at <= Math.max(newest, identity.segment); at++) {
+    if (!segments.includes(at)) missing.push(segmentName(at));
+  }
+  if (missing.length > 0) {
+    // A log with a gap does not open, so the segments before the last gap must go too.
+    const beforeGap = segments.filter((it, at) => newest - it >= segments.length - at);
+    return {
+      code: beforeGap.length > 0 ? 'DATA_CORRUPT' : 'DATA_MISSING',
+      problem: `${directory} is missing ${missing.join(', ')}`,
+      obstacles: [...obstacles, ...beforeGap.map(pathOf)],
+    };
+  }
+  // Without fsync, the end is unknown, and the segment may have holes.
+  if (identity.syncedEnd === 0 || endOf(directory, newest) >= identity.syncedEnd) return undefined;
+  return { code: 'DATA_CORRUPT', problem: `${pathOf(newest)} was truncated`, obstacles };
+}
+
+/** The sequence number after the last valid record. */
+function endOf(directory: string, segment: number): number {
+  const disk = { files: new ReadOnlyFiles(directory, SEGMENT_NAME), crc: crc32 };
+  const records = recoverRecords(disk, openSegments(disk, [segmentName(segment)]), NO_REPAIR);
+  let next = records.next();
+  while (next.done !== true) next = records.next();
+  return next.value.nextSequence;
+}
+
+/** `losses` must not be empty. */
+export function lossError(losses: readonly Loss[]): ConclaveError {
+  const listed = losses.slice(0, LOSSES_MAX);
+  const problems = listed.map((it) => it.problem);
+  const moreCount = losses.length - listed.length;
+  if (moreCount > 0) problems.push(`${moreCount} more logs are incomplete`);
+  const lines = (items: readonly string[]): string => items.map((it) => `\n  ${it}`).join('');
+  const message =
+    `the stored state is incomplete:${lines(problems)}\nNothing was changed. Put the files back, ` +
+    'or restore a copy of the data directory. To start without the lost data, stop the system ' +
+    `and delete:${lines(listed.flatMap((it) => it.obstacles))}`;
+  return new ConclaveError((losses[0] as Loss).code, message);
+}
+
+/** Whether any actor's log is incomplete. A journal may have the last batches of its lost files. */
+export function hasIncompleteActorLog(actors: string): boolean {
+  return actorLogsIn(actors).some((directory) => {
+    try {
+      const log = recordedLogOf(directory);
+      return log !== undefined && lossOf(log) !== undefined;
+    } catch {
+      // The actor reports the error when it starts.
+      return true;
+    }
+  });
+}
+
+/**
+ * Call on the actor's thread before its log opens. Throws if the log is incomplete. Before the
+ * first incarnation, the main thread has already checked all logs together.
+ */
+export function verifiedIdentity(
+  files: ActorLogFiles,
+  fsync: FsyncPolicy,
+  incarnation: number,
+): LogIdentityRecorder {
+  try {
+    const log = recordedLogOf(files.path);
+    if (log === undefined || (files.needed === 'last' && isDeleted(log)))
+      forgetActorLog(files.path);
+    else if (incarnation > 1) {
+      const loss = lossOf(log);
+      if (loss !== undefined) throw lossError([loss]);
+    }
+    return files.startRecording(fsync);
+  } catch (cause) {
+    throw storageError(`${files.path} cannot be used`, cause);
+  }
+}

@@ -1,0 +1,313 @@
+/** A system refuses to start with a part of its stored state, but never with all of it. */
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
+import type { Test } from 'tap';
+import { actorPath } from '../../../src/runtime/storage/directory/actor-path.js';
+import { ActorLogFiles } from '../../../src/runtime/storage/disk/actor-log-files.js';
+import { partitionsOf } from '../../../src/services/system/addresses.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
+import { projectWith } from '../../tools/cli/user-project.js';
+import {
+  addNotes,
+  addTellerNotes,
+  type Bank,
+  bankModule,
+  countsOf,
+  FIRST,
+  KEYS,
+  segmentsOf,
+} from './lost-files.js';
+import { starterOf } from './module-project.js';
+
+const OTHER_KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
+const ALL = { members: KEYS.length + OTHER_KEYS.length, notes: 5 };
+const MODULES = {
+  bank: bankModule(),
+  renamed: bankModule({ family: 'renamed' }),
+  volatile: bankModule({ persist: false }),
+};
+
+interface Fault {
+  readonly actor: string;
+  readonly code: string;
+  /** Returns the lost path, or the part of it that the error must name. */
+  apply(dataDir: string): string;
+}
+
+function remove(path: string): string {
+  rmSync(path, { recursive: true });
+  return basename(path);
+}
+
+function segmentLoss(actor: string, index: number, code = 'DATA_MISSING'): Fault {
+  return { actor, code, apply: (data) => remove(segmentsOf(data, actor).at(index) as string) };
+}
+
+function truncation(actor: string): Fault {
+  const apply = (dataDir: string): string => {
+    const path = segmentsOf(dataDir, actor).at(-1) as string;
+    truncateSync(path, 5000);
+    return path;
+  };
+  return { actor, code: 'DATA_CORRUPT', apply };
+}
+
+function logsLoss(actors: readonly string[]): Fault {
+  const apply = (dataDir: string): string => {
+    for (const actor of actors) segmentsOf(dataDir, actor).map(remove);
+    return actorPath(dataDir, FIRST);
+  };
+  return { actor: FIRST, code: 'DATA_MISSING', apply };
+}
+
+const FAULTS = {
+  'the oldest file of a partition': segmentLoss(FIRST, 0),
+  'a middle file of a partition': segmentLoss(FIRST, 1, 'DATA_CORRUPT'),
+  'the newest file of a partition': segmentLoss(FIRST, -1),
+  'all log files of a partition': logsLoss([FIRST]),
+  'all log files of a family': logsLoss(partitionsOf('account')),
+  'the folder of a partition': {
+    actor: FIRST,
+    code: 'DATA_MISSING',
+    apply: (dataDir) => remove(actorPath(dataDir, FIRST)),
+  },
+  'the end of a partition': truncation(FIRST),
+  'the newest file of a named actor': segmentLoss('teller', -1),
+  'the end of a named actor': truncation('teller'),
+} satisfies Record<string, Fault>;
+
+/** Returns a running system with `ALL` its state, and a way to start others. */
+async function filled(t: Test, fsync = true) {
+  const starter = starterOf(t, MODULES);
+  const folder = projectWith(t, {});
+  const dataDir = join(folder, 'data');
+  const start = (module = 'bank', options = {}): Promise<Bank> => {
+    return starter(module, { dataDir, fsync, threads: 1, ...options });
+  };
+  const bank = await start();
+  await addNotes(bank, KEYS);
+  await addNotes(bank, OTHER_KEYS, 1);
+  await addTellerNotes(bank, ALL.notes);
+  const countsAfterStart = async (options = {}) => {
+    await using next = await start('bank', options);
+    return await countsOf(next);
+  };
+  return { bank, dataDir, copy: join(folder, 'copy'), start, countsAfterStart };
+}
+
+function replace(directory: string, source: string): void {
+  rmSync(directory, { recursive: true, force: true });
+  // The lock is a socket, and a running system deletes temporary files in the background.
+  const filter = (path: string): boolean =>
+    !/[\da-f]{16}\.tmp$/.test(path) && !statSync(path).isSocket();
+  cpSync(source, directory, { recursive: true, filter });
+}
+
+function contentsOf(dataDir: string): string[] {
+  const names = readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).sort();
+  return names.map((name) => {
+    const path = join(dataDir, name);
+    const bytes = statSync(path).isFile() ? readFileSync(path) : '';
+    return `${name} ${createHash('sha1').update(bytes).digest('hex')}`;
+  });
+}
+
+async function refusalOf(attempt: Promise<unknown>): Promise<Error> {
+  return attempt.then(
+    () => new Error('the start was not refused'),
+    (error) => error,
+  );
+}
+
+function followRemedy({ message }: Error): void {
+  for (const path of message.split('and delete:\n')[1]?.split('\n') ?? []) rmSync(path.trim());
+}
+
+for (const fsync of firstOrRest([true, false])) {
+  scaledTest(`a lost file refuses the start, and the remedy works (fsync ${fsync})`, async (t) => {
+    const { bank, dataDir, copy, start, countsAfterStart } = await filled(t, fsync);
+    await bank.close();
+    renameSync(dataDir, copy);
+    for (const [what, { actor, code, apply }] of Object.entries<Fault>(FAULTS)) {
+      if (!fsync && what.startsWith('the end')) continue;
+      replace(dataDir, copy);
+      const lost = apply(dataDir);
+      const before = contentsOf(dataDir);
+      const error = await refusalOf(start());
+      t.match(error, { code: 'ACTOR_FAILED', message: lost, cause: { code } }, what);
+      t.same(contentsOf(dataDir), before, 'no file has changed');
+      followRemedy(error);
+      const counts = await countsAfterStart();
+      if (actor === FIRST) t.ok(counts.members < ALL.members && counts.notes === ALL.notes);
+      else t.equal(counts.members, ALL.members);
+      t.same(await countsAfterStart(), counts, 'the remedy lasts');
+    }
+  });
+}
+
+test('a lost file refuses a restart, until it is put back', async (t) => {
+  const { bank, dataDir, copy } = await filled(t);
+  for (const [what, { actor, code, apply }] of Object.entries<Fault>(FAULTS)) {
+    const name = actor === FIRST ? 'account' : actor;
+    await bank.kill(name);
+    replace(copy, dataDir);
+    const lost = apply(dataDir);
+    const error = await refusalOf(bank.restart(name));
+    t.match(error, { code: 'ACTOR_FAILED', message: lost, cause: { code } }, what);
+    await bank.kill(name);
+    for (const it of actor === FIRST ? partitionsOf(name) : [name]) {
+      replace(actorPath(dataDir, it), actorPath(copy, it));
+    }
+    await bank.restart(name);
+    t.same(await countsOf(bank), ALL);
+  }
+});
+
+test('a refused start keeps the writes that only the journal has', async (t) => {
+  const { bank, dataDir, copy, start } = await filled(t);
+  const newest = segmentsOf(dataDir, FIRST).at(-1) as string;
+  const synced = readFileSync(newest);
+  await addNotes(bank, [KEYS[0] as string], 1);
+  replace(copy, dataDir);
+  await bank.close();
+  for (const fault of [
+    FAULTS['the newest file of a partition'],
+    FAULTS['the folder of a partition'],
+  ]) {
+    replace(dataDir, copy);
+    fault.apply(dataDir);
+    await t.rejects(start(), { cause: { code: 'DATA_MISSING' } });
+    // The file comes back as a power failure has left it, without the last write.
+    replace(actorPath(dataDir, FIRST), actorPath(copy, FIRST));
+    writeFileSync(newest, synced);
+    await using next = await start();
+    t.equal((await next.families.account.get(KEYS[0]).getSnapshot()).context.count, 2);
+  }
+});
+
+test("deleting an actor's files, or all folders of a family, starts it afresh", async (t) => {
+  const { bank, dataDir, copy, start, countsAfterStart } = await filled(t);
+  const removeFamily = () => partitionsOf('account').map((it) => remove(actorPath(dataDir, it)));
+  // A copy of the idle system is the directory after a crash, with a journal.
+  replace(copy, dataDir);
+  removeFamily();
+  remove(actorPath(dataDir, 'teller'));
+  await Promise.all([bank.restart('account'), bank.restart('teller')]);
+  t.same(await countsOf(bank), { members: 0, notes: 0 }, 'at a restart');
+  await bank.close();
+
+  replace(dataDir, copy);
+  removeFamily();
+  segmentsOf(dataDir, 'teller').map(remove);
+  t.same(await countsAfterStart(), { members: 0, notes: 0 }, 'at a start');
+  t.notOk(existsSync(join(dataDir, 'actors/journal.0')), 'the journal of the crash is gone');
+  remove(actorPath(dataDir, FIRST));
+  await t.rejects(start(), { cause: { code: 'DATA_MISSING' } }, 'the new logs are checked');
+});
+
+test('a directory with all its state starts', async (t) => {
+  const { bank, dataDir, start, countsAfterStart } = await filled(t);
+  await bank.close();
+  remove(segmentsOf(dataDir, 'teller')[0] as string);
+  t.same(await countsAfterStart(), ALL, 'a named actor needs only its last record');
+  for (const options of [{ threads: 3 }, { fsync: false }, { shareThreads: true }]) {
+    t.same(await countsAfterStart(options), ALL, JSON.stringify(options));
+  }
+  remove(join(dataDir, 'log-ids'));
+  t.same(await countsAfterStart(), ALL, 'without identities');
+
+  const folder = actorPath(dataDir, FIRST);
+  renameSync(folder, `${dataDir}-aside`);
+  for (const module of ['renamed', 'volatile']) await (await start(module)).close();
+  await t.rejects(start(), { cause: { code: 'DATA_MISSING' } }, 'only a loaded family is checked');
+  replace(folder, `${dataDir}-aside`);
+  t.same(await countsAfterStart(), ALL);
+});
+
+test('a power failure without fsync may cost the newest files', async (t) => {
+  const { bank, dataDir, copy, countsAfterStart } = await filled(t, false);
+  replace(copy, dataDir);
+  await bank.close();
+  replace(dataDir, copy);
+  const path = segmentsOf(dataDir, FIRST)[0] as string;
+  writeFileSync(path, readFileSync(path).fill(0, 8192, 12_288));
+  const counts = await countsAfterStart();
+  t.equal(segmentsOf(dataDir, FIRST).length, 1);
+  t.same(await countsAfterStart(), counts);
+});
+
+test('an incarnation that has ended deletes no segment', async (t) => {
+  const folder = projectWith(t, { '00000001.log': '' });
+  const files = new ActorLogFiles(folder, 'all');
+  const removed = new Promise((resolve) => files.removeThen('00000001.log', resolve));
+  files.close();
+  await removed;
+  t.ok(existsSync(join(folder, '00000001.log')));
+});
+
+/** Copies the data directory before each change of a name in it, as a kill would leave it. */
+const COPIER = `import fs from 'node:fs';
+  import { syncBuiltinESMExports } from 'node:module';
+  import { isMainThread } from 'node:worker_threads';
+  const { DATA_DIR } = process.env;
+  let count = 0;
+  let isCopying = false;
+  for (const name of isMainThread ? [] : ['renameSync', 'unlinkSync', 'writeFileSync']) {
+    const change = fs[name];
+    fs[name] = (...args) => {
+      if (!isCopying && String(args[0]).startsWith(DATA_DIR)) copy(DATA_DIR + '-' + count++);
+      return change(...args);
+    };
+  }
+  syncBuiltinESMExports();
+  function copy(target) {
+    isCopying = true;
+    for (const name of fs.readdirSync(DATA_DIR, { recursive: true })) {
+      try {
+        const isFolder = fs.statSync(DATA_DIR + '/' + name).isDirectory();
+        fs.mkdirSync(target + '/' + (isFolder ? name : ''), { recursive: true });
+        if (!isFolder) fs.copyFileSync(DATA_DIR + '/' + name, target + '/' + name);
+      } catch {
+        // The lock is a socket, and temporary files disappear in the background.
+      }
+    }
+    isCopying = false;
+  }`;
+
+for (const fsync of firstOrRest([true, false])) {
+  scaledTest(`a kill at any point never refuses the next start (fsync ${fsync})`, async (t) => {
+    const folder = projectWith(t, {});
+    const dataDir = join(folder, 'data');
+    const copier = COPIER.replace('process.env', JSON.stringify({ DATA_DIR: dataDir }));
+    const start = starterOf(t, { ...MODULES, copier: `${copier}\n${bankModule()}` });
+    const options = { fsync, threads: 1, shareThreads: true };
+    const bank = await start('copier', { ...options, dataDir });
+    await addTellerNotes(bank, 30);
+    // The second deletion of a partition's segment ends the load.
+    while (basename(segmentsOf(dataDir, FIRST)[0] as string) < '00000003.log') {
+      await addNotes(bank, KEYS.slice(0, 2));
+    }
+    await bank.close();
+    const copies = readdirSync(folder).filter((name) => name.startsWith('data-'));
+    t.ok(copies.length >= 30, `${copies.length} points`);
+    for (const name of copies) {
+      const next = start('bank', { ...options, dataDir: join(folder, name) });
+      await t.resolves(
+        next.then((it) => it.close()),
+        name,
+      );
+      remove(join(folder, name));
+    }
+  });
+}
