@@ -134,11 +134,11 @@ test('a new replica logs the moves after it has joined, and none that it replays
   };
   await using first = await start(ports[0] as number, ports.slice(0, 1));
   const admin = first.admin();
+  // Group 2 only receives shards. After a deletion, it would replace its log by a snapshot.
   await admin.move(0, 2);
-  await admin.move(2, 1);
   const { telemetry, records, untilMoves } = await observed(t);
   await using _second = await start(ports[1] as number, ports, { telemetry });
-  for (const gid of [1, 2]) await admin.addReplica(gid, { count: 2 });
+  await admin.addReplica(2, { count: 2 });
   await admin.move(1, 2);
   const moves = () => records.filter(({ event }) => event.startsWith('shard_move'));
   await until(async () => moves().some((it) => it.event === 'shard_moved' && it['shard'] === 1));
