@@ -30,11 +30,15 @@ export function describeLoadFailure(entry: string, failure: LoadFailure): string
   return [failure.message.replace(APPENDED_PATHS, ''), ...lines].join('\n');
 }
 
-export function firstUserFrame(stack: string): SourceLine | undefined {
-  const frames = [...stack.matchAll(FRAME)].map(([, place = '', line]) => {
+/** Returns the frames of a stack trace that are in files, the innermost first. */
+export function framesOf(stack: string): SourceLine[] {
+  return [...stack.matchAll(FRAME)].map(([, place = '', line]) => {
     return { path: localPath(place) ?? resolve(place), line: Number(line) };
   });
-  return frames.find(({ path, line }) => !isLibrary(path) && line > 0 && existsSync(path));
+}
+
+export function firstUserFrame(stack: string): SourceLine | undefined {
+  return framesOf(stack).find(({ path, line }) => !isLibrary(path) && line > 0 && existsSync(path));
 }
 
 /**

@@ -31,9 +31,14 @@ export interface SourceFile {
   importsAsset?: true;
 }
 
+/** Whether a file is a part of Conclave's own code. */
+export function isConclave(path: string): boolean {
+  return path.startsWith(CONCLAVE_ROOT);
+}
+
 /** Whether a file belongs to an installed package or to Conclave. */
 export function isLibrary(path: string): boolean {
-  return path.startsWith(CONCLAVE_ROOT) || /[\\/]node_modules[\\/]/.test(path);
+  return isConclave(path) || /[\\/]node_modules[\\/]/.test(path);
 }
 
 /** Returns the module and its imports, except for libraries. `onPath` runs before each read. */

@@ -1,6 +1,6 @@
 /** The second phase of `conclave sim FILE`: the exhaustive search, and the replay of its paths. */
 import { usage } from '../../runtime/support/errors.js';
-import { type Counters, FACTS } from '../system-sim/coverage.js';
+import { ACTIVE_RUNS, type Counters, FACTS } from '../system-sim/coverage.js';
 import { type Exploration, NOTHING_EXPLORED } from '../system-sim/exhaustive/exploration.js';
 import { isRefusal, REPLAY_SEED } from '../system-sim/exhaustive/path.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
@@ -15,8 +15,8 @@ import type { Explanation, ExploreTask, SeedTask } from './sim-worker.js';
 const SHORTER_SHARE = 0.2;
 /** The command for a deeper search multiplies the budget by this. */
 const DEEPER_FACTOR = 10;
-/** After this time, a search reports each finished bound, also without a terminal. */
-const LONG_SEARCH_MS = 15_000;
+/** A long search reports a newly finished bound at most this often, also without a terminal. */
+const BOUND_NOTE_MS = 15_000;
 
 const PASSED_PATH =
   'Every move of the path was replayed, and no check failed. To search again, omit --path.';
@@ -51,6 +51,8 @@ export class ExhaustivePhase {
   finding: Explanation | undefined;
   /** Undefined until the search has ended. */
   #result: Exploration | undefined;
+  /** The result so far, also after an interruption. */
+  #latest: Exploration | undefined;
   readonly #pool: SeedPool;
   readonly #task: SeedTask;
   readonly #search: SystemSearch;
@@ -74,6 +76,7 @@ export class ExhaustivePhase {
     const { values } = this.#invocation;
     if (values.path !== undefined) return this.#replay(values.path);
     const onProgress = (result: Exploration): void => {
+      this.#latest = result;
       this.verdict = verdictOf({ ...result, reason: 'the search was interrupted' }, this.#search);
     };
     const conditions = this.#search.conditions.filter((it) => !counters[FACTS.sometimes + it]);
@@ -89,18 +92,21 @@ export class ExhaustivePhase {
       throw usage(`the exhaustive search cannot run, because ${result.reason}. ${remedy}`);
     }
     this.#result = result;
+    this.#latest = result;
     this.verdict = verdictOf(result, this.#search);
   }
 
-  /** Adds the goals that the search has reached, or missed, to the counters of the seeds. */
+  /** Adds the search's goals, events and activity to the counters of the seeds. */
   withGoals(counters: Counters): Counters {
-    if (this.#result === undefined) return counters;
-    const { reached, hasCheckedCall } = this.#result;
+    if (this.#latest === undefined) return counters;
+    const { reached, hasCheckedCall, sent, isIdle, end } = this.#latest;
     const { conditions, checks } = this.#search;
     const merged = { ...counters };
     for (const name of conditions)
       merged[FACTS.sometimes + name] ||= Number(reached.includes(name));
     if (checks.includes('linearizable')) merged[`${FACTS.call}finished`] ||= Number(hasCheckedCall);
+    for (const type of sent) merged[FACTS.event + type] ??= 1;
+    if (!isIdle && end !== 'unsupported') merged[ACTIVE_RUNS] ||= 1;
     return merged;
   }
 
@@ -160,7 +166,7 @@ export class ExhaustivePhase {
     onProgress?: (result: Exploration) => void,
   ): Promise<Exploration> {
     const { output } = this.#invocation;
-    const startedMs = performance.now();
+    let noted = { atMs: performance.now(), bound: -1 };
     let last = NOTHING_EXPLORED;
     const show = (result: Exploration): void => {
       const { spent, bound, visited } = result;
@@ -169,11 +175,9 @@ export class ExhaustivePhase {
       output
         .progress()
         .update({ phase: 'exhaustive', done, total: 100, unit: '% of the budget', detail });
-      if (
-        bound !== undefined &&
-        bound !== last.bound &&
-        performance.now() - startedMs > LONG_SEARCH_MS
-      ) {
+      const atMs = performance.now();
+      if (bound !== undefined && bound !== noted.bound && atMs - noted.atMs > BOUND_NOTE_MS) {
+        noted = { atMs, bound };
         output.note(`the exhaustive search has finished ${detail}`);
       }
       last = result;

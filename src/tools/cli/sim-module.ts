@@ -18,7 +18,6 @@ import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
 import { defaultNodesOf } from '../sim/prepared-run.js';
-import { loadSimulated } from '../system-sim/clock.js';
 import type { Exploration } from '../system-sim/exhaustive/exploration.js';
 import { explore } from '../system-sim/exhaustive/explore.js';
 import { parsePath } from '../system-sim/exhaustive/path.js';
@@ -26,6 +25,7 @@ import { pathScenario } from '../system-sim/exhaustive/replay.js';
 import { searchScenario } from '../system-sim/scenario.js';
 import { escapeMessage } from './control-characters.js';
 import { ActivityBoard } from './loop-watchdog.js';
+import { loadSystem } from './sim-load.js';
 import { type SystemSearch, searchOf } from './sim-system.js';
 import runSeed, { type ExploreTask, type SeedOutcome, type SeedTask } from './sim-worker.js';
 
@@ -60,11 +60,32 @@ const scenarios = new Map<string, Promise<Scenario>>();
 /** The board of the seed that this thread is running. */
 let board: ActivityBoard | undefined;
 
+export interface Inspection {
+  /** Present if the module has a system. */
+  readonly search?: SystemSearch;
+  /** Says how little a pass means, if the module has machines, but no checks. */
+  readonly scope?: string | undefined;
+}
+
 /** The entry point for `inspectModule`. Rejects if the module cannot be simulated. */
-export async function inspect(url: string): Promise<SystemSearch | undefined> {
+export async function inspect(url: string): Promise<Inspection> {
   await loadScenario(url);
-  const system = systemOf(await loadModule(url));
-  return system && searchOf(system);
+  const module = await loadModule(url);
+  const system = systemOf(module);
+  if (system !== undefined) return { search: searchOf(system) };
+  return isStateMachine(module) ? {} : { scope: scopeOf(workflowOf(module)) };
+}
+
+function scopeOf(given: ReturnType<typeof workflowOf>): string | undefined {
+  const workflow = typeof given === 'function' ? given() : given;
+  if (workflow === undefined || workflow.invariant || workflow.finalCheck) return undefined;
+  const names = Object.keys(workflow.machines).map((name) => `'${name}'`);
+  const events = workflow.workload ? "the calls of 'workload'" : 'random events without data';
+  return (
+    `Checked only that no step throws: ${names.join(', ')} ran as a durable workflow, with ` +
+    `${events}. To check more, export 'invariant' or 'finalCheck'. To search actors instead, ` +
+    "add 'export default defineSystem({ actors, invariant })'."
+  );
 }
 
 async function loadScenario(url: string, path?: string): Promise<Scenario> {
@@ -182,7 +203,7 @@ async function exploreModule(
   { scenario, activity }: SeedTask,
   { progress, ...options }: ExploreTask,
 ): Promise<Exploration> {
-  const module = await loadSimulated(() => loadModule(pathToFileURL(scenario).href));
+  const { module, reads } = await loadSystem(pathToFileURL(scenario).href);
   board = activity && new ActivityBoard(activity);
   let last: { readonly atMs: number; readonly bound: number | undefined } | undefined;
   const onProgress = (result: Exploration): void => {
@@ -192,7 +213,7 @@ async function exploreModule(
     progress.postMessage(result);
   };
   try {
-    return explore(requireSystem(module), { ...options, locate, watched, onProgress });
+    return explore(requireSystem(module), { ...options, reads, locate, watched, onProgress });
   } finally {
     await flushOutput();
   }
@@ -204,7 +225,7 @@ async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutco
     const loading = getOrAdd(scenarios, `${task.path} ${name}`, async () => {
       const url = pathToFileURL(name).href;
       // Only a system has an activity. Other kinds of modules have clocks of their own.
-      if (activity !== undefined) await loadSimulated(() => loadModule(url));
+      if (activity !== undefined) await loadSystem(url);
       return loadScenario(url, task.path);
     });
     const scenario = { ...(await loading), name };

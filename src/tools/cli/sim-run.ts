@@ -12,7 +12,7 @@ import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
 import { RETIRED_BUGS, retirementNotice } from '../sim/scenarios/retired.js';
-import type { Counters } from '../system-sim/coverage.js';
+import { ACTIVE_RUNS, type Counters } from '../system-sim/coverage.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
 import { escapeMessage } from './control-characters.js';
@@ -29,10 +29,13 @@ import { runSeeds, type SeedResult, SeedTotals } from './seed-runs.js';
 import { BUG_SEEDS, printBugs, tryAllBugs } from './sim-bugs.js';
 import { SimCoverage } from './sim-coverage.js';
 import { checkExhaustiveOptions, ExhaustivePhase } from './sim-exhaustive.js';
+import type { Inspection } from './sim-module.js';
 import { printStory, replayCommand, type Spelling, storyReport, storyWidth } from './sim-story.js';
 import {
   NOT_DETERMINISTIC,
+  NOTHING_TESTED,
   printPassedSearch,
+  printUntested,
   type SearchSummary,
   type SystemSearch,
   searchDefaults,
@@ -60,7 +63,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   const streams = [values.trace, values.history].map((file) => output.reserve(file));
   const [module] = invocation.operands;
   refuseToOverwriteSource(values, module);
-  const search = module === undefined ? undefined : await checkModule(module, values, signal);
+  const { search, scope } = module === undefined ? {} : await checkModule(module, values, signal);
   checkExhaustiveOptions(values, search !== undefined);
   const isDefaultSearch = search !== undefined && (values.seed ?? values.seeds) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
@@ -111,7 +114,9 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     await pool.destroy();
     output.close();
   }
-  return run.finish(wallSeconds);
+  const code = run.finish(wallSeconds);
+  if (code === 0 && scope !== undefined) output.print(hanging('', scope, output.columns));
+  return code;
 }
 
 /** Loads a user's module before the first seed, so that a mistake in it is reported once. */
@@ -119,7 +124,7 @@ async function checkModule(
   module: string,
   values: SimValues,
   signal: AbortSignal,
-): Promise<SystemSearch | undefined> {
+): Promise<Inspection> {
   const { scenario, zoo, coverage, history } = values;
   if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
     throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
@@ -215,6 +220,11 @@ class SimRun {
     return this.#totals.counters();
   }
 
+  /** Whether a failing seed of a system gets a story, which has its own replay command. */
+  get #tellsStory(): boolean {
+    return this.#search !== undefined && (this.#values.shrink || this.#values.keep !== undefined);
+  }
+
   /** Prints the story of the first failure, if there is one. */
   async explain(pool: SeedPool): Promise<void> {
     const seed = this.#failures[0]?.seed;
@@ -259,7 +269,10 @@ class SimRun {
       this.#output.note(`seeds ${first}..${next - 1} have run; failed: ${failed}`);
       if (next <= last) this.#output.note(`resume with --seeds ${next}..${last}`);
     }
-    this.phase?.printVerdict();
+    if (this.#search === undefined || this.phase?.verdict === undefined) return;
+    this.phase.printVerdict();
+    const goals = this.phase.withGoals(this.counters);
+    printUntested(summaryOf(this.#search, goals, { hasFailed: this.hasFailed }), this.#output);
   }
 
   #report(result: SeedResult, failure: NonNullable<SeedResult['failure']>): void {
@@ -280,7 +293,9 @@ class SimRun {
   #printFailure({ seed, scenario, step, invariant, detail, says, replay }: Failure): void {
     const id = invariantIdOf(invariant);
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
-    this.#output.print(`${this.#output.colours.red(line)} ${this.#output.pasteable(replay)}`);
+    // A person gets the story's command instead. Programs read this line from a pipe or a file.
+    const command = this.#tellsStory && this.#output.isTerminal ? '' : ` ${replay}`;
+    this.#output.print(this.#output.colours.red(line) + this.#output.pasteable(command));
     this.#output.note(
       `  ${this.#search && this.#values.shrink ? 'before shrinking: ' : ''}${detail}`,
     );
@@ -301,27 +316,30 @@ class SimRun {
     const traceHash = only?.traceHash ?? this.#hash.digest();
     const ran = SCENARIOS.filter(({ name }) => runs.some(({ scenario }) => scenario === name));
     const rareStates = zoo === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
-    const counters = this.#totals.counters(rareStates);
+    // The summary reports the activity, as `isIdle`.
+    const { [ACTIVE_RUNS]: _, ...counters } = this.#totals.counters(rareStates);
     const firstSeed = this.#range.first;
     const range = { seeds, firstSeed, lastSeed: firstSeed + (seeds - 1) };
     const coverage = this.#coverage?.report();
     const hasFailed = this.hasFailed || phase?.finding !== undefined;
-    const goals = phase?.withGoals(counters) ?? counters;
-    const summary = this.#search && summaryOf(this.#search, goals, { hasFailed });
+    const summary = this.#summary({ hasFailed });
     if (this.retirement !== undefined) this.#output.print(this.retirement);
     else if (seeds > 0) {
       const unreached = rareStates.filter((name) => counters[name] === 0);
       const unmet = this.#printSeeds({ counters, unreached, coverage, summary });
       const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
       const what = only === undefined ? '' : `of ${only.scenario} `;
+      // The hash is not that of the story's run.
+      const hash = this.#tellsStory && hasFailed ? '' : `; trace hash ${traceHash}`;
       this.#output.print(
         `${label}${plural(seeds, 'seed')}, ${plural(this.#failures.length + unmet, 'failure')}; ` +
           `${formatCount(Math.round(simSeconds))} s ${what}simulated in ` +
-          `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time); ` +
-          `trace hash ${traceHash}`,
+          `${formatDuration(wallSeconds * 1000)} (${ratio.toFixed(1)}× real time)${hash}`,
       );
+      if (summary?.isIdle) this.#output.print(NOTHING_TESTED);
     }
     const found = phase?.print(this.#spelling) ?? [];
+    if (summary !== undefined) printUntested(summary, this.#output);
     if (seeds === 0 && summary !== undefined) this.#printGoals(summary);
     this.#output.report({
       ...range,
@@ -344,6 +362,15 @@ class SimRun {
     });
     const hasUnmetGoal = this.#search?.isDefault && summary?.unmet.length;
     return this.retirement === undefined && (hasFailed || hasUnmetGoal) ? 1 : 0;
+  }
+
+  /** Describes what both phases of a system's search have exercised. */
+  #summary({ hasFailed }: { hasFailed: boolean }): SearchSummary | undefined {
+    if (this.#search === undefined) return undefined;
+    const goals = this.phase?.withGoals(this.counters) ?? this.counters;
+    const havePassed = this.#totals.seeds > 0 && !this.hasFailed;
+    const isPartial = !havePassed && (hasFailed || this.#values.path !== undefined);
+    return summaryOf(this.#search, goals, { hasFailed, isPartial });
   }
 
   /** Prints the lines above the totals. Returns the number of unmet goals that fail the search. */

@@ -2,18 +2,34 @@
 import { usage } from '../../runtime/support/errors.js';
 import { copiedFieldsOf } from '../../services/system/assignments.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
-import { type Counters, FACTS, type Fact, missing, subjectsOf } from '../system-sim/coverage.js';
+import {
+  ACTIVE_RUNS,
+  type Counters,
+  FACTS,
+  type Fact,
+  missing,
+  subjectsOf,
+} from '../system-sim/coverage.js';
 import { specsOf } from '../system-sim/families.js';
 import { LONG_RUN, SEARCH_SEEDS } from '../system-sim/scenario.js';
-import { nearestName, type Vocabulary, vocabularyOf } from '../system-sim/vocabulary.js';
+import {
+  nearestName,
+  unsentEvents,
+  type Vocabulary,
+  vocabularyOf,
+} from '../system-sim/vocabulary.js';
 import type { SimInvocation, SimValues } from './commands/sim.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatCount, plural } from './quantities.js';
 
 export const NOT_DETERMINISTIC =
-  'The code is not deterministic: look for module variables, I/O, crypto or process.hrtime(). ' +
-  'Use Math.random() and Date.now() inside the machines, and memory in the checks.';
+  'The code is not deterministic: look for I/O, and for variables of modules or packages. ' +
+  'Keep all state in the contexts, and in the memory of the checks and stubs.';
+
+export const NO_ACTIVITY = 'no actor got a message or changed its state';
+export const NOTHING_TESTED = `Nothing was tested, because ${NO_ACTIVITY}.`;
+export const IDLE_ADVICE = 'To test the system, add an actor that sends it requests.';
 
 const CHECKS = ['invariant', 'eventually', 'sometimes', 'linearizable'] as const;
 
@@ -61,6 +77,10 @@ export interface SearchSummary {
   readonly unreached: readonly string[];
   /** The types of the events that were sent, but that no transition took. */
   readonly untaken: readonly string[];
+  /** The types of the events that a machine handles, but that no run has sent or raised. */
+  readonly unsent: readonly string[];
+  /** Whether no actor has got a message or changed its state, so that nothing was tested. */
+  readonly isIdle: boolean;
   readonly uncalledStubs: readonly string[];
   /** Says that the long runs did not end. */
   readonly cutShort: string | undefined;
@@ -71,17 +91,22 @@ export interface SearchSummary {
   readonly unmet: readonly string[];
 }
 
-/** A failure ends the search early, so its summary claims no unmet goals. */
+/**
+ * A failure ends the search early, so its summary claims no unmet goals. `isPartial` means that no
+ * phase has passed, so the runs also say too little about the events that are never sent.
+ */
 export function summaryOf(
   search: SystemSearch,
   counters: Counters,
-  { hasFailed }: { hasFailed: boolean },
+  { hasFailed, isPartial = hasFailed }: { hasFailed: boolean; isPartial?: boolean },
 ): SearchSummary {
   const cut = counters[`${FACTS.longRun}cut short`];
   const limit = `${formatCount(LONG_RUN.stepsMax)} steps (fewer if contexts are large)`;
   return {
     unreached: missing(counters, 'state'),
     untaken: missing(counters, 'event'),
+    unsent: isPartial ? [] : unsentEvents(search.vocabulary, subjectsOf(counters, 'event')),
+    isIdle: !isPartial && !counters[ACTIVE_RUNS],
     uncalledStubs: missing(counters, 'stub'),
     cutShort: cut
       ? `Runs were cut short: ${plural(cut, 'long run')} reached the limit of ${limit}.`
@@ -112,6 +137,14 @@ export function printPassedSearch(
   print('Stubs never called', summary.uncalledStubs);
   if (summary.cutShort !== undefined) output.print(summary.cutShort);
   if (summary.caveat !== undefined) output.note(summary.caveat);
+}
+
+/** Follows the last verdict, which says nothing about the events that no run has sent. */
+export function printUntested({ unsent, isIdle }: SearchSummary, output: Output): void {
+  if (unsent.length > 0) {
+    output.print(hanging('Events handled but never sent: ', unsent.join(', '), output.columns));
+  }
+  if (isIdle) output.print(IDLE_ADVICE);
 }
 
 function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefined {

@@ -1,10 +1,12 @@
 /** The verdict of the exhaustive search: what it has explored, and what it has left out. */
-import { HELD_BYTES_MAX } from '../system-sim/exhaustive/budget.js';
+import type { LoadInput } from '../system-sim/clock.js';
+import { EQUAL_ORPHANS_MAX, HELD_BYTES_MAX } from '../system-sim/exhaustive/budget.js';
 import type { Exploration } from '../system-sim/exhaustive/exploration.js';
+import { DAY_MICROS, JUMP_MICROS } from '../system-sim/exhaustive/state.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatBytes, formatCount, plural } from './quantities.js';
-import type { SystemSearch } from './sim-system.js';
+import { NO_ACTIVITY, type SystemSearch } from './sim-system.js';
 
 const FAULT_NOUNS: Readonly<Record<string, string>> = {
   loss: 'losses',
@@ -19,17 +21,32 @@ const SAMPLED = {
   machine: 'random numbers',
   stub: "the stubs' random choices",
   check: "the checks' random numbers",
+  id: 'one value for each call of crypto',
 };
+
+const SAMPLED_AT_LOAD: Record<LoadInput, string> = {
+  random: 'one value of Math.random()',
+  id: 'one random value of crypto',
+  time: 'one time of the clock',
+};
+
+const LONG_JUMP = `${JUMP_MICROS.long / DAY_MICROS} days`;
 
 /** The field `exhaustive` of `--json`. */
 export interface Verdict {
-  /** `finished` has visited every state, but has sampled something. Otherwise it is `complete`. */
+  /** `finished` is like `complete`, but only for the values in `sampled`, and within `limits`. */
   readonly verdict: 'complete' | 'finished' | 'bounded' | 'inconclusive' | 'failed' | 'skipped';
   readonly states: number;
   /** For `bounded`, the largest finished bound, and the kinds of events that count against it. */
   readonly bound?: number;
   readonly counted?: readonly string[];
   readonly sampled: readonly string[];
+  /** The limits that have kept the search from some states. */
+  readonly limits: readonly string[];
+  /** Whether no actor has got a message or changed its state, so that nothing was tested. */
+  readonly isIdle: boolean;
+  /** Whether time has made a long jump. `eventually` is not tried after one. */
+  readonly hasLongJump: boolean;
   /** From which of the states `eventually` was tried. */
   readonly eventually: 'all' | 'some' | undefined;
   /** The number of suspected violations that have not failed in the simulator. */
@@ -40,10 +57,20 @@ export interface Verdict {
 }
 
 export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
-  const { end, bound, model, unconfirmed, growing, triedRecovery: eventually } = result;
-  const sampled = result.sampled.map((kind) => SAMPLED[kind]);
-  if (model.isTimed) sampled.push('time');
-  const known = { states: result.visited, sampled, eventually, unconfirmed, growing };
+  const { end, bound, model, unconfirmed, growing, triedRecovery, isIdle, hasLongJump } = result;
+  const sampled = sampledOf(result);
+  const limit = `at most ${EQUAL_ORPHANS_MAX} equal abandoned invokes wait to run their stubs`;
+  const limits = result.hasLimitedOrphans ? [limit] : [];
+  const known = {
+    states: result.visited,
+    sampled,
+    limits,
+    isIdle,
+    hasLongJump,
+    eventually: triedRecovery && hasLongJump ? 'some' : triedRecovery,
+    unconfirmed,
+    growing,
+  };
   if (end === 'violation') return { verdict: 'failed', ...known };
   const { reason = end === 'memory' ? memoryReason() : 'the budget is exhausted' } = result;
   if (end === 'unsupported') return { verdict: 'skipped', ...known, reason };
@@ -52,7 +79,7 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
     return { verdict: 'inconclusive', ...known, reason: `${suspects} did not replay` };
   }
   if (end === 'finished') {
-    return { verdict: sampled.length === 0 ? 'complete' : 'finished', ...known };
+    return { verdict: sampled.length + limits.length === 0 ? 'complete' : 'finished', ...known };
   }
   if (bound === undefined) return { verdict: 'inconclusive', ...known, reason };
   const counted = ['timeout'];
@@ -61,6 +88,18 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
   }
   if (model.countsDuplicates) counted.push('duplicate');
   return { verdict: 'bounded', ...known, states: result.states, bound, counted, reason };
+}
+
+function sampledOf({ sampled, reads, model }: Exploration): string[] {
+  const atLoad = Object.entries(reads).map(([input, place]) => {
+    return `${SAMPLED_AT_LOAD[input as LoadInput]} while the module loads (${place})`;
+  });
+  return [...sampled.map((kind) => SAMPLED[kind]), ...atLoad, ...(model.isTimed ? ['time'] : [])];
+}
+
+/** Whether the verdict would otherwise say that the checks hold. */
+function hasTestedNothing({ verdict, isIdle }: Verdict): boolean {
+  return isIdle && ['complete', 'finished', 'bounded'].includes(verdict);
 }
 
 function memoryReason(): string {
@@ -90,11 +129,17 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
     return FAULT_NOUNS[kind] + (actors === undefined ? '' : ` (${actors.join(', ')})`);
   });
   const claim = `${claimOf(search)} under any ${listed([...faults, 'timeouts'], 'and')}`;
+  if (hasTestedNothing(verdict)) {
+    return `Exhaustive: nothing was tested in ${states}, because ${NO_ACTIVITY}.`;
+  }
   switch (verdict.verdict) {
     case 'complete':
       return `Exhaustive: complete, ${states}. ${claim}.`;
-    case 'finished':
-      return `Exhaustive: finished with sampling, ${states}. ${claim}.`;
+    case 'finished': {
+      const how = verdict.sampled.length > 0 ? ['with sampling'] : [];
+      if (verdict.limits.length > 0) how.push('within a limit');
+      return `Exhaustive: finished ${how.join(' and ')}, ${states}. ${claim}.`;
+    }
     case 'bounded': {
       const nouns = counted.map((it) => (bound > 1 ? (FAULT_NOUNS[it] ?? `${it}s`) : it));
       const limit = bound === 0 ? 'without a' : `with up to ${formatCount(bound)}`;
@@ -118,7 +163,7 @@ function claimOf({ checks }: SystemSearch): string {
 }
 
 function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, text: string][] {
-  const { sampled, eventually, unconfirmed, growing } = verdict;
+  const { sampled, limits, eventually, unconfirmed, growing } = verdict;
   if (verdict.verdict === 'skipped' || verdict.verdict === 'failed') return [];
   const details: [head: string, text: string][] = [];
   if (unconfirmed > 0) {
@@ -129,12 +174,15 @@ function detailsOf(verdict: Verdict, { allowed }: SystemSearch): [head: string, 
       return what === 'time' ? 'time (it moves in jumps, and messages take none)' : what;
     };
     if (sampled.length > 0) details.push(['Sampled', sampled.map(how).join('; ')]);
+    if (limits.length > 0) details.push(['Limit', limits.join('; ')]);
     const off = Object.keys(FAULT_NOUNS).filter((kind) => {
       return kind !== 'permanentCrash' && !allowed.some((it) => it.kind === kind);
     });
     if (off.length > 0) details.push(["Turned off in 'faults'", off.join(', ')]);
     const from = eventually === 'all' ? 'each state' : 'only some states';
-    if (eventually) details.push(['eventually', `tried in one run without faults from ${from}`]);
+    const never = verdict.hasLongJump ? `, and never after a jump of ${LONG_JUMP}` : '';
+    const tried = `tried in one run without faults from ${from}${never}`;
+    if (eventually) details.push(['eventually', tried]);
   }
   if (verdict.verdict === 'bounded') details.push(['Stopped', `${verdict.reason}`]);
   if (growing.length > 0) details.push(['Still growing', growing.join('; ')]);

@@ -10,6 +10,7 @@ import { runCheck } from '../sim/run-check.js';
 import type { WithGlobals } from './clock.js';
 import { isCode } from './coverage.js';
 import { actorOf } from './families.js';
+import { ID_OWNERS } from './random-ids.js';
 import { SnapshotCopy, StableCopies } from './snapshot-copy.js';
 import { Sometimes } from './sometimes.js';
 import type { SystemRun } from './system-run.js';
@@ -46,7 +47,7 @@ export class Checks {
     const { sim, system, coverage } = run;
     this.#run = run;
     this.#isDown = isDown;
-    this.#withGlobals = run.globalsOf(sim.stream('checks'));
+    this.#withGlobals = run.globalsOf(ID_OWNERS.checks, sim.stream('checks'));
     this.#sometimes = new Sometimes(system.sometimes);
     for (const name of Object.keys(system.sometimes ?? {})) coverage.expect('sometimes', name);
     for (const family of Object.keys(system.families ?? {})) this.#members.set(family, new Map());

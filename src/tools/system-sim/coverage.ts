@@ -8,8 +8,10 @@ import { nodesOf } from '../../runtime/xstate/internals.js';
 import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messages.js';
+import { senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
 import { specsOf } from './families.js';
+import { StableCopies } from './snapshot-copy.js';
 
 export type Counters = Readonly<Record<string, number>>;
 
@@ -37,6 +39,9 @@ export const FACTS = {
 } as const;
 export type Fact = keyof typeof FACTS;
 
+/** The counter of the runs in which an actor has got a message, or has changed its state. */
+export const ACTIVE_RUNS = 'active runs';
+
 /** Returns the subjects for which the fact could have held, but held in no run. */
 export function missing(counters: Counters, fact: Fact): string[] {
   return subjectsOf(counters, fact).filter((it) => counters[FACTS[fact] + it] === 0);
@@ -59,10 +64,22 @@ export class Coverage {
   readonly #states = new Set<AnyStateNode>();
   /** Whether a transition has taken each type of event. */
   readonly #events = new Map<string, boolean>();
+  /** While the run is idle, the state and the fields of each snapshot at the end of its step. */
+  readonly #parts = new WeakMap<object, readonly unknown[]>();
+  readonly #copies = new StableCopies();
 
   constructor(system: SystemDefinition) {
     this.#system = system;
     for (const name of Object.keys(system.stubs ?? {})) this.expect('stub', name);
+  }
+
+  get isIdle(): boolean {
+    return this.#counters[ACTIVE_RUNS] === undefined;
+  }
+
+  /** The types of the events that were sent or raised. */
+  get sent(): string[] {
+    return [...this.#events.keys()];
   }
 
   expect(fact: Fact, subject: string): void {
@@ -73,18 +90,41 @@ export class Coverage {
     this.#counters[FACTS[fact] + subject] = 1;
   }
 
-  noteStep({ before, after, effects }: Observation): void {
+  /** An actor has got a message, or has changed its state. */
+  noteActivity(): void {
+    this.#counters[ACTIVE_RUNS] = 1;
+  }
+
+  noteStep(step: Observation): void {
+    const { before, after } = step;
+    const effects = step.effects as readonly Effect[];
+    if (this.isIdle && this.#isActive(step)) this.noteActivity();
+    this.noteSends(effects);
     const last = after as AnyMachineSnapshot;
     const passed = [last];
-    for (const effect of effects as readonly Effect[]) {
-      if (effect.type === 'microstep') passed.push(effect.snapshot);
-      // The receiver may be in a final state, and take no step.
-      if (effect.type === 'send' && effect.to !== APPLICATION)
-        this.noteEvent(effect.event.type, []);
-    }
+    for (const effect of effects) if (effect.type === 'microstep') passed.push(effect.snapshot);
     // XState reports no microstep for the initial states.
     if (before === undefined) passed.push(last.machine.resolveState({ value: {}, context: {} }));
     for (const { _nodes } of passed) for (const state of _nodes) this.#states.add(state);
+  }
+
+  /** An action may change the context in place, so this compares copies. */
+  #isActive({ before, event, after }: Observation): boolean {
+    if (senderIfAny(event) !== undefined) return true;
+    const earlier = this.#parts.get(before as object);
+    const { value, context } = after as AnyMachineSnapshot;
+    const parts = [JSON.stringify(value), ...Object.values(this.#copies.of(context) ?? {})];
+    this.#parts.set(after as object, parts);
+    if (earlier === undefined) return false;
+    return parts.length !== earlier.length || parts.some((it, at) => !Object.is(it, earlier[at]));
+  }
+
+  /** The receiver may be in a final state, and take no step. */
+  noteSends(effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if (effect.type === 'send' && effect.to !== APPLICATION)
+        this.noteEvent(effect.event.type, []);
+    }
   }
 
   /** An `always` transition follows an event, but does not take it. */

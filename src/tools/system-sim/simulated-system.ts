@@ -140,7 +140,7 @@ export class SimulatedSystem {
   ): PartitionHost {
     const sim = this.#sim;
     const run = this.#run;
-    const withGlobals = run.globalsOf(context.stream('machine'));
+    const withGlobals = run.globalsOf(context.name, context.stream('machine'));
     const stubRandom = context.stream('stubs');
     this.#noteRestart(spec, context);
     let memberCount = 0;

@@ -5,12 +5,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { usage } from '../../runtime/support/errors.js';
 import { catalogOf } from '../../runtime/xstate/internals.js';
-import type {
-  CallbackTools,
-  SystemActor,
-  SystemDefinition,
-  SystemStub,
-} from '../../services/system/define.js';
+import type { CallbackTools, SystemActor, SystemDefinition } from '../../services/system/define.js';
 import type { InvokeListener, Outcome, RunningInvoke } from '../../services/system/host.js';
 import type { Invoke } from '../../services/system/records.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
@@ -19,8 +14,10 @@ import type { SimPortContext } from '../sim/sim-ports.js';
 import { isCode } from './coverage.js';
 import { specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
+import { ID_OWNERS } from './random-ids.js';
+import { outcomeOf, StubCall, type StubWorld, stubNameOf } from './stub-call.js';
 import type { SystemRun } from './system-run.js';
-import { invokeText } from './words.js';
+import { invokeText, valueText } from './words.js';
 
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
 export const STUB_MICROS_MAX = 5_000;
@@ -33,7 +30,7 @@ interface StubParts {
 }
 
 /** One invoke. `name` is the name of the actor, or the address of the member. */
-interface StubCall {
+interface StubStart {
   readonly name: Address;
   readonly spec: SystemActor;
   readonly context: SimPortContext;
@@ -41,6 +38,8 @@ interface StubCall {
   readonly listener: InvokeListener;
   readonly random: Prng;
 }
+
+type StubRun = StubStart & { readonly stub: StubCall };
 
 /** Throws `USAGE` if an invoke has no stub. */
 export function assertStubs(system: SystemDefinition): void {
@@ -56,13 +55,6 @@ export function assertStubs(system: SystemDefinition): void {
   }
 }
 
-export function stubNameOf(
-  { stubs = {} }: SystemDefinition,
-  { id, src }: Omit<Invoke, 'input'>,
-): string | undefined {
-  return [id, src].find((name) => Object.hasOwn(stubs, name));
-}
-
 export class Stubs {
   /** Whether a stub's code is running now. */
   isRunning = false;
@@ -74,8 +66,9 @@ export class Stubs {
     this.#parts = parts;
   }
 
-  start(call: StubCall): RunningInvoke {
-    const { spec, invoke, listener } = call;
+  start(start: StubStart): RunningInvoke {
+    const { name, spec, invoke, listener } = start;
+    const call = { ...start, stub: new StubCall(this.#run.system, name, invoke) };
     const publish = (context: unknown): void => {
       if (!hasOnSnapshot(spec.machine, invoke)) return;
       const snapshot = { status: 'active', context: copyData(context), input: invoke.input };
@@ -88,14 +81,12 @@ export class Stubs {
   }
 
   /** As with real I/O, an abort or a crash may or may not prevent the effect. */
-  #startPromise(call: StubCall): RunningInvoke {
-    const { name, context, invoke, listener, random } = call;
+  #startPromise(call: StubRun): RunningInvoke {
+    const { name, context, invoke, listener, random, stub } = call;
     const { sim } = this.#run;
     const { faults } = this.#parts;
     const actor = sim.actor(context.name);
     const text = invokeText(invoke);
-    // Real I/O reads its input at once, but the stub runs later.
-    const input = copyData(invoke.input);
     let isAborted = false;
     const isAbandoned = (): boolean => {
       return isAborted || !actor.isAlive || actor.incarnation !== context.incarnation;
@@ -107,10 +98,10 @@ export class Stubs {
     };
     const runStub = (): void => {
       const isIgnored = isAbandoned();
-      sim.narrate(name, isIgnored ? `has abandoned ${text}, but it runs` : `runs ${text}`);
-      const outcome = this.#call(call, () => {
-        const output = this.#callStub(call, { input, ...this.#refusedTools(invoke) });
-        return copyData(output);
+      const row = isIgnored ? `has abandoned ${text}, but it runs` : `runs ${text}`;
+      const work = (): unknown => this.#callStub(call, (world) => stub.runPromise(world));
+      const outcome = this.#call(call, work, (result) => {
+        sim.kernel.narrator?.say(name, row + resultText(result));
       });
       if (!isIgnored) later(`the result of ${text}`, () => listener.settle(outcome));
     };
@@ -124,7 +115,7 @@ export class Stubs {
   }
 
   /** The stub starts at once, as a callback does. A crash ends it without its cleanup. */
-  #startCallback(call: StubCall, next: CallbackTools['next']): RunningInvoke {
+  #startCallback(call: StubRun, next: CallbackTools['next']): RunningInvoke {
     const { context, listener } = call;
     const receivers: ((event: AnyEventObject) => void)[] = [];
     const timers = new Set<() => void>();
@@ -159,7 +150,7 @@ export class Stubs {
       },
     };
     guarded(() => {
-      cleanup = this.#callStub(call, { input: copyData(call.invoke.input), ...tools });
+      cleanup = this.#callStub(call, (world) => call.stub.run(world, tools));
     });
     const send = (event: AnyEventObject): void => {
       for (const receiver of receivers) guarded(() => receiver(copyData(event)));
@@ -167,61 +158,43 @@ export class Stubs {
     return { isPromise: false, send, stop };
   }
 
-  /** An exception alone would pass for a rejection of the promise. */
-  #refusedTools({ src }: Invoke): CallbackTools {
-    const refuse = (): void => {
-      this.#run.violate(
-        'exception',
-        `'${src}' is a promise, so its stub can only return a result, or throw`,
-      );
-    };
-    return { sendBack: refuse, receive: refuse, after: refuse, next: refuse, complete: refuse };
-  }
-
-  #callStub({ name, invoke, random }: StubCall, more: CallbackTools & { input: unknown }): unknown {
-    const { system, coverage } = this.#run;
-    const { memory } = this.#parts;
-    const stubName = stubNameOf(system, invoke) as string;
-    const stub = system.stubs?.[stubName] as SystemStub;
-    coverage.note('stub', stubName);
-    const output = stub({ actor: name, memory, random: () => random.uint32() / 2 ** 32, ...more });
+  /** Calls the stub itself, and notes that for the summary. */
+  #callStub({ stub, random }: StubRun, run: (world: StubWorld) => unknown): unknown {
+    const { coverage } = this.#run;
+    coverage.note('stub', stub.name);
+    const output = run({ memory: this.#parts.memory, random });
     // A function is a valid result, or a cleanup.
     if (typeof output === 'object' && isCode(output)) {
-      coverage.note('unusedCode', `the stub '${stubName}'`);
-    }
-    if (output instanceof Promise) {
-      output.catch(() => {});
-      this.#run.violate(
-        'exception',
-        `the stub of '${invoke.src}' is async; return its result directly`,
-      );
+      coverage.note('unusedCode', `the stub '${stub.name}'`);
     }
     return output;
   }
 
-  /** Runs a part of the user's stub, with the simulated clock and randomness. */
-  #call({ name, invoke, random }: StubCall, work: () => unknown): Outcome {
+  /**
+   * Runs a part of the user's stub, with the simulated clock and randomness. `narrate` gets the
+   * outcome before the checks run, because a violation ends the story.
+   */
+  #call(call: StubRun, work: () => unknown, narrate?: (outcome: Outcome) => void): Outcome {
+    const { name, stub, random } = call;
+    const run = this.#run;
     const wasRunning = this.isRunning;
     this.isRunning = true;
-    try {
-      const activity = `the stub '${stubNameOf(this.#run.system, invoke)}' of '${name}'`;
-      return { output: this.#run.watched(activity, () => this.#run.globalsOf(random)(work)) };
-    } catch (error) {
-      this.#run.sim.narrate(name, `has a stub that throws: ${this.#run.errorText(error)}`);
-      return { error: withCopiedFields(error) };
-    } finally {
-      this.isRunning = wasRunning;
-      this.#parts.onRun();
+    const withGlobals = run.globalsOf(ID_OWNERS.stubs, random);
+    const activity = `the stub '${stub.name}' of '${name}'`;
+    const outcome = outcomeOf(() => run.watched(activity, () => withGlobals(work)));
+    this.isRunning = wasRunning;
+    narrate?.(outcome);
+    if (stub.misuse !== undefined) run.violate('exception', stub.misuse);
+    if ('error' in outcome) {
+      run.sim.narrate(name, `has a stub that throws: ${run.errorText(outcome.error)}`);
     }
+    this.#parts.onRun();
+    return outcome;
   }
 }
 
-/** An error keeps its identity, so its own fields are replaced by copies. */
-function withCopiedFields(error: unknown): unknown {
-  if (!(error instanceof Error)) return copyData(error);
-  for (const key of [...Object.keys(error), 'cause']) {
-    const { value } = Object.getOwnPropertyDescriptor(error, key) ?? {};
-    if (typeof value === 'object') Reflect.set(error, key, copyData(value));
-  }
-  return error;
+/** The end of a stub's row in a story. An error has a row of its own. */
+function resultText(outcome: Outcome): string {
+  const hasOutput = 'output' in outcome && outcome.output !== undefined;
+  return hasOutput ? ` and returns ${valueText(outcome.output)}` : '';
 }

@@ -6,6 +6,7 @@ import type { SystemDefinition } from '../../services/system/define.js';
 import type { Simulation } from '../sim/simulation.js';
 import { simulatedGlobals, type WithGlobals } from './clock.js';
 import { Coverage } from './coverage.js';
+import { idStream } from './random-ids.js';
 
 /** The parts of a run that only the command line supplies. */
 export interface RunTools {
@@ -21,6 +22,8 @@ export class SystemRun {
   readonly coverage: Coverage;
   readonly watched: NonNullable<RunTools['watched']>;
   readonly #locate: RunTools['locate'];
+  /** How often each owner has called `crypto`. A restart does not reset the count. */
+  readonly #idCounts = new Map<string, number>();
 
   constructor(sim: Simulation, system: SystemDefinition, { locate, watched }: RunTools) {
     this.sim = sim;
@@ -30,8 +33,15 @@ export class SystemRun {
     this.#locate = locate;
   }
 
-  globalsOf(random: Prng): WithGlobals {
-    return simulatedGlobals(() => this.sim.now / 1000, random);
+  /** `owner` is the name of an actor or a family, or one of `ID_OWNERS`. */
+  globalsOf(owner: string, random: Prng): WithGlobals {
+    const { sim } = this;
+    const nextId = (): Prng => {
+      const count = this.#idCounts.get(owner) ?? 0;
+      this.#idCounts.set(owner, count + 1);
+      return idStream(sim.kernel.seed, owner, count);
+    };
+    return simulatedGlobals({ elapsedMs: () => sim.now / 1000, random, nextId });
   }
 
   errorText(error: unknown): string {

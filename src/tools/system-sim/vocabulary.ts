@@ -3,6 +3,7 @@ import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import { RESTORED } from '../../services/system/messages.js';
 import type { Coverage } from './coverage.js';
 import { specsOf } from './families.js';
 
@@ -47,11 +48,23 @@ export function watchedMethods(
     },
     can(event: AnyEventObject): boolean {
       const { type } = event;
-      const isWildcard = (it: string) => it.endsWith('*') && `${type}.`.startsWith(it.slice(0, -1));
-      if (!events.includes(type) && !events.some(isWildcard)) coverage.note('unknownEvent', type);
+      if (!events.some((it) => takes(it, type))) coverage.note('unknownEvent', type);
       return can.call(this, event);
     },
   };
+}
+
+/** Whether the key of a transition, which may end in a wildcard, takes events of this type. */
+function takes(key: string, type: string): boolean {
+  return key === type || (key.endsWith('*') && `${type}.`.startsWith(key.slice(0, -1)));
+}
+
+/** Returns the types of the user's events that a machine handles, but that are not among `sent`. */
+export function unsentEvents({ events }: Vocabulary, sent: readonly string[]): string[] {
+  const isUsers = (key: string): boolean => {
+    return !key.startsWith('xstate.') && key !== RESTORED && key !== '*';
+  };
+  return [...new Set(events)].filter((key) => isUsers(key) && !sent.some((it) => takes(key, it)));
 }
 
 /** Returns the known name with the smallest edit distance. A state's parents may be left out. */

@@ -74,6 +74,21 @@ async function checkLinearizable(t: Test, page: Page, save: Save): Promise<void>
   t.notOk(await page.isVisible('#stand-ins'));
 }
 
+/** The browser must create the same id as the search. A system that only waits is not green. */
+async function checkIdsAndIdleness(t: Test, page: Page, save: Save): Promise<void> {
+  const source = (invariant: string): string => `import { randomUUID } from 'node:crypto';
+    import { defineSystem } from 'conclave/system'; import { createMachine } from 'xstate';
+    const machine = createMachine({ context: () => ({ id: randomUUID() }), on: { pay: {} } });
+    export default defineSystem({ actors: { a: { machine } }, invariant: ({ a }) => ${invariant} });`;
+  save(source("'the id is ' + a.context.id"));
+  await shows(page, '#search', 'the id is');
+  await click(page, 'Show the failure');
+  await shows(page, '#broken', /the id is [\da-f]{8}-/);
+  t.notOk(await page.isVisible('#stand-ins'));
+  save(source('true'));
+  await shows(page, '#search[data-state="stopped"]', /Nothing was tested.*never sent: pay/);
+}
+
 async function checkStandIn(page: Page, save: Save): Promise<void> {
   // The browser's stand-in for this import never throws, so only the search sees the failure.
   const asserting = BROKEN_SYSTEM.replace("'too many answers'", "fail('asserted')");
@@ -114,6 +129,7 @@ scaledTest(
     await click(page, 'Read its story');
     await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
     await checkLinearizable(t, page, save);
+    await checkIdsAndIdleness(t, page, save);
     if (HAS_REPEATS) await checkStandIn(page, save);
     await stop();
   },

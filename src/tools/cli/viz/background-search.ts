@@ -14,7 +14,7 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../../viz/model/build-status.js';
 import type { Output } from '../output.js';
-import type { SearchSummary } from '../sim-system.js';
+import { IDLE_ADVICE, NOTHING_TESTED, type SearchSummary } from '../sim-system.js';
 
 const MAIN = fileURLToPath(new URL('../../../cli/main.js', import.meta.url));
 
@@ -106,7 +106,9 @@ function resultOf(report: SimReport): SystemSearch {
     items.length === 0 ? '' : `${heading}: ${items.join('; ')}`.replace(/(?<!\?)$/, '.');
   const sentences = [
     list('The search has failed', unmet),
-    `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
+    report.isIdle ? NOTHING_TESTED : `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
+    list('Events handled but never sent', report.unsent),
+    report.isIdle && IDLE_ADVICE,
     list('Warning', warnings),
     list('Never reached', report.unreached),
     list('Events never taken', report.untaken),
@@ -114,6 +116,6 @@ function resultOf(report: SimReport): SystemSearch {
     report.cutShort,
     report.caveat,
   ];
-  const type = unmet.length === 0 ? 'passed' : 'stopped';
+  const type = unmet.length === 0 && !report.isIdle ? 'passed' : 'stopped';
   return { type, text: sentences.filter(Boolean).join(' ') };
 }

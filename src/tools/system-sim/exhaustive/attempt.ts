@@ -3,13 +3,17 @@
  * attempt has the smallest model. If the code turns out to need more, the next attempt adds it.
  */
 import type { Micros } from '../../../../actors/ports.js';
+import type { Prng } from '../../../runtime/random/prng.js';
 import type { SystemActor, SystemDefinition } from '../../../services/system/define.js';
 import { simulatedGlobals, type WithGlobals } from '../clock.js';
+import { Coverage } from '../coverage.js';
+import { ID_OWNERS, idStream } from '../random-ids.js';
 import type { RunTools } from '../system-run.js';
 import type { Budget } from './budget.js';
 import { Constants } from './constants.js';
 import { FaultRules } from './fault-rules.js';
 import { fingerprint, type Order, UnsupportedModule } from './fingerprint.js';
+import { REPLAY_SEED } from './path.js';
 import { otherChoices, type Sample, sampledNumber } from './samples.js';
 
 /** The first calls run twice, to find code that is not deterministic. After that, a share does. */
@@ -45,6 +49,23 @@ export interface Sampled<T> {
   readonly sample: Sample | undefined;
 }
 
+/** The code that has used a random number, or `id` for any call of `crypto`. */
+export type SampledKind = 'machine' | 'stub' | 'check' | 'id';
+
+/** Selects the next ids, as in `SystemRun`: their owner, and the number of its earlier calls. */
+interface NextIds {
+  readonly owner: string;
+  readonly count: number;
+}
+
+/** One call of the user's code. `subject` names the code if that code is not deterministic. */
+interface Call {
+  readonly kind: 'machine' | 'stub';
+  readonly subject: string;
+  readonly salt: number;
+  readonly ids: NextIds;
+}
+
 export class Attempt {
   readonly system: SystemDefinition;
   readonly names: readonly string[];
@@ -52,19 +73,24 @@ export class Attempt {
   readonly rules: FaultRules;
   readonly model: Model;
   readonly budget: Budget;
-  /** The kinds of the user's code that have used a random number. */
-  readonly sampled = new Set<'machine' | 'stub' | 'check'>();
+  readonly coverage: Coverage;
+  readonly sampled = new Set<SampledKind>();
+  /** Whether a state has lost an abandoned invoke to `EQUAL_ORPHANS_MAX`. */
+  hasLimitedOrphans = false;
   /** The model of the next attempt. Once it is set, the results of this attempt are void. */
   nextModel: Model | undefined;
   /** The time that the user's code sees. */
   now: Micros = 0;
   /** Grows with each reading of the clock. */
   clockReads = 0;
+  /** The number of ids that the owner of the current call has used in the run. */
+  idCount = 0;
   readonly #watched: NonNullable<RunTools['watched']>;
   readonly #withGlobals: WithGlobals;
   readonly #constants = new Constants();
   #sample: Sample = { salt: 0, choices: [] };
   #numbersUsed = 0;
+  #idOwner = '';
   #calls = 0;
 
   constructor(system: SystemDefinition, model: Model, budget: Budget, { watched }: RunTools) {
@@ -74,13 +100,18 @@ export class Attempt {
     this.rules = new FaultRules(system);
     this.model = model;
     this.budget = budget;
+    this.coverage = new Coverage(system);
     this.#watched = watched ?? ((_, work) => work());
     const elapsedMs = (): number => {
       this.clockReads++;
       this.need({ readsClock: true, isTimed: true });
       return this.now / 1000;
     };
-    this.#withGlobals = simulatedGlobals(elapsedMs, this);
+    const nextId = (): Prng => {
+      this.sampled.add('id');
+      return idStream(REPLAY_SEED, this.#idOwner, this.idCount++);
+    };
+    this.#withGlobals = simulatedGlobals({ elapsedMs, random: this, nextId });
     budget.heldBytes = 0;
   }
 
@@ -106,9 +137,9 @@ export class Attempt {
     return this.#watched(activity, () => this.#withGlobals(work));
   }
 
-  /** Calls a check. Its random numbers are always the same. */
+  /** Calls a check. Its random numbers and ids are always the same. */
   check<T>(activity: string, work: () => T): T {
-    this.#use({ salt: 0, choices: [] });
+    this.#use({ salt: 0, choices: [] }, { owner: ID_OWNERS.checks, count: 0 });
     try {
       return this.call(activity, work);
     } finally {
@@ -116,12 +147,9 @@ export class Attempt {
     }
   }
 
-  /**
-   * Calls `run` for each sample of its random numbers, and returns the distinct results. `run`
-   * returns a result with a key. `subject` names the code if that code is not deterministic.
-   */
+  /** Calls `run` for each sample of its random numbers, and returns one result for each key. */
   fork<T extends { readonly key: string }>(
-    { kind, subject, salt }: { kind: 'machine' | 'stub'; subject: string; salt: number },
+    { kind, subject, salt, ids }: Call,
     run: () => T,
   ): Sampled<T>[] {
     const results = new Map<string, Sampled<T>>();
@@ -129,7 +157,7 @@ export class Attempt {
     for (const choices of untried) {
       const sample = { salt, choices };
       const result = this.#constants.discover(() => {
-        this.#use(sample);
+        this.#use(sample, ids);
         return run();
       });
       const count = this.#numbersUsed;
@@ -141,9 +169,9 @@ export class Attempt {
       const isRepeated =
         ++this.#calls <= REPEATED_CALLS.first || this.#calls % REPEATED_CALLS.every === 0;
       if (!isRepeated || this.nextModel !== undefined) continue;
-      this.#use(sample);
+      this.#use(sample, ids);
       if (run().key === result.key) continue;
-      const advice = 'look for a variable of the module or of a closure';
+      const advice = 'look for I/O, or for a variable of a module or of a closure';
       throw new UnsupportedModule(`${subject} gave two results for one input; ${advice}`);
     }
     return [...results.values()];
@@ -160,7 +188,9 @@ export class Attempt {
     this.budget.heldBytes += OBJECT_BYTES + 4 * key.length;
   }
 
-  #use(sample: Sample): void {
+  #use(sample: Sample, { owner, count }: NextIds): void {
+    this.#idOwner = owner;
+    this.idCount = count;
     this.#sample = sample;
     this.#numbersUsed = 0;
   }

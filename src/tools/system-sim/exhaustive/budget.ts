@@ -26,6 +26,8 @@ export type Work = keyof typeof PRICES;
 const UNITS = 5_000_000;
 /** The search stops when its tables have about this size. */
 export const HELD_BYTES_MAX = 2 ** 30;
+/** Each crash can abandon the same invoke again, so without a limit the states would never end. */
+export const EQUAL_ORPHANS_MAX = 2;
 
 export class Budget {
   /** The estimated size of the objects that the current attempt holds. */

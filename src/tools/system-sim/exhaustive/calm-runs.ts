@@ -8,11 +8,12 @@ import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
 import { RECOVERY, SETTLING_STEPS } from '../recovery.js';
 import type { Sampled } from './attempt.js';
 import { FAILED } from './check-results.js';
-import type { Input, Local, Message } from './local-steps.js';
+import type { Message } from './links.js';
+import type { Input, Local } from './local-steps.js';
 import type { MoveParts } from './moves.js';
-import type { Node } from './nodes.js';
+import type { Node, PendingInvoke } from './nodes.js';
 import { RowTable } from './row-table.js';
-import type { State } from './transitions.js';
+import type { State } from './state.js';
 
 /** Messages take no time here, so the next timer fires after this many, even if more follow. */
 const MESSAGES_PER_TIMER = 64;
@@ -27,7 +28,12 @@ interface CalmActor {
   /** The task that completes each invoke of the local state. */
   tasks: Task[];
 }
-type Task = Message | { readonly kind: 'invoke'; readonly actor: number; readonly node?: Node };
+type Task = Message | InvokeTask;
+type InvokeTask = {
+  readonly kind: 'invoke';
+  readonly actor: number;
+  readonly invoke: PendingInvoke;
+};
 
 export class CalmRuns {
   readonly #parts: MoveParts;
@@ -106,11 +112,11 @@ export class CalmRuns {
     this.#steps = 0;
     this.#queue = [];
     this.#actors = nodes.map((node) => {
-      const { local, timers, results, inbox, isLost } = node;
+      const { local, timers, invokes, inbox, isLost } = node;
       if (isLost) return { local, isDown: true, dues: [], tasks: [] };
       const dues = Array.from(local.state.timers.values(), ({ delayMicros }) => now + delayMicros);
       for (const { at, wait } of timers) if (!Number.isNaN(wait)) dues[at] = now + wait;
-      const tasks = results.map((): Task => ({ kind: 'invoke', actor: local.actor, node }));
+      const tasks = invokes.map((invoke): Task => ({ kind: 'invoke', actor: local.actor, invoke }));
       this.#queue.push(...inbox.filter(({ link }) => !link.loses), ...tasks);
       return { local, isDown: false, dues, tasks };
     });
@@ -127,13 +133,10 @@ export class CalmRuns {
     if (task.kind === 'message') return this.#step(actor, task);
     const at = actor.tasks.indexOf(task);
     if (at < 0) return true;
-    const { checks } = this.#parts;
-    let result = task.node?.local === actor.local ? task.node.results[at] : undefined;
-    if (result === undefined) {
-      const run = this.#pick(checks.runStub(checks.jobOf(actor.local, at), this.#memory));
-      this.#memory = run.memory;
-      result = run.result;
-    }
+    const { invoke } = task;
+    if (invoke.kind === 'result') return this.#step(actor, { kind: 'settle', at, result: invoke });
+    const { memory, result } = this.#pick(this.#parts.checks.runStub(invoke, this.#memory));
+    this.#memory = memory;
     return this.#step(actor, { kind: 'settle', at, result });
   }
 
@@ -148,7 +151,11 @@ export class CalmRuns {
     for (const message of sends) this.#queue.push(message);
     if (invokes.length + actor.tasks.length > 0) {
       const { tasks } = actor;
-      actor.tasks = invokes.map((was) => tasks[was] ?? { kind: 'invoke', actor: local.actor });
+      actor.tasks = invokes.map((was, at) => {
+        return (
+          tasks[was] ?? { kind: 'invoke', actor: local.actor, invoke: checks.jobOf(local, at) }
+        );
+      });
       this.#queue.push(...actor.tasks.filter((it) => !tasks.includes(it)));
     }
     if (checks.recoveryUsesMemory) this.#memory = checks.run('upkeep', this.#actors, this.#memory);

@@ -5,12 +5,13 @@
 
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
-import type { SystemCheck, SystemStub } from '../../../services/system/define.js';
+import type { SystemCheck } from '../../../services/system/define.js';
 import { visitObjects } from '../../../services/system/plain-data.js';
 import type { Invoke } from '../../../services/system/records.js';
 import { runCheck } from '../../sim/run-check.js';
 import { firstMemory } from '../checks.js';
-import { stubNameOf } from '../stubs.js';
+import { ID_OWNERS } from '../random-ids.js';
+import { outcomeOf, StubCall } from '../stub-call.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { CheckMemo, type Seen } from './check-memo.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
@@ -24,9 +25,10 @@ type Purpose = 'invariant' | 'upkeep' | 'eventually';
 
 /** The request of an invoke. Its stub may run even after the machine has abandoned it. */
 export interface Job {
+  readonly kind: 'job';
   readonly id: number;
   readonly actor: number;
-  readonly invoke: Invoke;
+  readonly stub: StubCall;
   /** Whether its stub has read the memory. Otherwise, a run without a result has no effect. */
   usesMemory: boolean;
   readonly runs: Map<string, readonly Sampled<StubRun>[]>;
@@ -47,16 +49,9 @@ interface Subject {
 interface Memory {
   readonly id: number;
   readonly data: unknown;
+  /** The number of the stubs' calls of `crypto` so far, from which their next id follows. */
+  readonly idCount: number;
 }
-
-const CALLBACK_TOOLS = Object.fromEntries(
-  ['sendBack', 'receive', 'after', 'next', 'complete'].map((name) => {
-    const refuse = (): never => {
-      throw new UnsupportedModule(`the stub of a promise calls ${name}()`);
-    };
-    return [name, refuse];
-  }),
-);
 
 export class CheckResults {
   readonly memories = new Interned<Memory>();
@@ -95,7 +90,7 @@ export class CheckResults {
         },
       };
     }
-    this.#idOf(copyData(firstMemory(system, (create) => attempt.check("'memory'", create))));
+    this.#idOf(copyData(firstMemory(system, (create) => attempt.check("'memory'", create))), 0);
   }
 
   get bytes(): number {
@@ -116,7 +111,9 @@ export class CheckResults {
     return result;
   }
 
+  /** Call this with the state right after the step that starts the invoke. */
   jobOf(local: Local, at: number): Job {
+    const { system, names } = this.#attempt;
     const { actor } = local;
     const invoke = [...local.state.invokes.keys()][at] as Invoke;
     return this.#jobs.of(`${actor}${this.#attempt.keyOf(invoke, '')}`, (id) => {
@@ -124,7 +121,8 @@ export class CheckResults {
         if (!('getSnapshot' in object)) return;
         throw new UnsupportedModule(`the input of the invoke '${invoke.id}' holds self`);
       });
-      const job = { id, actor, invoke, usesMemory: false, runs: new Map() };
+      const stub = new StubCall(system, names[actor] as string, invoke);
+      const job: Job = { kind: 'job', id, actor, stub, usesMemory: false, runs: new Map() };
       this.runStub(job, 0);
       return job;
     });
@@ -132,33 +130,22 @@ export class CheckResults {
 
   runStub(job: Job, memory: number): readonly Sampled<StubRun>[] {
     const attempt = this.#attempt;
-    const { system, names, now } = attempt;
-    return getOrAdd(job.runs, `${memory} ${now}`, () => {
-      const name = stubNameOf(system, job.invoke) as string;
-      const subject = `the stub '${name}'`;
+    const { stub } = job;
+    return getOrAdd(job.runs, `${memory} ${attempt.now}`, () => {
+      const subject = `the stub '${stub.name}'`;
+      const ids = { owner: ID_OWNERS.stubs, count: (this.memories.all[memory] as Memory).idCount };
       const { clockReads } = attempt;
       attempt.hold();
-      return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job) }, () => {
-        const tools = this.#toolsWith(memory, {
-          ...CALLBACK_TOOLS,
-          input: copyData(job.invoke.input),
-          actor: names[job.actor] as string,
-          random: () => attempt.uint32() / 2 ** 32,
-        });
-        let outcome: StubResult['outcome'];
-        try {
-          const stub = system.stubs?.[name] as SystemStub;
-          outcome = { output: copyData(attempt.call(subject, () => stub(tools))) };
-        } catch (error) {
-          if (error instanceof UnsupportedModule) throw error;
-          outcome = { error };
-        }
+      return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job), ids }, () => {
+        const world = this.#toolsWith(memory, { random: attempt });
+        const outcome = outcomeOf(() => attempt.call(subject, () => stub.runPromise(world)));
+        if (stub.misuse !== undefined) throw new UnsupportedModule(stub.misuse);
         // At another time, the stub may decide to read the memory.
         job.usesMemory ||= this.#copy !== undefined || attempt.clockReads > clockReads;
         this.recoveryUsesMemory ||= job.usesMemory;
         const key = attempt.keyOf(outcome, `the result of ${subject}`);
-        const result = this.#results.of(key, (id) => ({ id, outcome }));
-        const after = this.#memoryAfterCall();
+        const result = this.#results.of(key, (id) => ({ kind: 'result', id, outcome }));
+        const after = this.#memoryAfterCall(attempt.idCount);
         return { key: `${result.id} ${after}`, result, memory: after };
       });
     });
@@ -232,19 +219,20 @@ export class CheckResults {
     return copy;
   }
 
-  #memoryAfterCall(): number {
+  #memoryAfterCall(idCount = (this.#memory as Memory).idCount): number {
     const before = this.#memory as Memory;
     this.#memory = undefined;
-    return this.#copy === undefined ? before.id : this.#idOf(this.#copy);
+    const isSame = this.#copy === undefined && idCount === before.idCount;
+    return isSame ? before.id : this.#idOf(this.#copy ?? before.data, idCount);
   }
 
-  #idOf(data: unknown): number {
+  #idOf(data: unknown, idCount: number): number {
     const order = this.#attempt.model.readsOrder ? 'kept' : 'ignored';
     const key = this.#attempt.keyOf(data, 'the memory', order);
-    return this.memories.of(key, (id) => {
+    return this.memories.of(`${idCount} ${key}`, (id) => {
       this.#attempt.hold(key + key);
       // The data may share parts with the copies of the snapshots, which later calls can change.
-      return { id, data: copyData(data) };
+      return { id, data: copyData(data), idCount };
     }).id;
   }
 }

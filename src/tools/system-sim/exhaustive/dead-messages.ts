@@ -5,7 +5,8 @@
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Attempt } from './attempt.js';
-import { changesNothing, type Local, type LocalSteps, type Message } from './local-steps.js';
+import type { Message } from './links.js';
+import { changesNothing, type Local, type LocalSteps } from './local-steps.js';
 
 type Relation<From, To> = Map<From, Set<To>>;
 

@@ -1,5 +1,9 @@
 /** The result of an exhaustive search, as plain data that can pass between threads. */
-import type { Model } from './attempt.js';
+import type { LoadInput } from '../clock.js';
+import type { Model, SampledKind } from './attempt.js';
+
+/** For each input that a module has read while it loaded, the first file and line that did. */
+export type LoadReads = Readonly<Partial<Record<LoadInput, string>>>;
 
 export interface Exploration {
   /** `stopped` is the end of the budget, or the result of a search that is still running. */
@@ -13,7 +17,16 @@ export interface Exploration {
   /** The used share of the budget. */
   spent: number;
   model: Model;
-  sampled: readonly ('machine' | 'stub' | 'check')[];
+  sampled: readonly SampledKind[];
+  reads: LoadReads;
+  /** Whether the search has left out a state for its number of abandoned invokes. */
+  hasLimitedOrphans: boolean;
+  /** Whether the search has visited states after a long jump, from which it tries no recovery. */
+  hasLongJump: boolean;
+  /** Whether no actor has got a message or changed its state. */
+  isIdle: boolean;
+  /** The types of the events that were sent or raised. */
+  sent: readonly string[];
   /** The number of candidates that have not failed in the simulator. */
   unconfirmed: number;
   /** Whether `eventually` was tried from each visited state. Undefined if it was not tried. */
@@ -37,6 +50,11 @@ export const NOTHING_EXPLORED: Readonly<Exploration> = {
   spent: 0,
   model: {},
   sampled: [],
+  reads: {},
+  hasLimitedOrphans: false,
+  hasLongJump: false,
+  isIdle: false,
+  sent: [],
   unconfirmed: 0,
   triedRecovery: undefined,
   reached: [],

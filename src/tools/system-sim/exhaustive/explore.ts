@@ -1,26 +1,28 @@
 /**
- * The exhaustive search of a system. It makes attempts until one has the right model, lets the
- * simulator confirm each candidate, and keeps the result that is true so far.
+ * The exhaustive search of a system; `state.ts` describes its model. It makes attempts until one
+ * has the features that the code needs (`attempt.ts`). The simulator replays each candidate for a
+ * violation, so a wrong model cannot cause a false alarm.
  */
 import type { AnyActorLogic } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { catalogOf } from '../../../runtime/xstate/internals.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { invokesOf, isPromise } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
-import { FACTS } from '../coverage.js';
+import { type Counters, FACTS } from '../coverage.js';
 import { allowsFault } from '../faults.js';
 import type { RunTools } from '../system-run.js';
 import { Attempt, type Model } from './attempt.js';
 import { Budget } from './budget.js';
 import { CheckResults } from './check-results.js';
 import { DeadMessages } from './dead-messages.js';
-import { type Exploration, NOTHING_EXPLORED } from './exploration.js';
+import { type Exploration, type LoadReads, NOTHING_EXPLORED } from './exploration.js';
 import { UnsupportedModule } from './fingerprint.js';
-import { growingFields } from './growth.js';
+import { type Found, growingFields } from './growth.js';
 import { Histories } from './histories.js';
 import { LocalSteps } from './local-steps.js';
 import { Nodes } from './nodes.js';
-import { formatPath, isRefusal, REFUSALS, REPLAY_SEED } from './path.js';
+import { formatPath, isRefusal, type PathMove, REFUSALS, REPLAY_SEED } from './path.js';
 import { pathScenario } from './replay.js';
 import { Schedule } from './schedule.js';
 import { type Candidate, Search, type SearchEnd, type SearchListener } from './search.js';
@@ -38,6 +40,8 @@ export interface ExploreOptions extends RunTools {
   readonly only?: string | undefined;
   /** The conditions of `sometimes` to look for. */
   readonly conditions?: readonly string[];
+  /** The inputs that the module has read while it loaded. The result repeats them. */
+  readonly reads?: LoadReads;
   /** The search ends after this bound. */
   readonly boundMax?: number;
   /** Tests turn the reductions off. */
@@ -79,8 +83,11 @@ class Explorer implements SearchListener {
   #attempt!: Attempt;
   #checks!: CheckResults;
   #nodes!: Nodes;
+  #search!: Search;
   /** The number of nodes at the end of each bound. */
   #nodeCounts: number[] = [];
+  /** The number of memories at each report of progress, by the number of nodes. */
+  readonly #memoryCounts = new Map<number, number>();
   /** The candidates that were not reproduced, for `eventually` and for each condition. */
   readonly #unreproduced = new Map<string | undefined, number>();
 
@@ -103,101 +110,144 @@ class Explorer implements SearchListener {
   /** Searches with one model. Returns the next model if this one does not fit the system. */
   attempt(model: Model): Model | undefined {
     const { result } = this;
-    const { only = 'eventually', conditions = [] } = this.#options;
-    const { echoes = true, deadMessages = true } = this.#options.reductions ?? {};
-    const attempt = new Attempt(this.#system, model, this.#budget, this.#options);
+    const { only = 'eventually', conditions = [], reads = {} } = this.#options;
     const triedRecovery = this.#system.eventually && only === 'eventually' ? 'all' : undefined;
-    Object.assign(result, NOTHING_EXPLORED, { model, triedRecovery, reached: result.reached });
+    // Code may keep a random number from an earlier attempt, so those samples still count.
+    const { reached, sampled } = result;
+    Object.assign(result, NOTHING_EXPLORED, { model, triedRecovery, reached, sampled, reads });
+    const attempt = new Attempt(this.#system, model, this.#budget, this.#options);
+    const wanted = conditions.filter((it) => !reached.includes(it));
     this.#attempt = attempt;
+    this.#checks = new CheckResults(attempt, wanted);
     this.#unreproduced.clear();
-    const checks = new CheckResults(
-      attempt,
-      conditions.filter((it) => !result.reached.includes(it)),
-    );
-    this.#checks = checks;
-    const steps = new LocalSteps(attempt);
-    // A message that does nothing now may do something at a later time.
-    const dead = deadMessages && !model.readsClock ? new DeadMessages(attempt, steps) : undefined;
-    const shared = { attempt, checks, steps, dead, histories: new Histories(attempt) };
-    let end: SearchEnd;
-    let nodes: Nodes;
-    do {
-      nodes = new Nodes(attempt, checks, dead);
-      this.#nodes = nodes;
-      this.#nodeCounts = [];
-      const takesEchoes = echoes && !model.hasEndlessEchoes;
-      const search = new Search({ ...shared, nodes, takesEchoes }, this);
-      end = search.run();
-      this.#update(search.states);
-    } while (end === 'guess');
-    result.hasCheckedCall = shared.histories.hasResult;
+    const end = this.#visitStates();
     if (result.end !== 'stopped') return undefined;
     if (attempt.nextModel !== undefined) return attempt.nextModel;
-    if (end !== 'stopped') result.end = end as 'finished' | 'memory';
+    result.end = end;
     if (end === 'finished') result.states = result.visited;
-    else {
-      const share = (this.#nodeCounts.at(-2) ?? nodes.all.length / 4) / nodes.all.length;
-      const memories = checks.memories.all.map(({ data }) => data);
-      result.growing = growingFields(attempt.names, { nodes: nodes.all, memories }, share);
-    }
+    else result.growing = this.#growingFields();
     return undefined;
+  }
+
+  /** Starts again after each wrong guess about a dead message. The known steps stay valid. */
+  #visitStates(): Exclude<SearchEnd, 'guess'> {
+    const attempt = this.#attempt;
+    const checks = this.#checks;
+    const { model } = attempt;
+    const { echoes = true, deadMessages = true } = this.#options.reductions ?? {};
+    const steps = new LocalSteps(attempt);
+    const histories = new Histories(attempt);
+    // A message that does nothing now may do something at a later time.
+    const dead = deadMessages && !model.readsClock ? new DeadMessages(attempt, steps) : undefined;
+    const takesEchoes = echoes && !model.hasEndlessEchoes;
+    for (;;) {
+      const nodes = new Nodes(attempt, checks, dead);
+      const parts = { attempt, checks, steps, dead, histories, nodes, takesEchoes };
+      this.#nodes = nodes;
+      this.#nodeCounts = [];
+      this.#memoryCounts.clear();
+      this.#search = new Search(parts, this);
+      const end = this.#search.run();
+      this.#update();
+      this.result.hasCheckedCall = histories.hasResult;
+      if (end !== 'guess') return end;
+    }
+  }
+
+  /** Compares all data with the data that the search had found before its last finished bound. */
+  #growingFields(): string[] {
+    const nodes = this.#nodes.all;
+    const memories = this.#checks.memories.all.map(({ data }) => data);
+    const nodeCount = this.#nodeCounts.at(-2) ?? Math.ceil(nodes.length / 4);
+    const [, memoryCount] = [...this.#memoryCounts].find(([count]) => count >= nodeCount) ?? [];
+    const early: Found = {
+      nodes: nodes.slice(0, nodeCount),
+      memories: memories.slice(0, memoryCount),
+    };
+    return growingFields(this.#attempt.names, early, { nodes, memories });
   }
 
   onLevel(bound: number, states: number): void {
     this.#nodeCounts.push(this.#nodes.all.length);
     if (bound >= (this.result.bound ?? 0)) Object.assign(this.result, { bound, states });
-    this.onProgress(states);
+    this.onProgress();
   }
 
-  onProgress(states: number): void {
+  onProgress(): void {
     const attempt = this.#attempt;
     const isStuck = this.result.bound === undefined && this.#budget.share > FREE_DUPLICATES_SHARE;
     if (isStuck && allowsFault(this.#system, 'duplicate', attempt.names)) {
       attempt.need({ countsDuplicates: true });
     }
-    this.#update(states);
+    getOrAdd(this.#memoryCounts, this.#nodes.all.length, () => this.#checks.memories.all.length);
+    this.#update();
     if (attempt.nextModel === undefined) this.#options.onProgress?.(this.result);
   }
 
+  /** Replays a candidate. If the simulator disagrees, the model may need another feature. */
   onCandidate(candidate: Candidate): void {
     const { result } = this;
     const attempt = this.#attempt;
     const { only } = this.#options;
     const check = 'check' in candidate ? candidate.check : undefined;
-    const condition = 'condition' in candidate ? candidate.condition : undefined;
     if (attempt.nextModel !== undefined || result.end !== 'stopped') return;
     if (only !== undefined && only !== check) return;
     const schedule = new Schedule(attempt, this.#checks, candidate.trace());
     const path = schedule.path({ recovers: check === 'eventually' });
-    const scenario = path && pathScenario(this.#system, path, this.#options);
-    const run = scenario && new PreparedRun({ scenario, ...REPLAY_OPTIONS });
-    const name = run === undefined ? REFUSALS.timing : run.runToViolation()?.invariant;
-    this.#budget.spend('event', run?.sim.kernel.steps ?? 0);
-    const isReal = name !== undefined && !isRefusal(name);
-    if (path && isReal && name === (only ?? name)) {
+    const { violation, counters } = this.#replay(path);
+    const isReal = violation !== undefined && !isRefusal(violation);
+    if (path && isReal && violation === (only ?? violation)) {
       Object.assign(result, { end: 'violation', path: formatPath(path) });
-    } else if (name === REFUSALS.timing && !attempt.model.isTimed) attempt.need({ isTimed: true });
-    else if (condition !== undefined && run?.run.counters?.()[FACTS.sometimes + condition] === 1) {
-      result.reached = [...result.reached, condition];
-      this.#checks.wanted.delete(condition);
-    } else if (condition !== undefined || (check === 'eventually' && name === undefined)) {
-      this.#noteUnreproduced(condition);
-    } else if (path?.some(({ sample }) => sample) && !attempt.model.saltsRandom) {
+    } else if (violation === REFUSALS.timing && !attempt.model.isTimed) {
+      // Without deadlines, the search has made a run that `faults` forbid.
+      attempt.need({ isTimed: true });
+    } else if ('condition' in candidate) this.#noteCondition(candidate.condition, counters);
+    else if (check === 'eventually' && violation === undefined) this.#noteRecovery();
+    else if (path?.some(({ sample }) => sample) && !attempt.model.saltsRandom) {
+      // The finding may rely on two equal random numbers, which the replay avoids.
       attempt.need({ saltsRandom: true });
     } else if (++result.unconfirmed >= UNCONFIRMED_MAX) result.end = 'unconfirmed';
   }
 
-  /** A condition was not true in the simulator, or a calm run has recovered there after all. */
-  #noteUnreproduced(condition: string | undefined): void {
-    const count = (this.#unreproduced.get(condition) ?? 0) + 1;
-    this.#unreproduced.set(condition, count);
-    if (count < UNCONFIRMED_MAX) return;
-    if (condition === undefined) this.result.triedRecovery = 'some';
-    else this.#checks.wanted.delete(condition);
+  /** A trace has no path if no times fit it. */
+  #replay(path: PathMove[] | undefined): { violation: string | undefined; counters: Counters } {
+    if (path === undefined) return { violation: REFUSALS.timing, counters: {} };
+    const scenario = pathScenario(this.#system, path, this.#options);
+    const prepared = new PreparedRun({ scenario, ...REPLAY_OPTIONS });
+    const violation = prepared.runToViolation()?.invariant;
+    this.#budget.spend('event', prepared.sim.kernel.steps);
+    return { violation, counters: prepared.run.counters?.() ?? {} };
   }
 
-  #update(visited: number): void {
-    const sampled = [...this.#attempt.sampled];
-    Object.assign(this.result, { visited, spent: Math.min(1, this.#budget.share), sampled });
+  #noteCondition(condition: string, counters: Counters): void {
+    const isReached = counters[FACTS.sometimes + condition] === 1;
+    if (isReached) this.result.reached = [...this.result.reached, condition];
+    if (isReached || this.#givesUpOn(condition)) this.#checks.wanted.delete(condition);
+  }
+
+  /** The system has recovered in the simulator, although it did not in the calm run. */
+  #noteRecovery(): void {
+    if (this.#givesUpOn(undefined)) this.result.triedRecovery = 'some';
+  }
+
+  /** Counts a candidate that the simulator has not reproduced. Returns true at the limit. */
+  #givesUpOn(condition: string | undefined): boolean {
+    const count = (this.#unreproduced.get(condition) ?? 0) + 1;
+    this.#unreproduced.set(condition, count);
+    return count >= UNCONFIRMED_MAX;
+  }
+
+  #update(): void {
+    const { result } = this;
+    const { sampled, coverage, hasLimitedOrphans } = this.#attempt;
+    Object.assign(result, {
+      visited: this.#search.states,
+      spent: Math.min(1, this.#budget.share),
+      sampled: [...new Set([...result.sampled, ...sampled])],
+      hasLimitedOrphans,
+      hasLongJump: this.#search.hasLongJump,
+      isIdle: coverage.isIdle,
+      sent: coverage.sent,
+    });
   }
 }

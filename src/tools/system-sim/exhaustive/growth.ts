@@ -3,31 +3,36 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { fingerprint } from './fingerprint.js';
 import type { Node } from './nodes.js';
 
-/**
- * Returns phrases such as `'term' of a, b`. The lists are in the order of discovery, and `share` is
- * the part of each that the search had found before its last finished bound.
- */
-export function growingFields(
-  names: readonly string[],
-  { nodes, memories }: { nodes: readonly Node[]; memories: readonly unknown[] },
-  share: number,
-): string[] {
-  const early = <T>(items: readonly T[]): T[] => items.slice(0, Math.ceil(share * items.length));
+/** The nodes and the memories that the search had found at one moment. */
+export interface Found {
+  readonly nodes: readonly Node[];
+  readonly memories: readonly unknown[];
+}
+
+/** Returns phrases such as `'term' of a, b`, for the data that is larger in `all` than `early`. */
+export function growingFields(names: readonly string[], early: Found, all: Found): string[] {
   const owners = new Map<string, string[]>();
   for (const [actor, name] of names.entries()) {
-    const contextsOf = (some: readonly Node[]): unknown[] => {
-      const own = some.filter(({ local }) => local.actor === actor);
+    const contextsOf = ({ nodes }: Found): unknown[] => {
+      const own = nodes.filter(({ local }) => local.actor === actor);
       return [...new Set(own.map(({ local }) => local.view.snapshot.context))];
     };
-    for (const field of grownKeys(contextsOf(early(nodes)), contextsOf(nodes))) {
+    for (const field of grownKeys(contextsOf(early), contextsOf(all))) {
       getOrAdd(owners, field, () => []).push(name);
     }
   }
   const fields = [...owners].map(([field, actors]) => `'${field}' of ${actors.join(', ')}`);
   if (fields.length > 0) return fields;
-  const inMemory = grownKeys(early(memories), memories).map((it) => `'${it}' of the memory`);
-  const inboxes = nodes.map(({ inbox }) => ({ 'the number of messages in flight': inbox.length }));
-  return [...inMemory, ...grownKeys(early(inboxes), inboxes)];
+  const inMemory = grownKeys(early.memories, all.memories).map((it) => `'${it}' of the memory`);
+  return [...inMemory, ...grownKeys(early.nodes.map(countsOf), all.nodes.map(countsOf))];
+}
+
+function countsOf({ inbox, orphans, local }: Node): Record<string, number> {
+  return {
+    'the number of messages in flight': inbox.length,
+    'the number of abandoned invokes': orphans.length,
+    'the number of random ids': local.idCount,
+  };
 }
 
 function grownKeys(early: readonly unknown[], all: readonly unknown[]): string[] {

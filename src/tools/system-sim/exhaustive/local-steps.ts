@@ -8,7 +8,12 @@ import type { Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
 import type { SystemActor } from '../../../services/system/define.js';
 import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
-import { decodeMessage, RESTORED, type SystemMessage } from '../../../services/system/messages.js';
+import {
+  eventOfTimer,
+  restartInputs,
+  settleInvoke,
+} from '../../../services/system/machine-inputs.js';
+import { decodeMessage, type SystemMessage } from '../../../services/system/messages.js';
 import { hideSender, withSender } from '../../../services/system/peers.js';
 import {
   decodeRecord,
@@ -16,13 +21,18 @@ import {
   type Invoke,
   type Timer,
 } from '../../../services/system/records.js';
-import { type Checkpoint, type Effect, MachineStepper } from '../../../services/system/stepper.js';
+import {
+  type Checkpoint,
+  type Effect,
+  MachineStepper,
+  type StepperHost,
+} from '../../../services/system/stepper.js';
 import { isHistoryEvent } from '../call-history.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
 import type { Attempt, Sampled } from './attempt.js';
-import type { LinkRules } from './fault-rules.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
+import { linkKindOf, type Message } from './links.js';
 
 /** The part of a local state that the checks see. */
 export interface View {
@@ -37,19 +47,12 @@ export interface Local {
   readonly key: string;
   /** With `saltsRandom`, the number of the actor's steps so far that have used random numbers. */
   readonly randomSteps: number;
+  /** The number of the actor's calls of `crypto` so far, from which its next id follows. */
+  readonly idCount: number;
   readonly view: View;
   readonly state: Checkpoint;
   /** The known results of its inputs. */
   readonly outcomes: Map<string | number, readonly Sampled<Outcome>[]>;
-}
-
-export interface Message {
-  readonly kind: 'message';
-  readonly id: number;
-  readonly from: number;
-  readonly to: number;
-  readonly link: LinkRules;
-  readonly payload: Uint8Array;
 }
 
 /** `at` is a position among the timers or the invokes of the local state. */
@@ -61,6 +64,7 @@ export type Input =
   | { readonly kind: 'start'; readonly overdue: readonly number[] };
 
 export interface StubResult {
+  readonly kind: 'result';
   readonly id: number;
   readonly outcome: InvokeOutcome;
 }
@@ -94,11 +98,17 @@ export class LocalSteps {
   readonly #messages = new Interned<Message>();
   /** Each actor keeps one stepper, because a context may hold the stepper's `self`. */
   readonly #steppers: readonly MachineStepper[];
+  readonly #host: StepperHost;
 
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
-    const names = simulatedNames(attempt.system);
-    const host = { names, log: () => {}, unixMs: () => EPOCH_MS };
+    const host: StepperHost = {
+      names: simulatedNames(attempt.system),
+      log: () => {},
+      unixMs: () => EPOCH_MS,
+      onMicrostep: (event, transitions) => attempt.coverage.noteEvent(event.type, transitions),
+    };
+    this.#host = host;
     this.#steppers = attempt.names.map((name, actor) => {
       const sendLate = (): never => {
         throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
@@ -131,10 +141,11 @@ export class LocalSteps {
   }
 
   #fork(actor: number, local: Local | undefined, input: Input): Sampled<Outcome>[] {
-    const { model, names } = this.#attempt;
+    const { names } = this.#attempt;
     const salt = actor + names.length * (local?.randomSteps ?? 0);
     const subject = `a step of '${names[actor]}'`;
-    return this.#attempt.fork({ kind: 'machine', subject, salt }, () => {
+    const ids = { owner: names[actor] as string, count: local?.idCount ?? 0 };
+    return this.#attempt.fork({ kind: 'machine', subject, salt, ids }, () => {
       try {
         return this.#run(actor, local, input, subject);
       } catch (error) {
@@ -142,12 +153,18 @@ export class LocalSteps {
         if (error instanceof UnsupportedModule) throw error;
         return THROWN;
       } finally {
-        const isKept = local === undefined || model.changesInPlace;
-        if (!isKept && this.#keyOf(actor, local.state) !== local.key) {
-          this.#attempt.need({ changesInPlace: true });
-        }
+        if (local !== undefined) this.#checkUnchanged(local, subject);
       }
     });
+  }
+
+  /** A local state stands for all runs that reach it, so a step must never change it. */
+  #checkUnchanged({ actor, state, key }: Local, subject: string): void {
+    if (this.#keyOf(actor, state) === key) return;
+    if (this.#attempt.model.changesInPlace) {
+      throw new UnsupportedModule(`${subject} changes an error or a regular expression in place`);
+    }
+    this.#attempt.need({ changesInPlace: true });
   }
 
   #run(actor: number, local: Local | undefined, input: Input, subject: string): Outcome {
@@ -156,11 +173,7 @@ export class LocalSteps {
     const isFresh = local === undefined || (input.kind === 'start' && !spec.persist);
     const isLoaded = !isFresh && input.kind !== 'start';
     stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
-    if (!isFresh && !isLoaded) {
-      const { snapshot, timers, invokes } = local.state;
-      const stored = { snapshot, timers: [...timers.values()], invokes: [...invokes.keys()] };
-      stepper.restore(decodeRecord(encodeRecord(stored), spec.machine));
-    }
+    if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
     const before = stepper.state;
     const effects = this.#attempt.call(subject, () => {
       return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
@@ -176,6 +189,10 @@ export class LocalSteps {
       }),
       invokes: invokes.map((invoke) => before.invokes.indexOf(invoke)),
     };
+    const { coverage } = this.#attempt;
+    coverage.noteSends(effects);
+    const hasChanged = !isFresh && outcome.local.view !== local.view;
+    if (hasChanged || input.kind === 'message') coverage.noteActivity();
     const key = [
       outcome.local.id,
       outcome.sends.map(({ id }) => id),
@@ -186,43 +203,49 @@ export class LocalSteps {
     return { ...outcome, key };
   }
 
-  /** Passes the input to the stepper, as `MachineInstance` does. */
+  /** The time is constant here, so the timers that the search calls overdue get past deadlines. */
+  #restore(actor: number, { snapshot, timers, invokes }: Checkpoint, overdue: readonly number[]) {
+    const stored = { snapshot, timers: [...timers.values()], invokes: [...invokes.keys()] };
+    const state = decodeRecord(encodeRecord(stored), this.#specOf(actor).machine);
+    for (const [order, at] of overdue.entries()) {
+      (state.timers[at] as Timer).dueMs = EPOCH_MS - overdue.length + order;
+    }
+    this.#steppers[actor]?.restore(state);
+  }
+
+  /** Passes the input to the stepper, and returns the effects. */
   #feed(actor: number, stepper: MachineStepper, input: Input): Effect[] {
     const { names } = this.#attempt;
-    const step = (event: AnyEventObject): Effect[] => {
-      if (stepper.snapshot.status !== 'active') return [];
+    const spec = this.#specOf(actor);
+    const step = (event: AnyEventObject | undefined): Effect[] => {
+      if (event === undefined || stepper.snapshot.status !== 'active') return [];
       const [, effects] = stepper.step(event);
-      if (this.#specOf(actor).persist) hideSender(event);
+      if (spec.persist) hideSender(event);
       return effects;
     };
-    const timerNames = [...stepper.timers.keys()];
-    const fire = (at: number): Effect[] => {
-      const name = timerNames[at] as string;
-      if (!stepper.timers.has(name)) return [];
+    const fire = (name: string): Effect[] => {
       const timer = stepper.takeTimer(name);
-      const { event, to, invoke } = timer;
-      if (to !== undefined && to === names[actor]) return step(withSender({ ...event }, to));
-      return to === undefined && invoke === undefined ? step(event) : stepper.sendDelayed(timer)[1];
+      const event = eventOfTimer(timer, names[actor] as string);
+      return event === undefined ? stepper.sendDelayed(timer)[1] : step(event);
     };
-    if (input.kind === 'timer') return fire(input.at);
-    if (input.kind === 'message') {
-      return step(withSender(eventOf(input.payload), names[input.from] as string));
+    switch (input.kind) {
+      case 'message':
+        return step(withSender(eventOf(input.payload), names[input.from] as string));
+      case 'timer':
+        return fire([...stepper.timers.keys()][input.at] as string);
+      case 'settle': {
+        const invoke = stepper.state.invokes[input.at] as Invoke;
+        return step(settleInvoke(stepper, invoke, copyData(input.result.outcome)));
+      }
+      case 'start': {
+        const inputs = restartInputs(stepper, { spec, host: this.#host });
+        return Array.from(inputs, (it) => ('event' in it ? step(it.event) : fire(it.timer))).flat();
+      }
     }
-    if (input.kind === 'start') {
-      const isHandled = stepper.snapshot._nodes.some(({ transitions }) =>
-        transitions.has(RESTORED),
-      );
-      return [...(isHandled ? step({ type: RESTORED }) : []), ...input.overdue.flatMap(fire)];
-    }
-    const invoke = stepper.state.invokes[input.at] as Invoke;
-    const outcome = copyData(input.result.outcome);
-    stepper.takeInvoke(invoke);
-    const type = `xstate.${'error' in outcome ? 'error' : 'done'}.actor.${invoke.id}`;
-    return step({ type, ...outcome, actorId: invoke.id });
   }
 
   #outputsOf(actor: number, effects: readonly Effect[]): Pick<Outcome, 'sends' | 'calls'> {
-    const { names, rules, system } = this.#attempt;
+    const { names, rules, system, model } = this.#attempt;
     const sends: Message[] = [];
     const calls: AnyEventObject[] = [];
     for (const effect of effects) {
@@ -235,7 +258,9 @@ export class LocalSteps {
       const key = `${actor} ${to} ${this.#attempt.keyOf(eventOf(payload), 'a message')}`;
       const create = (id: number): Message => {
         this.#attempt.hold(key);
-        return { kind: 'message', id, from: actor, to, link: rules.link(actor, to), payload };
+        const link = rules.link(actor, to);
+        const linkKind = linkKindOf(link, model);
+        return { kind: 'message', id, from: actor, to, link, linkKind, payload };
       };
       sends.push(this.#messages.of(key, create));
     }
@@ -245,14 +270,15 @@ export class LocalSteps {
   #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
     const state = stepper.checkpoint();
     const key = this.#keyOf(actor, state);
-    return this.locals.of(`${randomSteps} ${key}`, (id) => {
+    const { idCount } = this.#attempt;
+    return this.locals.of(`${randomSteps} ${idCount} ${key}`, (id) => {
       // This throws if a persistent actor cannot store its state.
       if (this.#specOf(actor).persist) encodeRecord(stepper.state);
       const { snapshot } = state;
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
-      return { id, actor, key, randomSteps, view, state, outcomes: new Map() };
+      return { id, actor, key, randomSteps, idCount, view, state, outcomes: new Map() };
     });
   }
 

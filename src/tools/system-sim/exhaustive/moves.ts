@@ -1,16 +1,14 @@
-/** Lists what one actor can do in a state: receive, time out, run a stub, crash or restart. */
+/** Lists the moves of one actor. `state.ts` defines a move, and numbers the reductions. */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Attempt, Sampled } from './attempt.js';
-import type { CheckResults, Job } from './check-results.js';
-import {
-  changesNothing,
-  type Input,
-  type LocalSteps,
-  type Message,
-  type Outcome,
-} from './local-steps.js';
+import type { CheckResults, Job, StubRun } from './check-results.js';
+import { arrivalsIn, type Message, SET } from './links.js';
+import { changesNothing, type Input, type LocalSteps, type Outcome } from './local-steps.js';
 import type { Node, NodeParts, Nodes, PendingTimer } from './nodes.js';
 import type { Sample } from './samples.js';
+
+/** The estimated size of a move. */
+const MOVE_BYTES = 150;
 
 export type Action =
   /** `isKept` leaves a duplicate behind. */
@@ -36,8 +34,8 @@ export interface Move {
 }
 
 /**
- * A `counted` move counts against the bound, and a `free` one does not. An `echo` changes nothing,
- * and only sends lasting messages. It disables no other move, so the search makes it at once.
+ * A `counted` move counts against the bound, and a `free` one does not. The search makes an `echo`
+ * at once (reduction 3).
  */
 export type MoveKind = 'free' | 'counted' | 'echo';
 type MoveLists = Record<MoveKind, Move[]>;
@@ -74,7 +72,7 @@ export class Moves {
   /** The moves of a node at the time `attempt.now`. */
   of(node: Node, memory: number): MoveLists {
     const { attempt } = this.#parts;
-    if (attempt.model.readsClock || node.results.length + node.orphans.length > 0) {
+    if (attempt.model.readsClock || node.invokes.length + node.orphans.length > 0) {
       const key = `${node.id} ${memory} ${attempt.now}`;
       return getOrAdd(this.#keyed, key, () => this.#list(node, memory));
     }
@@ -85,7 +83,7 @@ export class Moves {
   }
 
   #list(node: Node, memory: number): MoveLists {
-    const { attempt, takesEchoes, nodes } = this.#parts;
+    const { attempt } = this.#parts;
     const lists: MoveLists = { free: [], counted: [], echo: [] };
     const all = [
       ...this.#deliveries(node),
@@ -94,19 +92,29 @@ export class Moves {
       ...this.#crashes(node),
     ];
     for (const move of distinct(all, (it) => this.#isCounted(node, it))) {
-      const { action, sends, outcome } = move;
-      const isStill = move.node === node && !outcome?.calls.length && action.kind !== 'start';
-      if (isStill && sends.length === 0) continue;
-      const isEcho = takesEchoes && isStill && sends.every((it) => nodes.isLasting(it));
-      const kind = this.#isCounted(node, move) ? 'counted' : 'free';
-      lists[isEcho ? 'echo' : kind].push(move);
+      const kind = this.#kindOf(node, move);
+      if (kind !== undefined) lists[kind].push(move);
     }
     attempt.hold();
-    attempt.budget.heldBytes += 150 * all.length;
+    attempt.budget.heldBytes += MOVE_BYTES * all.length;
     return lists;
   }
 
-  /** With time, the clock's advance is counted instead of the timers that it makes due. */
+  /** Returns undefined if the move changes nothing (reduction 2). */
+  #kindOf(node: Node, move: Move): MoveKind | undefined {
+    const { action, sends, outcome } = move;
+    // A restart can also change the history of `linearizable`, because it abandons an open call.
+    const onlySends = move.node === node && !outcome?.calls.length && action.kind !== 'start';
+    if (onlySends && sends.length === 0) return undefined;
+    const isEcho = onlySends && sends.every(({ linkKind }) => linkKind === SET);
+    if (isEcho && this.#parts.takesEchoes) return 'echo';
+    return this.#isCounted(node, move) ? 'counted' : 'free';
+  }
+
+  /**
+   * A crash counts once, at the move that begins it. With deadlines, the jump of time counts
+   * instead of the timers that it makes due.
+   */
   #isCounted({ mode }: Node, { action, node: after }: Move): boolean {
     const { isTimed, countsDuplicates = false } = this.#parts.attempt.model;
     if (mode === 'up' && (action.kind === 'start' || (after?.mode ?? 'up') !== 'up')) return true;
@@ -116,30 +124,19 @@ export class Moves {
   }
 
   *#deliveries(node: Node): Generator<Move> {
-    const { nodes, attempt } = this.#parts;
-    const { inbox, isDown } = node;
-    let first = 0;
-    for (const [at, message] of inbox.entries()) {
-      const { link, from, to: actor } = message;
-      if (inbox[first]?.from !== from) first = at;
-      if (at > first && (link.reorders ? inbox[at - 1] === message : !link.loses)) continue;
-      // A queue loses the messages that this one passes.
-      const start = link.reorders ? at : first;
-      const without = inbox.toSpliced(start, at - start + 1);
+    const { nodes } = this.#parts;
+    for (const { message, without, withCopy } of arrivalsIn(node.inbox)) {
+      const { link, linkKind, to: actor } = message;
       const action = { kind: 'deliver', message, isKept: false } as const;
-      if (isDown) {
-        // A lossy link can lose the message anyway.
-        if (!link.loses)
-          yield { actor, action, node: nodes.of({ ...node, inbox: without }), sends: [] };
+      if (node.isDown) {
+        // The actor misses the message. On a lossy link, that is a loss (reduction 1).
+        if (link.loses) continue;
+        yield { actor, action, node: nodes.of({ ...node, inbox: without }), sends: [] };
         continue;
       }
-      // A free duplicate that can be lost or delayed for ever makes the last delivery unnecessary.
-      const isFree = link.duplicates && !attempt.model.countsDuplicates;
-      if (!isFree || !(link.reorders || link.loses)) {
-        yield* this.#take({ ...node, inbox: without }, message, action);
-      }
+      if (!linkKind.keepsDelivered) yield* this.#take({ ...node, inbox: without }, message, action);
       if (!link.duplicates) continue;
-      const kept = start === at ? node : { ...node, inbox: inbox.toSpliced(start, at - start) };
+      const kept = withCopy === node.inbox ? node : { ...node, inbox: withCopy };
       yield* this.#take(kept, message, { ...action, isKept: true });
     }
   }
@@ -152,6 +149,7 @@ export class Moves {
     }
   }
 
+  /** Returns the timers that can fire next. With deadlines, such a timer must be due. */
   #nextTimers(timers: readonly PendingTimer[]): PendingTimer[] {
     const { isTimed } = this.#parts.attempt.model;
     return timers.filter(({ wait }, index) => {
@@ -160,39 +158,28 @@ export class Moves {
     });
   }
 
-  *#stubRuns(node: Node, before: number): Generator<Move> {
+  /** An invoke takes two moves: its stub runs, and later the machine handles the result. */
+  *#stubRuns(node: Node, memory: number): Generator<Move> {
     const { checks, nodes } = this.#parts;
-    const { local, results, orphans } = node;
-    const { actor } = local;
-    for (const [at, result] of results.entries()) {
-      if (result !== undefined) {
-        const input = { kind: 'settle', at, result } as const;
+    const { local, invokes, orphans } = node;
+    const moveOf = (action: Action, run: Sampled<StubRun>, changes: Partial<NodeParts>): Move => {
+      const { sample, result } = run;
+      const after = nodes.of({ ...node, ...changes });
+      return { actor: local.actor, action, node: after, sample, sends: [], memory: result.memory };
+    };
+    for (const [at, invoke] of invokes.entries()) {
+      if (invoke.kind === 'result') {
+        const input = { kind: 'settle', at, result: invoke } as const;
         yield* this.#take(node, input, input);
         continue;
       }
-      for (const { result: run, sample } of checks.runStub(checks.jobOf(local, at), before)) {
-        const after = nodes.of({ ...node, results: results.with(at, run.result) });
-        yield {
-          actor,
-          action: { kind: 'stub', at },
-          node: after,
-          sample,
-          sends: [],
-          memory: run.memory,
-        };
+      for (const run of checks.runStub(invoke, memory)) {
+        yield moveOf({ kind: 'stub', at }, run, { invokes: invokes.with(at, run.result.result) });
       }
     }
     for (const [at, job] of orphans.entries()) {
-      for (const { result: run, sample } of checks.runStub(job, before)) {
-        const after = nodes.of({ ...node, orphans: orphans.toSpliced(at, 1) });
-        yield {
-          actor,
-          action: { kind: 'orphan', job },
-          node: after,
-          sample,
-          sends: [],
-          memory: run.memory,
-        };
+      for (const run of checks.runStub(job, memory)) {
+        yield moveOf({ kind: 'orphan', job }, run, { orphans: orphans.toSpliced(at, 1) });
       }
     }
   }
@@ -213,12 +200,13 @@ export class Moves {
     else yield* this.#restarts(nodes.afterCrash(node, 'down'));
   }
 
-  /** Otherwise a crash and its restart are one move, and the network loses the missed messages. */
+  /** Otherwise a crash and its restart are one move (reduction 5). */
   #isDowntimeVisible({ local, inbox, mode }: Node): boolean {
     const { attempt, nodes } = this.#parts;
     const { isTimed, readsDown } = attempt.model;
     if (isTimed || readsDown || mode === 'crashing' || nodes.keepsDeadlines(local)) return true;
-    return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ link }) => !link.loses);
+    // The network never loses an actor's messages to itself.
+    return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ from }) => from === local.actor);
   }
 
   /** With `keepDeadlines`, the restart itself handles the timers that have become due. */
@@ -233,6 +221,7 @@ export class Moves {
     for (const { at } of next) yield* this.#restarts(down, [...overdue, at]);
   }
 
+  /** Yields the moves in which the machine handles an input, for each sample of its randomness. */
   *#take(before: NodeParts, input: Input, action: Action): Generator<Move> {
     const { attempt, steps, nodes } = this.#parts;
     const { actor } = before.local;
@@ -245,7 +234,7 @@ export class Moves {
     }
   }
 
-  /** A crash can also strike before any message of the step that the network could not lose. */
+  /** Returns the whole step, and the parts of it that a crash can leave (reduction 6). */
   #stepMoves(actor: number, action: Action, step: Sampled<Outcome>, after?: NodeParts): Move[] {
     const { attempt, nodes } = this.#parts;
     const { result: outcome, sample } = step;
@@ -265,7 +254,7 @@ export class Moves {
   }
 }
 
-/** Keeps the first of the moves that have the same result. `groupOf` keeps moves apart. */
+/** Keeps the first of the moves that have the same result and the same group (reduction 2). */
 function distinct(moves: readonly Move[], groupOf?: (move: Move) => unknown): Move[] {
   const byResult = new Map<string, Move>();
   for (const move of moves) {

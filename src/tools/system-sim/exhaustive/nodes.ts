@@ -1,17 +1,16 @@
 /**
- * A node is one actor's part of a state: its local state, the timing of its timers, the progress of
- * its stubs, and the messages on their way to it. Each distinct node has a number.
- *
- * The inbox follows the faults of each link. With duplicates and reordering it is a set, from which
- * a delivery removes nothing. With reordering alone it is a multiset, and otherwise a queue.
+ * A node is one actor's part of a state; see `state.ts`. This file gives each distinct node a
+ * number, and computes the node after a step, a crash, a new message or a jump of time.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
 import type { Attempt, Sampled } from './attempt.js';
+import { EQUAL_ORPHANS_MAX } from './budget.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { DeadMessages } from './dead-messages.js';
 import { Interned } from './fingerprint.js';
-import type { Local, Message, Outcome, StubResult } from './local-steps.js';
+import { type Message, withMessage } from './links.js';
+import type { Local, Outcome, StubResult } from './local-steps.js';
 
 export interface PendingTimer {
   /** Its position in the local state. */
@@ -22,16 +21,23 @@ export interface PendingTimer {
   readonly wait: Micros;
 }
 
+/** A job, with its input as it was at the start, until its stub has run. Then the result. */
+export type PendingInvoke = Job | StubResult;
+
 export interface NodeParts {
   readonly local: Local;
-  /** A `crashing` actor is about to crash, and its messages no longer leave. `dead` is for ever. */
+  /**
+   * A `crashing` actor is about to crash, and its messages no longer leave. A `down` actor can
+   * restart, and a `dead` one cannot.
+   */
   readonly mode: 'up' | 'crashing' | 'down' | 'dead';
   /** A timer cannot fire before an earlier one in this list that has no longer to wait. */
   readonly timers: readonly PendingTimer[];
-  /** For each invoke, the result of its stub, or undefined if the stub has yet to run. */
-  readonly results: readonly (StubResult | undefined)[];
+  /** In the order of the local state. */
+  readonly invokes: readonly PendingInvoke[];
   /** The abandoned invokes whose stubs may still run. */
   readonly orphans: readonly Job[];
+  /** The messages in flight to the actor; see `links.ts`. */
   readonly inbox: readonly Message[];
 }
 
@@ -57,11 +63,6 @@ export class Nodes {
     this.#dead = dead;
   }
 
-  /** Whether a message stays in the inbox for ever, so that it can arrive any number of times. */
-  isLasting({ link }: Message): boolean {
-    return link.duplicates && link.reorders && !this.#attempt.model.countsDuplicates;
-  }
-
   /** Returns the node with these parts, without dead messages. A `Node` is returned as it is. */
   of(parts: NodeParts | Node): Node {
     if ('id' in parts && this.all[parts.id] === parts) return parts;
@@ -71,19 +72,19 @@ export class Nodes {
     return this.#intern(parts, inbox.filter(isKept));
   }
 
-  #intern({ local, mode, timers, results, orphans }: NodeParts, inbox: readonly Message[]): Node {
+  #intern({ local, mode, timers, invokes, orphans }: NodeParts, inbox: readonly Message[]): Node {
     let key = `${local.id} ${mode}`;
     for (const { at, delay, wait } of timers) key += ` t${at} ${delay} ${wait}`;
-    for (const result of results) key += ` r${result?.id}`;
+    for (const { kind, id } of invokes) key += ` ${kind}${id}`;
     for (const { id } of orphans) key += ` o${id}`;
     for (const { id } of inbox) key += ` ${id}`;
     this.#attempt.budget.spend('node');
     return this.#interned.of(key, (id) => {
       this.#attempt.hold(key + key);
       const isDown = mode === 'down' || mode === 'dead';
-      const isLost = mode !== 'up' && !this.#attempt.rules.actor(local.actor).mayRestart;
-      const flags = { isDown, isLost: isLost || mode === 'dead' };
-      return { id, local, mode, timers, results, orphans, inbox, ...flags, plus: new Map() };
+      const { mayRestart } = this.#attempt.rules.actor(local.actor);
+      const isLost = mode === 'dead' || (mode !== 'up' && !mayRestart);
+      return { id, local, mode, timers, invokes, orphans, inbox, isDown, isLost, plus: new Map() };
     });
   }
 
@@ -92,7 +93,7 @@ export class Nodes {
     let sum = node.plus.get(message);
     if (sum === undefined) {
       const isDropped = node.mode === 'dead' || this.#dead?.drops(node.local, message);
-      const inbox = isDropped ? node.inbox : this.#withMessage(node.inbox, message);
+      const inbox = isDropped ? node.inbox : withMessage(node.inbox, message);
       sum = inbox === node.inbox ? node : this.#intern(node, inbox);
       node.plus.set(message, sum);
     }
@@ -100,9 +101,30 @@ export class Nodes {
   }
 
   /** Returns the parts after a step. Undefined `before` is the actor's first step. */
-  afterStep(before: NodeParts | undefined, { result, sample }: Sampled<Outcome>): NodeParts {
+  afterStep(before: NodeParts | undefined, step: Sampled<Outcome>): NodeParts {
+    const { result } = step;
     const local = result.local as Local;
+    const { invokes = [], orphans = [], inbox = [] } = before ?? {};
     if (before !== undefined) this.#dead?.noteMove(before.local, local);
+    const abandoned = invokes.filter((_, at) => !result.invokes.includes(at));
+    return {
+      local,
+      mode: before?.mode === 'crashing' ? 'crashing' : 'up',
+      timers: this.#timersAfter(before, step),
+      invokes: result.invokes.map((was, at) => invokes[was] ?? this.#checks.jobOf(local, at)),
+      orphans: this.#orphansWith(orphans, abandoned),
+      inbox,
+    };
+  }
+
+  /**
+   * With deadlines, the timers are sorted by them. Without, the search does not know how long the
+   * older timers have run, so they stay in front of the new ones.
+   */
+  #timersAfter(
+    before: NodeParts | undefined,
+    { result, sample }: Sampled<Outcome>,
+  ): PendingTimer[] {
     const kept = (before?.timers ?? []).flatMap((timer) => {
       const at = result.timers.findIndex(({ was }) => was === timer.at);
       return at < 0 ? [] : { ...timer, at };
@@ -114,29 +136,21 @@ export class Nodes {
       return was >= 0 || micros >= DELAY_MICROS_MAX ? [] : { at, delay, wait: delay };
     });
     // A restart without `keepDeadlines` sets all timers at once.
-    const isOneMoment = isTimed || (before?.mode === 'down' && !this.keepsDeadlines(local));
-    const isKept = (at: number): boolean => result.invokes.includes(at);
-    return {
-      local,
-      mode: before?.mode === 'crashing' ? 'crashing' : 'up',
-      timers: isOneMoment ? byWait([...kept, ...added]) : [...kept, ...byWait(added)],
-      results: result.invokes.map((was) => before?.results[was]),
-      orphans: before === undefined ? [] : this.#orphansOf(before, isKept),
-      inbox: before?.inbox ?? [],
-    };
+    const isOneMoment = isTimed || (before?.mode === 'down' && !this.keepsDeadlines(before.local));
+    return isOneMoment ? byWait([...kept, ...added]) : [...kept, ...byWait(added)];
   }
 
-  /** Returns the parts after a crash. */
+  /** A crash abandons all invokes. The timers of a persistent actor wait for its restart. */
   afterCrash(before: NodeParts, mode: 'down' | 'dead'): NodeParts {
     const { local, inbox } = before;
     const isStored = mode === 'down' && this.#attempt.specs[local.actor]?.persist === true;
     const unset = before.timers.map((timer) => ({ ...timer, wait: timer.delay }));
     const timers = this.keepsDeadlines(local) ? before.timers : unset.sort((a, b) => a.at - b.at);
-    const orphans = this.#orphansOf(before, () => false);
-    return { local, mode, timers: isStored ? timers : [], results: [], orphans, inbox };
+    const orphans = this.#orphansWith(before.orphans, before.invokes);
+    return { local, mode, timers: isStored ? timers : [], invokes: [], orphans, inbox };
   }
 
-  /** Returns the node after some time. A message that cannot be late is lost meanwhile. */
+  /** Returns the node after some time. A message or an orphan that cannot be late is lost. */
   afterTime(node: Node, micros: Micros): Node {
     const isRunning = !node.isDown || this.keepsDeadlines(node.local);
     const timers = node.timers.map((it) => ({ ...it, wait: Math.max(0, it.wait - micros) }));
@@ -153,24 +167,15 @@ export class Nodes {
     return this.#attempt.specs[actor]?.keepDeadlines === true;
   }
 
-  #orphansOf({ local, results, orphans }: NodeParts, isKept: (at: number) => boolean): Job[] {
-    const abandoned = results.flatMap((result, at) => {
-      return result === undefined && !isKept(at) ? this.#checks.jobOf(local, at) : [];
-    });
-    return [...orphans, ...abandoned.filter((it) => it.usesMemory)].sort((a, b) => a.id - b.id);
-  }
-
-  /** The inbox is sorted by sender. Only a queue keeps its messages in the order of sending. */
-  #withMessage(inbox: readonly Message[], message: Message): readonly Message[] {
-    const { from, id, link } = message;
-    const isLater = (it: Message) =>
-      it.from > from || (it.from === from && link.reorders && it.id > id);
-    const later = inbox.findIndex(isLater);
-    const at = later < 0 ? inbox.length : later;
-    // Two equal neighbors in a queue can do nothing that losses and duplicates of one cannot.
-    const isFree = link.duplicates && !this.#attempt.model.countsDuplicates;
-    const isRedundant = inbox[at - 1] === message && isFree && (link.reorders || link.loses);
-    return isRedundant ? inbox : inbox.toSpliced(at, 0, message);
+  /** Adds the jobs of abandoned invokes, if they can still matter (reduction 7). */
+  #orphansWith(orphans: readonly Job[], abandoned: readonly PendingInvoke[]): Job[] {
+    const all = [...orphans];
+    for (const job of abandoned) {
+      if (job.kind !== 'job' || !job.usesMemory) continue;
+      if (all.filter((it) => it === job).length < EQUAL_ORPHANS_MAX) all.push(job);
+      else this.#attempt.hasLimitedOrphans = true;
+    }
+    return all.sort((a, b) => a.id - b.id);
   }
 }
 

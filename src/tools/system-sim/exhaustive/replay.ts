@@ -21,6 +21,7 @@ import { eventName, messageText } from '../words.js';
 import { FaultRules, type LinkRules, MESSAGE_MICROS_MAX } from './fault-rules.js';
 import { HeldActor } from './held-actor.js';
 import { type PathMove, REFUSALS } from './path.js';
+import { DAY_MICROS, JUMP_MICROS } from './state.js';
 
 /** A timer, a message or a stub that is later than this gets a row in the story. */
 const LATE_MICROS = 20_000;
@@ -93,7 +94,11 @@ class Replay {
       this.simulated.linearizability?.check();
       return true;
     }
-    sim.after(Math.max(0, move.at - sim.now), () => {
+    const micros = Math.max(0, move.at - sim.now);
+    sim.after(micros, () => {
+      // The column of milliseconds is hard to read at this size.
+      if (micros >= JUMP_MICROS.long)
+        sim.narrate('', `${Math.floor(micros / DAY_MICROS)} days pass`);
       this.#checkLateness();
       if (sim.violations.length === 0) this.#play(move);
     });

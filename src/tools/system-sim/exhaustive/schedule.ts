@@ -8,10 +8,11 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Micros } from '../../../../actors/ports.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
-import type { Local, Message, Outcome } from './local-steps.js';
+import type { Message } from './links.js';
+import type { Local, Outcome } from './local-steps.js';
 import type { Action, Move } from './moves.js';
 import type { PathMove } from './path.js';
-import { CHECK_AGAIN, type TraceEntry } from './transitions.js';
+import { CHECK_AGAIN, type TraceEntry } from './state.js';
 
 /** If the timers allow it, the moves are this far apart, as a real message would take. */
 const PACE_MICROS = 1000;
@@ -200,8 +201,10 @@ export class Schedule {
     own.timers = timers.map(({ was, micros }) => own.timers[was] ?? { setBy: index, micros });
     own.orphans.push(...tasks.filter(({ hasRun }, at) => !hasRun && !invokes.includes(at)));
     own.tasks = invokes.map((was, at) => {
-      const job = this.#checks.jobOf(local, at);
-      return tasks[was] ?? { job, number: own.taskCount++, askedBy: index };
+      const task = tasks[was];
+      return (
+        task ?? { job: this.#checks.jobOf(local, at), number: own.taskCount++, askedBy: index }
+      );
     });
   }
 

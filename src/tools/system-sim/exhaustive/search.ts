@@ -13,14 +13,8 @@ import type { Histories } from './histories.js';
 import type { Move, MoveParts } from './moves.js';
 import type { Node } from './nodes.js';
 import { RowTable } from './row-table.js';
-import {
-  type Check,
-  emptyState,
-  type State,
-  type TraceEntry,
-  type Transition,
-  Transitions,
-} from './transitions.js';
+import { type Check, emptyState, type State, type TraceEntry, type Transition } from './state.js';
+import { Transitions } from './transitions.js';
 
 /** The guesses about dead messages are audited at this many states, and at each doubling. */
 const FIRST_AUDIT_STATES = 256;
@@ -41,7 +35,7 @@ export interface SearchListener {
   onCandidate(candidate: Candidate): void;
   /** All runs with up to `bound` counted moves have been visited. */
   onLevel(bound: number, states: number): void;
-  onProgress(states: number): void;
+  onProgress(): void;
 }
 
 /** `guess` means that a reduction has guessed wrongly, so the search must start again. */
@@ -51,6 +45,8 @@ export type SearchEnd = 'finished' | 'stopped' | 'memory' | 'guess';
 type Layer = readonly [start: number, end: number];
 
 export class Search {
+  /** Whether any visited state follows a long jump of time. */
+  hasLongJump = false;
   readonly #parts: MoveParts;
   readonly #dead: DeadMessages | undefined;
   readonly #listener: SearchListener;
@@ -60,7 +56,7 @@ export class Search {
   readonly #states: RowTable;
   readonly #firsts: (readonly Move[])[] = [];
   readonly #row: Int32Array;
-  /** A row holds the number of its time, because a time does not fit into a cell. */
+  /** A time does not fit into a cell, so a row holds its number, negated after a long jump. */
   readonly #times: Micros[] = [0];
   readonly #timeIds = new Map<Micros, number>([[0, 0]]);
   readonly #from = emptyState();
@@ -140,13 +136,15 @@ export class Search {
     }
     if (failed !== undefined || !this.#states.add(this.#rowOf(this.#to), parent)) return;
     attempt.budget.spend('state');
-    if (!listener.triesRecovery || this.#calmRuns.recovers(this.#to)) return;
+    this.hasLongJump ||= this.#to.hasLongJump;
+    if (!listener.triesRecovery || this.#to.hasLongJump) return;
+    if (this.#calmRuns.recovers(this.#to)) return;
     listener.onCandidate({ check: 'eventually', trace: () => this.#traceTo(parent, last) });
   }
 
   #endNow(): SearchEnd | undefined {
     const { attempt, checks } = this.#parts;
-    if (++this.#expanded % PROGRESS_STATES === 0) this.#listener.onProgress(this.states);
+    if (++this.#expanded % PROGRESS_STATES === 0) this.#listener.onProgress();
     if (this.#listener.isStopped) return 'stopped';
     const tables = this.#states.bytes + this.#calmRuns.bytes + checks.bytes;
     return attempt.budget.heldBytes + tables > HELD_BYTES_MAX ? 'memory' : undefined;
@@ -184,12 +182,13 @@ export class Search {
     return trace;
   }
 
-  #rowOf({ nodes, memory, history, now }: State): Int32Array {
+  #rowOf({ nodes, memory, history, now, hasLongJump }: State): Int32Array {
     const row = this.#row;
     for (let at = 0; at < nodes.length; at++) row[at] = (nodes[at] as Node).id;
     row[nodes.length] = memory;
     row[nodes.length + 1] = history;
-    row[nodes.length + 2] = now && getOrAdd(this.#timeIds, now, () => this.#times.push(now) - 1);
+    const time = now && getOrAdd(this.#timeIds, now, () => this.#times.push(now) - 1);
+    row[nodes.length + 2] = hasLongJump ? -time : time;
     return row;
   }
 
@@ -201,7 +200,9 @@ export class Search {
     for (let at = 0; at < count; at++) state.nodes[at] = all[row[at] as number] as Node;
     state.memory = row[count] as number;
     state.history = row[count + 1] as number;
-    state.now = this.#times[row[count + 2] as number] as Micros;
+    const time = row[count + 2] as number;
+    state.now = this.#times[Math.abs(time)] as Micros;
+    state.hasLongJump = time < 0;
     return state;
   }
 }

@@ -1,43 +1,21 @@
-/** Makes the moves of a whole system, and runs the checks after each. */
+/** Applies moves and jumps of time to a whole state, and runs the checks. See `state.ts`. */
 import type { Micros } from '../../../../actors/ports.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
 import { FAILED } from './check-results.js';
 import type { Histories } from './histories.js';
 import { type Move, type MoveKind, type MoveParts, Moves } from './moves.js';
 import type { Node } from './nodes.js';
-
-/** If the code reads the clock, time can also pass by this much, without any timer. */
-const IDLE_MICROS = 60_000_000;
+import {
+  CHECK_AGAIN,
+  type Check,
+  JUMP_MICROS,
+  type State,
+  type TraceEntry,
+  type Transition,
+} from './state.js';
 
 /** Stateless replies can answer each other for ever. This many new ones suggest that. */
 const ECHOES_MAX = 300;
-
-/**
- * The simulator runs the invariant after steps, and not after a crash or when time passes. Any idle
- * step can run it, though. This transition stands for such a step.
- */
-export const CHECK_AGAIN = 0;
-
-export type Check = 'invariant' | 'exception' | 'linearizable' | 'eventually';
-
-export interface State {
-  readonly nodes: Node[];
-  memory: number;
-  history: number;
-  /** Always 0, unless the code reads the clock. */
-  now: Micros;
-}
-
-/** A move of one actor, or the time that passes for all of them. */
-export type Transition = Move | Micros;
-
-export interface TraceEntry {
-  readonly transition: Transition;
-  readonly isEcho?: boolean;
-}
-
-export function emptyState(): State {
-  return { nodes: [], memory: 0, history: 0, now: 0 };
-}
 
 export class Transitions {
   readonly #parts: MoveParts;
@@ -50,7 +28,7 @@ export class Transitions {
     this.#moves = new Moves(parts);
   }
 
-  /** Yields each combination of the actors' first steps. */
+  /** Yields each combination of the actors' first steps in which at most one actor is lost. */
   *firstMoves(): Generator<readonly Move[]> {
     const { attempt } = this.#parts;
     attempt.now = 0;
@@ -68,7 +46,7 @@ export class Transitions {
 
   /** Writes the first state to `to`. Returns the check that has failed, if any. */
   begin(moves: readonly Move[], to: State, trace?: TraceEntry[]): Check | undefined {
-    Object.assign(to, { memory: 0, history: 0, now: 0 });
+    Object.assign(to, { memory: 0, history: 0, now: 0, hasLongJump: false });
     this.#parts.attempt.now = 0;
     trace?.push(...moves.map((transition) => ({ transition })));
     for (const { actor, node } of moves) {
@@ -91,22 +69,21 @@ export class Transitions {
         if (lost < 0 || lost === move.actor || !move.node?.isLost) list.push(move);
       }
     }
-    if (kind === 'counted' && attempt.model.isTimed) list.push(...this.#waitsOf(state));
+    if (kind === 'counted' && attempt.model.isTimed) list.push(...this.#jumpsOf(state));
   }
 
   /** Writes the next state to `to`. Returns the check that has failed, if any. */
   apply(from: State, transition: Transition, to: State, trace?: TraceEntry[]): Check | undefined {
-    const { attempt, nodes } = this.#parts;
     trace?.push({ transition });
+    for (let at = 0; at < from.nodes.length; at++) to.nodes[at] = from.nodes[at] as Node;
     to.memory = from.memory;
     to.history = from.history;
     to.now = from.now;
-    if (typeof transition === 'number' && attempt.model.readsClock) to.now += transition;
-    attempt.now = to.now;
-    for (let at = 0; at < from.nodes.length; at++) to.nodes[at] = from.nodes[at] as Node;
+    to.hasLongJump = from.hasLongJump;
+    this.#parts.attempt.now = to.now;
     if (transition === CHECK_AGAIN) return this.#checkInvariant(to);
     if (typeof transition === 'number') {
-      for (const [at, it] of from.nodes.entries()) to.nodes[at] = nodes.afterTime(it, transition);
+      this.#passTime(transition, to);
       return this.#takeEchoes(undefined, to, trace);
     }
     const { actor, node, memory = from.memory } = transition;
@@ -114,13 +91,28 @@ export class Transitions {
     to.nodes[actor] = node;
     to.memory = memory;
     if (!this.#perform(transition, to)) return 'linearizable';
-    const hasNews =
-      memory !== from.memory || this.#showsNews(from.nodes[actor] as Node, transition);
-    return (hasNews ? this.#checkInvariant(to) : undefined) ?? this.#takeEchoes(from, to, trace);
+    const needsCheck =
+      memory !== from.memory || this.#needsCheck(from.nodes[actor] as Node, transition);
+    return (needsCheck ? this.#checkInvariant(to) : undefined) ?? this.#takeEchoes(from, to, trace);
   }
 
-  /** Whether the simulator runs the invariant after the move, and may get a new result. */
-  #showsNews({ local }: Node, { action, node, actor }: Move): boolean {
+  /** Unless the code reads the clock, only the timers record that time has passed. */
+  #passTime(micros: Micros, state: State): void {
+    const { attempt, nodes } = this.#parts;
+    if (attempt.model.readsClock) {
+      state.now += micros;
+      state.hasLongJump ||= micros === JUMP_MICROS.long;
+      attempt.now = state.now;
+    }
+    for (const [at, node] of state.nodes.entries()) state.nodes[at] = nodes.afterTime(node, micros);
+  }
+
+  /**
+   * Whether the simulator runs the invariant after the move, and may get a new result. With equal
+   * snapshots, only `isDown` or the clock can change that result. The simulator checks after each
+   * step of an actor without `persist`, and after each write of a persistent one.
+   */
+  #needsCheck({ local }: Node, { action, node, actor }: Move): boolean {
     const { model, specs } = this.#parts.attempt;
     if (local.view !== node?.local.view) return true;
     if (!model.readsDown && !model.readsClock) return false;
@@ -130,7 +122,10 @@ export class Transitions {
     return specs[actor]?.persist ? local !== node.local : takesStep;
   }
 
-  /** A timer that is due, and cannot be late, fires first. */
+  /**
+   * Only `isDown` or the clock can change the invariant's result between two steps. A timer that is
+   * due, and cannot be late, fires before such a check.
+   */
   #mayCheckAgain({ nodes }: State): boolean {
     const { model, rules } = this.#parts.attempt;
     if (!model.readsClock) return model.readsDown === true;
@@ -154,11 +149,15 @@ export class Transitions {
     return state.memory === FAILED ? 'invariant' : undefined;
   }
 
-  /** The nodes that are as in `from` have already sent their echoes. */
+  /**
+   * Makes all echoes, until none adds a message (reduction 3). The nodes that are as in `from` have
+   * already made theirs. An echo changes nothing that a check sees, so no check can fail.
+   */
   #takeEchoes(from: State | undefined, to: State, trace?: TraceEntry[]): undefined {
     const { nodes, takesEchoes, attempt } = this.#parts;
-    for (let hasNews = takesEchoes, count = 0; hasNews; ) {
-      hasNews = false;
+    let added = 0;
+    for (let needsPass = takesEchoes; needsPass; ) {
+      needsPass = false;
       for (let actor = 0; actor < to.nodes.length; actor++) {
         const node = to.nodes[actor] as Node;
         if (node === from?.nodes[actor]) continue;
@@ -169,9 +168,10 @@ export class Transitions {
             const before = to.nodes[message.to] as Node;
             const after = nodes.plus(before, message);
             if (after === before) continue;
-            if (++count > ECHOES_MAX) return void attempt.need({ hasEndlessEchoes: true });
+            if (++added > ECHOES_MAX) return void attempt.need({ hasEndlessEchoes: true });
             to.nodes[message.to] = after;
-            hasNews ||= message.to <= actor;
+            // This pass has yet to visit the later actors.
+            needsPass ||= message.to <= actor;
             if (trace && trace.at(-1)?.transition !== move) {
               trace.push({ transition: move, isEcho: true });
             }
@@ -181,20 +181,28 @@ export class Transitions {
     }
   }
 
-  /** Time can pass up to each deadline, as long as nothing is late that `faults` keep timely. */
-  #waitsOf({ nodes }: State): Micros[] {
-    const { attempt } = this.#parts;
-    const waits = new Set<Micros>(attempt.model.readsClock ? [IDLE_MICROS] : []);
-    let waitMax = Number.POSITIVE_INFINITY;
-    for (const { local, mode, isDown, timers, results, inbox } of nodes) {
-      if (isDown && !this.#parts.nodes.keepsDeadlines(local)) continue;
-      for (const { wait } of timers) waits.add(wait);
-      if (isDown) continue;
-      if (inbox.some(({ link }) => link.isTimely && !link.loses)) return [];
-      if (!attempt.rules.actor(local.actor).isTimely) continue;
-      if (mode === 'crashing' || results.length > 0) return [];
-      waitMax = Math.min(waitMax, ...timers.map(({ wait }) => wait));
+  /** Lists the amounts by which time can pass: up to each deadline, and by `JUMP_MICROS`. */
+  #jumpsOf(state: State): Micros[] {
+    const { attempt, nodes } = this.#parts;
+    const jumps = new Set<Micros>();
+    if (attempt.model.readsClock) {
+      jumps.add(JUMP_MICROS.short);
+      // The simulator's time ends at the longest delay.
+      if (state.now + JUMP_MICROS.long < DELAY_MICROS_MAX) jumps.add(JUMP_MICROS.long);
     }
-    return [...waits].filter((it) => it > 0 && it <= waitMax).sort((a, b) => a - b);
+    for (const { local, isDown, timers } of state.nodes) {
+      if (!isDown || nodes.keepsDeadlines(local)) for (const { wait } of timers) jumps.add(wait);
+    }
+    const jumpMax = Math.min(...state.nodes.map((node) => this.#jumpMaxOf(node)));
+    return [...jumps].filter((it) => it > 0 && it <= jumpMax).sort((a, b) => a - b);
+  }
+
+  /** How much time can pass before a part of the node is later than `faults` allow. */
+  #jumpMaxOf({ local, mode, isDown, timers, invokes, inbox }: Node): Micros {
+    if (isDown) return Infinity;
+    if (inbox.some(({ link }) => link.isTimely && !link.loses)) return 0;
+    if (!this.#parts.attempt.rules.actor(local.actor).isTimely) return Infinity;
+    if (mode === 'crashing' || invokes.length > 0) return 0;
+    return Math.min(...timers.map(({ wait }) => wait));
   }
 }

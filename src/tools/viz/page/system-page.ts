@@ -9,13 +9,14 @@ import { loadSimulated } from '../../system-sim/clock.js';
 import { FAILURE_PAGE, type SystemSearch } from '../model/build-status.js';
 import type { Setup } from '../model/player.js';
 import { loadSystem, SYSTEM, scenarioOf } from '../model/scenarios.js';
-import { type Bundle, runBundle } from '../play/bundle.js';
+import { type Bundle, type BundledFile, runBundle } from '../play/bundle.js';
 import { standInUses } from '../play/stand-in.js';
 import { StandInHost } from '../play/stand-in-host.js';
 import { byId, h, setText } from './dom.js';
 import type { SearchReport } from './search-bar.js';
 
 const PACKAGE = 'conclave/system';
+const NODE_CRYPTO = /^(node:)?crypto$/;
 const CHECK_MS = 250;
 
 class SystemHost extends StandInHost {
@@ -23,6 +24,22 @@ class SystemHost extends StandInHost {
     if (id === 'conclave/checker') return { ...checker };
     if (id !== PACKAGE) return super.provide(id);
     return { ...define, ...peers };
+  }
+
+  /** The browser has a part of `node:crypto`, so only the rest is a stand-in. */
+  override replace(importer: BundledFile, id: string, error: unknown, exports: unknown): object {
+    const standIn = super.replace(importer, id, error, exports);
+    if (!NODE_CRYPTO.test(id)) return standIn;
+    const module: object = new Proxy(standIn, {
+      get: (_, key) => Reflect.get(Object.hasOwn(known, key) ? known : standIn, key),
+    });
+    const known = {
+      default: module,
+      webcrypto: crypto,
+      randomUUID: () => crypto.randomUUID(),
+      getRandomValues: (array: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(array),
+    };
+    return module;
   }
 }
 

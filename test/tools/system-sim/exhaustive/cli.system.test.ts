@@ -91,7 +91,7 @@ test('exhaustive: without the seeds, an unmet goal fails, and so does a skipped 
   t.match(await sim('--exhaustive'), { code: 1, stdout });
   const family = `${IMPORTS} export default defineSystem({ families: { f: { machine: createMachine({}) } } });`;
   const skipped = simOf(t, family);
-  const line = /0 failures.*\nExhaustive: skipped, because the system has a family \('f'\).\n$/;
+  const line = /0 failures.*\nExhaustive: skipped, because the system has a family \('f'\)\./s;
   t.match(await skipped.sim(), { code: 0, stdout: line });
   t.match(await skipped.sim('--exhaustive'), { code: 2, stderr: /family.*without --exhaustive/ });
 });

@@ -1,0 +1,96 @@
+/**
+ * The model of the exhaustive search. The verdict "complete" rests on the arguments in this file.
+ *
+ * ## States
+ *
+ * A state has a node for each actor, the `memory` of the checks and stubs, the history of
+ * `linearizable`, and the time. A node (`nodes.ts`) has all that belongs to one actor: its local
+ * state (`local-steps.ts`), whether it is up, its timers and invokes, and the messages in flight to
+ * it (`links.ts`). Equal parts are one object with a number, so a state is a row of integers.
+ *
+ * ## Moves
+ *
+ * A move (`moves.ts`) is one thing that one actor does: it receives a message, fires a timer, runs
+ * a stub, handles a stub's result, crashes or restarts. The move depends only on the actor's node,
+ * the memory and the time. It replaces that node, and may add messages to any node. A transition
+ * (`transitions.ts`) applies a move or lets time pass, and then runs the checks.
+ *
+ * ## Reductions
+ *
+ * The checks see only the snapshots, the memory, the calls, `isDown` and the time. A reduction
+ * loses no violation if each run that it omits shows the checks the same as a run that it keeps.
+ * `test/tools/system-sim/exhaustive/comparison.ts` tests that against a search without any of them.
+ *
+ * 1. A loss is not a move. No check sees the messages in flight, so a message that never arrives
+ *    is as good as a lost one. Where it would block a queue, a later arrival removes it.
+ * 2. A move that changes nothing is skipped, and of two moves with one result only the first is
+ *    made. Both lead to a state that the search visits anyway.
+ * 3. An echo is a move that only adds messages to links of the kind `SET`. The search makes it at
+ *    once, and skips the state before it. The new messages block nothing and need not arrive, so
+ *    the state after the echo allows every run that the state before it allows.
+ * 4. A message on a link with `reorder` is dropped if it does nothing in the receiver's local
+ *    state. That is a guess. `dead-messages.ts` tests it against every later local state of the
+ *    receiver before the search reports a bound, and starts again if the message was needed.
+ * 5. A crash and its restart are one move, unless the downtime can be seen: by `isDown`, by a
+ *    deadline, or by a missed message that the network could not have lost. Otherwise a down actor
+ *    behaves like an actor that is up, but makes no move and loses its messages.
+ * 6. A crash cuts a step's messages short only before a message that the network could not lose.
+ *    Any other cut equals a crash after the step, and the loss of the last messages.
+ * 7. An abandoned invoke is forgotten if its stub does not read the memory. The machine ignores the
+ *    result, so the stub has no other way to change a state.
+ * 8. Time is left out, so a timer may fire at any moment. That only adds runs. If the simulator
+ *    refuses a finding for its timing, the search starts again with deadlines.
+ * 9. A check runs once for each combination of the fields that it reads (`check-memo.ts`), and two
+ *    memories that differ only in the order of a map or a set are one until the code iterates.
+ *
+ * ## Omissions
+ *
+ * These can lose a violation, so each one rules out "complete", and the verdict names it:
+ *
+ * - A random number takes three values (`samples.ts`), and an id takes one.
+ * - A random number, an id or a time that the module reads while it loads takes one value.
+ * - With deadlines, time passes only in jumps, and messages take no time.
+ * - A node keeps at most `EQUAL_ORPHANS_MAX` equal abandoned invokes (`budget.ts`).
+ * - The budget can end. Only the runs up to the last finished bound then count (`search.ts`).
+ */
+import type { Micros } from '../../../../actors/ports.js';
+import type { Move } from './moves.js';
+import type { Node } from './nodes.js';
+
+export const DAY_MICROS = 86_400_000_000;
+/**
+ * A deadline that the code compares with the clock has no timer. So if the code reads the clock,
+ * time can also pass by these amounts. The long jump passes a deadline of up to a year.
+ */
+export const JUMP_MICROS = { short: 60_000_000, long: 400 * DAY_MICROS };
+
+export interface State {
+  readonly nodes: Node[];
+  /** The numbers of a memory in `CheckResults`, and of a history in `Histories`. */
+  memory: number;
+  history: number;
+  /** Always 0, unless the code reads the clock. */
+  now: Micros;
+  /** A correct system may give up after a long jump, so `eventually` is not tried from then on. */
+  hasLongJump: boolean;
+}
+
+/** A move of one actor, the time that passes for all of them, or `CHECK_AGAIN`. */
+export type Transition = Move | Micros;
+
+/**
+ * The simulator runs the invariant after steps, and not after a crash or when time passes. Any idle
+ * step can run it, though. This transition stands for such a step.
+ */
+export const CHECK_AGAIN = 0;
+
+export interface TraceEntry {
+  readonly transition: Transition;
+  readonly isEcho?: boolean;
+}
+
+export type Check = 'invariant' | 'exception' | 'linearizable' | 'eventually';
+
+export function emptyState(): State {
+  return { nodes: [], memory: 0, history: 0, now: 0, hasLongJump: false };
+}

@@ -1,0 +1,85 @@
+/** The call of a stub for one invoke. The seeds and the exhaustive search both use it. */
+import { copyData } from '../../../actors/copy-data.js';
+import type { Address } from '../../../actors/ports.js';
+import type { Prng } from '../../runtime/random/prng.js';
+import type { CallbackTools, SystemDefinition, SystemStub } from '../../services/system/define.js';
+import type { Outcome } from '../../services/system/host.js';
+import type { Invoke } from '../../services/system/records.js';
+
+/** The parts of a run that a stub can use. `memory` is read only if the stub reads it. */
+export interface StubWorld {
+  readonly memory: unknown;
+  readonly random: Pick<Prng, 'uint32'>;
+}
+
+export function stubNameOf(
+  { stubs = {} }: SystemDefinition,
+  { id, src }: Omit<Invoke, 'input'>,
+): string | undefined {
+  return [id, src].find((name) => Object.hasOwn(stubs, name));
+}
+
+export class StubCall {
+  /** The stub's key in `stubs`. */
+  readonly name: string;
+  /** Set if the stub has broken the rules for stubs. An exception would pass for a rejection. */
+  misuse: string | undefined;
+  readonly #stub: SystemStub;
+  readonly #actor: Address;
+  readonly #invoke: Invoke;
+
+  /** Call this when the invoke starts. Real I/O reads its input at once, but a stub runs later. */
+  constructor(system: SystemDefinition, actor: Address, invoke: Invoke) {
+    this.name = stubNameOf(system, invoke) as string;
+    this.#stub = system.stubs?.[this.name] as SystemStub;
+    this.#actor = actor;
+    this.#invoke = { ...invoke, input: copyData(invoke.input) };
+  }
+
+  /** Runs the stub of a promise, and returns a copy of its result. */
+  runPromise(world: StubWorld): unknown {
+    const refuse = (): void => {
+      const rule = 'so its stub can only return a result, or throw';
+      this.misuse ??= `'${this.#invoke.src}' is a promise, ${rule}`;
+    };
+    const tools = { sendBack: refuse, receive: refuse, after: refuse, next: refuse };
+    return copyData(this.run(world, { ...tools, complete: refuse }));
+  }
+
+  /** The exhaustive search runs one call many times, so each run gets its own input. */
+  run(world: StubWorld, tools: CallbackTools): unknown {
+    const output = this.#stub.call(undefined, {
+      actor: this.#actor,
+      get memory(): unknown {
+        return world.memory;
+      },
+      random: () => world.random.uint32() / 2 ** 32,
+      input: copyData(this.#invoke.input),
+      ...tools,
+    });
+    if (output instanceof Promise) {
+      output.catch(() => {});
+      this.misuse ??= `the stub of '${this.#invoke.src}' is async; return its result directly`;
+    }
+    return output;
+  }
+}
+
+/** Runs a part of a stub. An exception becomes the error of the invoke. */
+export function outcomeOf(work: () => unknown): Outcome {
+  try {
+    return { output: work() };
+  } catch (error) {
+    return { error: withCopiedFields(error) };
+  }
+}
+
+/** An error keeps its identity, so its own fields are replaced by copies. */
+function withCopiedFields(error: unknown): unknown {
+  if (!(error instanceof Error)) return copyData(error);
+  for (const key of [...Object.keys(error), 'cause']) {
+    const { value } = Object.getOwnPropertyDescriptor(error, key) ?? {};
+    if (typeof value === 'object') Reflect.set(error, key, copyData(value));
+  }
+  return error;
+}
