@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 /** Builds the XState machines and the system of a blueprint. */
-import type { SystemDefinition } from '../../../../src/services/system/define.js';
+import type { SystemCheck, SystemDefinition } from '../../../../src/services/system/define.js';
 import { defineSystem, peer, sender } from '../../../../src/services/system/index.js';
 import { NONE, x } from '../runs.js';
 import {
@@ -8,6 +8,7 @@ import {
   type Blueprint,
   type BlueprintMemory,
   COUNT_MAX,
+  firstMemory,
   type Rule,
   type SendPlan,
   type StatePlan,
@@ -16,17 +17,45 @@ import {
 } from './blueprint.js';
 
 const DELAYED_ID = 'delayed';
+const DAY_MS = 86_400_000;
+/** Each actor reads the clock in one of these ways. */
+const CLOCKS = [
+  () => Date.now(),
+  () => performance.now(),
+  () => Date.parse(new Date().toISOString()),
+];
+
+/** What the rules of one machine have in common. */
+interface Style {
+  readonly isInPlace: boolean;
+  now(): number;
+}
 
 /** The invariant holds in each situation for which `isAllowed` returns true. */
 export function blueprintSystem(
   blueprint: Blueprint,
   isAllowed: (situation: string) => boolean,
 ): SystemDefinition {
-  const actors = blueprint.actors.map((plan) => {
+  const { feature } = blueprint;
+  const actors = blueprint.actors.map((plan, at) => {
     const { name, persist = false, keepDeadlines = false } = plan;
-    return [name, { machine: machineOf(plan), persist, keepDeadlines }];
+    const now = feature === 'clock' ? (CLOCKS[at] as () => number) : () => 0;
+    const machine = machineOf(plan, { isInPlace: feature === 'inPlace', now });
+    return [name, { machine, persist, keepDeadlines }];
   });
-  const invariant = (snapshots: any, { memory, isDown }: any): boolean => {
+  const config: any = {
+    actors: Object.fromEntries(actors),
+    faults: { ...NONE, ...blueprint.faults },
+    memory: firstMemory,
+    stubs: { work },
+    invariant: checkOf(blueprint, isAllowed),
+  };
+  return defineSystem(config);
+}
+
+/** Turns a test of a situation into a check of the system. */
+export function checkOf(blueprint: Blueprint, test: (situation: string) => boolean): SystemCheck {
+  return (snapshots: any, { memory, isDown }: any): boolean => {
     const views = blueprint.actors.map(({ name }) => ({
       state: Number(snapshots[name].value.slice(1)),
       get count(): number {
@@ -36,64 +65,78 @@ export function blueprintSystem(
         return isDown(name);
       },
     }));
-    return isAllowed(situationOf(blueprint, views, memory));
+    return test(situationOf(blueprint, views, memory));
   };
-  const config: any = {
-    actors: Object.fromEntries(actors),
-    faults: { ...NONE, ...blueprint.faults },
-    memory: (): BlueprintMemory => ({ stubRuns: 0, hasNoted: false }),
-    stubs: { work },
-    invariant,
-  };
-  return defineSystem(config);
 }
 
-function work({ memory }: { memory: BlueprintMemory }): void {
+function work({ memory, input }: { memory: BlueprintMemory; input?: { count: number } }): void {
+  memory.input = input?.count ?? 0;
   memory.stubRuns = Math.min(COUNT_MAX, memory.stubRuns + 1);
   if (memory.stubRuns > 1) throw new Error('the work was already done');
 }
 
-function machineOf({ name, firstSends = [], states }: ActorPlan): unknown {
+function machineOf({ name, firstSends = [], states }: ActorPlan, style: Style): unknown {
   return x.setup({ actors: { work: x.fromPromise(async () => {}) } }).createMachine({
     id: name,
-    context: { count: 0 },
+    context: () => ({ count: 0, since: style.now(), calls: 0, isWriting: false }),
     entry: firstSends.map((it) => sendAction(it)),
     initial: 's0',
-    states: Object.fromEntries(states.map((plan, at) => [`s${at}`, stateOf(plan)])),
+    states: Object.fromEntries(states.map((plan, at) => [`s${at}`, stateOf(plan, style)])),
   });
 }
 
-function stateOf({ isFinal, on = {}, after = {}, restored, invoke }: StatePlan): unknown {
+function stateOf(plan: StatePlan, style: Style): unknown {
+  const { isFinal, on = {}, after = {}, restored, invoke } = plan;
   if (isFinal) return { type: 'final' };
   const events = Object.entries({ ...on, ...(restored && { 'conclave.restored': restored }) });
   const timers = Object.entries(after).map(([ticks, rule]) => {
-    return [Number(ticks) * TICK_MS, transitionOf(rule)];
+    return [Number(ticks) * TICK_MS, transitionOf(rule, style)];
   });
   return {
-    on: Object.fromEntries(events.map(([type, rule]) => [type, transitionOf(rule)])),
+    on: Object.fromEntries(events.map(([type, rule]) => [type, transitionOf(rule, style)])),
     after: Object.fromEntries(timers),
     invoke: invoke && {
       src: 'work',
-      onDone: transitionOf(invoke.onDone),
-      onError: transitionOf(invoke.onError),
+      input: ({ context }: any) => (style.isInPlace ? context : undefined),
+      onDone: transitionOf(invoke.onDone, style),
+      onError: transitionOf(invoke.onError, style),
     },
   };
 }
 
-function transitionOf(rule: Rule): unknown {
+function transitionOf(rule: Rule, { isInPlace, now }: Style): unknown {
   const { target, sends = [], countMin = 0, increments, cancels, delayed } = rule;
+  const { luck, needsDay, stamps, operation } = rule;
   const actions = sends.map((it) => sendAction(it));
   const count = ({ context }: any): number => Math.min(COUNT_MAX, context.count + 1);
-  if (increments) actions.push(x.assign({ count }));
+  const countInPlace = (args: any): unknown => Object.assign(args.context, { count: count(args) });
+  if (increments) actions.push(isInPlace ? countInPlace : x.assign({ count }));
+  if (stamps) actions.push(x.assign({ since: now }));
+  if (operation) actions.push(operationAction(operation));
   if (cancels || delayed) actions.push(x.cancel(DELAYED_ID));
   if (delayed) {
     actions.push(sendAction(delayed, { id: DELAYED_ID, delay: delayed.ticks * TICK_MS }));
   }
-  return {
-    guard: ({ context }: any) => context.count >= countMin,
-    actions,
-    ...(target !== undefined && { target: `s${target}`, reenter: true }),
+  const guard = ({ context }: any): boolean => {
+    if (context.count < countMin || (needsDay && now() - context.since < DAY_MS)) return false;
+    return luck === undefined || (luck === 'low' ? Math.random() < 0.25 : Math.random() > 0.75);
   };
+  return { guard, actions, ...(target !== undefined && { target: `s${target}`, reenter: true }) };
+}
+
+function operationAction(operation: Rule['operation']): unknown {
+  return x.enqueueActions(({ context: { calls, isWriting }, enqueue }: any) => {
+    if (operation === 'write' && isWriting) {
+      enqueue.emit({ type: 'return' });
+      enqueue.assign({ isWriting: false });
+    } else if (calls < COUNT_MAX) {
+      enqueue.assign({ calls: calls + 1, isWriting: operation === 'write' });
+      if (operation === 'write')
+        return enqueue.emit({ type: 'call', op: 'put', key: 'k', value: '1' });
+      enqueue.emit({ type: 'call', op: 'get', key: 'k' });
+      enqueue.emit({ type: 'return', value: operation === 'readsSet' ? '1' : null });
+    }
+  });
 }
 
 function sendAction({ to, type }: SendPlan, options?: object): unknown {

@@ -16,7 +16,7 @@ export type FaultField = (typeof FAULT_FIELDS)[number];
 
 /** Each delay is a multiple of this time. */
 export const TICK_MS = 100;
-/** The counters of the actors and of the stub stop at this value. */
+/** The counters of the actors, of their operations and of the stub stop at this value. */
 export const COUNT_MAX = 2;
 const MESSAGE_TYPES = ['x', 'y', 'z'];
 
@@ -37,6 +37,16 @@ export interface Rule {
   readonly cancels?: boolean;
   /** Replaces the actor's delayed send. */
   readonly delayed?: SendPlan & { readonly ticks: number };
+  /** The rule applies only if a random number is in the lowest or the highest quarter. */
+  readonly luck?: 'low' | 'high';
+  /** The rule applies only if a day has passed since the actor's start, or its last `stamps`. */
+  readonly needsDay?: boolean;
+  readonly stamps?: boolean;
+  /**
+   * An operation on a register that can only be set. `write` begins a call, or ends the open one.
+   * A read is a call and its return, with this result.
+   */
+  readonly operation?: 'write' | 'readsEmpty' | 'readsSet';
 }
 
 export interface StatePlan {
@@ -57,7 +67,15 @@ export interface ActorPlan {
   readonly states: readonly StatePlan[];
 }
 
+/**
+ * With `inPlace`, the counter changes in place, and the context is the input of each invoke. With
+ * `downtime`, only a crash of `b` can lose the messages from `a`. The others are those of `Rule`.
+ */
+export const FEATURES = ['clock', 'random', 'inPlace', 'calls', 'downtime'] as const;
+export type Feature = (typeof FEATURES)[number];
+
 export interface Blueprint {
+  readonly feature?: Feature;
   readonly actors: readonly ActorPlan[];
   readonly faults: Readonly<Partial<Record<FaultField, boolean | readonly string[]>>>;
   /** Whether the invariant calls `isDown`. */
@@ -68,7 +86,13 @@ export interface Blueprint {
 
 export interface BlueprintMemory {
   stubRuns: number;
+  /** The counter in the input of the stub's last run. */
+  input: number;
   hasNoted: boolean;
+}
+
+export function firstMemory(): BlueprintMemory {
+  return { stubRuns: 0, input: 0, hasNoted: false };
 }
 
 export interface ActorView {
@@ -94,7 +118,7 @@ export function situationOf(
     return own;
   });
   memory.hasNoted ||= noted?.every((it) => facts.includes(it)) ?? false;
-  return [...facts, `stubRuns=${memory.stubRuns}`, `hasNoted=${memory.hasNoted}`].join(' ');
+  return [...facts, ...Object.entries(memory).map(([name, it]) => `${name}=${it}`)].join(' ');
 }
 
 /** Whether the situation has each of the facts, which are also separated by spaces. */
@@ -105,6 +129,51 @@ export function hasFacts(situation: string, facts: string): boolean {
 
 export function generateBlueprint(seed: number): Blueprint {
   return new BlueprintGenerator(stream(seed, 'blueprint')).blueprint();
+}
+
+/** Adds a feature to some rules of the seed's blueprint. */
+export function generateWith(feature: Feature, seed: number): Blueprint {
+  const random = stream(seed, feature);
+  const blueprint = generateBlueprint(seed);
+  if (feature === 'downtime') return withDowntime(blueprint);
+  const additions: Record<typeof feature, readonly Rule[]> = {
+    clock: [{}, { stamps: true }, { needsDay: true }, { needsDay: true, stamps: true }],
+    random: [{}, { luck: 'low' }, { luck: 'high' }],
+    inPlace: [{}, { increments: true }],
+    calls: [{ operation: 'write' }, { operation: 'readsEmpty' }, { operation: 'readsSet' }, {}],
+  };
+  const changed = (rule: Rule): Rule => ({ ...rule, ...random.pick(additions[feature]) });
+  const allChanged = (rules: Readonly<Record<string, Rule>> = {}) => {
+    return Object.fromEntries(Object.entries(rules).map(([key, rule]) => [key, changed(rule)]));
+  };
+  const stateOf = ({ on, after, restored, ...state }: StatePlan): StatePlan => {
+    if (state.isFinal) return state;
+    const getsInvoke = feature === 'inPlace' && random.bernoulli(1, 3);
+    return {
+      ...(getsInvoke && { invoke: { onDone: {}, onError: {} } }),
+      ...state,
+      on: allChanged(on),
+      after: allChanged(after),
+      ...(restored && { restored: changed(restored) }),
+    };
+  };
+  const actors = blueprint.actors.map((plan) => ({ ...plan, states: plan.states.map(stateOf) }));
+  return { ...blueprint, feature, actors };
+}
+
+/**
+ * A missed message shows only if a later one arrives on an ordered link, and has another effect.
+ * The silent actor `c` gives `b` a lossy link too.
+ */
+function withDowntime({ actors }: Blueprint): Blueprint {
+  const [a, b] = actors as [ActorPlan, ActorPlan];
+  const firstSends = ['x', 'y'].map((type) => ({ to: 'b', type }));
+  const first: StatePlan = { on: { x: { target: 1, increments: true }, y: { target: 1 } } };
+  const receiver = { ...b, persist: true, keepDeadlines: false, states: b.states.with(0, first) };
+  return {
+    actors: [{ ...a, firstSends }, receiver, { name: 'c', states: [{}] }],
+    faults: { crash: ['b'], delay: true, loss: ['c'] },
+  };
 }
 
 class BlueprintGenerator {

@@ -4,12 +4,13 @@
  */
 import { stream } from '../../../../src/runtime/random/prng.js';
 import type { SystemCheck } from '../../../../src/services/system/define.js';
+import { models } from '../../../../src/tools/checker/index.js';
 import { PreparedRun } from '../../../../src/tools/sim/prepared-run.js';
 import type { Exploration } from '../../../../src/tools/system-sim/exhaustive/exploration.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { searchScenario } from '../../../../src/tools/system-sim/scenario.js';
-import { type Blueprint, hasFacts } from './blueprint.js';
-import { blueprintSystem } from './blueprint-system.js';
+import { type Blueprint, firstMemory, hasFacts } from './blueprint.js';
+import { blueprintSystem, checkOf } from './blueprint-system.js';
 import { type NaiveResult, naiveSearch } from './naive-search.js';
 
 /** Some generated systems are infinite, so each search gets only this share of the budget. */
@@ -49,10 +50,21 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
   }
   if (isComplete(unreduced)) requireSubset('the reduced search', reduced.situations, unreduced);
   if (hasUnconfirmedRecovery(blueprint)) disagreements.push('a replay of `eventually` was refused');
-  const verdicts = forbiddenFacts(naive, reduced, seed).map((facts) => {
+  // A system that reads the clock never finishes, but its finished bounds must have all runs.
+  if (
+    blueprint.feature === 'clock' &&
+    reduced.bound !== undefined &&
+    !reduced.model.countsDuplicates
+  ) {
+    requireSubset('the naive search', naiveSearch(blueprint, reduced.bound).situations, reduced);
+  }
+  const forbidden = forbiddenFacts(naive, reduced, seed);
+  disagreements.push(...conditionProblems(blueprint, naive, forbidden));
+  if (blueprint.feature === 'calls') disagreements.push(...historyProblems(blueprint, naive));
+  const verdicts = forbidden.map((facts) => {
     const results = [REDUCED, UNREDUCED].map((it) => survey(blueprint, facts, it));
     for (const result of results) {
-      const problem = problemOf(result, naive, facts);
+      const problem = problemOf(result, { ...naive, isBroken: hasSeen(naive, facts) });
       if (problem !== undefined) disagreements.push(`${problem}: ${facts}`);
     }
     return verdictOf(results[0] as Survey, faultless, facts);
@@ -67,7 +79,12 @@ function survey(blueprint: Blueprint, facts?: string, reductions = REDUCED): Sur
     situations.add(situation);
     return facts === undefined || !hasFacts(situation, facts);
   });
-  return { ...explore(system, { budget: BUDGET, reductions }), situations };
+  // Each attempt creates a memory. An earlier one may have seen data that changed in place.
+  const memory = (): unknown => {
+    situations.clear();
+    return firstMemory();
+  };
+  return { ...explore({ ...system, memory }, { budget: BUDGET, reductions }), situations };
 }
 
 /** A failure of `eventually` has its own kind of path, which the simulator must also accept. */
@@ -114,12 +131,47 @@ function forbiddenFacts(naive: NaiveResult, reduced: Survey, seed: number): stri
   return [...all.slice(-1), mix, ...untimely.slice(-1)];
 }
 
-function problemOf(result: Survey, naive: NaiveResult, facts: string): string | undefined {
-  const isBroken = hasSeen(naive, facts);
+/** Looks for the facts as conditions of `sometimes`. */
+function conditionProblems(
+  blueprint: Blueprint,
+  naive: NaiveResult,
+  conditions: string[],
+): string[] {
+  const checks = conditions.map((facts) => [
+    facts,
+    checkOf(blueprint, (it) => hasFacts(it, facts)),
+  ]);
+  const system = {
+    ...blueprintSystem(blueprint, () => true),
+    sometimes: Object.fromEntries(checks),
+  };
+  const { end, reached } = explore(system, { budget: BUDGET, conditions });
+  return conditions.flatMap((facts) => {
+    const isReached = reached.includes(facts);
+    if (isReached === hasSeen(naive, facts)) return [];
+    if (isReached) return naive.isExact ? `only the exhaustive search reaches: ${facts}` : [];
+    return end === 'finished' ? `only the naive search reaches: ${facts}` : [];
+  });
+}
+
+function historyProblems(blueprint: Blueprint, naive: NaiveResult): string[] {
+  const system = { ...blueprintSystem(blueprint, () => true), linearizable: models.kv };
+  return [REDUCED, UNREDUCED].flatMap((reductions) => {
+    const result = explore(system, { budget: BUDGET, reductions });
+    const problem = problemOf(result, { ...naive, isBroken: !naive.isLinearizable });
+    return problem === undefined ? [] : `${problem}: linearizable`;
+  });
+}
+
+/** `isBroken` says whether the naive search has found a violation of the same check. */
+function problemOf(
+  result: Exploration,
+  { isExact, isBroken }: { isExact: boolean; isBroken: boolean },
+): string | undefined {
   if (result.end === 'unsupported') return `the search skips the system (${result.reason})`;
   if (result.unconfirmed > 0) return 'the simulator has not confirmed a finding';
   if (result.end === 'finished' && isBroken) return 'only the naive search fails';
-  if (result.end === 'violation' && naive.isExact && !isBroken) {
+  if (result.end === 'violation' && isExact && !isBroken) {
     return `only the naive search passes (path ${result.path})`;
   }
   return undefined;

@@ -1,10 +1,22 @@
 /** Compares the exhaustive search with a naive search and with the seeds, on generated systems. */
 import { t as suite, type Test } from 'tap';
+import { Attempt } from '../../../../src/tools/system-sim/exhaustive/attempt.js';
+import { CheckResults, FAILED } from '../../../../src/tools/system-sim/exhaustive/check-results.js';
 import { DeadMessages } from '../../../../src/tools/system-sim/exhaustive/dead-messages.js';
+import { FaultRules } from '../../../../src/tools/system-sim/exhaustive/fault-rules.js';
+import { Histories } from '../../../../src/tools/system-sim/exhaustive/histories.js';
 import { Moves } from '../../../../src/tools/system-sim/exhaustive/moves.js';
 import { Nodes } from '../../../../src/tools/system-sim/exhaustive/nodes.js';
+import { JUMP_MICROS } from '../../../../src/tools/system-sim/exhaustive/state.js';
+import { Transitions } from '../../../../src/tools/system-sim/exhaustive/transitions.js';
 import { scaledTest, seedsFrom, test } from '../../../repeats.js';
-import { FAULT_FIELDS, generateBlueprint } from './blueprint.js';
+import {
+  FAULT_FIELDS,
+  FEATURES,
+  type Feature,
+  generateBlueprint,
+  generateWith,
+} from './blueprint.js';
 import { compareSearches, type Verdict } from './comparison.js';
 
 suite.setTimeout(300_000);
@@ -23,6 +35,21 @@ scaledTest('generated systems: all searches agree, and no seed sees more', async
     t.ok(share > 0.15, `${Math.round(100 * share)}% of the verdicts are '${verdict}'`);
   }
 });
+
+for (const feature of FEATURES) {
+  scaledTest(
+    `generated systems: the searches also agree with the feature '${feature}'`,
+    async (t) => {
+      for (const seed of seedsFrom(1, { system: 12, extended: 100 })) {
+        t.same(
+          compareSearches(generateWith(feature, seed), seed).disagreements,
+          [],
+          `seed ${seed}`,
+        );
+      }
+    },
+  );
+}
 
 test('generated systems: each fault is on, off, and limited to some actors', async (t) => {
   const blueprints = SEEDS.map(generateBlueprint);
@@ -44,8 +71,16 @@ function replaceMethod<T, K extends keyof T>(t: Test, owner: T, name: K, method:
   });
 }
 
-/** Each wrong reduction, with a seed whose system reveals it. */
-const WRONG_REDUCTIONS: Record<string, { readonly seed: number; inject(t: Test): void }> = {
+interface InjectedBug {
+  /** These select a system that reveals the bug. */
+  readonly seed: number;
+  readonly feature?: Feature;
+  /** The start of the disagreement. Default: the naive search has found another situation. */
+  readonly finding?: string;
+  inject(t: Test): void;
+}
+
+const INJECTED_BUGS: Record<string, InjectedBug> = {
   'a dropped message is never audited': {
     seed: 31,
     inject: (t) => replaceMethod(t, DeadMessages.prototype, 'audit', () => true),
@@ -68,13 +103,83 @@ const WRONG_REDUCTIONS: Record<string, { readonly seed: number; inject(t: Test):
       });
     },
   },
+  'a reliable link counts as lossy, so that a crash has no downtime': {
+    seed: 1,
+    feature: 'downtime',
+    inject: (t) => replaceMethod(t, FaultRules.prototype, 'losesAllTo', () => true),
+  },
+  'time makes no long jump': {
+    seed: 12,
+    feature: 'clock',
+    inject(t) {
+      const { list } = Transitions.prototype;
+      replaceMethod(
+        t,
+        Transitions.prototype,
+        'list',
+        function (this: Transitions, state, kind, all) {
+          list.call(this, state, kind, all);
+          if (all.at(-1) === JUMP_MICROS.long) all.pop();
+        },
+      );
+    },
+  },
+  'a random number has only one value': {
+    seed: 1,
+    feature: 'random',
+    inject(t) {
+      const { fork } = Attempt.prototype;
+      replaceMethod(t, Attempt.prototype, 'fork', function (this: Attempt, call, run) {
+        return fork.call(this, call, run).slice(0, 1) as never;
+      });
+    },
+  },
+  'a stub gets its input as it is after later steps': {
+    seed: 28,
+    feature: 'inPlace',
+    finding: 'the simulator has not confirmed',
+    inject(t) {
+      const { afterStep } = Nodes.prototype;
+      replaceMethod(t, Nodes.prototype, 'afterStep', function (this: Nodes, before, step) {
+        const invokes = before?.invokes.map((it, at) => {
+          return it.kind === 'job' && step.result.invokes.includes(at) ? undefined : it;
+        });
+        return afterStep.call(this, before && { ...before, invokes: invokes as never }, step);
+      });
+    },
+  },
+  'a call that is not linearizable is left out': {
+    seed: 1,
+    feature: 'calls',
+    finding: 'only the naive search fails: linearizable',
+    inject(t) {
+      const { after } = Histories.prototype;
+      replaceMethod(t, Histories.prototype, 'after', function (this: Histories, id, ...rest) {
+        const next = after.call(this, id, ...rest);
+        return next === FAILED ? id : next;
+      });
+    },
+  },
+  'a condition of sometimes is overlooked': {
+    seed: 3,
+    finding: 'only the naive search reaches',
+    inject(t) {
+      const { run } = CheckResults.prototype;
+      replaceMethod(t, CheckResults.prototype, 'run', function (this: CheckResults, ...given) {
+        const memory = run.apply(this, given);
+        this.hits.length = 0;
+        return memory;
+      });
+    },
+  },
 };
 
-for (const [name, { seed, inject }] of Object.entries(WRONG_REDUCTIONS)) {
+for (const [name, bug] of Object.entries(INJECTED_BUGS)) {
   test(`generated systems: the comparison fails if ${name}`, async (t) => {
-    const blueprint = generateBlueprint(seed);
+    const { seed, feature, finding = 'only the naive search found' } = bug;
+    const blueprint = feature ? generateWith(feature, seed) : generateBlueprint(seed);
     t.same(compareSearches(blueprint, seed).disagreements, [], `seed ${seed}`);
-    inject(t);
-    t.match(compareSearches(blueprint, seed).disagreements.join(), 'only the naive search found');
+    bug.inject(t);
+    t.match(compareSearches(blueprint, seed).disagreements.join(), finding);
   });
 }

@@ -1,7 +1,7 @@
 /**
  * A second search, which follows the guide's description of the faults and shares no code with the
  * product. It interprets a blueprint without XState. Each loss, crash, restart and departure of a
- * message is a move of its own, and the time passes in ticks.
+ * message is a move of its own, and the time passes in ticks, or by a day.
  */
 import {
   type ActorPlan,
@@ -9,6 +9,7 @@ import {
   type BlueprintMemory,
   COUNT_MAX,
   type FaultField,
+  firstMemory,
   type Rule,
   type SendPlan,
   type StatePlan,
@@ -18,6 +19,8 @@ import {
 /** The search leaves out the worlds beyond these limits, and is then not exact. */
 const WORLDS_MAX = 2000;
 const QUEUE_MAX = 4;
+/** After this many ticks, each timer is late, so more time changes nothing but the clock. */
+const DAY_TICKS = 6;
 
 interface NaiveTimer {
   readonly ticks: number;
@@ -32,9 +35,16 @@ interface NaiveActor {
   mode: 'up' | 'down' | 'dead';
   /** In the order in which they were set. `left` is negative if a timer is late. */
   timers: NaiveTimer[];
-  invoke: 'none' | 'started' | 'onDone' | 'onError';
-  /** The number of abandoned invokes whose stubs may still run. */
-  abandoned: number;
+  /** A `stored` invoke starts again after the restart. */
+  invoke: 'none' | 'started' | 'onDone' | 'onError' | 'stored';
+  /** The input of a started invoke. */
+  input: number;
+  /** The inputs of the abandoned invokes whose stubs may still run. */
+  abandoned: number[];
+  /** Whether a day has passed since the actor's start, or its last stamp. */
+  isOld: boolean;
+  calls: number;
+  isWriting: boolean;
   /** The messages that have yet to leave. A crash loses them. */
   outbox: SendPlan[];
 }
@@ -44,6 +54,10 @@ interface World {
   /** The types of the messages in flight. A key is the sender's letter and the receiver's. */
   readonly links: Record<string, string[]>;
   readonly memory: BlueprintMemory;
+  /** What the calls so far imply. With an open write, the register may be set or not. */
+  register: 'empty' | 'either' | 'set' | 'contradiction';
+  /** With a bound, the number of crashes and days so far. */
+  cost: number;
 }
 
 type Change = (world: World) => void;
@@ -53,14 +67,20 @@ export interface NaiveResult {
   readonly situations: ReadonlySet<string>;
   /** Whether no other situation can occur. */
   readonly isExact: boolean;
+  /** Whether all runs that the search has tried are linearizable. */
+  readonly isLinearizable: boolean;
 }
 
-export function naiveSearch(blueprint: Blueprint): NaiveResult {
-  const rules = new NaiveRules(blueprint);
+/** With a `bound`, time passes only by days, and a run has at most that many days and crashes. */
+export function naiveSearch(blueprint: Blueprint, bound?: number): NaiveResult {
+  const rules = new NaiveRules(blueprint, bound);
   const situations = new Set<string>();
   const worlds = new Set<string>();
   let isExact = true;
+  let isLinearizable = true;
   const visit = (world: World): void => {
+    if (world.cost > (bound ?? 0)) return;
+    isLinearizable &&= world.register !== 'contradiction';
     const actors = Object.values(world.actors);
     const views = actors.map(({ state, count, mode }) => ({ state, count, isDown: mode !== 'up' }));
     situations.add(situationOf(blueprint, views, world.memory));
@@ -70,27 +90,36 @@ export function naiveSearch(blueprint: Blueprint): NaiveResult {
   };
   visit(rules.firstWorld());
   for (const text of worlds) {
-    if (worlds.size >= WORLDS_MAX) return { situations, isExact: false };
+    if (worlds.size >= WORLDS_MAX) return { situations, isExact: false, isLinearizable };
     for (const change of rules.changesOf(JSON.parse(text))) {
-      const world = JSON.parse(text);
-      change(world);
-      visit(world);
+      for (const world of rules.resultsOf(text, change)) visit(world);
     }
   }
-  return { situations, isExact };
+  return { situations, isExact, isLinearizable };
 }
 
 class NaiveRules {
   readonly #blueprint: Blueprint;
   readonly #names: readonly string[];
+  readonly #isBounded: boolean;
+  /** Whether each rule with `luck` applies in the current change, and how many have asked. */
+  #luck: readonly boolean[] = [];
+  #luckUsed = 0;
 
-  constructor(blueprint: Blueprint) {
+  constructor(blueprint: Blueprint, bound: number | undefined) {
+    this.#isBounded = bound !== undefined;
     this.#blueprint = blueprint;
     this.#names = blueprint.actors.map(({ name }) => name);
   }
 
   firstWorld(): World {
-    const world: World = { actors: {}, links: {}, memory: { stubRuns: 0, hasNoted: false } };
+    const world: World = {
+      actors: {},
+      links: {},
+      memory: firstMemory(),
+      register: 'empty',
+      cost: 0,
+    };
     for (const from of this.#names) for (const to of this.#names) world.links[from + to] = [];
     for (const name of this.#names) this.#startAfresh(world, name);
     return world;
@@ -102,7 +131,36 @@ class NaiveRules {
       yield* this.#crashes(world, name);
       for (const from of this.#names) yield* this.#linkChanges(world, from, name);
     }
-    if (this.#mayTick(world)) yield (next) => this.#tick(next);
+    if (!this.#mayTick(world)) return;
+    if (!this.#isBounded) yield (next) => this.#tick(next);
+    const hasClock = this.#blueprint.feature === 'clock';
+    if (hasClock && this.#passDay(structuredClone(world))) yield (next) => this.#passDay(next);
+  }
+
+  /** Makes the change once for each combination of good and bad luck. */
+  *resultsOf(text: string, change: Change): Generator<World> {
+    const untried: boolean[][] = [[]];
+    for (const luck of untried) {
+      const world = JSON.parse(text);
+      this.#luck = luck;
+      this.#luckUsed = 0;
+      change(world);
+      for (let at = luck.length; at < this.#luckUsed; at++) {
+        untried.push([...luck, ...Array(at - luck.length).fill(false), true]);
+      }
+      yield world;
+    }
+  }
+
+  /** Returns false if something would be later than `faults` allow. */
+  #passDay(world: World): boolean {
+    for (let ticks = 0; ticks < DAY_TICKS; ticks++) {
+      if (!this.#mayTick(world)) return false;
+      this.#tick(world);
+    }
+    for (const actor of Object.values(world.actors)) actor.isOld = true;
+    if (this.#isBounded) world.cost++;
+    return true;
   }
 
   #allows(field: FaultField, ...names: string[]): boolean {
@@ -143,15 +201,15 @@ class NaiveRules {
     if (actor.outbox.length > 0) {
       yield (next) => this.#transmit(next, name, actorIn(next, name).outbox.shift() as SendPlan);
     }
-    if (actor.abandoned > 0) {
+    for (const [at, input] of actor.abandoned.entries()) {
       yield (next) => {
-        actorIn(next, name).abandoned--;
-        runStub(next);
+        actorIn(next, name).abandoned.splice(at, 1);
+        runStub(next, input);
       };
     }
     if (invoke === 'started') {
       yield (next) => {
-        actorIn(next, name).invoke = runStub(next);
+        actorIn(next, name).invoke = runStub(next, actor.input);
       };
     }
     if (!this.#mayStep(world, name)) return;
@@ -166,8 +224,10 @@ class NaiveRules {
   *#crashes(world: World, name: string): Generator<Change> {
     const crash = (next: World, mode: 'down' | 'dead'): void => {
       const actor = actorIn(next, name);
+      if (this.#isBounded) next.cost++;
+      const invoke = actor.invoke === 'none' ? 'none' : 'stored';
       abandonInvoke(actor);
-      Object.assign(actor, { mode, outbox: [] });
+      Object.assign(actor, { mode, invoke, outbox: [] });
       const { persist, keepDeadlines } = this.#planOf(name);
       if (!persist || mode === 'dead') actor.timers = [];
       if (!keepDeadlines) for (const timer of actor.timers) timer.left = timer.ticks;
@@ -196,7 +256,7 @@ class NaiveRules {
   #tick(world: World): void {
     for (const name of this.#names) {
       const actor = actorIn(world, name);
-      if (!this.#allows('delay', name)) actor.abandoned = 0;
+      if (!this.#allows('delay', name)) actor.abandoned = [];
       if (actor.mode !== 'up' && !this.#planOf(name).keepDeadlines) continue;
       // Only the order of the late timers matters, so their ranks replace their times.
       const late = [...new Set(actor.timers.map(({ left }) => left).filter((it) => it <= 0))];
@@ -214,7 +274,11 @@ class NaiveRules {
       mode: 'up',
       timers: [],
       invoke: 'none',
-      abandoned: world.actors[name]?.abandoned ?? 0,
+      input: 0,
+      abandoned: world.actors[name]?.abandoned ?? [],
+      isOld: false,
+      calls: 0,
+      isWriting: false,
       outbox: [],
     };
     for (const send of this.#planOf(name).firstSends ?? []) this.#send(world, name, send);
@@ -225,11 +289,11 @@ class NaiveRules {
   #restart(world: World, name: string): void {
     if (!this.#planOf(name).persist) return void this.#startAfresh(world, name);
     const actor = actorIn(world, name);
-    const { abandoned } = actor;
+    const abandoned = [...actor.abandoned];
     this.#apply(world, name, this.#stateOf(world, name).restored);
     while (dueTimerOf(actor) !== undefined) this.#fire(world, name);
-    const invoke = this.#stateOf(world, name).invoke === undefined ? 'none' : 'started';
-    Object.assign(actor, { mode: 'up', invoke, abandoned });
+    Object.assign(actor, { mode: 'up', abandoned });
+    if (actor.invoke !== 'none') this.#startInvoke(actor);
   }
 
   #fire(world: World, name: string): void {
@@ -249,7 +313,10 @@ class NaiveRules {
   #apply(world: World, name: string, rule: Rule | undefined, sender = ''): void {
     const actor = actorIn(world, name);
     if (rule === undefined || actor.count < (rule.countMin ?? 0)) return;
-    const { target, sends = [], increments, cancels, delayed } = rule;
+    const { target, sends = [], increments, cancels, delayed, luck, needsDay, operation } = rule;
+    if ((needsDay && !actor.isOld) || (luck && !this.#luck[this.#luckUsed++])) return;
+    if (rule.stamps) actor.isOld = false;
+    if (operation) operate(world, actor, operation);
     for (const { to, type } of sends) {
       this.#send(world, name, { to: to === 'sender' ? sender : to, type });
     }
@@ -266,7 +333,12 @@ class NaiveRules {
     actor.timers = actor.timers.filter(({ send }) => send !== undefined && !isFinal);
     for (const ticks of Object.keys(after).map(Number)) actor.timers.push({ ticks, left: ticks });
     abandonInvoke(actor);
-    if (invoke !== undefined) actor.invoke = 'started';
+    if (invoke !== undefined) this.#startInvoke(actor);
+  }
+
+  #startInvoke(actor: NaiveActor): void {
+    actor.invoke = 'started';
+    actor.input = this.#blueprint.feature === 'inPlace' ? actor.count : 0;
   }
 
   #send(world: World, from: string, { to, type }: SendPlan): void {
@@ -306,13 +378,34 @@ function dueTimerOf({ timers }: NaiveActor): NaiveTimer | undefined {
   return timers.filter(({ left }) => left <= 0).sort((a, b) => a.left - b.left)[0];
 }
 
-/** More than `COUNT_MAX` runs of the stub have no further effect. */
+/** More than `COUNT_MAX` runs of the stub with one input have no further effect. */
 function abandonInvoke(actor: NaiveActor): void {
-  if (actor.invoke === 'started') actor.abandoned = Math.min(COUNT_MAX, actor.abandoned + 1);
+  const { invoke, input, abandoned } = actor;
+  if (invoke === 'started' && abandoned.filter((it) => it === input).length < COUNT_MAX) {
+    actor.abandoned = [...abandoned, input].sort();
+  }
   actor.invoke = 'none';
+  actor.input = 0;
 }
 
-function runStub({ memory }: World): 'onDone' | 'onError' {
+function runStub({ memory }: World, input: number): 'onDone' | 'onError' {
+  memory.input = input;
   memory.stubRuns = Math.min(COUNT_MAX, memory.stubRuns + 1);
   return memory.stubRuns === 1 ? 'onDone' : 'onError';
+}
+
+/** The register after each event. The other values stay as they are. */
+const REGISTER_AFTER: Record<string, Partial<Record<World['register'], World['register']>>> = {
+  write: { empty: 'either' },
+  written: { either: 'set' },
+  readsEmpty: { set: 'contradiction' },
+  readsSet: { empty: 'contradiction', either: 'set' },
+};
+
+function operate(world: World, actor: NaiveActor, operation: string): void {
+  const event = operation === 'write' && actor.isWriting ? 'written' : operation;
+  if (event !== 'written' && actor.calls >= COUNT_MAX) return;
+  if (event !== 'written') actor.calls++;
+  actor.isWriting = event === 'write';
+  world.register = REGISTER_AFTER[event]?.[world.register] ?? world.register;
 }
