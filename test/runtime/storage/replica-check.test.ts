@@ -13,7 +13,10 @@ import {
   writeVersion,
 } from '../../../src/runtime/storage/directory/data-directory.js';
 import { checkReplica } from '../../../src/runtime/storage/directory/replica-check.js';
-import { deleteRetired } from '../../../src/runtime/storage/directory/retired-files.js';
+import {
+  deleteRetired,
+  retireCorruptReplica,
+} from '../../../src/runtime/storage/directory/retired-files.js';
 import { openDiskLog, openDiskSnapshots } from '../../../src/runtime/storage/disk/disk-log.js';
 import { allowNewLogs } from '../../../src/runtime/storage/disk/disk-log-identity.js';
 import { environmentCodeOf } from '../../../src/runtime/support/errors.js';
@@ -92,6 +95,15 @@ test('replica check: the next start finishes an interrupted rebuild, and keeps t
       },
     };
   }));
+
+test('replica check: two rebuilds in one millisecond keep both old directories', async (t) => {
+  const { root } = new FaultyFs(t.testdir());
+  for (let count = 0; count < 2; count++) {
+    createReplicas(root);
+    for (const node of NODES) retireCorruptReplica(root, node, 7);
+  }
+  t.ok(['a.7.corrupt', 'a.8.corrupt'].every((it) => existsSync(join(root, 'retired', it))));
+});
 
 test('replica check: valid files that do not belong together are refused', async (t) => {
   const [a, b] = createReplicas(new FaultyFs(t.testdir()).root);

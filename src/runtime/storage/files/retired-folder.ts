@@ -13,9 +13,10 @@ export function retiredPath(dataDir: string, entry: string, nowMs: number): stri
   return join(dataDir, RETIRED, `${entry}.${nowMs}`);
 }
 
-/** The store never deletes such a path. */
+/** Returns an unused path, even if the clock repeats a time. The store never deletes it. */
 export function corruptPath(dataDir: string, entry: string, nowMs: number): string {
-  return `${retiredPath(dataDir, entry, nowMs)}.corrupt`;
+  const path = `${retiredPath(dataDir, entry, nowMs)}.corrupt`;
+  return existsSync(path) ? corruptPath(dataDir, entry, nowMs + 1) : path;
 }
 
 /**
