@@ -23,9 +23,17 @@ export class ValueIterator implements IterableIterator<string> {
     return new ValueIterator(key, () => values[at++]);
   }
 
-  /** Code that was written for an array would otherwise compute with `undefined`. */
+  // Without the next three members, code that expects an array would get `undefined` or `{}`.
   get length(): never {
-    throw new TypeError('reduceIterator receives an iterator, which has no length; use a loop');
+    throw notAnArray('length');
+  }
+
+  get 0(): never {
+    throw notAnArray('index');
+  }
+
+  toJSON(): never {
+    throw notAnArray('JSON form');
   }
 
   /** Starts the only loop. A nested loop would take values away from the outer one. */
@@ -70,4 +78,11 @@ export class ValueIterator implements IterableIterator<string> {
         : 'can be read only once; compute the result in one pass, or export reduce to get an array';
     return new Error(`the values of the key ${quoted(this.#key)} ${problem}`);
   }
+}
+
+function notAnArray(missing: string): TypeError {
+  return new TypeError(
+    `reduceIterator receives an iterator, which has no ${missing}; read the values with for…of, ` +
+      'or export reduce instead to get an array',
+  );
 }

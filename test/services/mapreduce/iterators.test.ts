@@ -64,6 +64,8 @@ test('iterator: a second pass throws', async (t) => {
   const nested = ValueIterator.of('k', ['1', '2']);
   t.throws(() => Array.from(nested, () => spread(nested)), /only once/);
   t.throws(() => nested.length, /has no length/);
+  t.throws(() => nested[0], /has no index/);
+  t.throws(() => JSON.stringify({ nested }), /has no JSON form/);
   const continued = ValueIterator.of('k', ['1', '2']);
   continued.next();
   t.same(spread(continued[Symbol.iterator]()), ['2'], 'a loop may continue the first pass');
