@@ -3,6 +3,7 @@ import { isNear } from '../../runtime/support/misspelt.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import type { App } from './app.js';
 import { WrongExportsError } from './attempt-errors.js';
+import { callable, countingWarnings } from './counting-argument.js';
 
 /**
  * The alternatives for each phase. An app uses the first one that its module exports. The newer
@@ -11,12 +12,6 @@ import { WrongExportsError } from './attempt-errors.js';
 const MAPPERS = ['mapBytes', 'map', 'mapStream'];
 const REDUCERS = ['reduce', 'reduceIterator'];
 const OPTIONAL = ['combine', 'partition', 'splittable'];
-
-/**
- * The number of arguments before `Counting`. An older module may give the next parameter a default
- * value of its own, so these functions receive `Counting` only if they declare it without one.
- */
-const ARGUMENTS: Readonly<Record<string, number>> = { mapBytes: 3, reduce: 2, combine: 2 };
 
 /** Returns false if the app may come from a default export that is a class or a factory. */
 export function hasAppExports(module: UserModule): boolean {
@@ -57,21 +52,15 @@ export function appOf(name: string, module: UserModule): App {
     .filter((it) => it !== mapper && it !== reducer)
     .map((it) => `${it} is ignored; to use it, remove ${it === 'mapStream' ? mapper : reducer}`);
   const absent = OPTIONAL.filter((it) => module.named(it) === undefined);
-  const exportWarnings = [...ignored, ...misspellings(module, absent)].map(
-    (it) => `${name}: ${it}`,
-  );
-  const used = [mapper, reducer, 'combine', 'partition'].map((it) => [it, callable(module, it)]);
+  const names = [mapper, reducer, 'combine', 'partition'];
+  const exportWarnings = [
+    ...ignored,
+    ...misspellings(module, absent),
+    ...countingWarnings(module, names),
+  ].map((it) => `${name}: ${it}`);
+  const used = names.map((it) => [it, callable(module, it)]);
   const granularity = splittable === true ? 'lines' : 'files';
   return { name, granularity, output: 'pairs', exportWarnings, ...Object.fromEntries(used) };
-}
-
-/** Returns an export in the form that the engine calls, which always passes `Counting`. */
-function callable(module: UserModule, name: string): unknown {
-  const value = module.named(name);
-  const length = ARGUMENTS[name];
-  if (typeof value !== 'function' || length === undefined || value.length > length) return value;
-  if (length === 2) return (key: unknown, values: unknown) => value(key, values);
-  return (file: unknown, bytes: unknown, emit: unknown) => value(file, bytes, emit);
 }
 
 /** Describes each export that resembles one of the names, as `splitable` and `partitioner` do. */

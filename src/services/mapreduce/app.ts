@@ -31,7 +31,8 @@ export type EmitBytes = (start: number, end: number, count?: number) => void;
 
 /**
  * The last argument of an app's functions. For `map` it is the same object as `place`. `reduce`,
- * `combine` and `mapBytes` receive it only if they declare the parameter, without a default value.
+ * `combine` and `mapBytes` receive it only if they write the parameter as `{ count }`, or call
+ * `count` on the parameter themselves.
  *
  * @example
  * export function reduce(key: string, values: readonly string[], { count }: Counting): string {

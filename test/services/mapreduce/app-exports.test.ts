@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import type { JobSpec, MapTask } from '../../../machines/mapreduce/job-spec.js';
 import { UserModule } from '../../../src/runtime/support/user-module.js';
+import type { Counting } from '../../../src/services/mapreduce/app.js';
 import { appOf } from '../../../src/services/mapreduce/app-exports.js';
 import { wholeFileMebibytes } from '../../../src/services/mapreduce/input/text-limit.js';
 import { speedHints } from '../../../src/services/mapreduce/job/job-advice.js';
@@ -37,8 +38,29 @@ test('exports: a module of an earlier release keeps its functions and arguments'
   t.equal(app.mapBytes?.('', Buffer.of(), f, counting), 3);
   t.same([app.mapStream, app.reduceIterator], [undefined, undefined]);
   t.match(app.exportWarnings, [/mapStream is ignored/, /reduceIterator is ignored/]);
-  const declaring = load({ map: f, reduce: (_key: 0, _values: 0, last: unknown) => last });
-  t.equal(declaring.reduce?.('k', [], counting), counting);
+  const optional = (_key: string, values: string[], separator?: string) => {
+    return JSON.stringify({ count: values.join(separator) });
+  };
+  const declaring = load({ map: f, reduce: optional });
+  t.equal(declaring.reduce?.('k', ['a', 'b'], counting), '{"count":"a,b"}');
+  t.match(declaring.exportWarnings, [/reduce receives only 2 arguments; .* as \{ count \}/]);
+});
+
+test('exports: a reduce that uses count receives it, even with a default value', async (t) => {
+  const ignoring: Counting = { count: f };
+  const reducers = [
+    (key: string, _values: unknown, { count }: Counting) => count(key),
+    (key: string, [_first]: string[], { count } = ignoring) => count(key),
+    (key: string, _values: unknown, { count = ignoring.count } = {}) => count(key),
+    (key: string, _values: unknown, context = ignoring) => context.count(key),
+    (key: string, _values: unknown, context?: Counting) => context?.count(key),
+  ];
+  for (const reduce of reducers) {
+    const counted: string[] = [];
+    const app = load({ default: Object.create({ map: f, reduce }) });
+    app.reduce?.('k', [], { count: (name) => counted.push(name) });
+    t.same([counted, app.exportWarnings], [['k'], []], String(reduce));
+  }
 });
 
 test('exports: mapStream gets no memory for its file, and no advice to split it', async (t) => {
