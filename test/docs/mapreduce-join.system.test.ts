@@ -1,4 +1,4 @@
-/** The join of the MapReduce guide reads CSV as spreadsheets write it, or fails. */
+/** The join and the secondary sort of the MapReduce guide give the right result, or fail. */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
@@ -50,4 +50,22 @@ test("the guide's join takes its delimiter from the header row, and needs that r
   t.equal(await joined(t, 'id;name\nc1;Hopper, Grace\n'), 'c1,100,"Hopper, Grace"\n');
   const failure = { code: 'JOB_FAILED', message: /check the header row/ };
   await t.rejects(joined(t, 'c1,Grace\nc2,Ada\n'), failure);
+});
+
+test("the guide's join fails if an id comes again after its orders", async (t) => {
+  const others = { ...ORDERS, 'in/west-customers.csv': 'id,name\nc1,Grace\n' };
+  await t.rejects(runJoin(t, 'id,name\nc1,Ada\n', others), /c1 is in two customers.csv files/);
+});
+
+test("the guide's secondary sort keeps every line, or fails", async (t) => {
+  const sorted = async (log: string) => {
+    const cwd = workshop(t, { 'visits.mjs': files.get('visits.js') as string, 'in/log': log });
+    const job = { app: join(cwd, 'visits.mjs'), inputs: [join(cwd, 'in')], out: join(cwd, 'out') };
+    const limits = { reduces: 1, workers: 1, maxAttempts: 1, taskTimeoutMs: 1_000_000 };
+    await mapReduce({ ...job, ...limits, format: 'values' });
+    return readFileSync(join(cwd, 'out/mr-out-0'), 'utf8');
+  };
+  const microseconds = 'ada 1000000000000000 /my cart\r\n\r\nada 999999999999999 /home\r\n';
+  t.equal(await sorted(microseconds), 'ada /home\nada /my cart\n');
+  await t.rejects(sorted('ada 9 /home\nada 20.5 /cart\n'), /'ada 20.5 .cart' is not a user/);
 });
