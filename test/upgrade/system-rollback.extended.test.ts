@@ -1,9 +1,10 @@
 /** Release 0.8.0 runs a system between two runs of this release, and updates no log identity. */
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { actorPath } from '../../src/runtime/storage/directory/actor-path.js';
+import { syncMarkOf } from '../../src/runtime/storage/disk/sync-mark.js';
 import { partitionsOf } from '../../src/services/system/addresses.js';
 import {
   addNotes,
@@ -59,5 +60,14 @@ for (const fsync of [true, false]) {
     await run(startOld);
     removeFolders([FIRST]);
     t.same(await run(startNew), { members: 0, notes: 0 }, 'after a kill in that first start');
+    if (fsync) return;
+
+    // A power failure leaves a hole in the first segment, and 0.8.0 deletes the later ones.
+    await run(startNew, (bank) => addNotes(bank, KEYS));
+    const path = segmentsOf(dataDir, FIRST)[0] as string;
+    writeFileSync(path, readFileSync(path).fill(0, 8192, 12_288));
+    syncMarkOf(actorPath(dataDir, FIRST)).write(false);
+    const repaired = await run(startOld);
+    t.same(await run(startNew), repaired, 'after 0.8.0 has repaired a log');
   });
 }

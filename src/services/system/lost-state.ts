@@ -1,15 +1,12 @@
 /** Refuses to start a system whose persistent actors or families have lost some files. */
-import { basename, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
-import { isCorruption } from '../../runtime/storage/corruption.js';
 import {
-  actorLogsIn,
-  isDeleted,
+  areDeleted,
   type Loss,
   lossError,
   lossOf,
-  recordedLogOf,
 } from '../../runtime/storage/directory/actor-log-check.js';
 import { ACTORS, actorPath } from '../../runtime/storage/directory/actor-path.js';
 import { recoverJournals } from '../../runtime/storage/directory/journal-recovery.js';
@@ -19,62 +16,45 @@ import { listOf } from '../../runtime/support/list-of.js';
 import { ownerOf } from './addresses.js';
 
 /**
- * Call before any actor starts. `used` has the router's persistent actors. Throws `ACTOR_FAILED`,
- * as an actor does that cannot load its state.
+ * Call before any actor starts. `used` has the persistent actors and partitions of the module.
+ * Throws `ACTOR_FAILED`, the same code as for an actor that cannot load its state.
  */
 export function checkStoredState(dataDir: string, used: readonly Address[]): void {
-  const actors = resolve(dataDir, ACTORS);
-  const names = new Map(used.map((name) => [actorPath(resolve(dataDir), name), name]));
   const byOwner = new Map<string, string[]>();
-  for (const directory of actorLogsIn(actors)) {
-    const name = names.get(directory) ?? basename(directory).replaceAll('%20', ' ');
-    getOrAdd(byOwner, ownerOf(name), () => []).push(directory);
+  for (const name of used) {
+    getOrAdd(byOwner, ownerOf(name), () => []).push(actorPath(resolve(dataDir), name));
   }
   const deleted: string[] = [];
-  const losses: Loss[] = [];
-  const owners: string[] = [];
+  const losses = new Map<string, Loss[]>();
   for (const [owner, directories] of byOwner) {
-    if (areDeleted(directories)) deleted.push(...directories);
-    else {
-      const own = directories.filter((it) => names.has(it)).flatMap(lossesIn);
-      if (own.length > 0) owners.push(owner);
-      losses.push(...own);
+    try {
+      if (areDeleted(directories)) deleted.push(...directories);
+      else {
+        const own = directories.flatMap((it) => lossOf(it) ?? []);
+        if (own.length > 0) losses.set(owner, own);
+      }
+    } catch (error) {
+      throw refusal([owner], storageError('the stored state cannot be read', error));
     }
   }
-  if (losses.length > 0) {
-    const cause = lossError(losses);
-    const message = `cannot start ${listOf(owners)}: ${cause.message}`;
-    throw new ConclaveError('ACTOR_FAILED', message, { cause });
-  }
+  if (losses.size > 0) throw refusal([...losses.keys()], lossError([...losses.values()].flat()));
   for (const directory of deleted) forgetActorLog(directory);
-  // The journals of a crash were kept if any log was incomplete, even a deleted or unused one.
-  recoverJournals(actors, () => false);
+  // Opening the directory has kept the journals of a crash if a log was incomplete, even a deleted
+  // or unused one. They must go before the actors write, or a later replay could undo a write.
+  recoverJournals(resolve(dataDir, ACTORS), () => false);
 }
 
 /** Lets a family start afresh at its restart, if the files of all its partitions were deleted. */
 export function forgetIfDeleted(dataDir: string, partitions: readonly Address[]): void {
   const directories = partitions.map((it) => actorPath(dataDir, it));
-  if (areDeleted(directories)) for (const directory of directories) forgetActorLog(directory);
-}
-
-function areDeleted(directories: readonly string[]): boolean {
   try {
-    return directories.map(recordedLogOf).every((log) => log === undefined || isDeleted(log));
+    if (areDeleted(directories)) for (const directory of directories) forgetActorLog(directory);
   } catch {
-    // An unreadable log must keep only its own actor from starting.
-    return false;
+    // The partition reports an unreadable file when it starts.
   }
 }
 
-function lossesIn(directory: string): Loss[] {
-  try {
-    const log = recordedLogOf(directory);
-    const loss = log && lossOf(log);
-    return loss === undefined ? [] : [loss];
-  } catch (error) {
-    // The actor reports a corrupt file when it reads its log.
-    if (isCorruption(error)) return [];
-    const cause = storageError(`${directory} cannot be read`, error);
-    throw new ConclaveError('ACTOR_FAILED', cause.message, { cause });
-  }
+function refusal(owners: readonly string[], cause: Error): ConclaveError {
+  const message = `cannot start ${listOf(owners)}: ${cause.message}`;
+  return new ConclaveError('ACTOR_FAILED', message, { cause });
 }

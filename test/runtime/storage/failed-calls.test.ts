@@ -308,7 +308,7 @@ test('journal replay: a corrupt or missing log stays unchanged', async (t) => {
   t.same(readdirSync(join(disk.root, 'actors')), ['journal.0']);
   const segment = join(journal, '00000001.log');
   writeFileSync(segment, readFileSync(segment).fill(7, 550, 560));
-  t.throws(() => replayDiskJournal(journal), { code: 'DATA_CORRUPT', message: /conclave recover/ });
+  t.throws(() => replayDiskJournal(journal), { code: 'DATA_CORRUPT', message: /Restore a copy/ });
   t.equal(disk.descriptors.size, 0);
 });
 

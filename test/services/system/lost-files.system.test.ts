@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,7 +15,10 @@ import {
 import { basename, join } from 'node:path';
 import type { Test } from 'tap';
 import { actorPath } from '../../../src/runtime/storage/directory/actor-path.js';
-import { ActorLogFiles } from '../../../src/runtime/storage/disk/actor-log-files.js';
+import { ActorLogFiles, startMarksIn } from '../../../src/runtime/storage/disk/actor-log-files.js';
+import { repairIfInDoubt } from '../../../src/runtime/storage/disk/disk-repair.js';
+import { syncMarkOf } from '../../../src/runtime/storage/disk/sync-mark.js';
+import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log/log-format.js';
 import { partitionsOf } from '../../../src/services/system/addresses.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { projectWith } from '../../tools/cli/user-project.js';
@@ -28,13 +32,14 @@ import {
   KEYS,
   segmentsOf,
 } from './lost-files.js';
-import { starterOf } from './module-project.js';
+import { FOREVER, starterOf } from './module-project.js';
 
 const OTHER_KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 const ALL = { members: KEYS.length + OTHER_KEYS.length, notes: 5 };
 const MODULES = {
   bank: bankModule(),
   renamed: bankModule({ family: 'renamed' }),
+  tellers: bankModule({ family: 'teller', actor: 'clerk' }),
   volatile: bankModule({ persist: false }),
 };
 
@@ -54,10 +59,10 @@ function segmentLoss(actor: string, index: number, code = 'DATA_MISSING'): Fault
   return { actor, code, apply: (data) => remove(segmentsOf(data, actor).at(index) as string) };
 }
 
-function truncation(actor: string): Fault {
+function truncation(actor: string, bytes = 5000): Fault {
   const apply = (dataDir: string): string => {
     const path = segmentsOf(dataDir, actor).at(-1) as string;
-    truncateSync(path, 5000);
+    truncateSync(path, bytes);
     return path;
   };
   return { actor, code: 'DATA_CORRUPT', apply };
@@ -131,7 +136,7 @@ async function refusalOf(attempt: Promise<unknown>): Promise<Error> {
 }
 
 function followRemedy({ message }: Error): void {
-  for (const path of message.split('and delete:\n')[1]?.split('\n') ?? []) rmSync(path.trim());
+  for (const path of message.split('directory:\n')[1]?.split('\n') ?? []) rmSync(path.trim());
 }
 
 for (const fsync of firstOrRest([true, false])) {
@@ -160,15 +165,14 @@ test('a lost file refuses a restart, until it is put back', async (t) => {
   const { bank, dataDir, copy } = await filled(t);
   for (const [what, { actor, code, apply }] of Object.entries<Fault>(FAULTS)) {
     const name = actor === FIRST ? 'account' : actor;
+    const actors = actor === FIRST ? partitionsOf(name) : [name];
     await bank.kill(name);
-    replace(copy, dataDir);
+    for (const it of actors) replace(actorPath(copy, it), actorPath(dataDir, it));
     const lost = apply(dataDir);
     const error = await refusalOf(bank.restart(name));
     t.match(error, { code: 'ACTOR_FAILED', message: lost, cause: { code } }, what);
     await bank.kill(name);
-    for (const it of actor === FIRST ? partitionsOf(name) : [name]) {
-      replace(actorPath(dataDir, it), actorPath(copy, it));
-    }
+    for (const it of actors) replace(actorPath(dataDir, it), actorPath(copy, it));
     await bank.restart(name);
     t.same(await countsOf(bank), ALL);
   }
@@ -184,16 +188,35 @@ test('a refused start keeps the writes that only the journal has', async (t) => 
   for (const fault of [
     FAULTS['the newest file of a partition'],
     FAULTS['the folder of a partition'],
+    truncation(FIRST, 0),
   ]) {
     replace(dataDir, copy);
     fault.apply(dataDir);
-    await t.rejects(start(), { cause: { code: 'DATA_MISSING' } });
+    await t.rejects(start(), { code: 'ACTOR_FAILED', cause: { code: fault.code } });
     // The file comes back as a power failure has left it, without the last write.
     replace(actorPath(dataDir, FIRST), actorPath(copy, FIRST));
     writeFileSync(newest, synced);
     await using next = await start();
-    t.equal((await next.families.account.get(KEYS[0]).getSnapshot()).context.count, 2);
+    t.equal((await next.families.account.get(KEYS[0]).getSnapshot(FOREVER)).context.count, 2);
   }
+});
+
+test('an oldest file that was emptied and then deleted still refuses the start', async (t) => {
+  const { bank, dataDir, start } = await filled(t);
+  await bank.close();
+  const oldest = segmentsOf(dataDir, FIRST)[0] as string;
+  truncateSync(oldest);
+  await t.rejects(start(), { cause: { code: 'DATA_CORRUPT' } });
+  remove(oldest);
+  await t.rejects(start(), { cause: { code: 'DATA_MISSING' } });
+});
+
+test('a family starts afresh next to the unused state of an actor with its name', async (t) => {
+  const { bank, dataDir, start } = await filled(t);
+  await bank.close();
+  await (await start('tellers')).close();
+  for (const it of partitionsOf('teller')) remove(actorPath(dataDir, it));
+  await t.resolves(start('tellers'));
 });
 
 test("deleting an actor's files, or all folders of a family, starts it afresh", async (t) => {
@@ -239,12 +262,26 @@ test('a power failure without fsync may cost the newest files', async (t) => {
   const { bank, dataDir, copy, countsAfterStart } = await filled(t, false);
   replace(copy, dataDir);
   await bank.close();
-  replace(dataDir, copy);
-  const path = segmentsOf(dataDir, FIRST)[0] as string;
+  const path = segmentsOf(copy, FIRST)[0] as string;
   writeFileSync(path, readFileSync(path).fill(0, 8192, 12_288));
+  replace(dataDir, copy);
   const counts = await countsAfterStart();
   t.equal(segmentsOf(dataDir, FIRST).length, 1);
   t.same(await countsAfterStart(), counts);
+  repairIfInDoubt(actorPath(copy, FIRST), 'never');
+  t.same(await countsAfterStart({ dataDir: copy }), counts, 'after a kill right after the repair');
+});
+
+test('a run without fsync that kept the identity may leave an invalid tail', async (t) => {
+  const { bank, dataDir, countsAfterStart } = await filled(t);
+  await bank.close();
+  // Release 0.8.0 leaves these files after a power failure.
+  syncMarkOf(actorPath(dataDir, 'teller')).write(false);
+  const path = segmentsOf(dataDir, 'teller').at(-1) as string;
+  const bytes = readFileSync(path);
+  const batches = bytes.subarray(0, bytes.findLastIndex(Boolean) + 1);
+  writeFileSync(path, Buffer.concat([batches, Buffer.alloc(100, 1)]));
+  t.same(await countsAfterStart(), ALL);
 });
 
 test('an incarnation that has ended deletes no segment', async (t) => {
@@ -254,6 +291,19 @@ test('an incarnation that has ended deletes no segment', async (t) => {
   files.close();
   await removed;
   t.ok(existsSync(join(folder, '00000001.log')));
+});
+
+test('the start mark skips a placeholder, and advances before a blocking deletion', async (t) => {
+  const segments = { '00000001.log': 'x'.repeat(SEGMENT_HEADER_BYTES), '00000002.log': '' };
+  const folder = join(projectWith(t, {}), 'actors', 'a');
+  mkdirSync(folder, { recursive: true });
+  for (const [name, text] of Object.entries(segments)) writeFileSync(join(folder, name), text);
+  const files = new ActorLogFiles(folder, 'all');
+  files.startRecording('always');
+  t.same(startMarksIn(readdirSync(folder)), [2]);
+  files.remove('00000002.log');
+  files.close();
+  t.same(startMarksIn(readdirSync(folder)), [3]);
 });
 
 /** Copies the data directory before each change of a name in it, as a kill would leave it. */

@@ -16,13 +16,13 @@ export const KEYS = Array.from({ length: 400 }, (_, at) => String(at))
   .slice(0, 40);
 
 /** The source of a module, without its imports. */
-export function bankModule({ family = 'account', persist = true } = {}): string {
+export function bankModule({ family = 'account', actor = 'teller', persist = true } = {}): string {
   return `const note = assign(({ context, event }) => {
       return { count: context.count + 1, note: 'x'.repeat(event.bytes) };
     });
     const machine = createMachine({ context: { count: 0 }, on: { note: { actions: note } } });
     export default defineSystem({
-      actors: { teller: { machine, persist: ${persist} } },
+      actors: { ${actor}: { machine, persist: ${persist} } },
       families: { ${family}: { machine, persist: ${persist} } },
     });`;
 }

@@ -1,6 +1,6 @@
 /**
- * Compares the files of a persistent actor or partition with its records (`actor-log-files.ts`).
- * The log is the only copy of the state, so the actor must not start with a part of it.
+ * Finds the lost segments of a persistent actor or partition, from its identity and start mark
+ * (`actor-log-files.ts`). The log is the only copy of the state, so it must be complete.
  */
 import { readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -16,17 +16,14 @@ import { readLogIdentity, readSector, unlessAbsent } from '../disk/disk-log-iden
 import { identityPath, LOG_IDS } from '../disk/log-identity-file.js';
 import { SEGMENT_NAME } from '../disk/node-files.js';
 import { NO_REPAIR, ReadOnlyFiles } from '../disk/read-only-files.js';
+import { isInDoubt } from '../disk/sync-mark.js';
 import type { FsyncPolicy } from '../log/actor-log.js';
 import { decodeSegmentHeader } from '../log/log-format.js';
 import type { LogIdentity, LogIdentityRecorder } from '../log/log-identity.js';
 import { openSegments, recoverRecords, segmentName } from '../log/log-recovery.js';
 
-/** An error names the losses of this many logs. */
-const LOSSES_MAX = 8;
-
 /** A log whose identity applies to the files in its directory. */
-export interface RecordedLog {
-  readonly directory: string;
+interface RecordedLog {
   readonly identity: LogIdentity;
   /** The numbers of the present segments, in ascending order. */
   readonly segments: readonly number[];
@@ -37,19 +34,20 @@ export interface RecordedLog {
 export interface Loss {
   readonly code: 'DATA_MISSING' | 'DATA_CORRUPT';
   readonly problem: string;
-  /** The files that the operator must delete to start without the lost data. */
+  /** The files that the operator must move away to start without the lost data. */
   readonly obstacles: readonly string[];
 }
 
-/** The directories that have an identity file, whether or not they exist. */
-export function actorLogsIn(actors: string): string[] {
-  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
-  const own = names.filter((name) => name.endsWith(ACTOR_SUFFIX));
-  return own.map((name) => join(actors, basename(name, ACTOR_SUFFIX)));
+/**
+ * Whether the logs of one actor or family were all deleted, so that it starts afresh. Logs without
+ * a current identity do not count.
+ */
+export function areDeleted(directories: readonly string[]): boolean {
+  return directories.map(recordedLogOf).every((log) => log === undefined || isDeleted(log));
 }
 
 /** Returns undefined if the log has no valid identity, or an outdated one. */
-export function recordedLogOf(directory: string): RecordedLog | undefined {
+function recordedLogOf(directory: string): RecordedLog | undefined {
   const identity = readLogIdentity(directory + ACTOR_SUFFIX);
   if (identity === undefined) return undefined;
   const names = unlessAbsent(() => readdirSync(directory)) ?? [];
@@ -57,7 +55,8 @@ export function recordedLogOf(directory: string): RecordedLog | undefined {
   segments.sort((a, b) => a - b);
   const marks = startMarksIn(names);
   if (segments[0] !== undefined) {
-    // An earlier release may have truncated a log without fsync, after a power failure.
+    // Without a mark, an earlier release may have run, and its repair of a log without fsync may
+    // have deleted the newest segments.
     if (marks.length === 0 && identity.syncedEnd === 0) return undefined;
     // The actor has started afresh in an earlier release, or its directory was replaced.
     const header = decodeSegmentHeader(readSector(directory, segmentName(segments[0]), 0), crc32);
@@ -65,17 +64,19 @@ export function recordedLogOf(directory: string): RecordedLog | undefined {
       typeof header !== 'string' && Buffer.compare(header.logId, identity.logId) !== 0;
     if (isOther) return undefined;
   }
-  return { directory, identity, segments, start: Math.max(0, ...marks) };
+  return { identity, segments, start: Math.max(0, ...marks) };
 }
 
-/** Whether the actor's files were deleted. A partition's start mark is one of its files. */
-export function isDeleted({ segments, start }: RecordedLog): boolean {
+/** A partition that still has its start mark was not deleted on purpose. */
+function isDeleted({ segments, start }: RecordedLog): boolean {
   return segments.length === 0 && start === 0;
 }
 
 /** Changes no file. Throws `DATA_CORRUPT` if the newest segment is corrupt. */
-export function lossOf(log: RecordedLog): Loss | undefined {
-  const { directory, identity, segments } = log;
+export function lossOf(directory: string): Loss | undefined {
+  const log = recordedLogOf(directory);
+  if (log === undefined) return undefined;
+  const { identity, segments } = log;
   const obstacles = [identityPath(directory + ACTOR_SUFFIX)];
   const pathOf = (segment: number): string => join(directory, segmentName(segment));
   const [oldest, newest] = [segments[0], segments.at(-1)];
@@ -95,8 +96,9 @@ export function lossOf(log: RecordedLog): Loss | undefined {
       obstacles: [...obstacles, ...beforeGap.map(pathOf)],
     };
   }
-  // Without fsync, the end is unknown, and the segment may have holes.
-  if (identity.syncedEnd === 0 || endOf(directory, newest) >= identity.syncedEnd) return undefined;
+  // After a run without fsync, even by an earlier release, the segment may have holes.
+  if (identity.syncedEnd === 0 || isInDoubt(directory, 'always')) return undefined;
+  if (endOf(directory, newest) >= identity.syncedEnd) return undefined;
   return { code: 'DATA_CORRUPT', problem: `${pathOf(newest)} was truncated`, obstacles };
 }
 
@@ -111,26 +113,23 @@ function endOf(directory: string, segment: number): number {
 
 /** `losses` must not be empty. */
 export function lossError(losses: readonly Loss[]): ConclaveError {
-  const listed = losses.slice(0, LOSSES_MAX);
-  const problems = listed.map((it) => it.problem);
-  const moreCount = losses.length - listed.length;
-  if (moreCount > 0) problems.push(`${moreCount} more logs are incomplete`);
   const lines = (items: readonly string[]): string => items.map((it) => `\n  ${it}`).join('');
   const message =
-    `the stored state is incomplete:${lines(problems)}\nNothing was changed. Put the files back, ` +
-    'or restore a copy of the data directory. To start without the lost data, stop the system ' +
-    `and delete:${lines(listed.flatMap((it) => it.obstacles))}`;
+    `the stored state is incomplete:${lines(losses.map((it) => it.problem))}\nNothing was ` +
+    'changed. Put the files back, or restore a copy of the data directory. To start with the ' +
+    'remaining data, stop the system and move these files out of the data directory:' +
+    lines(losses.flatMap((it) => it.obstacles));
   return new ConclaveError((losses[0] as Loss).code, message);
 }
 
 /** Whether any actor's log is incomplete. A journal may have the last batches of its lost files. */
 export function hasIncompleteActorLog(actors: string): boolean {
-  return actorLogsIn(actors).some((directory) => {
+  const names = unlessAbsent(() => readdirSync(join(dirname(actors), LOG_IDS))) ?? [];
+  return names.some((name) => {
     try {
-      const log = recordedLogOf(directory);
-      return log !== undefined && lossOf(log) !== undefined;
+      return name.endsWith(ACTOR_SUFFIX) && lossOf(join(actors, basename(name, ACTOR_SUFFIX)));
     } catch {
-      // The actor reports the error when it starts.
+      // The start of the system reports the error.
       return true;
     }
   });
@@ -147,12 +146,12 @@ export function verifiedIdentity(
 ): LogIdentityRecorder {
   try {
     const log = recordedLogOf(files.path);
-    if (log === undefined || (files.needed === 'last' && isDeleted(log)))
+    // A named actor may start afresh alone, but a partition only together with its family.
+    if (log === undefined || (files.needed === 'last' && isDeleted(log))) {
       forgetActorLog(files.path);
-    else if (incarnation > 1) {
-      const loss = lossOf(log);
-      if (loss !== undefined) throw lossError([loss]);
     }
+    const loss = incarnation > 1 && lossOf(files.path);
+    if (loss) throw lossError([loss]);
     return files.startRecording(fsync);
   } catch (cause) {
     throw storageError(`${files.path} cannot be used`, cause);

@@ -1,13 +1,13 @@
 /**
- * The files of a persistent actor or partition, and the two records that reveal a lost segment:
+ * The files of a persistent actor or partition, and two small files that reveal a lost segment:
  *
  * - `log-ids/NAME.actor` is the log's identity (`log-identity.ts`), with its newest segment and its
- *   synced end. Unlike a replica's, it is optional and is not synced. A power failure can only set
- *   it back or lose it, and the next start then checks less.
+ *   synced end. Unlike a replica's, it is optional and is not synced. After a power failure it may
+ *   be missing or behind the log, but never ahead. The next start then misses some losses.
  * - The _start mark_ is an empty file next to the segments. Its name has the number of the oldest
  *   segment that the log needs, or 0 if the log needs only its last record.
  *
- * Releases up to 0.8.0 delete segments without updating either record. The mark is therefore named
+ * Releases up to 0.8.0 delete segments without updating either file. The mark is therefore named
  * like one of their temporary files, which they delete when they open the log.
  */
 import { closeSync, existsSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs';
@@ -41,7 +41,7 @@ export function startMarksIn(names: readonly string[]): number[] {
   return names.flatMap((name) => START_MARK.exec(name)?.slice(1).map(Number) ?? []);
 }
 
-/** From now on, the actor starts with any files that its directory has. */
+/** Deletes the log's identity, so that the next start accepts the segments that it finds. */
 export function forgetActorLog(directory: string): void {
   forgetLogIdentity(directory + ACTOR_SUFFIX);
 }
@@ -78,7 +78,7 @@ export class ActorLogFiles extends NodeFiles {
     );
   }
 
-  /** The mark passes a segment durably before that segment is deleted. */
+  /** Advances and syncs the mark first, so that a crash never leaves it at a deleted segment. */
   override remove(name: string): void {
     if (this.needed === 'all') syncDirectory(this.path, () => this.#markAfter(name));
     super.remove(name);
@@ -99,19 +99,18 @@ export class ActorLogFiles extends NodeFiles {
     super.close();
   }
 
-  /** Skips a segment without records, such as the placeholder of `redoLastDeletion`. */
+  /** Skips the placeholder of `redoLastDeletion`, which a journal's replay may delete. */
   #oldestSegment(): number {
     const names = this.list();
-    const hasRecords = (name: string) =>
-      statSync(join(this.path, name)).size > SEGMENT_HEADER_BYTES;
-    return Number.parseInt(names.find(hasRecords) ?? names.at(-1) ?? '1', 10);
+    const oldest = names.find((it) => statSync(join(this.path, it)).size !== SEGMENT_HEADER_BYTES);
+    return Number.parseInt(oldest ?? names.at(-1) ?? '1', 10);
   }
 
   #markAfter(name: string): void {
     this.#mark(Number.parseInt(name, 10) + 1);
   }
 
-  /** Returns true if it has deleted another mark. */
+  /** Moves the mark to `segment`, without a sync. Returns true if another mark was deleted. */
   #mark(segment: number): boolean {
     const pathOf = (it: number) => join(this.path, `segment-${String(it).padStart(8, '0')}.tmp`);
     const marks = startMarksIn(readdirSync(this.path));
@@ -127,7 +126,7 @@ function tryCreate(path: string, bytes: Uint8Array): void {
     makeFolderFor(path);
     writeFileSync(path, bytes, { mode: PRIVATE_FILE });
   } catch {
-    // An actor must start on a full disk too. Without this file, the next start checks less.
+    // An actor must start on a full disk too. Without this file, the next start skips a check.
   }
 }
 

@@ -33,8 +33,8 @@ export function assertPresent(path: string, open?: Stats): number | undefined {
 
 /** The end of the message of `dataMissing`. A repair replaces it with what it has done. */
 export const MISSING_ADVICE =
-  ', so writes to it would be lost: put it back and restart, or restore a backup; in a cluster, ' +
-  'use admin replace';
+  ', so writes to it would be lost: put it back and restart, or restore a backup; in a ' +
+  "store's cluster, use admin replace";
 
 export function dataMissing(path: string, cause?: unknown): ConclaveError {
   const problem = `${path} was deleted, renamed or replaced while in use`;

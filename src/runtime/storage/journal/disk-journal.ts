@@ -79,12 +79,13 @@ export function replayDiskJournal(
     return replayJournal({ files: new NodeFiles(path), crc: crc32 }, segments, actor);
   } catch (cause) {
     if (!(cause instanceof CorruptLogError)) throw storageError(`cannot replay ${path}`, cause);
-    throw new ConclaveError(
-      'DATA_CORRUPT',
-      `${cause.path} is corrupt at byte ${cause.offset}, so replicas may lack their last writes. ` +
-        'In a cluster, use admin replace; otherwise run conclave recover, or restore a backup.',
-      { cause },
-    );
+    const isOfStore = record !== undefined || hasStore(dirname(actors.path));
+    const effect = isOfStore
+      ? 'replicas may lack their last writes. In a cluster, use admin replace; otherwise run ' +
+        'conclave recover, or restore a backup.'
+      : 'actors may lack their last writes. Restore a copy of the data directory.';
+    const message = `${cause.path} is corrupt at byte ${cause.offset}, so ${effect}`;
+    throw new ConclaveError('DATA_CORRUPT', message, { cause });
   }
 }
 
