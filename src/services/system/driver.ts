@@ -26,7 +26,7 @@ const VOLATILE_TURN_INPUTS_MAX = 64;
 
 /** On a thread, a turn ends after this time, so that its answers leave and others get a turn. */
 const TURN_MICROS_MAX = 20_000;
-/** The clock is slow compared with a simple step. It is read after the first steps, then seldom. */
+/** A clock read is slow compared with a simple step, so a long turn reads it only this seldom. */
 const STEPS_PER_CLOCK_READ = 8;
 
 const ANSWERS = {
@@ -67,8 +67,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   readonly host: Host;
   readonly outbox = new Outbox();
   readonly running = new Map<Invoke, RunningInvoke>();
-  /** The number of messages that its instances have sent. */
-  sentCount = 0;
+  /** While the pacer runs a batch, this list gets the receiver of each message. */
+  receivers: Address[] | undefined;
   protected readonly context: PortContext;
   protected readonly ports: ActorPorts;
   protected readonly onStep: StepListener;
@@ -165,7 +165,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
 
   send(from: Address, to: Address, payload: Uint8Array): void {
     const message = outgoing(this.host.names, { from, to }, payload);
-    this.sentCount++;
+    this.receivers?.push(message.to);
     if (this.outbox.isEmpty) this.ports.router.send(message);
     else this.outbox.whenStored(() => this.ports.router.send(message));
   }

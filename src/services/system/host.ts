@@ -85,8 +85,8 @@ export interface PartitionHost extends MachineHost {
   /** Counts a new member. Returns false instead if the family already has `membersMax`. */
   addMember(membersMax: number): boolean;
   removeMember(): void;
-  /** Whether any mailbox of the system is over a quarter full. */
-  isCongested?(): boolean;
+  /** See `MailboxLoads`. The simulator has none, so its families never wait for a mailbox. */
+  readonly loads?: { readonly isCongested: boolean; add(receivers: readonly Address[]): void };
   /** Creates the supervisor of one member. */
   newSupervisor(): Supervisor;
   /** Called when the supervisor has given up on a member. */

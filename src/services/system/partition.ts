@@ -202,7 +202,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     }
     this.#alarm = undefined;
     this.#timersUpTo = this.now;
-    this.#pacer.run(this.now, () => {
+    this.#pacer.run('timers', this.now, () => {
       const timer = this.#timers.takeDue(this.now);
       if (timer?.name === RESTART) this.#start(timer.member);
       else timer?.member.fireTimer(timer.name);
@@ -242,7 +242,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (this.#stored.size === 0 || this.host.isClosing()) return;
     this.post('start', '', () => {
       const members = this.#stored.values();
-      this.#pacer.run(this.now, () => {
+      this.#pacer.run('starts', this.now, () => {
         const { done, value } = members.next();
         if (!done) this.#start(value);
         return !done;

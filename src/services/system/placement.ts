@@ -38,7 +38,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   if (!Number.isInteger(threads) || threads < 1) {
     throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
   }
-  const lengths = sharedCounters(countPlacements(system));
+  const loads = sharedCounters(countPlacements(system));
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
   let tenants = 0;
@@ -59,7 +59,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
         name,
         sharesThread,
         feed: reader.counters,
-        mailboxes: { lengths, index: placements.size },
+        mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),
         ),

@@ -27,6 +27,7 @@ import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import { requireSystem } from './load.js';
 import { checkStoredState, forgetIfDeleted } from './lost-state.js';
+import { EXITED_LOAD } from './mailbox-loads.js';
 import type { CloseOptions, RunningSystem, SystemOptions } from './options.js';
 import { type Placement, place } from './placement.js';
 import { References } from './references.js';
@@ -85,7 +86,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   const eventObserver = (event: SystemEvent): void => {
     const { reader, input } = placements.get(event.actor) ?? {};
     // The mailbox has ended with its actor, and must not hold back the families.
-    if (event.type === 'exited' && input) input.mailboxes.lengths[input.mailboxes.index] = 0;
+    if (event.type === 'exited' && input)
+      input.mailboxes.loads[input.mailboxes.index] = EXITED_LOAD;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
     if (event.type !== 'exited' || event.death.cause !== 'failed') return;

@@ -296,7 +296,10 @@ export class MachineStepper {
   }
 
   #transition(event: AnyEventObject): void {
-    this.#enter(transition(this.#options.spec.machine, this.snapshot, event, this.#scope));
+    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#scope);
+    // A wrapper of the machine may handle the event itself, and then XState reports no microstep.
+    this.hasTakenTransition ||= next !== this.snapshot;
+    this.#enter(next);
   }
 
   #enter(snapshot: AnyMachineSnapshot): void {

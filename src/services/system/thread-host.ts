@@ -5,7 +5,6 @@ import { processClock } from '../../runtime/host/clock.js';
 import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../runtime/host/control-protocol.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { type SupervisionPolicy, Supervisor } from '../../runtime/host/supervision.js';
-import { MAILBOX_INPUTS_MAX } from '../../runtime/router/overflow.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout, unixMs } from '../../runtime/support/timers.js';
 import type { SystemNames } from './addresses.js';
@@ -13,6 +12,7 @@ import { assignmentsOf } from './assignments.js';
 import type { SystemActor } from './define.js';
 import type { FeedCounters } from './feed.js';
 import type { MachineHost, PartitionHost } from './host.js';
+import type { MailboxLoads } from './mailbox-loads.js';
 import { refusalOf } from './messages.js';
 import { resetData } from './plain-data.js';
 import { Reporter } from './reporter.js';
@@ -34,8 +34,8 @@ export interface ThreadInput {
   readonly supervision: Partial<SupervisionPolicy> | undefined;
   /** The system's counters; see `SYSTEM_COUNTERS`. */
   readonly system: Int32Array;
-  /** The number of waiting inputs of each actor and partition, and the place of this one. */
-  readonly mailboxes: { readonly lengths: Int32Array; readonly index: number };
+  /** The memory of `MailboxLoads`, and the position of this actor or partition in it. */
+  readonly mailboxes: { readonly loads: Int32Array; readonly index: number };
   /** The name of the actor or the family. */
   readonly name: string;
   readonly sharesThread: boolean;
@@ -71,7 +71,7 @@ export const FAMILY_COUNTERS = {
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  names: SystemNames,
+  { names, loads }: { readonly names: SystemNames; readonly loads: MailboxLoads },
   input: ThreadInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
@@ -90,7 +90,7 @@ export function threadHost(
         <T>(data: T): T =>
           data
     : resetData(assignmentsOf(spec.machine));
-  thread.watchMailbox(mailboxWatcher(input));
+  thread.watchMailbox(mailboxWatcher(input, loads, context));
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
   return {
@@ -107,7 +107,7 @@ export function threadHost(
     now: thread.now,
     isClosing,
     finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
-    isCongested: () => input.mailboxes.lengths.some((it) => it >= MAILBOX_INPUTS_MAX / 4),
+    loads,
     ownData: input.sharesThread ? undefined : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
@@ -140,14 +140,17 @@ export function threadHost(
   };
 }
 
-function mailboxWatcher({ mailboxes: { lengths, index }, name }: ThreadInput): MailboxWatcher {
+function mailboxWatcher(
+  { mailboxes: { index }, name }: ThreadInput,
+  loads: MailboxLoads,
+  context: PortContext,
+): MailboxWatcher {
+  loads.open(index);
+  context.onStop(() => loads.close(index));
   const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
   const full = { name: 'ConclaveError', code: 'TIMEOUT', message };
   return {
-    onLength: (length) => {
-      // A write would take the cache line away from the other threads.
-      if (lengths[index] !== length) lengths[index] = length;
-    },
+    onLength: (length) => loads.setLength(index, length),
     answerOverflow: (it) => (it.rpc === 'request' ? refusalOf(it, full, 'full') : undefined),
   };
 }

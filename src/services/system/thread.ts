@@ -12,6 +12,7 @@ import type { SystemDefinition, SystemFamily } from './define.js';
 import type { PartitionHost } from './host.js';
 import { requireSystem } from './load.js';
 import { lastRecordOf, machineBinding } from './machine-actor.js';
+import { MailboxLoads } from './mailbox-loads.js';
 import { partitionBinding } from './partition.js';
 import { decodeRecord } from './records.js';
 import { loadMembers, type StoredMembers, unloadableError } from './stored-members.js';
@@ -25,6 +26,7 @@ const ACTOR_SEGMENT_SIZES = { firstBytes: 16 * 1024, maxBytes: 32 * 1024 * 1024 
 interface LoadedSystem {
   readonly system: SystemDefinition;
   readonly names: SystemNames;
+  readonly loads: MailboxLoads;
   /** Resolves when no actor of the system is loading. */
   allLoaded?: Promise<void>;
   isReported?: true;
@@ -35,7 +37,7 @@ const loaded = new Map<string, Promise<LoadedSystem>>();
 export async function actor(input: ThreadInput): Promise<ActorBinding> {
   const { name, partition } = input;
   const shared = await getOrAdd(loaded, input.module, () => load(input));
-  const { system, names } = shared;
+  const { system } = shared;
   const spec = partition === undefined ? system.actors[name] : system.families?.[name];
   if (spec === undefined) {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
@@ -45,7 +47,7 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
       context.thread?.report('debug', MODULE_LOADED_EVENT, 'has loaded the module again', {});
     }
     shared.isReported = true;
-    return threadHost(spec, names, input, context);
+    return threadHost(spec, shared, input, context);
   };
   // The actors start together, once each has accepted its stored state. Otherwise timeouts would
   // expire while other threads still compile. Also, a refused start could store new states, which
@@ -76,7 +78,8 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
     compiledFiles.set(key, file);
   }
   const system = requireSystem(await loadModule(input.module));
-  return { system, names: threadNames(system, input.server) };
+  const names = threadNames(system, input.server);
+  return { system, names, loads: new MailboxLoads(input.mailboxes.loads, names) };
 }
 
 function partitionOnThread(

@@ -197,11 +197,11 @@ test('family: a call can refuse to create a member, or to be ignored', async (t)
 
 /** A partition on a thread, whose clock the test moves and whose system the test congests. */
 function onThread(records: Uint8Array[], more = {}, startMs = 0) {
-  const state = { isCongested: false, isClosing: false, now: () => 0 };
+  const state = { isCongested: false, isClosing: false, now: () => 0, add() {} };
   const host = familyOf(records, more, {
     startMs,
     now: () => state.now(),
-    isCongested: () => state.isCongested,
+    loads: state,
     isClosing: () => state.isClosing,
   });
   state.now = () => host.now;
@@ -249,6 +249,36 @@ test('family: congestion slows the start of stored members, and a list waits wit
   thread.isCongested = false;
   runUntil(1_550_000);
   t.equal(lists[0]?.length, 500);
+});
+
+test('family: during congestion, a periodic timer does not keep stored members from starting', async (t) => {
+  const states = { open: { after: { 10: { target: 'open', reenter: true } } } };
+  const more = { machine: x.createMachine({ initial: 'open', states }) };
+  const thread = onThread(familyOf([], more).receive(...waiting(100)).records, more);
+  const lists: unknown[][] = [];
+  thread.isCongested = true;
+  thread.host.queries.list((members) => lists.push([...members]));
+  thread.runUntil(5_000_000);
+  t.equal(lists[0]?.length, 100);
+});
+
+test('family: a strict call is not ignored if a wrapper of the machine handles it', async (t) => {
+  const wrapper = Object.create(machine);
+  wrapper.transition = (snapshot: any, event: any, scope: any) =>
+    event.type === 'undo'
+      ? { ...snapshot, context: { list: [] } }
+      : machine.transition(snapshot, event, scope);
+  const host = familyOf([], { machine: wrapper });
+  const options = { isStrict: true, mayCreate: true };
+  host.receive(...['undo', 'other'].map((type) => call('a', { type }, 'awaited', options)));
+  t.match(host.sync().sent, [{ type: 'handled' }, { error: { code: 'EVENT_IGNORED' } }]);
+});
+
+test('family: a strict call is ignored if its transition has no target and no action', async (t) => {
+  const states = { open: { on: { nothing: {} }, always: { guard: () => false } } };
+  const host = familyOf([], { machine: x.createMachine({ initial: 'open', states }) });
+  host.receive(call('a', { type: 'nothing' }, 'awaited', { isStrict: true, mayCreate: true }));
+  t.match(host.sync().sent, [{ error: { code: 'EVENT_IGNORED' } }]);
 });
 
 test('family: timers stop while many of their messages wait for the disk', async (t) => {
