@@ -50,6 +50,8 @@ class Balancer implements LeaderWork {
   #pending: Poll | undefined;
   #previous: Poll | undefined;
   #dueAt: Micros = 0;
+  /** The owners that this leader proposed last. */
+  #proposed: readonly GroupId[] | undefined;
 
   constructor(machine: ControllerMachine, { loadMicros, idleRate }: LoadOptions) {
     this.#machine = machine;
@@ -71,6 +73,7 @@ class Balancer implements LeaderWork {
   }
 
   resigned(): void {
+    this.#proposed = undefined;
     this.#startOver(undefined);
   }
 
@@ -97,6 +100,7 @@ class Balancer implements LeaderWork {
     if (owners === undefined) return [];
     this.#windows.clear();
     const configuration = { ...newest, number: newest.number + 1, owners };
+    this.#proposed = owners;
     return [encodeCommand([encodeChange({ type: 'set', configuration })])];
   }
 
@@ -110,7 +114,10 @@ class Balancer implements LeaderWork {
     this.#pending = undefined;
     this.#previous = undefined;
     this.#dueAt = 0;
-    this.#windows.clear();
+    // Only the balancer's own result is corrected at the lower threshold, and not an operator's.
+    const isOwn = `${this.#proposed}` === `${this.#machine.newest.owners}`;
+    if (isOwn) this.#windows.clear();
+    else this.#windows.reset();
     this.#peers.close();
   }
 

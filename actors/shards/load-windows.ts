@@ -65,8 +65,7 @@ export class LoadWindows {
     const isFull = size >= 1;
     const isIdle = total * SECOND < this.#idleRate * this.#openMicros;
     if (isIdle && (isFull || this.#openMicros >= IDLE_MICROS)) {
-      this.#isBalancing = false;
-      this.clear();
+      this.reset();
       return undefined;
     }
     if (!isFull) return undefined;
@@ -87,6 +86,12 @@ export class LoadWindows {
     this.#closed = [];
     this.#open = [];
     this.#openMicros = 0;
+  }
+
+  /** Also forgets the last decision, because the next counts no longer show its result. */
+  reset(): void {
+    this.#isBalancing = false;
+    this.clear();
   }
 
   #decide(configuration: ShardConfiguration): readonly GroupId[] | undefined {

@@ -16,6 +16,11 @@ export const ENOUGH_SHARE = 1.1;
  * excess over the mean. A group with one hot shard therefore keeps its nearly idle shards.
  */
 const GAIN_SHARES = { ofMean: 0.05, ofExcess: 0.2 } as const;
+/**
+ * The counts are a random sample. A receiver may overtake the source only if that gains this many
+ * standard deviations of a measured load. Groups would otherwise pass equally busy shards around.
+ */
+const NOISE_DEVIATIONS = 6;
 
 type Assignment = Pick<ShardConfiguration, 'owners' | 'groups'>;
 
@@ -75,10 +80,12 @@ function relieved(
   for (const shard of busyShards().sort((a, b) => countOf(b) - countOf(a))) {
     if (source.load > 1) moveUnlessAbove(shard, source.load - countOf(shard) * source.scale);
   }
-  // If only large shards are left, a receiver may overtake the source, but must stay below the
-  // source's present load.
+  // If only large shards are left, a receiver may overtake the source, but must stay clearly below
+  // the source's present load.
+  const deviation = Math.sqrt(before * Math.max(...loads.map(({ scale }) => scale)));
+  const margin = Math.max(GAIN_SHARES.ofMean, NOISE_DEVIATIONS * deviation);
   for (const shard of busyShards().sort((a, b) => countOf(a) - countOf(b))) {
-    if (source.load > ENOUGH_SHARE) moveUnlessAbove(shard, source.load - GAIN_SHARES.ofMean);
+    if (source.load > ENOUGH_SHARE) moveUnlessAbove(shard, source.load - margin);
   }
   const gain = before - Math.max(source.load, highestReceiver);
   const gainMin = Math.max(GAIN_SHARES.ofMean, GAIN_SHARES.ofExcess * (before - 1));

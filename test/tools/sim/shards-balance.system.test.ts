@@ -96,6 +96,18 @@ test('balancing: a group just below the threshold keeps its shards, and one abov
   t.ok(store.peakLoad <= 1.25, `the peak is ${store.peakLoad.toFixed(2)} times the mean`);
 });
 
+test("balancing: an operator's move that stays below the threshold is not undone", async (t) => {
+  const store = start({ ...SMALL, weights: [1, 1] });
+  store.rates = ratesOf(64, SHAPES.even);
+  while (store.run(0.1) === 0);
+  // The operator's change comes before the balancer has checked the result of its own.
+  const owners = Array.from({ length: 64 }, (_, shard) => (shard < 38 ? 1 : 2));
+  const { newest } = store.controller;
+  store.change({ type: 'set', configuration: { ...newest, number: newest.number + 1, owners } });
+  store.run(30);
+  t.same(store.controller.newest.owners, owners);
+});
+
 test('balancing: one hot shard moves nothing, with or without other load', async (t) => {
   const store = start({ ...SMALL, isSpread: true });
   for (const background of [0, 2]) {
