@@ -16,7 +16,7 @@ import {
 } from '../../services/redis/admin/admin-request.js';
 import type { MeasuredServer } from '../../store/topology/server-report.js';
 import type { ShardSurvey } from '../../store/topology/shard-survey.js';
-import { rangesOf, showMoves, showTopShards, terminalWidth } from './admin-shards.js';
+import { rangesOf, showMoves, showTopShards } from './admin-shards.js';
 import type { ExitCode } from './command.js';
 import type { AdminInvocation } from './commands/admin.js';
 import { passwordIn } from './input-text.js';
@@ -170,15 +170,18 @@ interface GroupStatus {
   }[];
 }
 
-/** All groups, each with the shards that it serves now. Release 0.8.0 reports future owners. */
-function currentGroups({ groups, leavingGroups = [], shardDetails }: Status): GroupStatus[] {
+/**
+ * All groups, each with the shards that it serves now. A shard without details is listed under its
+ * last known owner: the server runs 0.8.0, or both the shard's group and the controller are down.
+ */
+function currentGroups({ groups, leavingGroups = [], shardDetails = [] }: Status): GroupStatus[] {
   const leaving = leavingGroups.filter((it) => !groups.some(({ group }) => group === it.group));
+  const holders = new Map(groups.flatMap(({ group, shards }) => shards.map((it) => [it, group])));
+  for (const { shard, group } of shardDetails) holders.set(shard, group);
+  const shards = [...holders.keys()].sort((a, b) => a - b);
   return [...groups, ...leaving]
     .sort((a, b) => a.group - b.group)
-    .map((it) => {
-      const served = shardDetails?.filter(({ group }) => group === it.group);
-      return { ...it, shards: served?.map(({ shard }) => shard) ?? it.shards };
-    });
+    .map((it) => ({ ...it, shards: shards.filter((shard) => holders.get(shard) === it.group) }));
 }
 
 function showStatus(output: Output, status: Status): void {
@@ -200,7 +203,7 @@ function showStatus(output: Output, status: Status): void {
     committed: 'right',
     shards: 'left',
   } as const;
-  output.print(renderTable(columns, rows, output.colours, terminalWidth()));
+  output.print(renderTable(columns, rows, output.colours, output.terminalColumns));
   if (status.clusterId !== undefined) output.print(`cluster ${status.clusterId}`);
   if (status.conflict !== undefined) {
     output.print(`not serving: ${status.conflict}`);
@@ -261,7 +264,7 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
     const times = [ms(it.roundTripMs), ms(it.clockAheadMs)];
     return [server, place, state, ...times, it.release ?? '', it.replicas.join(', ')];
   });
-  output.print(renderTable(columns, rows, output.colours));
+  output.print(renderTable(columns, rows, output.colours, output.terminalColumns));
   // A server of a release before 0.2.0 reports no version.
   const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
   output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);

@@ -29,7 +29,7 @@ export function showMoves(output: Output, moves: readonly MoveReport[]): void {
   const columns = { from: 'left', to: 'left', 'waiting for': 'left', shards: 'left' } as const;
   const table = [...rows.values()].map(({ cells, shards }) => [...cells, rangesOf(shards)]);
   output.print(`\n${plural(moves.length, 'unfinished shard move')}`);
-  output.print(renderTable(columns, table, output.colours, terminalWidth()));
+  output.print(renderTable(columns, table, output.colours, output.terminalColumns));
 }
 
 function reasonOf({ waitsFor, downGroups }: MoveReport): string {
@@ -39,28 +39,24 @@ function reasonOf({ waitsFor, downGroups }: MoveReport): string {
 }
 
 export function showTopShards(output: Output, shards: readonly ShardReport[]): void {
-  const top = (measure: (shard: ShardReport) => number | undefined): readonly ShardReport[] =>
-    shards
-      .filter((it) => (measure(it) ?? 0) > 0)
-      .sort((a, b) => (measure(b) ?? 0) - (measure(a) ?? 0))
-      .slice(0, TOP_COUNT);
-  showShards(
-    output,
-    'largest shards',
-    top(({ bytes }) => bytes),
-  );
-  showShards(
-    output,
-    'busiest shards',
-    top(({ operationsPerSecond }) => operationsPerSecond),
-  );
+  showTop(output, 'largest shards', shards, 'bytes');
+  showTop(output, 'busiest shards', shards, 'operationsPerSecond');
   const silent = new Set(shards.filter((it) => it.bytes === undefined).map((it) => it.group));
   if (silent.size === 0) return;
   const groups = `${silent.size === 1 ? 'group' : 'groups'} ${[...silent].join(', ')}`;
   output.print(`\nno sizes or rates from ${groups}: the leader is down or runs an earlier release`);
 }
 
-function showShards(output: Output, title: string, shards: readonly ShardReport[]): void {
+function showTop(
+  output: Output,
+  title: string,
+  all: readonly ShardReport[],
+  measure: 'bytes' | 'operationsPerSecond',
+): void {
+  const shards = all
+    .filter((it) => (it[measure] ?? 0) > 0)
+    .sort((a, b) => (b[measure] ?? 0) - (a[measure] ?? 0))
+    .slice(0, TOP_COUNT);
   if (shards.length === 0) return;
   const columns = {
     shard: 'right',
@@ -74,16 +70,9 @@ function showShards(output: Output, title: string, shards: readonly ShardReport[
     String(group),
     formatCount(keys),
     formatBytes(bytes),
-    operationsPerSecond < 10
-      ? String(operationsPerSecond)
-      : formatCount(Math.round(operationsPerSecond)),
+    formatCount(Math.ceil(operationsPerSecond)),
   ]);
   output.print(`\n${title}\n${renderTable(columns, rows, output.colours)}`);
-}
-
-/** A long list of shards wraps in a terminal, and stays on one line for a script. */
-export function terminalWidth(): number | undefined {
-  return process.stdout.isTTY ? process.stdout.columns || undefined : undefined;
 }
 
 /** Formats sorted shard numbers as ranges, such as `0-3, 7`. */

@@ -71,7 +71,12 @@ export class Output {
 
   /** The width of standard output, or 100 if it is not a terminal. */
   get columns(): number {
-    return this.#streams.stdout.columns || 100;
+    return this.terminalColumns ?? 100;
+  }
+
+  /** Undefined for a file or a pipe, where a table's row stays on one line for scripts. */
+  get terminalColumns(): number | undefined {
+    return this.#streams.stdout.columns || undefined;
   }
 
   /**

@@ -2,12 +2,15 @@
 import type { Colours } from './colours.js';
 import { hanging } from './hanging.js';
 
+/** A last column with less space than this would have about one word in each line. */
+const LAST_WIDTH_MIN = 16;
+
 /** The alignment of each column, by title. */
 export type Columns = Readonly<Record<string, 'left' | 'right'>>;
 
 /**
  * Renders `rows`, which have one cell per column. Lines have no trailing spaces. With `width`, the
- * last column wraps between words.
+ * last column wraps between words. If that column is too narrow, it moves below its row.
  */
 export function renderTable(
   columns: Columns,
@@ -19,6 +22,7 @@ export function renderTable(
   const widths = titles.map((title, i) =>
     Math.max(title.length, ...rows.map((row) => (row[i] ?? '').length)),
   );
+  const lastStart = widths.slice(0, -1).reduce((sum, it) => sum + it + 2, 0);
   const line = (cells: readonly string[]): string => {
     const padded = Object.values(columns).map((align, i) => {
       const cell = cells[i] ?? '';
@@ -26,7 +30,9 @@ export function renderTable(
     });
     const text = padded.join('  ').trimEnd();
     if (text.length <= width) return text;
-    return hanging(`${padded.slice(0, -1).join('  ')}  `, cells.at(-1) ?? '', width);
+    const [head, last] = [padded.slice(0, -1).join('  '), cells.at(-1) ?? ''];
+    if (width - lastStart >= LAST_WIDTH_MIN) return hanging(`${head}  `, last, width);
+    return `${head.trimEnd()}\n${hanging('  ', last, width)}`;
   };
   return [colours.dim(line(titles)), ...rows.map(line)].join('\n');
 }

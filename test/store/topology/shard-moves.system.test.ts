@@ -124,6 +124,17 @@ test('admin status shows the serving groups, the moves, and the sizes and rates'
   await untilMoves(2);
 });
 
+test('admin status lists the shards of a group that is down with the controller', async (t) => {
+  await using server = await startServer({ port: 0, groups: 2, replicas: 1, shards: SHARDS });
+  const status = async () =>
+    (await conclaveHere(['admin', '--port', `${server.port}`, 'status'])).stdout;
+  await until(async () => /^configuration 1$/m.test(await status()));
+  for (const node of ['c1', 'g1n1']) await server.kill(node);
+  const outage = await status();
+  t.match(outage, /^ +1 +g1n1 +down +0-1\n +2 +g2n1 .* 2-3$/m);
+  t.match(outage, /^shard moves unknown: the controller is not responding$/m);
+});
+
 test('a new replica logs the moves after it has joined, and none that it replays', async (t) => {
   const folder = t.testdir();
   const ports = await freePorts(2);

@@ -12,3 +12,10 @@ test('a table that is too wide wraps its last column between words', async (t) =
   );
   t.equal(table, '   at  outcome\n0.5 s  every shard\n       accepts writes');
 });
+
+test('a last column with too little space moves below its row', async (t) => {
+  const rows = [['server-1.example', 'c1, g1n1']];
+  const columns = { server: 'left', replicas: 'left' } as const;
+  const table = renderTable(columns, rows, picocolors.createColors(false), 20);
+  t.equal(table, 'server\n  replicas\nserver-1.example\n  c1, g1n1');
+});
