@@ -171,6 +171,29 @@ test('controller: shards are rebalanced after every group has reported its load 
   t.end();
 });
 
+test('controller: a replica restored between load reports makes the same moves', (t) => {
+  const rates = fc.array(fc.tuple(fc.nat(SHARDS - 1), fc.nat(2000)), { maxLength: SHARDS });
+  const reports = fc.array(fc.tuple(fc.integer({ min: 1, max: 2 }), rates), { size: 'medium' });
+  let moves = 0;
+  const property = fc.property(reports, (all) => {
+    const first = new ControllerMachine({ shards: SHARDS });
+    apply(first, join(1, 2));
+    for (const [gid, shardRates] of all) {
+      const { number } = first.newest;
+      for (const settled of [1, 2]) first.apply(encodeSettled(settled, number));
+      const restored = new ControllerMachine({ shards: SHARDS });
+      restored.restore(first.snapshot());
+      const report = encodeLoad(gid, number, shardRates);
+      assert.deepEqual(restored.apply(report), first.apply(report));
+      assert.deepEqual(restored.snapshot(), first.snapshot());
+    }
+    moves += first.newest.number - 1;
+  });
+  fc.assert(property, { numRuns: 50 });
+  t.ok(moves > 0);
+  t.end();
+});
+
 const changes = fc.array(
   fc.oneof(
     fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { maxLength: 3 }).map((gids) => join(...gids)),

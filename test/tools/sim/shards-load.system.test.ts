@@ -1,9 +1,11 @@
 import { t as file, test } from 'tap';
 import { DEFAULT_MOVER } from '../../../actors/mover/mover.js';
+import { LoadWindows } from '../../../actors/shards/load-windows.js';
 import { SimulationSession } from '../../../src/tools/sim/index.js';
 import { shardOf } from '../../../src/tools/sim/scenarios/shards/client.js';
-import { labPlan } from '../../../src/tools/sim/scenarios/shards/plan.js';
+import { drawPlan, labPlan } from '../../../src/tools/sim/scenarios/shards/plan.js';
 import { shardsScenarioWith } from '../../../src/tools/sim/scenarios/shards/shards.js';
+import { simulate } from '../../../src/tools/sim/simulate.js';
 
 /** Simulations always end, so a busy machine needs no timeout. */
 file.setTimeout(0);
@@ -49,5 +51,32 @@ test('shards: busy shards spread over the groups in one configuration, which all
   const newest = session.run.shards?.().newest ?? 0;
   t.ok(newest === 3, `${newest - 2} configurations were made because of the load`);
   t.same(session.violations, []);
+  t.end();
+});
+
+/** The faults and the operator of `shards`, with frequent measurements. */
+const eager = shardsScenarioWith((world) => {
+  const plan = drawPlan(world);
+  return { ...plan, mover: { ...plan.mover, loadMicros: 100 * MILLI } };
+});
+
+test("shards: all guarantees hold if balancing competes with faults and an operator's changes", (t) => {
+  const { add } = LoadWindows.prototype;
+  let decisions = 0;
+  // The scenario has too few operations to fill a window, so each one counts as a thousand.
+  LoadWindows.prototype.add = function (configuration, counts, micros) {
+    const scaled = counts.map((count) => 1000 * count);
+    const owners = add.call(this, configuration, scaled, micros);
+    if (owners !== undefined) decisions++;
+    return owners;
+  };
+  t.teardown(() => {
+    LoadWindows.prototype.add = add;
+  });
+  for (let seed = 1; decisions < 10 && seed <= 40; seed++) {
+    const { violations } = simulate({ scenario: eager, seed, durationMicros: 30 * SECOND });
+    t.same(violations, [], `seed ${seed}`);
+  }
+  t.ok(decisions >= 10, `the balancer proposed ${decisions} configurations`);
   t.end();
 });
