@@ -23,6 +23,7 @@ import {
   encode,
   extended,
   flag,
+  float,
   list,
   pair,
   type Schema,
@@ -126,19 +127,8 @@ const COMMAND = union('a command', {
   topology: [19, struct({ command: json<TopologyCommand>() })],
 });
 
-const CONFIGURATION_QUERY: Schema<{ readonly number: number; readonly follower?: Follower }> = {
-  write: (writer, { number, follower }) => {
-    writer.number(number);
-    if (follower !== undefined) FOLLOWER.write(writer, follower);
-  },
-  read: (reader) => {
-    const number = reader.number();
-    return reader.isAtEnd ? { number } : { number, follower: FOLLOWER.read(reader) };
-  },
-};
-
 const QUERY: Schema<ControllerQuery> = union('a query', {
-  configuration: [32, CONFIGURATION_QUERY],
+  configuration: [32, extended(struct({ number: float }), 'follower', FOLLOWER)],
   progress: [33, struct({})],
   servers: [34, struct({ gid: u32 })],
   placement: [35, struct({ number: count })],
