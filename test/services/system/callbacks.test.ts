@@ -247,3 +247,20 @@ test('callbacks: a child gives the same result as under createActor, or refuses 
   t.match(await resultsOf(({ price }) => price.subscribe(() => {})), /subscribe\(\), on\(\) or/);
   t.match(await resultsOf((_, { from }) => from._parent.getSnapshot()), /self._parent for more/);
 });
+
+test('callbacks: after its stop, a callback has no outcome, and its cleanup runs once', async (t) => {
+  const log: string[] = [];
+  const src = x.fromCallback(({ sendBack }: any) => () => {
+    log.push('cleanup');
+    sendBack({ type: 'bye' });
+    JSON.parse('{');
+  });
+  const machine = x.setup({ actors: { src } }).createMachine({ invoke: { id: 'a', src: 'src' } });
+  const listener = { send: () => log.push('event'), settle: () => log.push('outcome') };
+  const running = startInvoke(machine, { id: 'a', src: 'src', input: undefined }, listener, () =>
+    log.push('reported'),
+  );
+  running.stop();
+  running.stop();
+  t.same(log, ['cleanup', 'reported']);
+});

@@ -83,6 +83,7 @@ export default defineSystem({ families: { lamp: { machine } } });`,
       });
     });
   };
+  const onlyError = new Promise((error) => system.families.lamp.get('b').subscribe({ error }));
   const [finished, failed, absent] = ['a', 'b', 'c'].map(observe);
   await system.families.lamp.get('a').send({ type: 'go' }, FOREVER);
   await t.rejects(system.families.lamp.get('b').send({ type: 'break' }, FOREVER));
@@ -94,9 +95,12 @@ export default defineSystem({ families: { lamp: { machine } } });`,
     ],
   );
   t.same(await observe('a'), ['complete']);
+  t.match(await onlyError, { code: 'ACTOR_FAILED' });
+  t.equal(await system.families.lamp.get('c').getSnapshot(FOREVER), undefined);
   t.throws(() => system.families.lamp.get('a').subscribe('next'), { code: 'USAGE' });
   await system.close();
   t.same(await absent, ['complete']);
+  t.match(system.logs(), [/'lamp#b' crashed, and will not restart/]);
 });
 
 test('ecosystem: listeners that throw, unknown options and tracing', async (t) => {

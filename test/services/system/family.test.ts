@@ -110,6 +110,7 @@ test('family: an address gives its key back, and has one spelling', async (t) =>
   t.throws(() => receiverOf(member('odrer', '') as any, names, 'a'), /the families are order/);
   t.throws(() => member('order', 'x'.repeat(513)), /the limit is 512/);
   t.throws(() => member('order', 7 as never), /use String\(id\)/);
+  t.throws(() => member(7 as never, 'a'), /a family must be a string/);
   for (const other of ['a', 'application#1', 'application@one#1']) t.throws(() => keyOf(other));
 });
 
@@ -156,6 +157,14 @@ test('family: an exception affects only its member, which stops alone', async (t
   t.match(host.receive(add('c', '1')).sync().sent.at(-1), { error: { code: 'ACTOR_FAILED' } });
   t.same(list(familyOf(host.records)), ['a active', 'b active', 'c active']);
   t.same(read(host.receive(remove('c'), add('c', '2')), 'c').context.list, ['2']);
+});
+
+test('family: another spelling of an address creates no second member', async (t) => {
+  const event = { type: 'add', text: '' };
+  const payload = withRoute(encodeMessage('event', event), { from: 'other', to: 'me#%61' });
+  const host = familyOf().receive(add('a', ''), add('b', ''), message(event, { payload }));
+  t.match(host.exceptions, [{ message: /'me#%61' is not the address of a member/ }]);
+  t.same(host.queries.count?.(), { total: 2, failed: 0, states: { '': 2, open: 2 } });
 });
 
 test('family: a member whose first step throws does not exist', async (t) => {

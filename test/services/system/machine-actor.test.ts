@@ -242,6 +242,7 @@ test('system: a misspelled or malformed field is refused', async (t) => {
     'cannot be named': { actors: { application: { machine } } },
     'needs actors': { actors: {} },
     "did you mean 'crash'": { faults: { crashes: false } },
+    'not "a"': { faults: { crash: 'a' } },
     'a list of actors': { faults: { crash: ['b'] } },
     "add 'persist: true'": { actors: { a: { machine, keepDeadlines: true } } },
     'an actor and a family': { families: { a: { machine } } },
