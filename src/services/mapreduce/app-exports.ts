@@ -33,7 +33,8 @@ export function appOf(name: string, module: UserModule): App {
     functionsOf(REDUCERS)[0] ??
     missing(
       REDUCERS,
-      'exports no function reduce; to keep all pairs, export (key, values) => values',
+      'exports no function reduce (or reduceIterator); ' +
+        'to keep all pairs, export (key, values) => values',
     );
   const [combine, partition, splittable] = OPTIONAL.map((it) => module.named(it));
   if (combine !== undefined && combine !== 'sum' && typeof combine !== 'function') {

@@ -8,6 +8,7 @@ import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { flushOutput, redirectOutput } from '../../runtime/loader/thread-output.js';
 import { isNear, type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { nextTurn } from '../../runtime/support/timers.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import type { Machines } from '../../services/durable/options.js';
@@ -57,6 +58,8 @@ const SCENARIO_FIELDS: NamesOf<Scenario> = {
 };
 
 const scenarios = new Map<string, Promise<Scenario>>();
+/** The first rejection of an action's promise on this thread. */
+let rejection: string | undefined;
 /** The board of the seed that this thread is running. */
 let board: ActivityBoard | undefined;
 
@@ -92,9 +95,9 @@ async function loadScenario(url: string, path?: string): Promise<Scenario> {
   const module = await loadModule(url);
   const system = systemOf(module);
   if (system !== undefined && path !== undefined) {
-    return pathScenario(system, parsePath(path) ?? [], { locate, watched });
+    return pathScenario(system, parsePath(path) ?? [], { locate, watched, onRejection });
   }
-  if (system !== undefined) return searchScenario(system, { locate, watched });
+  if (system !== undefined) return searchScenario(system, { locate, watched, onRejection });
   if (!isStateMachine(module)) return workflowOrScenario(module);
   refuseMisspeltExports(module, MACHINE_EXPORTS);
   const file = fileURLToPath(url);
@@ -192,6 +195,16 @@ function refuseMisspeltExports(module: UserModule, fields: readonly string[]): v
   }
 }
 
+function onRejection(problem: string): void {
+  rejection ??= problem;
+}
+
+/** A run is synchronous, so the promises of its actions settle only afterwards. */
+async function throwIfRejected(): Promise<void> {
+  await nextTurn();
+  if (rejection !== undefined) throw new Error(`${rejection}; catch the error in the action`);
+}
+
 /** The worker's entry point. The task's `scenario` is the path of the module. */
 export default function runTask(
   task: SeedTask & { readonly explore?: ExploreTask },
@@ -213,7 +226,10 @@ async function exploreModule(
     progress.postMessage(result);
   };
   try {
-    return explore(requireSystem(module), { ...options, reads, locate, watched, onProgress });
+    const tools = { reads, locate, watched, onRejection, onProgress };
+    const result = explore(requireSystem(module), { ...options, ...tools });
+    if (result.path === undefined) await throwIfRejected();
+    return result;
   } finally {
     await flushOutput();
   }
@@ -231,7 +247,9 @@ async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutco
     const scenario = { ...(await loading), name };
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);
     board = activity && new ActivityBoard(activity);
-    return runSeed({ ...task, nodes }, undefined, scenario);
+    const outcome = runSeed({ ...task, nodes }, undefined, scenario);
+    if (outcome.result.failure === undefined) await throwIfRejected();
+    return outcome;
   } finally {
     await flushOutput();
   }

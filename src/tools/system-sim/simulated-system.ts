@@ -25,7 +25,7 @@ import type { FaultHooks } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { narrateLosses } from './story.js';
 import { Stubs } from './stubs.js';
-import type { SystemRun } from './system-run.js';
+import { rejectionReporter, type SystemRun } from './system-run.js';
 import { causeText, eventName, stateText, valueText } from './words.js';
 
 export class SimulatedSystem {
@@ -145,6 +145,7 @@ export class SimulatedSystem {
     this.#noteRestart(spec, context);
     let memberCount = 0;
     return {
+      ...rejectionReporter(run.tools, `seed ${sim.kernel.seed}`),
       names: this.#names,
       supervisor: undefined,
       newSupervisor: () => new Supervisor(),

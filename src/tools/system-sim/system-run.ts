@@ -3,6 +3,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import type { StepperHost } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { simulatedGlobals, type WithGlobals } from './clock.js';
 import { Coverage } from './coverage.js';
@@ -14,6 +15,27 @@ export interface RunTools {
   readonly locate?: (stack: string) => string | undefined;
   /** Calls `work`, which is the user's code, so that another thread can report an endless loop. */
   readonly watched?: <T>(activity: string, work: () => T) => T;
+  /** Receives the rejection of an action's promise. It arrives after the synchronous run. */
+  readonly onRejection?: (problem: string) => void;
+}
+
+/** Returns the `reportRejection` of a host. `run` names the run, as in `seed 7`. */
+export function rejectionReporter(
+  { locate, onRejection }: RunTools,
+  run: string,
+): Pick<StepperHost, 'reportRejection'> {
+  if (onRejection === undefined) return {};
+  return {
+    reportRejection: (name, action, error) => {
+      const problem = `in ${run}, the promise of the action '${action}' of '${name}' was rejected`;
+      onRejection(`${problem}: ${errorText(error, locate)}`);
+    },
+  };
+}
+
+function errorText(error: unknown, locate: RunTools['locate']): string {
+  const place = locate?.(String(Object(error).stack));
+  return messageOf(error) + (place ? ` (${place})` : '');
 }
 
 export class SystemRun {
@@ -21,16 +43,16 @@ export class SystemRun {
   readonly system: SystemDefinition;
   readonly coverage: Coverage;
   readonly watched: NonNullable<RunTools['watched']>;
-  readonly #locate: RunTools['locate'];
+  readonly tools: RunTools;
   /** How often each owner has called `crypto`. A restart does not reset the count. */
   readonly #idCounts = new Map<string, number>();
 
-  constructor(sim: Simulation, system: SystemDefinition, { locate, watched }: RunTools) {
+  constructor(sim: Simulation, system: SystemDefinition, tools: RunTools) {
     this.sim = sim;
     this.system = system;
     this.coverage = new Coverage(system);
-    this.watched = watched ?? ((_, work) => work());
-    this.#locate = locate;
+    this.watched = tools.watched ?? ((_, work) => work());
+    this.tools = tools;
   }
 
   /** `owner` is the name of an actor or a family, or one of `ID_OWNERS`. */
@@ -45,8 +67,7 @@ export class SystemRun {
   }
 
   errorText(error: unknown): string {
-    const place = this.#locate?.(String(Object(error).stack));
-    return messageOf(error) + (place ? ` (${place})` : '');
+    return errorText(error, this.tools.locate);
   }
 
   /** `causes` are the actors or families whose states the violation depends on. Default: all. */

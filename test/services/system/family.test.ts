@@ -204,6 +204,24 @@ test('family: a call can refuse to create a member, or to be ignored', async (t)
   t.same([answer('finish', true, false), answer('other', true, false)], ['handled', 'finished']);
 });
 
+test('family: a strict call is ignored if no transition has a target or an action', async (t) => {
+  const on = {
+    empty: {},
+    refused: { guard: () => false, target: '.a' },
+    again: '.a',
+    act: { actions: () => {} },
+  };
+  for (const a of [{}, { always: { guard: () => false, target: 'a' } }]) {
+    const host = familyOf([], { machine: x.createMachine({ on, initial: 'a', states: { a } }) });
+    const options = { isStrict: true, mayCreate: true };
+    host.receive(...Object.keys(on).map((type) => call('a', { type }, 'awaited', options)));
+    t.same(
+      host.sync().sent.map((it: any) => it.type),
+      ['refused', 'refused', 'handled', 'handled'],
+    );
+  }
+});
+
 /** A partition on a thread, whose clock the test moves and whose system the test congests. */
 function onThread(records: Uint8Array[], more = {}, startMs = 0) {
   const state = { isCongested: false, isClosing: false, now: () => 0, add() {} };

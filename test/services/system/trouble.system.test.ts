@@ -55,10 +55,12 @@ test('trouble: an async action that rejects fails a search', async (t) => {
   const module = `import { defineSystem } from 'conclave/system';
 import { assign, createMachine } from 'xstate';
 ${ANALYTICS} export default defineSystem({ actors: { a: { machine } } });`;
-  const { code, stdout, stderr } = await conclave(['sim', 'app.mjs'], {
-    cwd: projectWith(t, { 'app.mjs': module }),
-  });
-  t.same([code, /analytics is down/.test(stdout + stderr)], [1, true]);
+  const cwd = projectWith(t, { 'app.mjs': module });
+  for (const flags of [['--seed', '1'], ['--exhaustive']]) {
+    const { code, stderr } = await conclave(['sim', 'app.mjs', ...flags], { cwd });
+    t.equal(code, 1);
+    t.match(stderr, /action 'track' of 'a' was rejected: analytics is down \(app.mjs:4/);
+  }
 });
 
 test('trouble: a backlog of one member does not hold up its first answers, or another family', async (t) => {

@@ -116,8 +116,9 @@ export function lossError(losses: readonly Loss[]): ConclaveError {
   const lines = (items: readonly string[]): string => items.map((it) => `\n  ${it}`).join('');
   const message =
     `the stored state is incomplete:${lines(losses.map((it) => it.problem))}\nNothing was ` +
-    'changed. Put the files back, or restore a copy of the data directory. To start with the ' +
-    'remaining data, stop the system and move these files out of the data directory:' +
+    'changed. Put the files back, or restore a copy of the data directory. Without the ' +
+    'lost data, some actors and members will be absent, or in an earlier state. To start anyway, ' +
+    'stop the system and move these files out of the data directory:' +
     lines(losses.flatMap((it) => it.obstacles));
   return new ConclaveError((losses[0] as Loss).code, message);
 }

@@ -73,6 +73,7 @@ export class Attempt {
   readonly rules: FaultRules;
   readonly model: Model;
   readonly budget: Budget;
+  readonly tools: RunTools;
   readonly coverage: Coverage;
   readonly sampled = new Set<SampledKind>();
   /** Whether a state has lost an abandoned invoke to `EQUAL_ORPHANS_MAX`. */
@@ -93,7 +94,7 @@ export class Attempt {
   #idOwner = '';
   #calls = 0;
 
-  constructor(system: SystemDefinition, model: Model, budget: Budget, { watched }: RunTools) {
+  constructor(system: SystemDefinition, model: Model, budget: Budget, tools: RunTools) {
     this.system = system;
     this.names = Object.keys(system.actors);
     this.specs = Object.values(system.actors);
@@ -101,7 +102,8 @@ export class Attempt {
     this.model = model;
     this.budget = budget;
     this.coverage = new Coverage(system);
-    this.#watched = watched ?? ((_, work) => work());
+    this.tools = tools;
+    this.#watched = tools.watched ?? ((_, work) => work());
     const elapsedMs = (): number => {
       this.clockReads++;
       this.need({ readsClock: true, isTimed: true });

@@ -30,6 +30,7 @@ import {
 import { isHistoryEvent } from '../call-history.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';
+import { rejectionReporter } from '../system-run.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
 import { linkKindOf, type Message } from './links.js';
@@ -103,6 +104,7 @@ export class LocalSteps {
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
     const host: StepperHost = {
+      ...rejectionReporter(attempt.tools, 'the exhaustive search'),
       names: simulatedNames(attempt.system),
       log: () => {},
       unixMs: () => EPOCH_MS,
