@@ -4,14 +4,16 @@
  */
 import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
+import { copyData } from '../../../actors/copy-data.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
+import { isSameState } from '../../runtime/xstate/snapshots.js';
 import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messages.js';
 import { senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
 import { specsOf } from './families.js';
-import { StableCopies } from './snapshot-copy.js';
+import { isSameData } from './snapshot-copy.js';
 
 export type Counters = Readonly<Record<string, number>>;
 
@@ -64,9 +66,8 @@ export class Coverage {
   readonly #states = new Set<AnyStateNode>();
   /** Whether a transition has taken each type of event. */
   readonly #events = new Map<string, boolean>();
-  /** While the run is idle, the state and the fields of each snapshot at the end of its step. */
-  readonly #parts = new WeakMap<object, readonly unknown[]>();
-  readonly #copies = new StableCopies();
+  /** While the run is idle, a copy of each snapshot's context. An action may change the original. */
+  readonly #contexts = new WeakMap<AnyMachineSnapshot, unknown>();
 
   constructor(system: SystemDefinition) {
     this.#system = system;
@@ -95,12 +96,27 @@ export class Coverage {
     this.#counters[ACTIVE_RUNS] = 1;
   }
 
+  /**
+   * Notes activity if a step has changed the state or the context. `before` is the `after` of an
+   * earlier call. It is undefined for a start or a restart, which is not a change.
+   */
+  noteSnapshot(before: AnyMachineSnapshot | undefined, after: AnyMachineSnapshot): void {
+    if (!this.isIdle) return;
+    const earlier = before ?? after;
+    const copy = this.#contexts.get(earlier) ?? copyData(earlier.context);
+    this.#contexts.set(after, copy);
+    if (before === undefined) return;
+    const isSame = isSameState(before.value, after.value) && isSameData(copy, after.context);
+    if (!isSame) this.noteActivity();
+  }
+
   noteStep(step: Observation): void {
-    const { before, after } = step;
+    const { before, event, after } = step;
     const effects = step.effects as readonly Effect[];
-    if (this.isIdle && this.#isActive(step)) this.noteActivity();
-    this.noteSends(effects);
     const last = after as AnyMachineSnapshot;
+    if (senderIfAny(event) !== undefined) this.noteActivity();
+    this.noteSnapshot(before as AnyMachineSnapshot | undefined, last);
+    this.noteSends(effects);
     const passed = [last];
     for (const effect of effects) if (effect.type === 'microstep') passed.push(effect.snapshot);
     // XState reports no microstep for the initial states.
@@ -108,18 +124,7 @@ export class Coverage {
     for (const { _nodes } of passed) for (const state of _nodes) this.#states.add(state);
   }
 
-  /** An action may change the context in place, so this compares copies. */
-  #isActive({ before, event, after }: Observation): boolean {
-    if (senderIfAny(event) !== undefined) return true;
-    const earlier = this.#parts.get(before as object);
-    const { value, context } = after as AnyMachineSnapshot;
-    const parts = [JSON.stringify(value), ...Object.values(this.#copies.of(context) ?? {})];
-    this.#parts.set(after as object, parts);
-    if (earlier === undefined) return false;
-    return parts.length !== earlier.length || parts.some((it, at) => !Object.is(it, earlier[at]));
-  }
-
-  /** The receiver may be in a final state, and take no step. */
+  /** An event counts as sent even if its receiver is in a final state, and takes no step. */
   noteSends(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.type === 'send' && effect.to !== APPLICATION)

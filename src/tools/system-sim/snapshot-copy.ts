@@ -1,6 +1,6 @@
 /** The copies of the actors' snapshots that the checks get. */
 import type { AnyMachineSnapshot } from 'xstate';
-import { copyData, replaceParts, shallowCopy } from '../../../actors/copy-data.js';
+import { copyData, isShared, replaceParts, shallowCopy } from '../../../actors/copy-data.js';
 
 /** Deeper data, which includes all cyclic data, gets a new copy for each check. */
 const DEPTH_MAX = 500;
@@ -95,6 +95,24 @@ export class SnapshotCopy {
     }
     return this.#last.snapshot;
   }
+}
+
+/** Compares by value. The parts that `copyData` shares are compared by identity. */
+export function isSameData(first: unknown, second: unknown): boolean {
+  const pairs = [[first, second]];
+  const seen = new Set<unknown>();
+  for (const [a, b] of pairs) {
+    if (Object.is(a, b) || seen.has(a)) continue;
+    if (isShared(a) || isShared(b)) return false;
+    seen.add(a);
+    const parts = partsOf(a as object);
+    const others = partsOf(b as object);
+    if (parts.length !== others.length) return false;
+    for (const [at, part] of parts.entries()) {
+      if (!Object.is(part, others[at])) pairs.push([part, others[at]]);
+    }
+  }
+  return true;
 }
 
 /** Lists the direct contents of an object. */

@@ -177,6 +177,9 @@ export class LocalSteps {
     stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
     if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
     const before = stepper.state;
+    const { coverage } = this.#attempt;
+    if (input.kind === 'message') coverage.noteActivity();
+    if (!isFresh) coverage.noteSnapshot(undefined, before.snapshot);
     const effects = this.#attempt.call(subject, () => {
       return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
     });
@@ -191,10 +194,8 @@ export class LocalSteps {
       }),
       invokes: invokes.map((invoke) => before.invokes.indexOf(invoke)),
     };
-    const { coverage } = this.#attempt;
     coverage.noteSends(effects);
-    const hasChanged = !isFresh && outcome.local.view !== local.view;
-    if (hasChanged || input.kind === 'message') coverage.noteActivity();
+    if (!isFresh) coverage.noteSnapshot(before.snapshot, stepper.snapshot);
     const key = [
       outcome.local.id,
       outcome.sends.map(({ id }) => id),

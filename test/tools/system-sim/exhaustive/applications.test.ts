@@ -12,7 +12,17 @@ const io = (more = {}) => ({ id: 'io', src: x.fromPromise(async () => 0), ...mor
 
 test('applications: both phases notice if no actor gets a message or changes its state', (t) => {
   const timer = (actions: unknown) => ({ context: { list: [], n: 0 }, after: { 5: { actions } } });
+  const assigns = { actions: x.assign({ n: 1 }) };
+  const cycle: any = {};
+  cycle.next = cycle;
+  const equalList = x.assign({ list: ({ context }: any) => context.list.filter(Boolean) });
   const cases: [name: string, config: object, isIdle: boolean][] = [
+    ['a restart copies a constant', { context: { price: Object.freeze({ cents: 3 }) } }, true],
+    ['a restart copies self', { context: ({ self }: any) => ({ self }) }, true],
+    ['a timer assigns an equal list', timer(equalList), true],
+    ['the context has a cycle', { ...timer([]), context: cycle }, true],
+    ['a restart assigns', { ...timer([]), on: { 'conclave.restored': assigns } }, false],
+    ['the result of a stub is assigned', { invoke: io({ onDone: assigns }) }, false],
     ['it waits', chain({ open: { on: { pay: 'paid' } }, paid: {} }), true],
     ['a timer changes nothing', timer(x.assign({ n: 0 })), true],
     ['a timer assigns', timer(x.assign({ n: 1 })), false],
@@ -21,11 +31,14 @@ test('applications: both phases notice if no actor gets a message or changes its
     ['it gets a message', { entry: send('b', 'ping'), on: { ping: {} } }, false],
   ];
   for (const [name, config, isIdle] of cases) {
+    // A cycle cannot be stored.
+    const persist = !name.includes('cycle');
     const system = {
-      actors: { a: actor(config), b: actor(config) },
+      actors: { a: actor(config, { persist }), b: actor(config) },
+      stubs: 'invoke' in config ? { io: () => 1 } : {},
       faults: { ...NONE, crash: true },
     };
-    t.equal(search(system, { seeds: 5 }).isIdle, isIdle, `seeds: ${name}`);
+    t.equal(search(system, { seeds: 20 }).isIdle, isIdle, `seeds: ${name}`);
     t.equal(explored(system, { boundMax: 2 }).isIdle, isIdle, `exhaustive: ${name}`);
   }
   t.end();
