@@ -14,8 +14,8 @@ body:
     attributes:
       label: Seed
       description: >-
-        A seed reproduces a simulated run exactly. Paste the simulator's whole `SEED=` line with its
-        command, a failing test's seed, or the playground's Share link. Otherwise write "none".
+        A seed reproduces a simulated run exactly. Paste the simulator's whole `SEED=` and `Replay:`
+        lines, a failing test's seed, or the playground's Share link. Otherwise write "none".
       render: text
     validations:
       required: true

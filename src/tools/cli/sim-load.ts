@@ -13,6 +13,8 @@ import type { LoadReads } from '../system-sim/exhaustive/exploration.js';
 const LOADER = /[\\/]node_modules[\\/](jiti|piscina)[\\/]/;
 /** `getRandomValues` refuses a larger array. */
 const RANDOM_BYTES_MAX = 65_536;
+/** Enough frames to pass the simulator's own functions and those of a package. */
+const STACK_FRAMES = 30;
 
 let isRedirected = false;
 
@@ -28,9 +30,17 @@ export async function loadSystem(url: string): Promise<{ module: UserModule; rea
   return { module: await loadSimulated(() => loadModule(url), onRead), reads };
 }
 
-/** Prefers the user's own file to the package that it has called. Undefined for the loader. */
+/**
+ * Returns the file and line that has read a clock or a random value. If a package has read it for
+ * the user's code, that is the user's line. Returns undefined if the loader itself has read it.
+ */
 function placeOfCaller(): string | undefined {
-  const frames = framesOf(new Error().stack ?? '').filter(({ path }) => !isConclave(path));
+  // The module may have lowered the limit, and a read without a place would not be reported.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = STACK_FRAMES;
+  const { stack = '' } = new Error();
+  Error.stackTraceLimit = stackTraceLimit;
+  const frames = framesOf(stack).filter(({ path }) => !isConclave(path));
   const [caller] = frames;
   if (caller === undefined || LOADER.test(caller.path)) return undefined;
   const { path, line } = frames.find((frame) => !isLibrary(frame.path)) ?? caller;
@@ -39,8 +49,9 @@ function placeOfCaller(): string | undefined {
 
 /**
  * Makes the clocks and the random functions of Node.js call `performance.now()` and the global
- * `crypto`, which a simulation replaces. Outside a simulation, they still give real values. Each
- * random function first calls the original, which rejects bad arguments.
+ * `crypto`, which a simulation replaces. The change lasts as long as the thread, because a package
+ * may keep these functions. Outside a simulation, they still give real values. The functions for
+ * bytes and integers first call the original, which rejects bad arguments.
  */
 function redirectBuiltIns(): void {
   const { randomBytes, randomFillSync, randomInt } = crypto;

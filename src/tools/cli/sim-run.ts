@@ -282,19 +282,24 @@ class SimRun {
     const id = invariantIdOf(invariant);
     const says = id === undefined ? undefined : INVARIANTS.get(id)?.says;
     this.#failures.push({ seed, scenario, step, invariant, detail, ...(says && { says }), replay });
-    if (!this.#search?.isDefault) this.#printFailure(this.#failures.at(-1) as Failure);
+    if (!this.#defersFailures) this.#printFailure(this.#failures.at(-1) as Failure);
   }
 
-  /** In the default search of a system, the story comes first. */
+  /** The story of a system comes first in the default search, and in a terminal. */
+  get #defersFailures(): boolean {
+    return this.#search?.isDefault || (this.#tellsStory && this.#output.isTerminal);
+  }
+
   printDeferredFailures(): void {
-    if (this.#search?.isDefault) for (const failure of this.#failures) this.#printFailure(failure);
+    if (this.#defersFailures) for (const failure of this.#failures) this.#printFailure(failure);
   }
 
   #printFailure({ seed, scenario, step, invariant, detail, says, replay }: Failure): void {
     const id = invariantIdOf(invariant);
     const line = `SEED=${seed} SCENARIO=${scenario} STEP=${step} INVARIANT=${invariant}`;
-    // A person gets the story's command instead. Programs read this line from a pipe or a file.
-    const command = this.#tellsStory && this.#output.isTerminal ? '' : ` ${replay}`;
+    // A story has its own replay command. Programs read the whole line from a pipe or a file.
+    const hasStory = this.#shrunk !== undefined && seed === this.#failures[0]?.seed;
+    const command = hasStory && this.#output.isTerminal ? '' : ` ${replay}`;
     this.#output.print(this.#output.colours.red(line) + this.#output.pasteable(command));
     this.#output.note(
       `  ${this.#search && this.#values.shrink ? 'before shrinking: ' : ''}${detail}`,
@@ -329,7 +334,7 @@ class SimRun {
       const unmet = this.#printSeeds({ counters, unreached, coverage, summary });
       const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
       const what = only === undefined ? '' : `of ${only.scenario} `;
-      // The hash is not that of the story's run.
+      // The story's command identifies the failure. `--json` still has the hash.
       const hash = this.#tellsStory && hasFailed ? '' : `; trace hash ${traceHash}`;
       this.#output.print(
         `${label}${plural(seeds, 'seed')}, ${plural(this.#failures.length + unmet, 'failure')}; ` +

@@ -46,7 +46,8 @@ test('verdicts: a system that waits for requests is not called correct', async (
 
 test('verdicts: a value from the load rules out "complete", and has its line', async (t) => {
   const imports = "import { randomInt } from 'node:crypto'; import { LUCK } from './luck.mjs';";
-  const files = { 'luck.mjs': 'export const LUCK = Math.random();' };
+  // The line comes from a stack trace, which a module may have turned off.
+  const files = { 'luck.mjs': 'Error.stackTraceLimit = 0; export const LUCK = Math.random();' };
   const source = stepper('{ luck: LUCK, day: new Date().getDay(), id: randomInt(9) }', { imports });
   const sampled = [/Math.random.*luck.mjs:1/, /clock.*a.m[jt]s:2/, /crypto.*a.m[jt]s:2/];
   for (const name of ['a.mjs', 'a.mts']) {
@@ -83,6 +84,15 @@ test('verdicts: a terminal shows one replay command, and a pipe also the whole S
   const shown = await text(terminal.end());
   t.match(shown.match(/^.* sim .+ --.*/gm), [/^Replay: /]);
   t.match(shown, /SEED=1 SCENARIO=.+ STEP=\d+ INVARIANT=invariant/);
+});
+
+test('verdicts: a terminal shows the command of a seed that has no story', async (t) => {
+  // The story runs on a new thread, where the variable is 0 again.
+  const source = stepper('{}', { imports: 'let runs = 0;', guard: '++runs > 1' });
+  const terminal = Object.assign(new PassThrough(), { isTTY: true, columns: 100 });
+  await runHere(['sim', simOf(t, source).file, '--jobs', '1'], terminal as never);
+  const shown = await text(terminal.end());
+  t.match(shown.match(/^.* sim .+ --.*/gm), [/SEED=\d+ .* --seed \d+$/]);
 });
 
 test('verdicts: a long search reports only some of its bounds', async (t) => {
