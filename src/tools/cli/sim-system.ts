@@ -93,7 +93,7 @@ export interface SearchSummary {
 
 /**
  * A failure ends the search early, so its summary claims no unmet goals. `isPartial` means that no
- * phase has passed, so the runs also say too little about the events that are never sent.
+ * phase has passed. The summary then does not call the system idle, or any event unsent.
  */
 export function summaryOf(
   search: SystemSearch,
@@ -139,7 +139,7 @@ export function printPassedSearch(
   if (summary.caveat !== undefined) output.note(summary.caveat);
 }
 
-/** Follows the last verdict, which says nothing about the events that no run has sent. */
+/** Prints the events that no run has sent, after the last verdict. */
 export function printUntested({ unsent, isIdle }: SearchSummary, output: Output): void {
   if (unsent.length > 0) {
     output.print(hanging('Events handled but never sent: ', unsent.join(', '), output.columns));

@@ -97,7 +97,7 @@ function sampledOf({ sampled, reads, model }: Exploration): string[] {
   return [...sampled.map((kind) => SAMPLED[kind]), ...atLoad, ...(model.isTimed ? ['time'] : [])];
 }
 
-/** Whether the verdict would otherwise say that the checks hold. */
+/** Whether the system is idle, and the verdict is one that normally says that the checks hold. */
 function hasTestedNothing({ verdict, isIdle }: Verdict): boolean {
   return isIdle && ['complete', 'finished', 'bounded'].includes(verdict);
 }

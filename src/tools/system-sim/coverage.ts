@@ -66,7 +66,7 @@ export class Coverage {
   readonly #states = new Set<AnyStateNode>();
   /** Whether a transition has taken each type of event. */
   readonly #events = new Map<string, boolean>();
-  /** While the run is idle, a copy of each snapshot's context. An action may change the original. */
+  /** While the run is idle, a copy of each context, because an action may change it in place. */
   readonly #contexts = new WeakMap<AnyMachineSnapshot, unknown>();
 
   constructor(system: SystemDefinition) {

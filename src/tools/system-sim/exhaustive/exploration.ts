@@ -19,7 +19,7 @@ export interface Exploration {
   model: Model;
   sampled: readonly SampledKind[];
   reads: LoadReads;
-  /** Whether the search has left out a state for its number of abandoned invokes. */
+  /** Whether the search has dropped an abandoned invoke because of `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans: boolean;
   /** Whether the search has visited states after a long jump, from which it tries no recovery. */
   hasLongJump: boolean;

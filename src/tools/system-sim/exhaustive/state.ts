@@ -22,9 +22,9 @@
  * `test/tools/system-sim/exhaustive/comparison.ts` tests that against a search without any of them.
  *
  * 1. A loss is not a move. No check sees the messages in flight, so a message that never arrives
- *    is as good as a lost one. Where it would block a queue, a later arrival removes it.
- * 2. A move that changes nothing is skipped, and of two moves with one result only the first is
- *    made. Both lead to a state that the search visits anyway.
+ *    is the same as a lost one. On an ordered link, the arrival of a later message removes it.
+ * 2. The search skips a move that changes nothing, and a move with the same result as another one.
+ *    The skipped move leads to a state that the search visits anyway.
  * 3. An echo is a move that only adds messages to links of the kind `SET`. The search makes it at
  *    once, and skips the state before it. The new messages block nothing and need not arrive, so
  *    the state after the echo allows every run that the state before it allows.
@@ -32,16 +32,22 @@
  *    state. That is a guess. `dead-messages.ts` tests it against every later local state of the
  *    receiver before the search reports a bound, and starts again if the message was needed.
  * 5. A crash and its restart are one move, unless the downtime can be seen: by `isDown`, by a
- *    deadline, or by a missed message that the network could not have lost. Otherwise a down actor
- *    behaves like an actor that is up, but makes no move and loses its messages.
- * 6. A crash cuts a step's messages short only before a message that the network could not lose.
- *    Any other cut equals a crash after the step, and the loss of the last messages.
- * 7. An abandoned invoke is forgotten if its stub does not read the memory. The machine ignores the
- *    result, so the stub has no other way to change a state.
- * 8. Time is left out, so a timer may fire at any moment. That only adds runs. If the simulator
- *    refuses a finding for its timing, the search starts again with deadlines.
- * 9. A check runs once for each combination of the fields that it reads (`check-memo.ts`), and two
- *    memories that differ only in the order of a map or a set are one until the code iterates.
+ *    deadline, or by a missed message that the network could not have lost. Otherwise a downtime is
+ *    the same as a period in which the actor makes no move, and the network loses its messages.
+ * 6. A crash can keep the last messages of a step from leaving. The search tries that only if the
+ *    first unsent message is on a link without `loss`. Otherwise the result is the same as if that
+ *    message had left before the crash, and the network had lost it.
+ * 7. An abandoned invoke (an "orphan" in the code) is forgotten if its stub reads neither the
+ *    memory nor the clock. The machine ignores the result, so the stub can change only the memory.
+ *    A stub that reads the clock might read the memory at a later time.
+ * 8. Time is left out, so a timer may fire at any moment, except before an older timer of its actor
+ *    whose delay is no longer. Every real run has that order, so this only adds runs. The search
+ *    starts again with deadlines if the code reads the clock, or if the simulator refuses a finding
+ *    for its timing.
+ * 9. A check runs once for each combination of the fields that it reads (`check-memo.ts`). The
+ *    other fields cannot change its result.
+ * 10. Two memories that differ only in the order of a map or a set count as one. Only an iteration
+ *    can see that order, and after the first one the search starts again without this reduction.
  *
  * ## Omissions
  *
@@ -49,7 +55,8 @@
  *
  * - A random number takes three values (`samples.ts`), and an id takes one.
  * - A random number, an id or a time that the module reads while it loads takes one value.
- * - With deadlines, time passes only in jumps, and messages take no time.
+ * - With deadlines, time passes only in jumps, and messages take no time. `eventually` is not tried
+ *   after a long jump.
  * - A node keeps at most `EQUAL_ORPHANS_MAX` equal abandoned invokes (`budget.ts`).
  * - The budget can end. Only the runs up to the last finished bound then count (`search.ts`).
  */
