@@ -34,6 +34,7 @@ const INPUT_LIMITS = `
   actors/rsm/replicated.ts SESSION_WINDOW
   actors/rsm/reply-limit.ts REPLY_BYTES_MAX
   actors/rsm/wire.ts COMMAND_BYTES_MAX RESULT_BYTES_MAX
+  machines/mapreduce/job-spec.ts NAMED_COUNTERS_MAX
   machines/raft/configuration.ts MEMBERS_MAX
   machines/shards/configuration.ts GROUPS_MAX SHARDS_MAX WEIGHT_MAX
   src/runtime/gateway/frames.ts FRAME_BYTES_MAX HELLO_BYTES_MAX

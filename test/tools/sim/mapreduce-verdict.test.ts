@@ -43,7 +43,13 @@ test('mapreduce: a wrong output is reported by its first differing line', (t) =>
   const report = { skipped: [], named: [['reduce', 1]] };
   const status = { phase: 'succeeded', report } as unknown as JobStatusResult;
   const check = (...committed: string[]) => {
-    return checkJob(status, { job, news: { type: 'committed' }, committed, sometimes: () => {} });
+    return checkJob(status, {
+      job,
+      news: { type: 'committed' },
+      committed,
+      hasCounters: true,
+      sometimes: () => {},
+    });
   };
   t.equal(check(...sequentialRun(job)), undefined);
   t.equal(

@@ -8,6 +8,8 @@ export interface Ending {
   readonly news: ClientNews;
   /** The contents of the committed output files. */
   readonly committed: readonly string[];
+  /** See `SimTaskWorld.hasCounters`. */
+  readonly hasCounters?: boolean;
   readonly sometimes: (what: string) => void;
 }
 
@@ -28,11 +30,13 @@ export function checkJob(status: JobStatusResult, ending: Ending): string | unde
   }
   if (isPoisoned) return `the job ended as ${status.phase} in spite of a poisoned record`;
   if (news.type !== 'committed') return `the job ended as ${status.phase} without its output`;
-  return checkSkipped(status, ending) ?? checkOutput(ending) ?? checkCounters(status, job);
+  return checkSkipped(status, ending) ?? checkOutput(ending) ?? checkCounters(status, ending);
 }
 
 /** Every attempt adds 1 to the counter of its phase, but only a task's winner may count. */
-function checkCounters({ report }: JobStatusResult, job: SimJob): string | undefined {
+function checkCounters({ report }: JobStatusResult, ending: Ending): string | undefined {
+  const { job, hasCounters } = ending;
+  if (!hasCounters) return undefined;
   const { map = 0, reduce = 0 } = Object.fromEntries(report?.named ?? []);
   if (map === job.plan.length && reduce === job.reduces) return undefined;
   const tasks = `${job.plan.length} maps and ${job.reduces} reduces`;
