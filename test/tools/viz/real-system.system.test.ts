@@ -79,6 +79,8 @@ async function checkLayout(t: Test, page: Page): Promise<void> {
   await shows(page, '#panel-chart svg text', 'refunded');
   t.equal(await page.locator('#cluster [data-actor]').count(), 10);
   t.notMatch((await page.locator('[data-actor] text').allTextContents()).join(), /…/);
+  // The live view may show the actors before it has received their first messages.
+  await page.locator('.link').first().waitFor({ state: 'attached' });
   t.equal(await page.locator('.link').count(), 1, 'only asker and helper have talked');
   t.equal(await page.textContent('.chart-key'), '↻1: 1 event that changes no state');
   const overflow = `[...document.querySelectorAll('#panel-chart .chart-sheet')].map(
