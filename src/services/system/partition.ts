@@ -262,7 +262,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   #catchUp(member: MachineInstance): void {
     if (member.stage.name === 'stored') this.#start(member);
     // On a thread, a timer can be late. The simulator tries both orders instead.
-    while (this.host.now !== undefined && member.stage.name === 'running') {
+    if (this.host.now === undefined || (this.#timers.next() ?? Infinity) > this.now) return;
+    while (member.stage.name === 'running') {
       if (!this.host.isClosing()) this.#timersUpTo = this.now;
       const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
       if (timer === undefined) break;

@@ -49,6 +49,7 @@ export function forgetActorLog(directory: string): void {
 export class ActorLogFiles extends NodeFiles {
   readonly needed: NeededRecords;
   #isClosed = false;
+  #identityFd: number | undefined;
 
   constructor(directory: string, needed: NeededRecords) {
     super(directory);
@@ -68,10 +69,11 @@ export class ActorLogFiles extends NodeFiles {
         read: () => readIdentityFile(directory) ?? new Uint8Array(),
         reread: () => undefined,
         replace: (bytes) => {
+          this.#closeIdentity();
           if (existsSync(path)) new DiskIdentityFile(directory).replace(bytes);
           else tryCreate(path, bytes);
         },
-        overwrite: (bytes) => overwrite(path, bytes),
+        overwrite: (bytes) => this.#overwrite(path, bytes),
         sync: () => {},
       },
       crc32,
@@ -96,7 +98,24 @@ export class ActorLogFiles extends NodeFiles {
 
   override close(): void {
     this.#isClosed = true;
+    this.#closeIdentity();
     super.close();
+  }
+
+  /** Only a partition keeps the descriptor, because a system may have thousands of named actors. */
+  #overwrite(path: string, bytes: Uint8Array): void {
+    this.#identityFd ??= openSync(path, 'r+');
+    try {
+      writeFully(this.#identityFd, bytes, 0);
+    } finally {
+      if (this.needed === 'last' || this.#isClosed) this.#closeIdentity();
+    }
+  }
+
+  #closeIdentity(): void {
+    const fd = this.#identityFd;
+    this.#identityFd = undefined;
+    if (fd !== undefined) closeSync(fd);
   }
 
   /** Skips the placeholder of `redoLastDeletion`, which a journal's replay may delete. */
@@ -127,15 +146,5 @@ function tryCreate(path: string, bytes: Uint8Array): void {
     writeFileSync(path, bytes, { mode: PRIVATE_FILE });
   } catch {
     // An actor must start on a full disk too. Without this file, the next start skips a check.
-  }
-}
-
-/** Keeps no descriptor open, because a system may have thousands of actors. */
-function overwrite(path: string, bytes: Uint8Array): void {
-  const fd = openSync(path, 'r+');
-  try {
-    writeFully(fd, bytes, 0);
-  } finally {
-    closeSync(fd);
   }
 }
