@@ -16,6 +16,7 @@ const RELEASED: Readonly<Record<string, readonly string[]>> = {
   'docs/inside/rules.md': ['known-faults'],
   'docs/inside/shards.md': ['the-move-of-a-shard', 'driving-a-move'],
   'docs/inside/topology.md': ['lifecycles'],
+  'docs/reference/actors.md': ['the-search', 'linearizability', 'stories', 'exhaustive-search'],
 };
 
 test('documents: every link that a released version shows still has a target', (t) => {
