@@ -3,9 +3,11 @@ import type { AnyEventObject, AnyStateMachine, InputFrom, SnapshotFrom } from 'x
 import { unsupportedVersionOf } from '../../runtime/chart-model/xstate-version.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
-import { isNear, type NamesOf } from '../../runtime/support/misspelt.js';
+import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import { APPLICATION } from './addresses.js';
+import { checkFields } from './fields.js';
+import { requestsOf, type SystemRequests } from './requests.js';
 import { assertRunnable } from './supported.js';
 
 type Machines = Readonly<Record<string, AnyStateMachine>>;
@@ -115,8 +117,8 @@ export type SystemCheck<M extends Machines = Machines, Memory = Any, Tools = unk
  * random delay, with the stub's result or error.
  *
  * @example
- * const fetchPage: SystemStub = ({ input, random }) => {
- *   if (random() < 0.1) throw new Error('connection reset');
+ * const fetchPage: SystemStub = ({ input, choose }) => {
+ *   if (choose(['ok', 'reset']) === 'reset') throw new Error('connection reset');
  *   return `the text of ${input.url}`;
  * };
  */
@@ -128,6 +130,8 @@ export type SystemStub<Memory = Any, Tools = unknown> = (
     readonly memory: Memory;
     /** A number from 0 up to 1, which the seed determines. */
     random(): number;
+    /** Returns one of the options. A seed picks one, and the exhaustive search tries each. */
+    choose<const Option>(options: readonly Option[]): Option;
   } & Tools,
 ) => unknown;
 
@@ -185,12 +189,16 @@ export interface SystemSource<
   F extends Machines = Machines,
 > extends Partial<Omit<SystemConfig<M, Memory>, 'invariant' | 'eventually' | 'stubs'>> {
   readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
+  /** The events that the application may send. The search sends them at any time, in any order. */
+  readonly requests?: SystemRequests;
   /** Must hold after every step. */
   readonly invariant?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** Must become true after the faults stop. */
   readonly eventually?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** Named conditions, each of which must return true in at least one run of the search. */
   readonly sometimes?: Readonly<Record<string, SystemCheck<M, Memory, FamilyTools<F>>>>;
+  /** Limits the exhaustive search, which makes no move from a state that fails this check. */
+  readonly within?: SystemCheck<M, Memory, FamilyTools<F>>;
   /** The model that the `call` and `return` events of the actors must fit, such as `models.kv`. */
   readonly linearizable?: Model<Any>;
   /** Replaces each invoke, by the name of its logic or by its id. */
@@ -206,9 +214,11 @@ export interface SystemSource<
 export interface SystemDefinition<M extends Machines = Machines, F extends Machines = Machines>
   extends Omit<SystemConfig<M>, 'invariant' | 'eventually'> {
   readonly families?: { readonly [Name in keyof F]: SystemFamily<F[Name]> };
+  readonly requests?: SystemRequests;
   readonly invariant?: SystemCheck;
   readonly eventually?: SystemCheck;
   readonly sometimes?: Readonly<Record<string, SystemCheck>>;
+  readonly within?: SystemCheck;
   readonly linearizable?: Model<Any>;
 }
 
@@ -221,9 +231,11 @@ const ACTOR_NAME = /^[^\s@#\p{Cc}]+$/u;
 const SYSTEM_FIELDS: NamesOf<SystemSource> = {
   actors: 'object',
   families: 'object',
+  requests: 'object',
   invariant: 'function',
   eventually: 'function',
   sometimes: 'object',
+  within: 'function',
   linearizable: 'object',
   memory: 'function',
   stubs: 'object',
@@ -273,6 +285,7 @@ export function defineSystem<
   }
   if ('linearizable' in config) checkModel(config.linearizable);
   checkFaults(config.faults ?? {}, names);
+  requestsOf(config);
   return { ...config, actors, [SYSTEM]: true } as unknown as SystemDefinition<M, F>;
 }
 
@@ -313,28 +326,4 @@ function checkFaults(faults: SystemFaults, actors: readonly string[]): void {
     const wanted = `true, false or a list of actors and families (${actors.join(', ')})`;
     throw usage(`faults.${kind} must be ${wanted}, not ${JSON.stringify(value)}`);
   }
-}
-
-/** Any unknown field is refused, because a check that never runs would let every seed pass. */
-function checkFields(where: string, given: object, fields: Record<string, unknown>): void {
-  const names = Object.keys(fields);
-  if (typeOf(given) !== 'object') {
-    throw usage(`${where} needs an object with the fields ${names.join(', ')}`);
-  }
-  for (const [name, value] of Object.entries(given)) {
-    if (!names.includes(name)) {
-      const meant = names.find((it) => isNear(name, it) || name.startsWith(it));
-      const advice = meant ? `did you mean '${meant}'?` : `its fields are ${names.join(', ')}`;
-      throw usage(`${where} has no field '${name}'; ${advice}`);
-    }
-    const wanted = fields[name];
-    if (typeof wanted === 'string' && value !== undefined && typeOf(value) !== wanted) {
-      throw usage(`'${name}' of ${where} must be of type ${wanted}, not ${typeOf(value)}`);
-    }
-  }
-}
-
-function typeOf(value: unknown): string {
-  if (value === null) return 'null';
-  return Array.isArray(value) ? 'array' : typeof value;
 }

@@ -29,6 +29,7 @@ export type {
   SystemOptions,
 } from './options.js';
 export { keyOf, member, peer, sender, senderOf } from './peers.js';
+export type { SystemRequest, SystemRequests } from './requests.js';
 
 /**
  * Starts the actors and families of a module on threads, and resolves when all of them have booted.

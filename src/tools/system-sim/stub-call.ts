@@ -2,6 +2,7 @@
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
+import { usage } from '../../runtime/support/errors.js';
 import type { CallbackTools, SystemDefinition, SystemStub } from '../../services/system/define.js';
 import type { Outcome } from '../../services/system/host.js';
 import type { Invoke } from '../../services/system/records.js';
@@ -10,6 +11,8 @@ import type { Invoke } from '../../services/system/records.js';
 export interface StubWorld {
   readonly memory: unknown;
   readonly random: Pick<Prng, 'uint32'>;
+  /** Returns the position of the option that `choose` takes. By default, `random` selects it. */
+  pick?(count: number): number;
 }
 
 export function stubNameOf(
@@ -54,6 +57,7 @@ export class StubCall {
         return world.memory;
       },
       random: () => world.random.uint32() / 2 ** 32,
+      choose: (options) => this.#choose(world, options),
       input: copyData(this.#invoke.input),
       ...tools,
     });
@@ -62,6 +66,17 @@ export class StubCall {
       this.misuse ??= `the stub of '${this.#invoke.src}' is async; return its result directly`;
     }
     return output;
+  }
+
+  #choose<Option>(world: StubWorld, options: readonly Option[]): Option {
+    if (!Array.isArray(options) || options.length === 0) {
+      const remedy = "pass a list of options, as in choose(['ok', 'declined'])";
+      this.misuse ??= `the stub '${this.name}' calls choose() without options; ${remedy}`;
+      throw usage(this.misuse);
+    }
+    const { length } = options;
+    const position = world.pick?.(length) ?? Math.floor((world.random.uint32() / 2 ** 32) * length);
+    return options[position];
   }
 }
 

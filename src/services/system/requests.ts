@@ -1,0 +1,109 @@
+/** The field `requests` of a system: the events that the search sends, as the application would. */
+import type { AnyEventObject } from 'xstate';
+import type { Address } from '../../../actors/ports.js';
+import { messageOf, usage } from '../../runtime/support/errors.js';
+import { memberAddress } from './addresses.js';
+import { checkFields, typeOf } from './fields.js';
+import { encodeMessage } from './messages.js';
+
+/**
+ * An event that the application may send, or its type. The search sends it any number of times,
+ * unless `times` limits it. In a family, that limit applies to each key.
+ *
+ * @example
+ * const requests: SystemRequest[] = ['pay', { type: 'add', id: 7 }, { send: 'cancel', times: 1 }];
+ */
+export type SystemRequest =
+  | string
+  | AnyEventObject
+  | { readonly send: string | AnyEventObject; readonly times?: number };
+
+/**
+ * The requests of each actor and family. The member of each key may get each of the events.
+ *
+ * @example
+ * const requests: SystemRequests = { stock: ['restock'], order: { keys: ['A'], events: ['pay'] } };
+ */
+export type SystemRequests = Readonly<
+  Record<
+    string,
+    | readonly SystemRequest[]
+    | { readonly keys: readonly string[]; readonly events: readonly SystemRequest[] }
+  >
+>;
+
+/** One event for one actor or member. */
+export interface ListedRequest {
+  /** The name of the actor or the family. */
+  readonly name: string;
+  readonly key?: string;
+  /** The name of the actor, or the address of the member. */
+  readonly address: Address;
+  readonly event: AnyEventObject;
+  /** How often one run may send the request. Without a limit, this is `Infinity`. */
+  readonly times: number;
+}
+
+interface RequestingSystem {
+  readonly actors?: object;
+  readonly families?: object;
+  readonly requests?: SystemRequests;
+}
+
+const FAMILY_FIELDS = { keys: undefined, events: undefined };
+
+/** Lists the requests by name, then by key, then by event. Throws `USAGE` for a malformed one. */
+export function requestsOf(system: RequestingSystem): ListedRequest[] {
+  const { actors = {}, families = {}, requests = {} } = system;
+  return Object.entries(requests).flatMap(([name, entry]) => {
+    if (Object.hasOwn(actors, name)) return requestsOfActor(name, entry);
+    if (Object.hasOwn(families, name)) return requestsOfFamily(name, entry);
+    const names = Object.keys({ ...actors, ...families }).join(', ');
+    throw usage(`'requests' names '${name}', which is no actor or family; the system has ${names}`);
+  });
+}
+
+function requestsOfActor(name: string, entry: unknown): ListedRequest[] {
+  if (!Array.isArray(entry)) {
+    throw usage(`'${name}' is an actor, so requests.${name} must be a list, as in ['start']`);
+  }
+  return Array.from(entry, (it) => ({ name, address: name, ...parse(it, `requests.${name}`) }));
+}
+
+function requestsOfFamily(name: string, entry: unknown): ListedRequest[] {
+  const where = `requests.${name}`;
+  if (typeOf(entry) === 'object') checkFields(where, Object(entry), FAMILY_FIELDS);
+  const { keys, events } = Object(entry);
+  if (!Array.isArray(keys) || !Array.isArray(events)) {
+    const example = "{ keys: ['A', 'B'], events: ['start'] }";
+    throw usage(`'${name}' is a family, so ${where} must have two lists, as in ${example}`);
+  }
+  if (keys.length === 0) throw usage(`${where} has no keys; list at least one, as in ['A']`);
+  const parsed = Array.from(events, (it) => parse(it, where));
+  return Array.from(keys).flatMap((key, at) => {
+    const address = memberAddress(name, key);
+    if (keys.indexOf(key) < at) throw usage(`${where} lists the key '${key}' twice; remove one`);
+    return parsed.map((request) => ({ name, key, address, ...request }));
+  });
+}
+
+function parse(request: unknown, where: string): Pick<ListedRequest, 'event' | 'times'> {
+  const fields = Object(request);
+  const isWrapped = 'send' in fields && !('type' in fields);
+  if (isWrapped) checkFields(`a request of ${where}`, fields, { send: undefined, times: 'number' });
+  const { send, times = Infinity } = isWrapped ? fields : { send: request };
+  const event = typeof send === 'string' ? { type: send } : send;
+  if (typeof event?.type !== 'string') {
+    const forms = "'pay', { type: 'add', name: 'tea' } or { send: 'pay', times: 1 }";
+    throw usage(`${where} has an entry that is not a request; write it as in ${forms}`);
+  }
+  if (times !== Infinity && !(Number.isInteger(times) && times >= 1)) {
+    throw usage(`'times' of '${event.type}' in ${where} must be a whole number of 1 or more`);
+  }
+  try {
+    encodeMessage('event', event);
+  } catch (error) {
+    throw usage(`${where}: ${messageOf(error)}`);
+  }
+  return { event, times };
+}
