@@ -9,7 +9,7 @@ file.setTimeout(60_000);
 const HOARDER = `export default () => {
   const kept = [];
   return {
-    apply: (count) => { for (let at = 0; at < count; at++) kept.push({ at }); return kept.length; },
+    apply: (count) => kept.push(Array.from({ length: count }, (_, at) => ({ at }))),
     snapshot: () => kept,
     restore: (state) => { kept.splice(0, kept.length, ...state); },
   };
@@ -27,7 +27,10 @@ test("replicated: the owner is warned when half of a replica's heap is taken", a
     const machine = await startReplicated({
       stateMachine: pathToFileURL(${JSON.stringify(join(directory, 'hoarder.mjs'))}),
       replicas: 1,
-      onEvent: (event) => { if (event.type === 'log') told(event.message); },
+      onEvent: (event) => {
+        if (event.type === 'log') told(event.message);
+        if (event.type === 'exited') told('the replica has crashed without a warning');
+      },
     });
     let isOver = false;
     warned.then(() => { isOver = true; });

@@ -45,12 +45,17 @@ class Heap {
       for (const gauge of this.#gauges.keys()) this.update(gauge, gauge.use().heapBytes);
       this.#overheadBytes = oldBytes() - this.#dataBytes;
       // Idle replicas take no turns, so ask them to report the result.
-      for (const gauge of this.#gauges.keys()) gauge.look();
+      for (const gauge of this.#gauges.keys()) gauge.sample();
     }).observe({ entryTypes: ['gc'] });
   }
 
+  /** The part of the live heap that no state machine has counted, such as a user's data. */
+  get overheadBytes(): number {
+    return Math.max(0, this.#overheadBytes);
+  }
+
   report(): Pick<ReplicaMemory, 'heapBytes' | 'heap'> {
-    const heapBytes = this.#dataBytes + Math.max(0, this.#overheadBytes);
+    const heapBytes = this.#dataBytes + this.overheadBytes;
     return { heapBytes, heap: { threadId, reportCount: ++this.#reportCount } };
   }
 
@@ -74,6 +79,7 @@ export class MemoryGauge {
   readonly #heapLimitBytes = heapLimitBytes();
   #watchers: MessagePort[] = [];
   #reportedBytes = 0;
+  #reportedOverheadBytes = 0;
   #reportedMs = 0;
   #sampledMs = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -95,17 +101,17 @@ export class MemoryGauge {
     });
     this.#watchers.push(port);
     this.#reportedMs = Number.NEGATIVE_INFINITY;
-    this.#sample();
+    this.sample();
   }
 
   /** Called after each turn. Sampling is throttled, and a timer covers the last turn of a burst. */
   look(): void {
     if (this.#watchers.length === 0) return;
-    if (performance.now() >= this.#sampledMs + SAMPLE_MS) this.#sample();
+    if (performance.now() >= this.#sampledMs + SAMPLE_MS) this.sample();
     else {
       this.#timer ??= setTimeout(() => {
         this.#timer = undefined;
-        this.#sample();
+        this.sample();
       }, LAST_SAMPLE_MS);
     }
   }
@@ -118,13 +124,18 @@ export class MemoryGauge {
     this.#watchers = [];
   }
 
-  #sample(): void {
+  /** Reports a large change at once, and a small one with the next periodic report. */
+  sample(): void {
+    if (this.#watchers.length === 0) return;
     const nowMs = performance.now();
     this.#sampledMs = nowMs;
     const { keys, heapBytes, bufferBytes } = this.use();
     this.#heap.update(this, heapBytes);
     const dataBytes = heapBytes + bufferBytes;
-    const isChanged = Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES;
+    const { overheadBytes } = this.#heap;
+    const isChanged =
+      Math.abs(dataBytes - this.#reportedBytes) >= REPORT_BYTES ||
+      Math.abs(overheadBytes - this.#reportedOverheadBytes) >= REPORT_BYTES;
     if (!isChanged && nowMs < this.#reportedMs + REPORT_MS) {
       this.#reportTimer ??= setTimeout(() => {
         this.#reportTimer = undefined;
@@ -133,6 +144,7 @@ export class MemoryGauge {
       return;
     }
     this.#reportedBytes = dataBytes;
+    this.#reportedOverheadBytes = overheadBytes;
     this.#reportedMs = nowMs;
     const memory: ReplicaMemory = {
       index: this.#replicated.lastApplied,
