@@ -10,7 +10,13 @@ import { describeFailure } from '../../runtime/host/failure.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
 import { outgoing, replyAddress, senderAddress } from './addresses.js';
 import type { SystemActor } from './define.js';
-import type { MachineHost, RunningInvoke } from './host.js';
+import {
+  ACTOR_COUNTERS,
+  type ActorQueries,
+  type InstanceReport,
+  type MachineHost,
+  type RunningInvoke,
+} from './host.js';
 import type { Delivery, InstanceDriver, MachineInstance, StepFailure } from './instance.js';
 import { decodeMessage, encodeMessage, refusalOf, routeOf } from './messages.js';
 import { Outbox } from './outbox.js';
@@ -61,7 +67,7 @@ export function driverBinding<Host extends MachineHost>(
 }
 
 export abstract class MachineDriver<Host extends MachineHost = MachineHost>
-  implements Driver, InstanceDriver
+  implements Driver, InstanceDriver, ActorQueries
 {
   readonly spec: SystemActor;
   readonly host: Host;
@@ -74,6 +80,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   protected readonly onStep: StepListener;
   /** The time at which the turn started. */
   protected now: Micros = 0;
+  /** A named actor has crashed, and waits for the disk before it exits. It loses its mailbox. */
+  protected hasCrashed = false;
   /** The work of each `completed` input in the mailbox, oldest first. */
   readonly #posted: (() => void)[] = [];
   /** The events that the last of those inputs will handle, if `postEvent` has posted it. */
@@ -92,6 +100,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       for (const invoke of this.running.keys()) this.stopInvoke(invoke);
     });
     context.thread?.onDrain(() => this.drain());
+    host.serve?.(this);
   }
 
   abstract start(records: Iterable<Uint8Array>, now: Micros): void;
@@ -102,6 +111,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   abstract cancelTimer(instance: MachineInstance, name: string): void;
   abstract survives(instance: MachineInstance, error: Error): boolean;
   abstract crashed(instance: MachineInstance, failure: StepFailure): void;
+  abstract inspect(...query: Parameters<ActorQueries['inspect']>): void;
+  protected abstract deadlineOf(instance: MachineInstance, timer: string): Micros | undefined;
   protected abstract deliver(delivery: Delivery): void;
   protected abstract fireTimer(name: string): void;
   /** Writes the changed records, at the end of a batch. */
@@ -112,9 +123,12 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     this.now = now;
     const isTurnOver = this.turnLimit(now);
     let left = inputs.length;
+    let messages = 0;
     for (const input of inputs) {
-      if (input.type === 'message') this.#receiveMessage(input.envelope);
-      else if (input.type === 'completed') this.#posted.shift()?.();
+      if (input.type === 'message' && !this.hasCrashed) {
+        messages++;
+        this.#receiveMessage(input.envelope);
+      } else if (input.type === 'completed') this.#posted.shift()?.();
       else if (input.type === 'timer' && !this.host.isClosing()) this.fireTimer(input.timer);
       else if (input.type === 'persisted') {
         this.outbox.synced(input.upTo);
@@ -123,7 +137,29 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       if (--left > 0 && isTurnOver()) break;
     }
     this.write();
+    const { addCount } = this.host;
+    if (addCount && messages > 0) {
+      this.outbox.whenStored(() => addCount(ACTOR_COUNTERS.finished, messages));
+    }
     return left;
+  }
+
+  /** Describes an instance for `inspect`. */
+  protected reportOf(instance: MachineInstance): InstanceReport {
+    const { stage, record, lastSnapshot: snapshot } = instance;
+    const now = this.stepTime();
+    const dueInMs = (timer: string) => ((this.deadlineOf(instance, timer) ?? now) - now) / 1000;
+    const isFailed = stage.name === 'failed';
+    const error = isFailed ? stage.error.cause : 'error' in stage ? stage.error : undefined;
+    return {
+      state: record ?? stage.stepper?.state ?? (snapshot && { snapshot, timers: [], invokes: [] }),
+      run: {
+        nowMs: this.host.unixMs(),
+        dueInMs: stage.stepper && [...stage.stepper.timers.keys()].map(dueInMs),
+        error: error === undefined ? undefined : describeFailure(error),
+        status: isFailed ? 'failed' : undefined,
+      },
+    };
   }
 
   /** Returns a function to call after each step. It returns true when the time is used up. */
@@ -193,6 +229,7 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
     if (message === undefined) {
       const problem = `'${this.context.name}' drops the messages from '${envelope.from}'`;
       warnOnce('CONCLAVE_MESSAGE', `${problem}, because they are not events of a system`);
+      this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
       return;
     }
     const { kind, event, isStrict, mayCreate } = message;

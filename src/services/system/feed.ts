@@ -6,7 +6,7 @@
 import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
-import type { MemberStatus } from './host.js';
+import type { MemberFilter, MemberStatus, RunState } from './host.js';
 
 /** The shared counters of one actor or partition, across its incarnations. */
 export interface FeedCounters {
@@ -25,8 +25,9 @@ export type FeedRequest =
       readonly isSampled: boolean;
     }
   | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
-  | { readonly type: 'read'; readonly id: number; readonly name: Address }
-  | { readonly type: 'list'; readonly id: number };
+  | { readonly type: 'read' | 'inspect' | 'retry'; readonly id: number; readonly name: Address }
+  | { readonly type: 'list'; readonly id: number; readonly filter: MemberFilter | undefined }
+  | { readonly type: 'count'; readonly id: number };
 
 /** A record, the reason why there is none, or undefined for a key without a member. */
 export type ReportedState =
@@ -56,6 +57,14 @@ export type Report =
       readonly state: ReportedState;
     }
   | { readonly type: 'read'; readonly id: number; readonly state: ReportedState }
+  /** `run` is undefined for a key without a member. */
+  | {
+      readonly type: 'inspect';
+      readonly id: number;
+      readonly state: ReportedState;
+      readonly run: RunState | undefined;
+    }
+  | { readonly type: 'count'; readonly id: number; readonly counts: MemberCounts }
   | { readonly type: 'list'; readonly id: number; readonly members: readonly MemberStatus[] };
 
 /** With this many reports on their way, the actor waits for the application. None is dropped. */

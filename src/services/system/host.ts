@@ -1,11 +1,12 @@
 /** The services that differ between a thread and the simulator. Each incarnation has its own. */
 
-import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address, Micros } from '../../../actors/ports.js';
+import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
-import type { Invoke } from './records.js';
+import type { ActorState, Invoke } from './records.js';
 import type { Step, StepperHost } from './stepper.js';
 
 /** How an invoke has ended. */
@@ -27,6 +28,40 @@ export interface RunningInvoke {
   send(event: AnyEventObject): void;
   /** Aborts a promise, or runs the cleanup of a callback or an observable. */
   stop(): void;
+}
+
+/** The positions of the counts that an actor or a partition keeps across its incarnations. */
+export const ACTOR_COUNTERS = {
+  /** The messages that it has taken from its mailbox, and whose steps are stored. */
+  finished: 0,
+  /** Those among them that it has dropped, without an answer to a caller. */
+  dropped: 1,
+  /** The exceptions that did not end the router's actor. */
+  exceptions: 2,
+  length: 3,
+} as const;
+
+/** The parts of an inspection that a record does not have. */
+export interface RunState {
+  /** The Unix time of the inspection. */
+  readonly nowMs: number;
+  /** The time until each of the record's timers is due. Undefined if the actor is not running. */
+  readonly dueInMs: readonly number[] | undefined;
+  readonly error: Failure | undefined;
+  /** Set if the record does not determine the status. */
+  readonly status: MemberStatus['status'] | undefined;
+}
+
+/** The state is a record, or else the live data of an actor without `persist`. */
+export interface InstanceReport {
+  readonly state: Uint8Array | ActorState | undefined;
+  readonly run: RunState;
+}
+
+/** Answers the application's questions about a named actor or a partition. */
+export interface ActorQueries {
+  /** Passes undefined for an absent member. A named actor that has crashed does not answer. */
+  inspect(name: Address, answer: (report: InstanceReport | undefined) => void): void;
 }
 
 /** In each method, `name` is the name of the actor or the address of the member. */
@@ -58,12 +93,29 @@ export interface MachineHost extends StepperHost {
   reportDrop(message: string): void;
   /** Returns true only once for each invoke that the machine declares. */
   isFirstDrop?(invoke: Invoke): boolean;
+  /** Called before the start. */
+  serve?(queries: ActorQueries): void;
+  /** Adds to one of the `ACTOR_COUNTERS`. */
+  addCount?(counter: number, count: number): void;
 }
+
+export const MEMBER_STATUSES = ['active', 'done', 'failed'] as const;
 
 export interface MemberStatus {
   readonly key: string;
   /** `done` is a final state. `failed` means that the member has crashed too often. */
-  readonly status: 'active' | 'done' | 'failed';
+  readonly status: (typeof MEMBER_STATUSES)[number];
+  /** Only in a list that has a filter. */
+  readonly state?: StateValue | undefined;
+}
+
+/** The checked options of `list`. */
+export interface MemberFilter {
+  readonly state: StateValue | undefined;
+  readonly status: MemberStatus['status'] | undefined;
+  readonly limit: number;
+  /** Selects only greater keys. */
+  readonly after: string | undefined;
 }
 
 /** Answers the application's questions about a partition, once the answers are on disk. */
@@ -73,7 +125,10 @@ export interface MemberQueries {
    * does not answer for a member that waits for its restart, which will then publish its state.
    */
   read(name: Address, answer: (state: PublishedState | Error | undefined) => void): void;
-  list(answer: (members: readonly MemberStatus[]) => void): void;
+  list(answer: (members: readonly MemberStatus[]) => void, filter?: MemberFilter): void;
+  readCounts?(answer: (counts: MemberCounts) => void): void;
+  /** Restarts the member if it has crashed, and then answers as `inspect` does. */
+  retry?: ActorQueries['inspect'];
   /** Counts the members for an observer, including steps that are not on disk yet. */
   count?(): MemberCounts;
 }

@@ -20,9 +20,13 @@ export {
   type SystemSource,
   type SystemStub,
 } from './define.js';
+export type { ActorHealth, SystemHealth } from './health.js';
+export type { ActorInspection, ActorTimer } from './inspection.js';
 export type {
   FamilyRef,
+  ListedMember,
   MachineRef,
+  MemberListOptions,
   MemberRef,
   RemoteRef,
   RunningSystem,

@@ -88,6 +88,8 @@ export class MachineInstance {
   record: Uint8Array | undefined;
   readonly #driver: InstanceDriver;
   #stage: Stage = STOPPED;
+  /** The last snapshot before a crash, until the instance runs again. */
+  #stoppedIn: AnyMachineSnapshot | undefined;
   /** The records to publish once the outbox's `write` is on disk. Only the last one is written. */
   #batch: { readonly write: unknown; readonly records: Uint8Array[] } | undefined;
 
@@ -104,6 +106,12 @@ export class MachineInstance {
   /** Undefined in the idle stages. */
   get snapshot(): AnyMachineSnapshot | undefined {
     return this.#stepper?.snapshot;
+  }
+
+  /** Like `snapshot`, but an idle instance gives its stored state, or the one before its crash. */
+  get lastSnapshot(): AnyMachineSnapshot | undefined {
+    const stage = this.#stage;
+    return stage.name === 'stored' ? stage.state.snapshot : (this.snapshot ?? this.#stoppedIn);
   }
 
   get #stepper(): MachineStepper | undefined {
@@ -125,8 +133,10 @@ export class MachineInstance {
     );
     if ('error' in step) {
       this.#stage = STOPPED;
+      this.#stoppedIn ??= stored?.snapshot;
       return step;
     }
+    this.#stoppedIn = undefined;
     const hasWork = stored && !restartInputs(stepper, this.#driver).next().done;
     if (hasWork) this.#stage = { name: 'recovering', stepper, postponed: [] };
     this.#publish();
@@ -157,6 +167,7 @@ export class MachineInstance {
     const { timers = [], invokes = [] } = this.#stepper?.checkpoint() ?? {};
     for (const [name] of timers) driver.cancelTimer(this, name);
     for (const [invoke] of invokes) driver.outbox.whenStored(() => driver.stopInvoke(invoke));
+    this.#stoppedIn = this.snapshot ?? this.#stoppedIn;
     this.#stage = next;
   }
 

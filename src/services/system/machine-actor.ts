@@ -3,11 +3,11 @@
  * actor, which the system's supervisor then restarts.
  */
 import type { StepListener } from '../../../actors/define-actor.js';
-import type { Input, Micros } from '../../../actors/ports.js';
+import type { Address, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { SystemActor } from './define.js';
 import { driverBinding, MachineDriver } from './driver.js';
-import type { MachineHost } from './host.js';
+import type { InstanceReport, MachineHost } from './host.js';
 import { type Delivery, MachineInstance, type StepFailure } from './instance.js';
 import { decodeRecord } from './records.js';
 
@@ -34,6 +34,8 @@ export function lastRecordOf(
 
 class MachineActor extends MachineDriver {
   readonly #instance = new MachineInstance(this.context.name, this);
+  /** The deadline of each pending timer. */
+  readonly #deadlines = new Map<string, Micros>();
   #hasChanged = false;
   #token = 0;
   /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
@@ -54,6 +56,14 @@ class MachineActor extends MachineDriver {
     return super.receive(inputs, now);
   }
 
+  inspect(_: Address, answer: (report: InstanceReport) => void): void {
+    this.post('inspect', '', () => {
+      if (this.hasCrashed) return;
+      const report = this.reportOf(this.#instance);
+      this.outbox.whenStored(() => answer(report));
+    });
+  }
+
   observe(_: MachineInstance, ...step: Parameters<StepListener>): void {
     // The first write precedes the first step's effects, so a simulated crash cannot prevent it.
     if (step[0] === undefined) this.write();
@@ -69,10 +79,13 @@ class MachineActor extends MachineDriver {
   }
 
   setTimer(_: MachineInstance, name: string, micros: Micros): void {
-    this.ports.timers.set(name, this.stepTime() - this.now + micros);
+    const deadline = this.stepTime() + micros;
+    this.#deadlines.set(name, deadline);
+    this.ports.timers.set(name, deadline - this.now);
   }
 
   cancelTimer(_: MachineInstance, name: string): void {
+    this.#deadlines.delete(name);
     this.ports.timers.cancel(name);
   }
 
@@ -83,6 +96,7 @@ class MachineActor extends MachineDriver {
 
   /** The exception waits until the earlier steps are on disk, and their messages have left. */
   crashed(_: MachineInstance, { error, isFinal }: StepFailure): void {
+    this.hasCrashed = true;
     if (isFinal) this.host.supervisor?.giveUp();
     this.outbox.whenStored(() => {
       this.post('crash', '', () => {
@@ -91,12 +105,16 @@ class MachineActor extends MachineDriver {
     });
   }
 
+  protected deadlineOf(_: MachineInstance, timer: string): Micros | undefined {
+    return this.#deadlines.get(timer);
+  }
+
   protected deliver(delivery: Delivery): void {
-    // A crashed actor loses its mailbox.
-    if (this.#instance.snapshot !== undefined) this.#instance.receive(delivery);
+    this.#instance.receive(delivery);
   }
 
   protected fireTimer(name: string): void {
+    this.#deadlines.delete(name);
     this.#instance.fireTimer(name);
   }
 

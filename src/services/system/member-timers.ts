@@ -41,6 +41,10 @@ export class MemberTimers<Member> {
     if (this.#heap.size > 2 * --this.#pendingCount) this.#heap.filter((it) => it.isPending);
   }
 
+  deadlineOf(member: Member, name: string): Micros | undefined {
+    return this.#pending.get(member)?.find((timer) => timer.name === name)?.deadline;
+  }
+
   /** The earliest deadline, or undefined if no timer is set. */
   next(): Micros | undefined {
     for (;;) {

@@ -7,12 +7,17 @@ import type {
   EventFromLogic,
   Observer,
   SnapshotFrom,
+  StateValue,
 } from 'xstate';
 import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/system-options.js';
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
+import type { MemberCounts } from '../../runtime/trace/samples.js';
 import type { SystemDefinition } from './define.js';
 import type { FeedSummary } from './feed.js';
+import type { SystemHealth } from './health.js';
+import type { MemberStatus } from './host.js';
+import type { ActorInspection, ActorTimer } from './inspection.js';
 
 type StorageOption = 'dataDir' | 'fsync';
 type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';
@@ -65,6 +70,40 @@ export interface EventOptions extends CallOptions {
   readonly create?: boolean;
 }
 
+/**
+ * The options of a family's `list`.
+ *
+ * @example
+ * const options: MemberListOptions = { state: 'paying', limit: 50 };
+ */
+export interface MemberListOptions extends CallOptions {
+  /**
+   * Lists only the members whose snapshot `matches` this state. It omits failed members, unless
+   * `status` is `failed`.
+   */
+  readonly state?: StateValue | undefined;
+  readonly status?: MemberStatus['status'] | undefined;
+  /** The most members to list; default: no limit. */
+  readonly limit?: number | undefined;
+  /** Continues after the member that had this `cursor`. */
+  readonly cursor?: string | undefined;
+}
+
+/**
+ * An item of a `list` that has `state`, `status`, `limit` or `cursor`.
+ *
+ * @example
+ * const cursorOf = (page: ListedMember[]) => page.at(-1)?.cursor;
+ */
+export interface ListedMember {
+  readonly key: string;
+  readonly status: MemberStatus['status'];
+  /** The `value` of the member's snapshot. A failed member has its last one. */
+  readonly state: StateValue;
+  /** Pass it to `list` to continue after this member. It does not expire. */
+  readonly cursor: string;
+}
+
 export interface CloseOptions {
   /** The longest wait for the actors. Default 2,000. */
   readonly drainMs?: number;
@@ -97,6 +136,13 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
   /** Reads the current snapshot. If the actor is down, this waits for its restart. */
   getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M>>;
   /**
+   * Reads the state with its timers and invokes. If the actor has failed or is down, this gives its
+   * last stored state and the exception.
+   */
+  inspect(options?: CallOptions): Promise<ActorInspection<M>>;
+  /** Reads the pending timers, earliest first. */
+  timers(options?: CallOptions): Promise<readonly ActorTimer[]>;
+  /**
    * Calls the listener with each later snapshot. An observer's `complete` follows a final state or
    * `close`, and its `error` follows `ACTOR_FAILED`. Either ends the subscription.
    */
@@ -120,10 +166,17 @@ export interface MachineRef<M extends AnyStateMachine = AnyStateMachine> extends
  * const exists = async (order: MemberRef) => (await order.getSnapshot()) !== undefined;
  */
 export interface MemberRef<M extends AnyStateMachine = AnyStateMachine>
-  extends Omit<MachineRef<M>, 'getSnapshot'> {
+  extends Omit<MachineRef<M>, 'getSnapshot' | 'inspect'> {
   readonly key: string;
   /** Reads the current snapshot, or undefined if the key has no member. */
   getSnapshot(options?: CallOptions): Promise<SnapshotFrom<M> | undefined>;
+  /** Like the `inspect` of a named actor. Resolves with undefined if the key has no member. */
+  inspect(options?: CallOptions): Promise<ActorInspection<M> | undefined>;
+  /**
+   * Restarts a failed or crashed member from its stored state, which repeats its pending invokes.
+   * Any other member stays as it is. Rejects with `NOT_FOUND` if the key has no member.
+   */
+  retry(options?: CallOptions): Promise<SnapshotFrom<M>>;
 }
 
 /**
@@ -136,8 +189,12 @@ export interface FamilyRef<M extends AnyStateMachine = AnyStateMachine> {
   readonly name: string;
   /** Returns a reference, and creates nothing. Throws `USAGE` if the key is too long. */
   get(key: string): MemberRef<M>;
-  /** Lists the members, sorted by key. A `failed` member has crashed too often. */
+  /** Lists the members that the options select, sorted by key, with their states. */
+  list(options: MemberListOptions & ListSelection): Promise<ListedMember[]>;
+  /** Lists all members, sorted by key. A `failed` member has crashed too often. */
   list(options?: CallOptions): Promise<{ key: string; status: 'active' | 'done' | 'failed' }[]>;
+  /** Counts the members in each state. A failed member counts only in `total` and `failed`. */
+  count(options?: CallOptions): Promise<MemberCounts>;
   /**
    * Stops the member with its timers and invokes, and deletes its state. Resolves when that is
    * stored, also if the key had no member. A later message creates the member afresh.
@@ -163,6 +220,8 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   readonly actorSystem: ActorSystem;
   /** Returns a reference to the actor `NAME@SERVER`, or with a key, to a member of that family. */
   remote<M extends AnyStateMachine = AnyStateMachine>(address: string, key?: string): RemoteRef<M>;
+  /** Reports on each actor and family at once, even while an actor is blocked or down. */
+  health(): SystemHealth<keyof S['actors'] & string, keyof FamiliesOf<S> & string>;
   /** Ends an actor or a whole family at once, as a crash would. It stays down until `restart`. */
   kill(name: NameIn<S>, options?: Abortable): Promise<void>;
   /** Kills the actor or the family if it is running, and starts it again. */
@@ -175,6 +234,11 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   close(): Promise<void>;
 }
 
+type ListSelection =
+  | Record<'state', unknown>
+  | Record<'status', unknown>
+  | Record<'limit', unknown>
+  | Record<'cursor', unknown>;
 type FamiliesOf<S extends SystemDefinition> = NonNullable<S['families']>;
 type MachineOf<T> = T extends { readonly machine: infer M extends AnyStateMachine } ? M : never;
 type NameIn<S extends SystemDefinition> = (keyof S['actors'] | keyof FamiliesOf<S>) & string;

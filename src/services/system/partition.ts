@@ -3,12 +3,7 @@
  * supervisor, the partition is a single actor. It supervises its members itself.
  */
 
-import {
-  type AnyMachineSnapshot,
-  type AnyStateNode,
-  createMachine,
-  initialTransition,
-} from 'xstate';
+import { type AnyStateNode, createMachine, initialTransition } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
@@ -20,12 +15,20 @@ import type { MemberCounts } from '../../runtime/trace/samples.js';
 import { KEY_LENGTH_MAX, memberAddress, memberOf } from './addresses.js';
 import type { SystemFamily } from './define.js';
 import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
-import type { MemberQueries, MemberStatus, PartitionHost } from './host.js';
+import {
+  ACTOR_COUNTERS,
+  type InstanceReport,
+  type MemberFilter,
+  type MemberQueries,
+  type MemberStatus,
+  type PartitionHost,
+} from './host.js';
 import { CREATION, type Delivery, MachineInstance, type StepFailure } from './instance.js';
 import type { MemberLog } from './member-log.js';
+import { selectMembers } from './member-search.js';
 import { MemberTimers } from './member-timers.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
-import { keyOf, withSender } from './peers.js';
+import { withSender } from './peers.js';
 import { type ActorState, decodeRecord } from './records.js';
 import type { StoredMembers } from './stored-members.js';
 
@@ -59,8 +62,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   readonly #pacer = new Pacer(this);
   /** The members in the stage `stored`, in the order of their start. */
   readonly #stored = new Set<MachineInstance>();
-  /** The lists that wait for those members, because an overdue timer may finish one. */
-  readonly #lists: Parameters<MemberQueries['list']>[0][] = [];
+  /** The lists and counts that wait for those members, because an overdue timer may finish one. */
+  readonly #lists: (() => void)[] = [];
   /** Only a member that has thrown has one. */
   readonly #supervisors = new Map<MachineInstance, Supervisor>();
   #log!: MemberLog;
@@ -108,19 +111,38 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
-  list(answer: (members: readonly MemberStatus[]) => void): void {
-    this.post('list', '', () => {
-      this.#lists.push(answer);
-      this.#answerLists();
+  inspect(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    this.post('inspect', '', () => this.#report(name, answer));
+  }
+
+  retry(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    this.post('retry', '', () => {
+      const member = this.#members.get(name);
+      if (member?.stage.name === 'failed' || member?.stage.name === 'backoff') {
+        this.#supervisors.delete(member);
+        this.#start(member);
+      }
+      this.#report(name, answer);
     });
+  }
+
+  list(answer: (members: readonly MemberStatus[]) => void, filter?: MemberFilter): void {
+    this.#survey(() => selectMembers(this.#members, filter), answer);
+  }
+
+  readCounts(answer: (counts: MemberCounts) => void): void {
+    this.#survey(() => this.count(), answer);
   }
 
   count(): MemberCounts {
     const counts = new Map<AnyStateNode, number>();
     let failed = 0;
     for (const member of this.#members.values()) {
-      if (member.stage.name === 'failed') failed++;
-      for (const state of snapshotOf(member)?._nodes ?? []) {
+      if (member.stage.name === 'failed') {
+        failed++;
+        continue;
+      }
+      for (const state of member.lastSnapshot?._nodes ?? []) {
         counts.set(state, (counts.get(state) ?? 0) + 1);
       }
     }
@@ -158,15 +180,19 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
     if (backoffMs !== undefined) {
       this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
-      member.stop({ name: 'backoff' });
+      member.stop({ name: 'backoff', error });
       this.setTimer(member, RESTART, Math.round(backoffMs * 1000));
       return;
     }
     const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
-    const advice = 'Fix the cause and restart its family, or remove the member';
+    const advice = 'Fix the cause and call retry() on the member, or remove it';
     const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
     member.stop({ name: 'failed', error: failure });
     this.outbox.whenStored(() => this.host.publishFailure(name, failure));
+  }
+
+  protected deadlineOf(member: MachineInstance, timer: string): Micros | undefined {
+    return this.#timers.deadlineOf(member, timer);
   }
 
   protected deliver(delivery: Delivery): void {
@@ -254,8 +280,25 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   #answerLists(): void {
     if (this.#lists.length === 0 || (this.#stored.size > 0 && !this.host.isClosing())) return;
-    const members = Array.from(this.#members.values(), statusOf);
-    for (const answer of this.#lists.splice(0)) this.outbox.whenStored(() => answer(members));
+    for (const answer of this.#lists.splice(0)) answer();
+  }
+
+  /** Reads all members once they have started, and answers once the result is on disk. */
+  #survey<T>(read: () => T, answer: (result: T) => void): void {
+    this.post('list', '', () => {
+      this.#lists.push(() => {
+        const result = read();
+        this.outbox.whenStored(() => answer(result));
+      });
+      this.#answerLists();
+    });
+  }
+
+  #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    const member = this.#members.get(name);
+    if (member !== undefined) this.#catchUp(member);
+    const report = member && this.reportOf(member);
+    this.outbox.whenStored(() => answer(report));
   }
 
   /** Starts the member and fires its overdue timers, ahead of the pacer's batches. */
@@ -320,7 +363,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   #drop(delivery: Delivery, error: Error): undefined {
     const { caller, event, from } = delivery;
     if (caller !== undefined) this.refuse(delivery, error);
-    else this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`);
+    else {
+      this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
+      this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`);
+    }
   }
 
   #remove(name: Address): void {
@@ -343,13 +389,4 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
     return supervisor.onDeath(this.host.monotonicMs(), error);
   }
-}
-
-function snapshotOf({ stage, snapshot }: MachineInstance): AnyMachineSnapshot | undefined {
-  return stage.name === 'stored' ? stage.state.snapshot : snapshot;
-}
-
-function statusOf(member: MachineInstance): MemberStatus {
-  const running = snapshotOf(member)?.status === 'done' ? 'done' : 'active';
-  return { key: keyOf(member.name), status: member.stage.name === 'failed' ? 'failed' : running };
 }

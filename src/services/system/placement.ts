@@ -1,15 +1,19 @@
 /** Decides which actors of the router run a system, and on which threads. */
 import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
 import type { AnyStateMachine } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { crashLogBytes, Supervisor } from '../../runtime/host/supervision.js';
+import { actorPath } from '../../runtime/storage/directory/actor-path.js';
 import { usage } from '../../runtime/support/errors.js';
 import { PARTITIONS, partitionName } from './addresses.js';
 import type { SystemActor, SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
+import { ACTOR_COUNTERS } from './host.js';
 import type { SystemOptions } from './options.js';
 import { SnapshotReader } from './snapshot-reader.js';
+import { storedRecordOf } from './stored-records.js';
 import { invokesOf } from './supported.js';
 import { FAMILY_COUNTERS, type ThreadInput } from './thread-host.js';
 
@@ -26,7 +30,14 @@ export interface Placement {
   readonly sharedThread: number | undefined;
   readonly input: Pick<
     ThreadInput,
-    'name' | 'sharesThread' | 'feed' | 'mailboxes' | 'reportedInvokes' | 'crashLog' | 'partition'
+    | 'name'
+    | 'sharesThread'
+    | 'feed'
+    | 'counts'
+    | 'mailboxes'
+    | 'reportedInvokes'
+    | 'crashLog'
+    | 'partition'
   >;
 }
 
@@ -48,10 +59,14 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
       throw usage(`the ${kind} '${name}' has 'persist', so startSystem needs a dataDir`);
     }
     const onSummary = options.onSummary?.bind(undefined, name);
-    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary });
+    const placed = partition === undefined ? name : partitionName(name, partition.index);
+    const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
+    const readStored = (it: Address) =>
+      directory === undefined ? undefined : storedRecordOf(directory, name, it);
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, readStored);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
-    placements.set(partition === undefined ? name : partitionName(name, partition.index), {
+    placements.set(placed, {
       reader,
       supervisor: new Supervisor(supervision, crashLog),
       sharedThread: sharesThread ? tenants++ % threads : undefined,
@@ -59,6 +74,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
         name,
         sharesThread,
         feed: reader.counters,
+        counts: new Float64Array(new SharedArrayBuffer(8 * ACTOR_COUNTERS.length)),
         mailboxes: { loads, index: placements.size },
         reportedInvokes: getOrAdd(reported, spec.machine, () =>
           sharedCounters(invokesOf(spec.machine).length),

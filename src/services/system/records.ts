@@ -83,8 +83,8 @@ export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
 }
 
 /** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
-export function encodeSnapshot(snapshot: AnyMachineSnapshot): Uint8Array {
-  const record = recordOf({ snapshot, timers: [], invokes: [] });
+export function encodeSnapshot(snapshot: AnyMachineSnapshot, work?: ActorState): Uint8Array {
+  const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
   return withVersion(encodeStructured(record, READ_ONLY, encodeInPool));
 }
 

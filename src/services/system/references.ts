@@ -16,6 +16,8 @@ import {
   serverOf,
   withoutServer,
 } from './addresses.js';
+import type { ActorInspection } from './inspection.js';
+import { familyCounts, filterOf, firstMembers } from './member-search.js';
 import {
   decodeMessage,
   encodeMessage,
@@ -29,6 +31,7 @@ import type {
   EventOptions,
   FamilyRef,
   MachineRef,
+  MemberListOptions,
   MemberRef,
   RemoteRef,
 } from './options.js';
@@ -38,6 +41,7 @@ import type { Placement } from './placement.js';
 const DEFAULT_TIMEOUT_MS = 5_000;
 const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
 const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0 };
+const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
 const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
 
 export class References {
@@ -75,6 +79,9 @@ export class References {
     const read = (test: (it?: AnyMachineSnapshot) => boolean, options: Required<CallOptions>) => {
       return reader.waitFor(name, test, options) as Promise<AnyMachineSnapshot>;
     };
+    const inspect = async (method: string, options?: CallOptions) => {
+      return reader.inspect('inspect', name, this.#checked(method, options));
+    };
     // An application may get a reference for each call, and a spread here is slow in V8.
     const { send, ask } = this.remote(name);
     return {
@@ -82,6 +89,8 @@ export class References {
       send,
       ask,
       getSnapshot: async (options) => read(() => true, this.#checked('getSnapshot', options)),
+      inspect: (options) => inspect('inspect', options) as Promise<ActorInspection>,
+      timers: async (options) => (await inspect('timers', options))?.timers ?? [],
       subscribe: (listener) => reader.subscribe(name, listener),
       waitFor: async (test, options) => {
         const checked = this.#checked('waitFor', options, Infinity);
@@ -92,23 +101,64 @@ export class References {
 
   family(name: string): FamilyRef {
     const partitions = partitionsOf(name).map((it) => this.#placements.get(it) as Placement);
+    const { machine } = (partitions[0] as Placement).reader;
+    const list = async (options: MemberListOptions = {}) => {
+      warnOfUnknownOptions('list', options, LIST_OPTIONS);
+      const checked = this.#limitsOf('list', options);
+      const filter = filterOf(name, machine, options);
+      const lists = partitions.map(({ reader }) => reader.list(name, checked, filter));
+      const members = firstMembers((await Promise.all(lists)).flat(), filter?.limit);
+      if (filter === undefined) return members;
+      return members.map(({ key, status, state }) => ({
+        key,
+        status,
+        state,
+        cursor: memberAddress(name, key),
+      }));
+    };
     return {
       name,
       get: (key): MemberRef => {
         const address = memberAddress(name, key);
         const placed = this.#names.partitionOf(name, key);
-        const { send, ask, getSnapshot, subscribe, waitFor } = this.actor(address, placed);
-        return { name: address, send, ask, getSnapshot, subscribe, waitFor, key };
+        const { send, ask, getSnapshot, inspect, timers, subscribe, waitFor } = this.actor(
+          address,
+          placed,
+        );
+        const retry: MemberRef['retry'] = (options) => this.#retry(address, placed, options);
+        return {
+          name: address,
+          send,
+          ask,
+          getSnapshot,
+          inspect,
+          timers,
+          subscribe,
+          waitFor,
+          retry,
+          key,
+        };
       },
-      list: async (options) => {
-        const checked = this.#checked('list', options);
-        const lists = await Promise.all(partitions.map(({ reader }) => reader.list(name, checked)));
-        return lists.flat().sort((a, b) => (a.key < b.key ? -1 : 1));
+      list: list as FamilyRef['list'],
+      count: async (options) => {
+        const checked = this.#checked('count', options);
+        const counts = partitions.map(({ reader }) => reader.count(name, checked));
+        return familyCounts(machine, await Promise.all(counts));
       },
       remove: async (key, options) => {
         await this.#call('remove', memberAddress(name, key), { type: 'remove' }, options);
       },
     };
+  }
+
+  async #retry(name: Address, placed: Address, options?: CallOptions): Promise<AnyMachineSnapshot> {
+    const { reader } = this.#placements.get(placed) as Placement;
+    const result = await reader.inspect('retry', name, this.#checked('retry', options));
+    if (result === undefined) throw new ConclaveError('NOT_FOUND', `'${name}' does not exist`);
+    const { snapshot, error: cause } = result;
+    if (cause === undefined) return snapshot as AnyMachineSnapshot;
+    const message = `the member '${name}' crashed again at its restart: ${cause.message}`;
+    throw new ConclaveError('ACTOR_FAILED', `${message}. Fix the cause, or remove it`, { cause });
   }
 
   async #call(
@@ -152,6 +202,10 @@ export class References {
 
   #checked(method: string, options: CallOptions = {}, defaultMs?: number): Required<CallOptions> {
     warnOfUnknownOptions(method, options, CALL_OPTIONS);
+    return this.#limitsOf(method, options, defaultMs);
+  }
+
+  #limitsOf(method: string, options: CallOptions, defaultMs?: number): Required<CallOptions> {
     const timeoutMs = timeoutOf(method, options, defaultMs);
     if (this.closed !== undefined) throw this.closed;
     return { timeoutMs, signal: signalOf(options) };

@@ -15,8 +15,8 @@ import {
   type ReportedState,
   sharedCounters,
 } from './feed.js';
-import type { MemberQueries, PublishedState } from './host.js';
-import { encodeSnapshot } from './records.js';
+import type { ActorQueries, InstanceReport, MemberQueries, PublishedState } from './host.js';
+import { type ActorState, encodeSnapshot } from './records.js';
 
 /**
  * In each interval, a sampled feed reports this many steps, and then only the last one. The steps
@@ -33,6 +33,8 @@ export class Reporter {
     read: (_, answer) => this.#state && answer(this.#state),
     list: (answer) => answer([]),
   };
+  /** The driver sets these before the channel opens. */
+  actor: ActorQueries | undefined;
   readonly #counters: FeedCounters;
   readonly #backlog = sharedCounters();
   #port: MessagePort | undefined;
@@ -89,6 +91,13 @@ export class Reporter {
     this.post({ type: 'changed', number, name, state: reported(state) });
   }
 
+  #postInspection(id: number, report: InstanceReport | undefined): void {
+    const { state, run } = report ?? {};
+    const isLive = state !== undefined && !(state instanceof Uint8Array);
+    const encoded = isLive ? reported(state.snapshot, state) : state;
+    this.post({ type: 'inspect', id, state: encoded, run });
+  }
+
   #sample(change: Change, before: Change[2]): void {
     this.#timer ??= setTimeout(() => this.#endInterval(), SAMPLING.intervalMs).unref();
     const [was, now] = [before, change[2]].map((it) => (isSnapshot(it) ? it : undefined));
@@ -127,7 +136,14 @@ export class Reporter {
       const { id, name } = request;
       this.queries.read(name, (state) => this.post({ type: 'read', id, state: reported(state) }));
     } else if (request.type === 'list') {
-      this.queries.list((members) => this.post({ type: 'list', id: request.id, members }));
+      const { id, filter } = request;
+      this.queries.list((members) => this.post({ type: 'list', id, members }), filter);
+    } else if (request.type === 'count') {
+      this.queries.readCounts?.((counts) => this.post({ type: 'count', id: request.id, counts }));
+    } else if (request.type === 'inspect') {
+      this.actor?.inspect(request.name, (report) => this.#postInspection(request.id, report));
+    } else if (request.type === 'retry') {
+      this.queries.retry?.(request.name, (report) => this.#postInspection(request.id, report));
     } else if (this.#watched !== 'all') {
       if (request.type === 'watch') this.#watched.add(request.name);
       else this.#watched.delete(request.name);
@@ -135,11 +151,11 @@ export class Reporter {
   }
 }
 
-function reported(state: PublishedState | Error | undefined): ReportedState {
+function reported(state: PublishedState | Error | undefined, work?: ActorState): ReportedState {
   if (state === undefined || state instanceof Uint8Array) return state;
   if (state instanceof Error) return { failed: describeFailure(state) };
   try {
-    return encodeSnapshot(state);
+    return encodeSnapshot(state, work);
   } catch (error) {
     // Reading a snapshot must not crash the actor.
     return { unreadable: describeFailure(error) };

@@ -6,7 +6,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { AnyMachineSnapshot, AnyStateMachine, Subscription } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
-import { failureError } from '../../runtime/host/failure.js';
+import { describeFailure, failureError } from '../../runtime/host/failure.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
@@ -15,7 +15,10 @@ import {
   queueMicrotask,
   setTimeout,
   TIMER_MS_MAX,
+  unixMs,
 } from '../../runtime/support/timers.js';
+import type { MemberCounts } from '../../runtime/trace/samples.js';
+import { memberOf } from './addresses.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -25,10 +28,11 @@ import {
   type ReportedState,
   sharedCounters,
 } from './feed.js';
-import type { MemberStatus } from './host.js';
+import type { MemberFilter, MemberStatus, RunState } from './host.js';
+import { type ActorInspection, inspectionOf } from './inspection.js';
 import { decodeMessage, type SystemMessage } from './messages.js';
 import type { CallOptions, MachineRef, SystemOptions } from './options.js';
-import { decodeRecord } from './records.js';
+import { type ActorState, decodeRecord } from './records.js';
 
 /** Gets a snapshot, undefined for a key without a member, or the reason why there is neither. */
 type Offer = (snapshot: AnyMachineSnapshot | undefined | Error) => void;
@@ -40,11 +44,21 @@ interface Watcher {
   readonly offer: Offer;
 }
 
-/** A pending `getSnapshot`, `waitFor` or `list`. A new incarnation gets its request again. */
+/** A call that waits for a report. A new incarnation gets its request again. */
 interface Query {
   readonly request: FeedRequest;
   answer(report: Extract<Report, { id: number }>): void;
   fail(error: unknown): void;
+  /** Answers without the actor, which is down. */
+  answerOffline?(exit: Exit): void;
+}
+
+/** How the last incarnation has ended. */
+interface Exit {
+  /** Undefined after `kill`. */
+  readonly error: Error | undefined;
+  /** The supervisor has given up. */
+  readonly isFinal: boolean;
 }
 
 type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Name] } & {
@@ -57,21 +71,31 @@ export class SnapshotReader {
   drained: Promise<void> = Promise.resolve();
   /** Why no further report will come, unless the application restarts the actor. */
   endReason: Error | undefined;
-  readonly #machine: AnyStateMachine;
+  readonly machine: AnyStateMachine;
+  readonly #readStored: (name: Address) => Uint8Array | undefined;
   readonly #listeners: Listeners;
   readonly #watchers = new Map<Address, Set<Watcher>>();
   readonly #queries = new Map<number, Query>();
   #port: MessagePort | undefined;
   #queryCount = 0;
+  /** Undefined while the actor is starting or running. */
+  #exit: Exit | undefined;
 
-  constructor(machine: AnyStateMachine, listeners: Listeners) {
-    this.#machine = machine;
+  /** `readStored` reads a record from the disk. It is called only while the actor is down. */
+  constructor(
+    machine: AnyStateMachine,
+    listeners: Listeners,
+    readStored: (name: Address) => Uint8Array | undefined,
+  ) {
+    this.machine = machine;
+    this.#readStored = readStored;
     this.#listeners = listeners;
   }
 
   /** Switches to the channel of a new incarnation. */
   open(port: MessagePort): void {
     this.#port = port;
+    this.#exit = undefined;
     this.endReason = undefined;
     this.drained = new Promise((resolve) => port.once('close', resolve));
     let backlog: Int32Array;
@@ -84,6 +108,12 @@ export class SnapshotReader {
     const watched = this.#listeners.onSnapshot && !isSampled ? 'all' : [...this.#watchers.keys()];
     this.#request({ type: 'open', watched, isSampled });
     for (const { request } of this.#queries.values()) this.#request(request);
+  }
+
+  /** Called when an incarnation has ended. */
+  exited(exit: Exit): void {
+    this.#exit = exit;
+    for (const query of this.#queries.values()) query.answerOffline?.(exit);
   }
 
   end(reason: Error): void {
@@ -139,16 +169,62 @@ export class SnapshotReader {
       };
       return {
         request: { type: 'read', id, name },
-        answer: (report) => report.type === 'read' && offer(this.#decode(name, report.state)),
+        answer: (report) => report.type === 'read' && offer(this.#snapshotOf(name, report.state)),
         onEnd: this.#watch(name, offer),
       };
     });
   }
 
-  list(family: string, options: Required<CallOptions>): Promise<readonly MemberStatus[]> {
+  /** Resolves with undefined for a key without a member. */
+  inspect(
+    type: 'inspect' | 'retry',
+    name: Address,
+    options: Required<CallOptions>,
+  ): Promise<ActorInspection | undefined> {
+    return this.#query(`${type}() of '${name}'`, options, (id, resolve, fail) => {
+      const settle = (state: ReportedState, run: RunState | undefined): void => {
+        const decoded = this.#decode(name, state);
+        if (decoded instanceof Error) fail(decoded);
+        else resolve(run && inspectionOf(decoded, run));
+      };
+      const answerOffline = ({ error, isFinal }: Exit): void => {
+        try {
+          const record = this.#readStored(name);
+          const status = isFinal ? 'failed' : undefined;
+          const run = {
+            nowMs: unixMs(),
+            dueInMs: undefined,
+            error: error && describeFailure(error),
+            status,
+          } as const;
+          settle(record, record === undefined && memberOf(name) ? undefined : run);
+        } catch (problem) {
+          fail(problem);
+        }
+      };
+      return {
+        request: { type, id, name },
+        answer: (report) => report.type === 'inspect' && settle(report.state, report.run),
+        ...(type === 'inspect' && { answerOffline }),
+      };
+    });
+  }
+
+  list(
+    family: string,
+    options: Required<CallOptions>,
+    filter: MemberFilter | undefined,
+  ): Promise<readonly MemberStatus[]> {
     return this.#query(`the list of the family '${family}'`, options, (id, resolve) => ({
-      request: { type: 'list', id },
+      request: { type: 'list', id, filter },
       answer: (report) => report.type === 'list' && resolve(report.members),
+    }));
+  }
+
+  count(family: string, options: Required<CallOptions>): Promise<MemberCounts> {
+    return this.#query(`the count of the family '${family}'`, options, (id, resolve) => ({
+      request: { type: 'count', id },
+      answer: (report) => report.type === 'count' && resolve(report.counts),
     }));
   }
 
@@ -180,6 +256,7 @@ export class SnapshotReader {
       const query = { ...begin(id, settler(resolve), fail), fail };
       this.#queries.set(id, query);
       if (signal?.aborted) abort();
+      else if (this.#exit && query.answerOffline) query.answerOffline(this.#exit);
       else if (this.endReason !== undefined) fail(this.endReason);
       else this.#request(query.request);
     });
@@ -212,7 +289,7 @@ export class SnapshotReader {
       const { name, number, state } = report;
       const watchers = this.#watchers.get(name);
       if (watchers === undefined && onSnapshot === undefined) return;
-      const snapshot = this.#decode(name, state);
+      const snapshot = this.#snapshotOf(name, state);
       for (const { after, offer } of [...(watchers ?? [])]) {
         if (((number - after) | 0) > 0) offer(snapshot);
       }
@@ -221,12 +298,17 @@ export class SnapshotReader {
     } else this.#queries.get(report.id)?.answer(report);
   }
 
-  #decode(name: Address, state: ReportedState): AnyMachineSnapshot | undefined | Error {
+  #snapshotOf(name: Address, state: ReportedState): AnyMachineSnapshot | undefined | Error {
+    const decoded = this.#decode(name, state);
+    return decoded instanceof Error ? decoded : decoded?.snapshot;
+  }
+
+  #decode(name: Address, state: ReportedState): ActorState | undefined | Error {
     if (state === undefined) return undefined;
     if ('failed' in state) return failureError(state.failed);
     try {
       if ('unreadable' in state) throw failureError(state.unreadable);
-      return decodeRecord(state, this.#machine).snapshot;
+      return decodeRecord(state, this.machine);
     } catch (cause) {
       const message = `cannot read a snapshot of '${name}': ${messageOf(cause)}`;
       return new ConclaveError('APP', message, { cause });

@@ -5,7 +5,7 @@
  *     stored ───start──▶ recovering ──recover──▶ running
  *     stopped ──start──▶ running
  *     recovering, running ──crash──▶ backoff ──start──▶ recovering
- *                         └─crash too often──▶ failed
+ *                         └─crash too often──▶ failed ──retry──▶ recovering
  *
  * A start skips `recovering` if no restart event and no overdue timer is waiting. A removal leads
  * from any stage to `stopped`. A machine in a final state stays in `running`.
@@ -20,7 +20,7 @@ export type IdleStage =
   /** Its state has been read from the log. A message or a read starts it ahead of the others. */
   | { readonly name: 'stored'; readonly state: ActorState }
   /** It has crashed, and waits for its restart timer or for a message. */
-  | { readonly name: 'backoff' }
+  | { readonly name: 'backoff'; readonly error: Error }
   /** Its supervisor has given up. Calls reject with the error. */
   | { readonly name: 'failed'; readonly error: Error };
 

@@ -25,6 +25,7 @@ import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from './addresses.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
+import { HealthMonitor } from './health.js';
 import { requireSystem } from './load.js';
 import { checkStoredState, forgetIfDeleted } from './lost-state.js';
 import { EXITED_LOAD } from './mailbox-loads.js';
@@ -67,6 +68,7 @@ interface OpenSystem {
   readonly definition: SystemDefinition;
   readonly system: ActorSystem;
   readonly placements: ReadonlyMap<Address, Placement>;
+  readonly monitor: HealthMonitor;
   /** See `SYSTEM_COUNTERS`. */
   readonly counters: Int32Array;
   /** An absolute path. */
@@ -83,19 +85,21 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   const url = urlOf(options.module);
   const definition = await load(url);
   const placements = place(definition, options);
+  let monitor: HealthMonitor | undefined;
   const eventObserver = (event: SystemEvent): void => {
+    monitor?.onEvent(event);
     const { reader, input } = placements.get(event.actor) ?? {};
     // The mailbox has ended with its actor, and must not hold back the families.
     if (event.type === 'exited' && input)
       input.mailboxes.loads[input.mailboxes.index] = EXITED_LOAD;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
-    if (event.type !== 'exited' || event.death.cause !== 'failed') return;
-    const cause = event.death.error;
+    if (event.type !== 'exited') return;
+    const { error: cause } = event.death;
+    const isFinal = event.death.cause === 'failed' && event.restartInMs === undefined;
+    reader?.exited({ error: cause, isFinal });
     const message = `the actor '${event.actor}' crashed, and will not restart: ${messageOf(cause)}`;
-    if (event.restartInMs === undefined) {
-      reader?.end(new ConclaveError('ACTOR_FAILED', message, { cause }));
-    }
+    if (isFinal) reader?.end(new ConclaveError('ACTOR_FAILED', message, { cause }));
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   const system = await ActorSystem.start({
@@ -107,7 +111,9 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   try {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
-    const opened = { definition, system, placements, counters, dataDir };
+    const counts = [...placements].map(([name, { input }]) => [name, input.counts] as const);
+    monitor = new HealthMonitor(system.network, counts);
+    const opened = { definition, system, placements, monitor, counters, dataDir };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
     if (options.dataDir !== undefined) checkDataDir(opened, options.dataDir);
@@ -185,7 +191,7 @@ async function spawnAll(opened: OpenSystem, module: string, options: SystemOptio
 }
 
 function runningSystem(opened: OpenSystem): RunningSystem {
-  const { definition, system, placements, dataDir } = opened;
+  const { definition, system, placements, monitor, dataDir } = opened;
   const names = threadNames(definition, system.addressOf(''));
   const references = new References(system.endpoint(APPLICATION), names, placements);
   for (const family of names.families) system.network.alias(family, partitionsOf(family));
@@ -223,6 +229,7 @@ function runningSystem(opened: OpenSystem): RunningSystem {
       }
       return references.remote(key === undefined ? address : memberAddress(address, key));
     },
+    health: () => monitor.health(names.families),
     kill: command('kill'),
     restart: command('restart'),
     close,

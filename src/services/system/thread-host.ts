@@ -11,7 +11,7 @@ import type { SystemNames } from './addresses.js';
 import { assignmentsOf } from './assignments.js';
 import type { SystemActor } from './define.js';
 import type { FeedCounters } from './feed.js';
-import type { MachineHost, PartitionHost } from './host.js';
+import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from './host.js';
 import type { MailboxLoads } from './mailbox-loads.js';
 import { refusalOf } from './messages.js';
 import { resetData } from './plain-data.js';
@@ -40,6 +40,8 @@ export interface ThreadInput {
   readonly name: string;
   readonly sharesThread: boolean;
   readonly feed: FeedCounters;
+  /** See `ACTOR_COUNTERS`. */
+  readonly counts: Float64Array;
   /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
   readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
@@ -76,12 +78,16 @@ export function threadHost(
   context: PortContext,
 ): MachineHost & PartitionHost {
   const thread = context.thread as ThreadContext;
-  const { supervision, system, reportedInvokes } = input;
+  const { supervision, system, reportedInvokes, counts } = input;
   const reporter = new Reporter(thread, input.feed);
   const isClosing = (): boolean => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1;
   context.onStop(() => reporter.stop({ isLast: isClosing() }));
   const report = boundedReports(context);
+  const addCount = (counter: number, count: number): void => {
+    counts[counter] = (counts[counter] as number) + count;
+  };
   const reportException: MachineHost['reportException'] = (name, problem, error) => {
+    addCount(ACTOR_COUNTERS.exceptions, 1);
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
     report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
   };
@@ -95,6 +101,10 @@ export function threadHost(
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
   return {
     ...memberCounter(input, reporter),
+    serve: (queries) => {
+      reporter.actor = queries;
+    },
+    addCount,
     observe: (name, before, event, after, effects) => {
       if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
     },
@@ -121,6 +131,7 @@ export function threadHost(
       reporter.publish(name, state);
     },
     publishFailure: (name, error) => {
+      addCount(ACTOR_COUNTERS.exceptions, 1);
       const fields = { name, error: describeFailure(error.cause), isFinal: true };
       report('error', STEP_FAILED_EVENT, error.message, fields);
       thread.shownChanged();

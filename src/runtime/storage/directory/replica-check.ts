@@ -133,9 +133,14 @@ export function withAdvice(cause: unknown, advice: string): ConclaveError {
 
 /** Reads the oldest record of a log that is not open, without changing a file. */
 export function firstRecordIn(directory: string): Uint8Array | undefined {
-  const segments = openSegments(diskOf(directory));
-  const [first] = segments.length === 0 ? [] : recordsIn(directory, segments);
+  const [first] = recordsOfLog(directory);
   return first;
+}
+
+/** Reads all records of a log that is not open, without changing a file. */
+export function recordsOfLog(directory: string): Iterable<Uint8Array> {
+  const segments = openSegments(diskOf(directory));
+  return segments.length === 0 ? [] : recordsIn(directory, segments);
 }
 
 function verifiedLog(directory: string): LogMetadata {
