@@ -43,6 +43,11 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
 export interface SystemFamily<M extends AnyStateMachine = AnyStateMachine> extends SystemActor<M> {
   /** With this many members, the family creates no more. Default 250,000. */
   readonly membersMax?: number;
+  /**
+   * Removes a member this long after it has reached a final state. A later message creates the
+   * member afresh. A failed member is never removed. By default, finished members stay.
+   */
+  readonly expireAfterMs?: number;
 }
 
 /**
@@ -247,7 +252,11 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
   persist: 'boolean',
   keepDeadlines: 'boolean',
 };
-const FAMILY_FIELDS: NamesOf<SystemFamily> = { ...ACTOR_FIELDS, membersMax: 'number' };
+const FAMILY_FIELDS: NamesOf<SystemFamily> = {
+  ...ACTOR_FIELDS,
+  membersMax: 'number',
+  expireAfterMs: 'number',
+};
 
 /**
  * Defines a system of actors. Make it a module's default export, for `conclave run`, `sim`,
@@ -276,6 +285,8 @@ export function defineSystem<
     if (Object.hasOwn(actors, name)) throw usage(`'${name}' is an actor and a family; rename one`);
     checkActor('family', name, family);
     if (!((family.membersMax ?? 1) >= 1)) throw usage(`membersMax of '${name}' must be 1 or more`);
+    if (!((family.expireAfterMs ?? 0) >= 0))
+      throw usage(`expireAfterMs of '${name}' must be 0 or more`);
   }
   for (const [name, stub] of Object.entries(config.stubs ?? {})) {
     if (typeof stub !== 'function') throw usage(`the stub '${name}' must be a plain function`);

@@ -12,7 +12,7 @@ import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import { APPLICATION, withoutServer } from './addresses.js';
-import type { SystemActor } from './define.js';
+import type { SystemFamily } from './define.js';
 import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './machine-inputs.js';
 import { assertEvent, plainEvent, type SystemMessage } from './messages.js';
@@ -54,7 +54,7 @@ export interface Delivery extends SystemMessage {
 
 /** The router's actor that runs an instance; see `driver.ts`. */
 export interface InstanceDriver {
-  readonly spec: SystemActor;
+  readonly spec: SystemFamily;
   readonly host: MachineHost;
   readonly outbox: Outbox;
   /** The invokes of all its instances that have started, and have not ended. */
@@ -86,6 +86,8 @@ export class MachineInstance {
   readonly name: Address;
   /** The record of a persistent instance's latest step. */
   record: Uint8Array | undefined;
+  /** See `ActorState.finishedMs`. */
+  finishedMs: number | undefined;
   readonly #driver: InstanceDriver;
   #stage: Stage = STOPPED;
   /** The last snapshot before a crash, until the instance runs again. */
@@ -128,6 +130,7 @@ export class MachineInstance {
       sendLate: (event, invoke) => this.#sendLate(stepper, event, invoke),
     });
     this.#stage = { name: 'running', stepper };
+    this.finishedMs = stored?.finishedMs;
     const step = this.#attempt(undefined, () =>
       stored ? stepper.restore(stored) : stepper.initial(),
     );
@@ -259,11 +262,14 @@ export class MachineInstance {
 
   #attempt(event: AnyEventObject | undefined, advance: () => Step): Step | StepFailure {
     const { spec, host } = this.#driver;
+    const { finishedMs } = this;
     let isUnstorable = false;
     let record: Uint8Array | undefined;
     const advanceAndEncode = (): Step => {
       const step = advance();
       isUnstorable = true;
+      if (step[0].status !== 'done') this.finishedMs = undefined;
+      else if (spec.expireAfterMs !== undefined) this.finishedMs ??= host.unixMs();
       if (spec.persist) record = this.#encode();
       return step;
     };
@@ -271,6 +277,7 @@ export class MachineInstance {
     try {
       step = host.run(this.name, advanceAndEncode, event);
     } catch (error) {
+      this.finishedMs = finishedMs;
       return { error: error as Error, isUnstorable };
     }
     if (record !== undefined && this.#store(record) && event !== undefined) this.#publish();
@@ -293,7 +300,9 @@ export class MachineInstance {
   }
 
   #encode(): Uint8Array {
-    return encodeRecord((this.#stepper as MachineStepper).state, this.#driver.headerBytes(this));
+    const { state } = this.#stepper as MachineStepper;
+    if (this.finishedMs !== undefined) state.finishedMs = this.finishedMs;
+    return encodeRecord(state, this.#driver.headerBytes(this));
   }
 
   /** Returns false if nothing has changed. It compares bytes, to see changes in place too. */

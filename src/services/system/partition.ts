@@ -30,6 +30,7 @@ import { MemberTimers } from './member-timers.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
 import { withSender } from './peers.js';
 import { type ActorState, decodeRecord } from './records.js';
+import { DELAY_MICROS_MAX } from './stepper.js';
 import type { StoredMembers } from './stored-members.js';
 
 /** The default of `membersMax`. That many small members take about 1 GB. */
@@ -41,6 +42,8 @@ const MEMBER_TIMERS = 'members';
 const START_TIMER = 'start';
 /** The timer that ends a member's backoff. The names of a machine's timers contain `#`. */
 const RESTART = 'restart';
+/** The timer that removes a finished member. */
+const EXPIRY = 'expiry';
 
 /** The actor loop sees a machine without states, which has this tag. */
 export const FAMILY_TAG = 'conclave.family';
@@ -102,8 +105,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   read(name: Address, answer: Parameters<MemberQueries['read']>[1]): void {
     this.post('read', '', () => {
-      const member = this.#members.get(name);
-      if (member !== undefined) this.#catchUp(member);
+      const member = this.#current(name);
       const { stage, record, snapshot } = member ?? {};
       if (stage?.name === 'backoff') return;
       const state = stage?.name === 'failed' ? stage.error : (record ?? snapshot);
@@ -150,8 +152,12 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     return { total: this.#members.size, failed, states };
   }
 
-  observe({ name }: MachineInstance, ...step: Parameters<StepListener>): void {
-    this.host.observe?.(name, ...step);
+  observe(member: MachineInstance, ...step: Parameters<StepListener>): void {
+    this.host.observe?.(member.name, ...step);
+    const micros = this.#microsToExpiry(member);
+    if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
+      this.setTimer(member, EXPIRY, micros);
+    }
   }
 
   store({ name, record }: MachineInstance): void {
@@ -201,9 +207,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.answer(delivery, 'handled');
       return;
     }
-    const member = this.#members.get(delivery.to) ?? this.#create(delivery);
+    const member = this.#current(delivery.to) ?? this.#create(delivery);
     if (member === undefined) return;
-    this.#catchUp(member);
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
     if (member.stage.name === 'backoff') this.#start(member);
     const { snapshot, stage } = member;
@@ -230,8 +235,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#timersUpTo = this.now;
     this.#pacer.run('timers', this.now, () => {
       const timer = this.#timers.takeDue(this.now);
-      if (timer?.name === RESTART) this.#start(timer.member);
-      else timer?.member.fireTimer(timer.name);
+      if (timer !== undefined) this.#fire(timer.member, timer.name);
       return timer !== undefined;
     });
   }
@@ -295,10 +299,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
-    const member = this.#members.get(name);
-    if (member !== undefined) this.#catchUp(member);
+    const member = this.#current(name);
     const report = member && this.reportOf(member);
     this.outbox.whenStored(() => answer(report));
+  }
+
+  /** Returns the member as it is after its overdue timers, which may remove it. */
+  #current(name: Address): MachineInstance | undefined {
+    const member = this.#members.get(name);
+    if (member !== undefined) this.#catchUp(member);
+    return member?.stage.name === 'stopped' ? undefined : member;
   }
 
   /** Starts the member and fires its overdue timers, ahead of the pacer's batches. */
@@ -310,8 +320,22 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       if (!this.host.isClosing()) this.#timersUpTo = this.now;
       const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
       if (timer === undefined) break;
-      member.fireTimer(timer.name);
+      this.#fire(member, timer.name);
     }
+  }
+
+  #fire(member: MachineInstance, timer: string): void {
+    if (timer === RESTART) this.#start(member);
+    else if (timer === EXPIRY) this.#remove(member.name);
+    else member.fireTimer(timer);
+  }
+
+  /** Infinity unless the member is running, has finished, and will expire. */
+  #microsToExpiry({ finishedMs, stage }: MachineInstance): Micros {
+    const { expireAfterMs } = this.spec;
+    if (finishedMs === undefined || expireAfterMs === undefined || !stage.stepper) return Infinity;
+    // A clock that was set back must not make the wait longer than the option.
+    return Math.ceil(1000 * (expireAfterMs - Math.max(0, this.host.unixMs() - finishedMs)));
   }
 
   /** Starts a member that is stored, or has crashed. */
@@ -324,6 +348,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const failure = member.start(stored);
     if (failure === undefined) member.recover();
     else this.crashed(member, failure);
+    if (this.#microsToExpiry(member) <= 0) this.#remove(member.name);
   }
 
   /** Returns undefined if the message cannot create its member. */
@@ -374,6 +399,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (member === undefined) return;
     member.stop();
     this.#timers.cancel(member, RESTART);
+    this.#timers.cancel(member, EXPIRY);
     this.#members.delete(name);
     this.#stored.delete(member);
     this.#supervisors.delete(member);

@@ -52,6 +52,8 @@ export interface ActorState {
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: readonly Timer[];
   readonly invokes: readonly Invoke[];
+  /** For `expireAfterMs`, the Unix time of reaching a final state. Release 0.8.0 ignores it. */
+  finishedMs?: number | undefined;
 }
 
 interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, 'snapshot'> {
@@ -97,8 +99,13 @@ export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): Actor
   const snapshot = snapshotOf(machine, { ...record, children: {} });
   const problem = mismatchOf(record, machine, snapshot);
   if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
-  const { timers, invokes, output } = record;
-  return { snapshot: Object.assign(snapshot as AnyMachineSnapshot, { output }), timers, invokes };
+  const { timers, invokes, output, finishedMs } = record;
+  return {
+    snapshot: Object.assign(snapshot as AnyMachineSnapshot, { output }),
+    timers,
+    invokes,
+    finishedMs,
+  };
 }
 
 /** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
@@ -110,8 +117,8 @@ export function isActorRecord(bytes: Uint8Array): boolean {
   }
 }
 
-function recordOf({ snapshot, timers, invokes }: ActorState): ActorRecord {
-  return {
+function recordOf({ snapshot, timers, invokes, finishedMs }: ActorState): ActorRecord {
+  const record: ActorRecord = {
     machine: snapshot.machine.id,
     status: snapshot.status,
     value: snapshot.value,
@@ -123,6 +130,8 @@ function recordOf({ snapshot, timers, invokes }: ActorState): ActorRecord {
     timers,
     invokes,
   };
+  if (finishedMs !== undefined) record.finishedMs = finishedMs;
+  return record;
 }
 
 function withVersion(body: Uint8Array): Uint8Array {

@@ -67,6 +67,10 @@ export class Checks {
     else members.set(keyOf(instance), copy);
   }
 
+  forgetMember(member: Address): void {
+    this.#members.get(actorOf(member))?.delete(keyOf(member));
+  }
+
   forgetMembers(family: string): void {
     this.#members.get(family)?.clear();
   }

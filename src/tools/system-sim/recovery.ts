@@ -1,6 +1,7 @@
 /** Decides whether `eventually` has become true after the faults, or has taken too long. */
 import type { Observation } from '../../../actors/actor.js';
 import type { Micros } from '../../../actors/ports.js';
+import type { SystemDefinition } from '../../services/system/define.js';
 import { DELAY_MICROS_MAX, type Effect } from '../../services/system/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import type { Checks } from './checks.js';
@@ -28,6 +29,14 @@ export class Recovery {
 
   get longestDelay(): Micros {
     return Math.max(0, ...this.delays.values());
+  }
+
+  /** Lets faults and the recovery outlast the expiry of a family's members, as for a timer. */
+  noteExpiries({ families = {} }: SystemDefinition): void {
+    for (const [name, { expireAfterMs = Infinity }] of Object.entries(families)) {
+      const micros = Math.ceil(1000 * expireAfterMs);
+      if (micros > 0 && micros <= SCALE_MICROS_MAX) this.delays.set(`expiry of ${name}`, micros);
+    }
   }
 
   /** Must see each step of the run, also before the faults stop. */

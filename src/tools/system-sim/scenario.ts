@@ -95,6 +95,7 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
 function startSearch({ sim, random }: World, system: SystemDefinition, tools: RunTools): Goal {
   const faultSteps = random.pick(FAULT_STEPS);
   const recovery = new Recovery();
+  recovery.noteExpiries(system);
   const faults = new AimedFaults(sim, system, random, recovery);
   const run = new SystemRun(sim, system, tools);
   const simulated = new SimulatedSystem(run, faults);

@@ -108,7 +108,7 @@ export class SimulatedSystem {
     const { disk } = this.#sim.spawn(name, wrapped, { observe, turnInputsMax: 1 });
     disk.watch((bytes) => {
       const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
-      if (record.length === 0) return;
+      if (record.length === 0) return this.#noteRemoval(instance);
       this.#storedBytes += record.length;
       const { snapshot } = decodeRecord(record, machine);
       this.linearizability?.onStored(instance, snapshot);
@@ -176,7 +176,11 @@ export class SimulatedSystem {
         throw usage(`${problem}, which a simulation cannot replay; use 'after', or an invoke`);
       },
       // The checks read the steps and the disk instead.
-      publish: (name) => this.#recovering.delete(name) && this.#check(),
+      publish: (name, state) => {
+        if (state === undefined) sim.narrate(name, 'is removed');
+        if (state === undefined && !spec.persist) this.#noteRemoval(name);
+        if (this.#recovering.delete(name)) this.#check();
+      },
       emit: (name, payload) => this.linearizability?.onEmit(name, payload),
       // The exception has already failed the run.
       reportException: () => {},
@@ -196,6 +200,11 @@ export class SimulatedSystem {
         sim.kernel.record(name, { type: 'transition', event: event.type, from, to });
       },
     };
+  }
+
+  #noteRemoval(member: Address): void {
+    this.checks.forgetMember(member);
+    this.#check();
   }
 
   #noteRestart(spec: SystemActor, { name, incarnation }: SimPortContext): void {

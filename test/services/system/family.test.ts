@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
-import { keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
+import { defineSystem, keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
 import { MemberTimers } from '../../../src/services/system/member-timers.js';
 import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
 import { receiverOf } from '../../../src/services/system/receivers.js';
@@ -392,4 +392,60 @@ test('family: timers fire by deadline and then in the order in which they were s
   for (let at = 0; at < 94; at++) timers.cancel(`m${at % 7}`, `${at}`);
   const due = Array.from({ length: 5 }, () => timers.takeDue(4)?.name);
   t.same([due, timers.next()], [['98', '99', '96', '97', undefined], 6]);
+});
+
+test('family: finished members expire and free their places, but failed ones stay', async (t) => {
+  for (const persist of [false, true]) {
+    let members = 0;
+    const counter = { addMember: () => ++members > 0, removeMember: () => members-- };
+    const host = familyOf([], { persist, expireAfterMs: 1000 }, counter);
+    const broken = {
+      initial: 'a',
+      states: {
+        a: { after: { 1: { target: 'b', actions: () => JSON.parse('{') } } },
+        b: { type: 'final' },
+      },
+    };
+    const failing = familyOf([], { machine: x.createMachine(broken), persist, expireAfterMs: 0 });
+    runTimers(failing.receive(add('f', 'x')));
+    t.same(list(failing), ['f failed']);
+
+    host.receive(add('open', 'x'), call('a', { type: 'finish' })).settle();
+    host.now = 999_999;
+    t.same(host.receive(add('a', 'late')).settle().sent.at(-1), { type: 'finished' });
+    t.same(list(host), ['open active', 'a done']);
+    runTimers(host);
+    t.same([host.now, list(host), members], [1_000_000, ['open active'], 1]);
+    t.same(list(familyOf(host.records, { persist })), persist ? ['open active'] : []);
+    t.same(read(host.receive(add('a', 'new')), 'a').context.list, ['new']);
+  }
+});
+
+test('family: the time of an expiry survives restarts, and begins with the option', async (t) => {
+  const more = { expireAfterMs: 1000 };
+  const finish = call('a', { type: 'finish' });
+  const startAt = (records: Uint8Array[], startMs: number, fields: object = more) =>
+    familyOf(records, fields, { startMs }).settle();
+  const plain = familyOf().receive(finish).records;
+  t.notMatch(Buffer.concat(plain).toString(), /finishedMs/);
+  const adopted = startAt(plain, 5000).records;
+  const finished = startAt([], 5000).receive(finish).records;
+  for (const records of [adopted, finished]) {
+    const withoutOption = startAt(records, 9000, {});
+    t.same([list(withoutOption), withoutOption.records.length], [['a done'], records.length]);
+    for (const [startMs, waitMs] of [
+      [5400, 600],
+      [0, 1000],
+    ] as const) {
+      const host = startAt(records, startMs);
+      t.same(list(host), ['a done']);
+      runTimers(host);
+      t.same([host.now / 1000, list(host)], [waitMs, []]);
+    }
+    t.same(list(startAt(records, 6000)), []);
+    const late = familyOf(records, more, { startMs: 6000 });
+    late.actor.turn([add('a', 'new')]);
+    t.same(read(late, 'a').context.list, ['new']);
+  }
+  t.throws(() => defineSystem({ families: { a: { machine, expireAfterMs: -1 } } }), /0 or more/);
 });

@@ -179,7 +179,8 @@ test("trouble: the guide's handler chooses its status from the reason", async (t
     statuses.push(await statusOf(url));
   t.same(statuses, [404, 200, 400, 200, 409]);
   const strictly = { strict: true, ...FOREVER };
-  t.equal(await outcomeOf(orders.get('A').ask({ type: 'pay' }, strictly)), 'EVENT_IGNORED ignored');
+  t.equal(await outcomeOf(orders.get('A').ask({ type: 'pay' }, strictly)), 'FINISHED ignored');
+  t.equal(await outcomeOf(orders.get('B').ask(go, strictly)), 'EVENT_IGNORED ignored');
   t.equal(await outcomeOf(orders.get('B').send({ type: 'add' }, strictly)), 'TIMEOUT threw');
   t.equal(await outcomeOf(orders.get('B').send(go, { strict: 1 })), 'USAGE undefined');
   await system.kill('order');

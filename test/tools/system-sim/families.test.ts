@@ -179,3 +179,32 @@ test('stubs: only a stub may call self.send() after the step', async (t) => {
     [/'upload' is a promise/],
   );
 });
+
+test('families: finished members expire, and the search finds a duplicate that outlives one', async (t) => {
+  const order = x.createMachine({
+    initial: 'open',
+    states: {
+      open: { on: { pay: { target: 'paid', actions: x.sendTo(peer('till'), { type: 'paid' }) } } },
+      paid: { type: 'final' },
+    },
+  });
+  const till = x.createMachine({
+    context: { count: 0 },
+    on: { paid: { actions: x.assign({ count: ({ context }: any) => context.count + 1 }) } },
+  });
+  const buyer = x.createMachine({ entry: x.sendTo(member('order', 'a'), { type: 'pay' }) });
+  const shop = (fields: object, faults: object) => ({
+    actors: { till: { machine: till }, buyer: { machine: buyer } },
+    families: { order: { machine: order, ...fields } },
+    faults: { ...NONE, ...faults },
+    invariant: ({ till }: any) => till.context.count <= 1 || 'paid twice',
+  });
+  const eventually = (_: unknown, { families }: any) => families.order.size === 0;
+  const late = { duplicate: ['buyer'], reorder: ['buyer'] };
+  for (const persist of [false, true]) {
+    const fields = { persist, expireAfterMs: 3_600_000 };
+    t.same(search({ ...shop(fields, { crash: ['order'] }), eventually }).failures, []);
+    t.same(search(shop({ persist }, late), 100).failures, []);
+    t.match(search(shop(fields, late), 100), { failures: ['paid twice'], story: /is removed/ });
+  }
+});
