@@ -67,6 +67,11 @@ function withStates(snapshot: AnyMachineSnapshot, nodes: AnyStateNode[]): AnyMac
   return Object.assign(stopped, { status: snapshot.status });
 }
 
+/** The event types and wildcards for which an active state has a transition. */
+export function handledTypesOf({ _nodes: states }: AnyMachineSnapshot): string[] {
+  return states.flatMap(({ transitions }) => [...transitions.keys()]);
+}
+
 /** Whether an active state has a transition that names this type. A wildcard does not count. */
 export function namesEvent({ _nodes: states }: AnyMachineSnapshot, type: string): boolean {
   return states.some(({ transitions }) => transitions.has(type));

@@ -14,7 +14,7 @@ import type { Explanation, SeedTask } from './sim-worker.js';
 /** How the user named the scenario and the bug. */
 export interface Spelling {
   readonly isModule: boolean;
-  /** A system chooses its own nodes and duration, and has no operations. */
+  /** A system chooses its own nodes and duration, and its operations are requests. */
   readonly isSystem?: boolean;
   readonly bugFlag: string;
 }
@@ -44,6 +44,14 @@ export function sizeText({ faults, operations, nodes }: RunSize): string {
   return `${steps} and ${plural(nodes, 'node')}`;
 }
 
+/** Returns the formatter for a system's runs. It counts requests if the original run has any. */
+function systemSizeText(original: RunSize): (size: RunSize) => string {
+  return ({ faults, operations }) => {
+    const requests = original.operations > 0 ? ` and ${plural(operations, 'request')}` : '';
+    return plural(faults, 'fault') + requests;
+  };
+}
+
 export function storyWidth(output: Output): number {
   return Math.min(LINE_CHARS, output.columns);
 }
@@ -53,7 +61,7 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
   const { shrunk, story, threadMs } = explanation;
   if (shrunk !== undefined) {
     const effort = `${plural(shrunk.runs, 'run')}, ${formatDuration(threadMs)}`;
-    const text = spelling.isSystem ? ({ faults }: RunSize) => plural(faults, 'fault') : sizeText;
+    const text = spelling.isSystem ? systemSizeText(shrunk.from) : sizeText;
     const summary = `Shrunk from ${text(shrunk.from)} to ${text(shrunk.to)} (${effort}).`;
     output.print(fitted(summary, 0, storyWidth(output)).join('\n'));
   }

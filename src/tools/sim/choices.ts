@@ -6,7 +6,8 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 
 export interface Choice {
-  readonly kind: 'fault' | 'operation' | 'group';
+  /** A `wait` is a long pause between two operations. */
+  readonly kind: 'fault' | 'operation' | 'group' | 'wait';
   readonly source: string;
   readonly number: number;
   /** The affected actor or the calling client. Empty for a fault of the whole system. */
@@ -33,9 +34,16 @@ export class Choices {
     return [...this.#counts.keys()];
   }
 
-  allows(kind: Choice['kind'], source: string, actor: Address, text: string): boolean {
+  /** `position` replaces the count, for a source that numbers its choices itself. */
+  allows(
+    kind: Choice['kind'],
+    source: string,
+    actor: Address,
+    text: string,
+    position?: number,
+  ): boolean {
     if (this.filter === undefined && this.watcher === undefined) return true;
-    const number = (this.#counts.get(source) ?? 0) + 1;
+    const number = position ?? (this.#counts.get(source) ?? 0) + 1;
     if (number === 1 && !SOURCE.test(source)) {
       throw new RangeError(`the source '${source}' must consist of letters, digits and hyphens`);
     }

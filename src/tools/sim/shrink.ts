@@ -96,16 +96,21 @@ function attempt(options: RunOptions, filter: ChoiceFilter | undefined, until: U
   return { events, failed: { shape, choices, violation, signature } };
 }
 
-/** A fault or a node makes a story harder to follow than an operation does. */
+/** A fault or a node makes a story harder to follow than an operation does, and a wait less so. */
 function costOf({ choices, shape }: FailedRun): number {
   const { faults, operations, nodes } = sizeOf(choices, shape.nodes);
-  return 2 * (faults + nodes) + operations;
+  const waits = choices.filter(({ kind }) => kind === 'wait').length;
+  return 2 * (faults + nodes) + operations + waits / 8;
 }
 
 /** Unrelated errors share an invariant, so their messages must match too, apart from numbers. */
 function signatureOf({ invariant, detail }: Violation): string {
   if (!EXCEPTION_INVARIANTS.includes(invariant)) return invariant;
   return `${invariant} ${detail.replace(/\d+|; last commits: .*/gs, '')}`;
+}
+
+function isWorkload({ kind }: Choice): boolean {
+  return kind === 'operation' || kind === 'wait';
 }
 
 function only(choices: readonly Choice[]): ChoiceFilter {
@@ -157,7 +162,11 @@ class Shrinker {
   search(): Shrunk {
     if (!this.#isScripted) this.#searchSchedules();
     this.#reduce(this.#best);
-    if (this.#hasVariants) this.#searchVariants();
+    if (this.#hasVariants) {
+      this.#searchFewerOperations();
+      this.#searchVariants();
+      this.#searchFewerOperations();
+    }
     const { shape, choices } = this.#best;
     return {
       options: { ...shape, keep: formatKeep(choices) },
@@ -202,13 +211,41 @@ class Shrinker {
       const kinds = new Set(!isFew && random.bernoulli(2, 3) ? choices.map(kindOf) : []);
       const percent = random.pick(isFew ? [20, 50, 100] : [20, 50, 100, 100]);
       let left = isFew ? faults - 1 : faults;
-      const filter: ChoiceFilter = (choice) =>
-        (kinds.size === 0 || kinds.has(kindOf(choice))) &&
-        random.bernoulli(percent, 100) &&
-        left-- > 0;
+      const isKept = only(choices);
+      const filter: ChoiceFilter = (choice) => {
+        if (isWorkload(choice)) return isKept(choice);
+        const hasKind = kinds.size === 0 || kinds.has(kindOf(choice));
+        return hasKind && random.bernoulli(percent, 100) && left-- > 0;
+      };
       const events = isFew ? undefined : violation.step / random.pick([1, 1, 2]);
       const found = this.#try(this.#best, filter, { variant }, events);
       if (found !== undefined) this.#reduce(found);
+    }
+  }
+
+  /**
+   * Removing an operation moves the later faults and random results, so the failure can vanish even
+   * if it does not need that operation. A script's variants have the same operations but other
+   * randomness, so this runs many variants with fewer operations and the same sources of faults.
+   */
+  #searchFewerOperations(): void {
+    const random = this.#random;
+    this.#eventsLimit = this.#events + 0.5 * this.#eventsMax;
+    for (let misses = 0; misses < 2 * VARIANTS && this.#events < this.#eventsLimit; misses++) {
+      const best = this.#best;
+      const operations = best.choices.filter(isWorkload);
+      if (operations.length <= 1) return;
+      const removed = random.pick(operations);
+      const percent = random.pick([100, 100, 75, 50]);
+      const isKept = only(
+        operations.filter((it) => it !== removed && random.bernoulli(percent, 100)),
+      );
+      const sources = new Set(best.choices.map(({ source }) => source));
+      const filter: ChoiceFilter = (choice) =>
+        isWorkload(choice) ? isKept(choice) : sources.has(choice.source);
+      const found = this.#try(best, filter, { variant: this.#runs + 1 });
+      if (found !== undefined) this.#reduce(found);
+      if (costOf(this.#best) < costOf(best)) misses = 0;
     }
   }
 

@@ -19,7 +19,14 @@ import { type Invariant, Kernel, type KernelOptions, type Violation } from './ke
 import type { ProgramFactory } from './program.js';
 import { SimActor, type SimHost, type SpawnOptions } from './sim-actor.js';
 import type { Crash } from './simulated-disk.js';
-import { type Flight, type Interceptor, type LaneOf, Wire, type WireOptions } from './wire.js';
+import {
+  type Flight,
+  type Interceptor,
+  type LaneOf,
+  type Receiver,
+  Wire,
+  type WireOptions,
+} from './wire.js';
 
 /**
  * The options of a `Simulation`. Only `seed` is required.
@@ -45,6 +52,8 @@ const SIMULATION_OPTIONS: NamesOf<SimulationOptions> = {
   crc: 0,
   link: 0,
 };
+
+const DISCARDING: Receiver = { isAlive: true, deliver: () => undefined, lost: () => {} };
 
 /**
  * A network address whose inputs go to a callback instead of an actor. Use it for test clients.
@@ -221,6 +230,16 @@ export class Simulation {
   }
 
   /**
+   * Puts a message into its receiver's mailbox at once. From then on, `from` is a name that accepts
+   * and discards each message, unless an endpoint has that name or takes it later.
+   * @internal
+   */
+  deliverNow(from: Address, message: Outgoing): Envelope {
+    if (this.#wire.receiver(from) === undefined) this.#wire.attach(from, DISCARDING);
+    return this.#wire.deliverNow(from, message);
+  }
+
+  /**
    * Sends a copy of an earlier message as a new one, which can be dropped or delayed on its own.
    *
    * @internal
@@ -392,7 +411,7 @@ export class Simulation {
   }
 
   #claim(name: Address): void {
-    if (this.#actors.has(name) || this.#wire.receiver(name) !== undefined) {
+    if (this.#actors.has(name) || (this.#wire.receiver(name) ?? DISCARDING) !== DISCARDING) {
       throw new RangeError(`the name '${name}' is in use`);
     }
   }

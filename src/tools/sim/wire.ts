@@ -219,7 +219,17 @@ export class Wire implements Directory {
     this.#flightWatchers.push(watcher);
   }
 
-  send(from: Address, incarnation: number, message: Outgoing): void {
+  /** Delivers a message at once, past the link's settings and the interceptor. */
+  deliverNow(from: Address, message: Outgoing): Envelope {
+    const envelope = this.#seal(from, 1, message);
+    const id = this.#messageCount++;
+    this.#record('send', from, id, envelope);
+    this.#arrive(this.idOf(from), this.idOf(message.to), id, envelope);
+    return envelope;
+  }
+
+  /** Builds the envelope of a new message, and shows it to the watchers. */
+  #seal(from: Address, incarnation: number, message: Outgoing): Envelope {
     const rpc = message.rpc ?? 'none';
     const envelope: Envelope = {
       from,
@@ -232,6 +242,12 @@ export class Wire implements Directory {
       payload: this.slab.copy(message.payload),
     };
     for (const watcher of this.#watchers) watcher(envelope);
+    return envelope;
+  }
+
+  send(from: Address, incarnation: number, message: Outgoing): void {
+    const envelope = this.#seal(from, incarnation, message);
+    const { rpc } = envelope;
     const fromId = this.idOf(from);
     const toId = this.idOf(message.to);
     const size = envelope.payload.length;

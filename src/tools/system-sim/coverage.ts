@@ -12,7 +12,7 @@ import type { SystemDefinition } from '../../services/system/define.js';
 import { RESTORED } from '../../services/system/messages.js';
 import { senderIfAny } from '../../services/system/peers.js';
 import type { Effect } from '../../services/system/stepper.js';
-import { specsOf } from './families.js';
+import { actorOf, specsOf } from './families.js';
 import { isSameData } from './snapshot-copy.js';
 
 export type Counters = Readonly<Record<string, number>>;
@@ -127,7 +127,7 @@ export class Coverage {
   /** An event counts as sent even if its receiver is in a final state, and takes no step. */
   noteSends(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.type === 'send' && effect.to !== APPLICATION)
+      if (effect.type === 'send' && actorOf(effect.to) !== APPLICATION)
         this.noteEvent(effect.event.type, []);
     }
   }

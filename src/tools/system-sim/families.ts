@@ -3,7 +3,12 @@
  * cuts therefore apply to the whole family, as `kill` and `network` do on threads.
  */
 import type { Address, Envelope } from '../../../actors/ports.js';
-import { hashOf, type SystemNames, threadNames } from '../../services/system/addresses.js';
+import {
+  hashOf,
+  replyAddress,
+  type SystemNames,
+  threadNames,
+} from '../../services/system/addresses.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import { type Route, routeOf } from '../../services/system/messages.js';
 import type { LaneOf } from '../sim/wire.js';
@@ -27,7 +32,10 @@ export function actorOf(address: Address): Address {
 
 /** Returns the sender and the receiver of a message, as the machines name them. */
 export function endsOf(envelope: Envelope): Route {
-  return routeOf(envelope.payload) ?? envelope;
+  const { payload, rpc, correlation } = envelope;
+  const { from, to } = routeOf(payload) ?? envelope;
+  if (rpc === 'request') return { from: replyAddress(envelope, ''), to };
+  return { from, to: rpc === 'reply' ? `${envelope.to}#${correlation}` : to };
 }
 
 /** On threads, messages to two members can overtake each other. Only each pair keeps its order. */

@@ -20,6 +20,8 @@ export interface FaultHooks {
   onInvoke(actor: Address, what: string, proceed: () => void): void;
   /** Takes over a stage, which then has no latency of its own. Returns false to leave it. */
   holds?(actor: Address, stage: StubStage): boolean;
+  /** Returns the position of the option that a stub's `choose` takes. Default: a random one. */
+  pick?(actor: Address, count: number): number | undefined;
   /** Replaces an actor's binding before its first start. */
   wrap?(actor: Address, binding: ActorBinding): ActorBinding;
 }

@@ -1,6 +1,7 @@
 /** Turns a user's system into scenarios of the simulator. This code also runs in browsers. */
 import { PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import type { SystemDefinition } from '../../services/system/define.js';
+import { type ListedRequest, requestsOf } from '../../services/system/requests.js';
 import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
@@ -11,6 +12,7 @@ import { SimulatedSystem } from './simulated-system.js';
 import { SYSTEM_STORY } from './story.js';
 import { assertStubs } from './stubs.js';
 import { type RunTools, SystemRun } from './system-run.js';
+import { isWorkloadSource, Workload } from './workload.js';
 
 /** The default search runs the seeds from 1 to this number. */
 export const SEARCH_SEEDS = 1000;
@@ -45,7 +47,8 @@ export function calmScenario(system: SystemDefinition): Scenario {
 
 /** The scenario of the search. Throws `USAGE` if a stub is missing. */
 export function searchScenario(system: SystemDefinition, tools: RunTools = {}): SearchScenario {
-  return storyScenario(system, (world) => startSearch(world, system, tools));
+  const requests = requestsOf(system);
+  return storyScenario(system, (world) => startSearch(world, { system, requests }, tools));
 }
 
 /** A scenario that injects its own faults, and whose failures have stories. */
@@ -58,7 +61,7 @@ export function storyScenario(
     isScripted: true,
     hasVariants: true,
     recordsMachines: true,
-    isSource: isFaultSource,
+    isSource: (source) => isFaultSource(source) || isWorkloadSource(source),
     storyStyle: SYSTEM_STORY,
     shrinkEventsMax: SHRINK_EVENTS_MAX,
   };
@@ -91,14 +94,19 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
   };
 }
 
-/** The phases are counted in steps, and end early if no message, timer or invoke is left. */
-function startSearch({ sim, random }: World, system: SystemDefinition, tools: RunTools): Goal {
-  const faultSteps = random.pick(FAULT_STEPS);
+/** The phases are counted in steps, and end early if nothing is left to do, not even a request. */
+function startSearch(
+  { sim, random }: World,
+  { system, requests }: { system: SystemDefinition; requests: readonly ListedRequest[] },
+  tools: RunTools,
+): Goal {
+  const run = new SystemRun(sim, system, tools);
+  const workload = requests.length > 0 ? new Workload(run, requests, FAULT_STEPS) : undefined;
+  const faultSteps = workload?.faultSteps ?? random.pick(FAULT_STEPS);
   const recovery = new Recovery();
   recovery.noteExpiries(system);
   const faults = new AimedFaults(sim, system, random, recovery);
-  const run = new SystemRun(sim, system, tools);
-  const simulated = new SimulatedSystem(run, faults);
+  const simulated = new SimulatedSystem(run, faults, workload?.onStep.bind(workload));
   const { checks, linearizability } = simulated;
   const seed = Number(sim.kernel.seed);
   const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
@@ -106,15 +114,17 @@ function startSearch({ sim, random }: World, system: SystemDefinition, tools: Ru
   const hasFaults = (): boolean => {
     if (recovery.steps < faultSteps) return true;
     if (!hasLongFaults || recovery.steps >= LONG_FAULTS.stepsMax) return false;
-    return sim.now < LONG_FAULTS.longestDelays * recovery.longestDelay;
+    return workload?.isActive || sim.now < LONG_FAULTS.longestDelays * recovery.longestDelay;
   };
   let isStopped = false;
   const recovers = (): boolean => {
     if (!isStopped) {
+      workload?.advance(simulated.application);
       if (hasFaults() && !isIdle(sim)) return false;
       isStopped = true;
       recovery.begin(sim.now);
       faults.stop();
+      workload?.stop();
     }
     return recovery.hasRecovered(sim, checks);
   };

@@ -18,6 +18,7 @@ import { decodeRecord } from '../../services/system/records.js';
 import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
+import { Application } from './application.js';
 import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
 import { actorOf, laneOf, simulatedNames, specsOf } from './families.js';
@@ -28,25 +29,32 @@ import { Stubs } from './stubs.js';
 import { rejectionReporter, type SystemRun } from './system-run.js';
 import { causeText, eventName, stateText, valueText } from './words.js';
 
+/** `instance` is the name of an actor, or the address of a member. */
+type StepWatcher = (instance: Address, step: Observation) => void;
+
 export class SimulatedSystem {
+  readonly application: Application;
   readonly checks: Checks;
   readonly linearizability: Linearizability | undefined;
   readonly #run: SystemRun;
   readonly #sim: Simulation;
   readonly #names: SystemNames;
   readonly #faults: FaultHooks | undefined;
+  readonly #watchStep: StepWatcher | undefined;
   readonly #stubs: Stubs;
   /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
   #hasStarted = false;
   #storedBytes = 0;
 
-  constructor(run: SystemRun, faults?: FaultHooks) {
+  constructor(run: SystemRun, faults?: FaultHooks, watchStep?: StepWatcher) {
     const { sim, system } = run;
     this.#run = run;
     this.#sim = sim;
     this.#names = simulatedNames(system);
     this.#faults = faults;
+    this.#watchStep = watchStep;
+    this.application = new Application(run);
     this.checks = new Checks(run, (name) => this.#isDown(name));
     this.linearizability = system.linearizable && new Linearizability(run, system.linearizable);
     // A stub may change the memory.
@@ -84,6 +92,7 @@ export class SimulatedSystem {
     const noteLosses = narrateLosses(this.#sim, name, spec);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
+      this.#watchStep?.(instance, step);
       this.#run.coverage.noteStep(step);
       this.linearizability?.onStep(instance, step, spec);
       // A crash before the first sync would repeat the first step, so the search injects none.
@@ -133,11 +142,7 @@ export class SimulatedSystem {
     this.checks.violate('invariant', problem);
   }
 
-  #hostOf(
-    spec: SystemActor,
-    context: SimPortContext,
-    onStep: (instance: Address, step: Observation) => void,
-  ): PartitionHost {
+  #hostOf(spec: SystemActor, context: SimPortContext, onStep: StepWatcher): PartitionHost {
     const sim = this.#sim;
     const run = this.#run;
     const withGlobals = run.globalsOf(context.name, context.stream('machine'));

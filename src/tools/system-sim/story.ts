@@ -3,7 +3,7 @@ import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
-import { APPLICATION } from '../../services/system/addresses.js';
+import { APPLICATION, isReplyAddress } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
 import { CREATION } from '../../services/system/instance.js';
 import { FAMILY_TAG } from '../../services/system/partition.js';
@@ -27,8 +27,9 @@ export const SYSTEM_STORY: StoryStyle = {
   describer: {
     legend: () => [],
     symbolOf: () => '*',
-    senderOf: senderIfAny,
+    senderOf: (event) => columnOf(senderIfAny(event)),
     actorOf,
+    callers: [APPLICATION],
     stateText: (state) => (isFamily(state) ? '' : statePhrase(state as AnyMachineSnapshot)),
     statePhrase: (state) => statePhrase(state as AnyMachineSnapshot),
     faultText: (text) => text,
@@ -45,6 +46,11 @@ export const SYSTEM_STORY: StoryStyle = {
   },
   select: selectRows,
 };
+
+/** Each request has an address of its own, but all share the application's column. */
+function columnOf(sender: Address | undefined): Address | undefined {
+  return sender !== undefined && isReplyAddress(sender) ? APPLICATION : sender;
+}
 
 /** An action may change the context in place, which also changes the snapshot before the step. */
 function withEarlierContext(step: Observation): Observation {
@@ -76,7 +82,7 @@ export function narrateArrival(sim: Simulation, envelope: Envelope): void {
   if (status === 'active') return;
   const { from, to } = endsOf(envelope);
   const reason = status === undefined ? 'is down, and misses' : 'is in a final state, and ignores';
-  narrator.say(to, `${reason} ${messageText(envelope.payload)} from ${from}`, from);
+  narrator.say(to, `${reason} ${messageText(envelope.payload)} from ${from}`, columnOf(from));
 }
 
 /**

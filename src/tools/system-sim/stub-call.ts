@@ -12,7 +12,7 @@ export interface StubWorld {
   readonly memory: unknown;
   readonly random: Pick<Prng, 'uint32'>;
   /** Returns the position of the option that `choose` takes. By default, `random` selects it. */
-  pick?(count: number): number;
+  pick?(count: number): number | undefined;
 }
 
 export function stubNameOf(
@@ -27,6 +27,8 @@ export class StubCall {
   readonly name: string;
   /** Set if the stub has broken the rules for stubs. An exception would pass for a rejection. */
   misuse: string | undefined;
+  /** The options that `choose` has returned, for the story. Its reader empties the list. */
+  chosen: unknown[] = [];
   readonly #stub: SystemStub;
   readonly #actor: Address;
   readonly #invoke: Invoke;
@@ -51,6 +53,7 @@ export class StubCall {
 
   /** The exhaustive search runs one call many times, so each run gets its own input. */
   run(world: StubWorld, tools: CallbackTools): unknown {
+    this.chosen = [];
     const output = this.#stub.call(undefined, {
       actor: this.#actor,
       get memory(): unknown {
@@ -76,6 +79,7 @@ export class StubCall {
     }
     const { length } = options;
     const position = world.pick?.(length) ?? Math.floor((world.random.uint32() / 2 ** 32) * length);
+    this.chosen.push(options[position]);
     return options[position];
   }
 }

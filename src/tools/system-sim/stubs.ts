@@ -101,7 +101,7 @@ export class Stubs {
       const row = isIgnored ? `has abandoned ${text}, but it runs` : `runs ${text}`;
       const work = (): unknown => this.#callStub(call, (world) => stub.runPromise(world));
       const outcome = this.#call(call, work, (result) => {
-        sim.kernel.narrator?.say(name, row + resultText(result));
+        sim.kernel.narrator?.say(name, row + resultText(stub.chosen.splice(0), result));
       });
       if (!isIgnored) later(`the result of ${text}`, () => listener.settle(outcome));
     };
@@ -159,10 +159,11 @@ export class Stubs {
   }
 
   /** Calls the stub itself, and notes that for the summary. */
-  #callStub({ stub, random }: StubRun, run: (world: StubWorld) => unknown): unknown {
+  #callStub({ stub, random, context }: StubRun, run: (world: StubWorld) => unknown): unknown {
     const { coverage } = this.#run;
     coverage.note('stub', stub.name);
-    const output = run({ memory: this.#parts.memory, random });
+    const { memory, faults } = this.#parts;
+    const output = run({ memory, random, pick: (count) => faults?.pick?.(context.name, count) });
     // A function is a valid result, or a cleanup.
     if (typeof output === 'object' && isCode(output)) {
       coverage.note('unusedCode', `the stub '${stub.name}'`);
@@ -184,6 +185,9 @@ export class Stubs {
     const outcome = outcomeOf(() => run.watched(activity, () => withGlobals(work)));
     this.isRunning = wasRunning;
     narrate?.(outcome);
+    for (const option of stub.chosen.splice(0)) {
+      run.sim.narrate(name, `has a stub that chooses ${valueText(option)}`);
+    }
     if (stub.misuse !== undefined) run.violate('exception', stub.misuse);
     if ('error' in outcome) {
       run.sim.narrate(name, `has a stub that throws: ${run.errorText(outcome.error)}`);
@@ -194,7 +198,9 @@ export class Stubs {
 }
 
 /** The end of a stub's row in a story. An error has a row of its own. */
-function resultText(outcome: Outcome): string {
-  const hasOutput = 'output' in outcome && outcome.output !== undefined;
-  return hasOutput ? ` and returns ${valueText(outcome.output)}` : '';
+function resultText(chosen: readonly unknown[], outcome: Outcome): string {
+  const choices = chosen.map(valueText).join(', ');
+  const output = 'output' in outcome && outcome.output !== undefined && valueText(outcome.output);
+  const returns = output ? ` and returns ${output}` : '';
+  return choices === '' || choices === output ? returns : `, chooses ${choices}${returns}`;
 }

@@ -44,6 +44,8 @@ export class SystemRun {
   readonly coverage: Coverage;
   readonly watched: NonNullable<RunTools['watched']>;
   readonly tools: RunTools;
+  /** Whether the user's code has read the time. */
+  hasReadClock = false;
   /** How often each owner has called `crypto`. A restart does not reset the count. */
   readonly #idCounts = new Map<string, number>();
 
@@ -63,7 +65,11 @@ export class SystemRun {
       this.#idCounts.set(owner, count + 1);
       return idStream(sim.kernel.seed, owner, count);
     };
-    return simulatedGlobals({ elapsedMs: () => sim.now / 1000, random, nextId });
+    const elapsedMs = (): number => {
+      this.hasReadClock = true;
+      return sim.now / 1000;
+    };
+    return simulatedGlobals({ elapsedMs, random, nextId });
   }
 
   errorText(error: unknown): string {

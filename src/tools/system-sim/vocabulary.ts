@@ -55,7 +55,7 @@ export function watchedMethods(
 }
 
 /** Whether the key of a transition, which may end in a wildcard, takes events of this type. */
-function takes(key: string, type: string): boolean {
+export function takes(key: string, type: string): boolean {
   return key === type || (key.endsWith('*') && `${type}.`.startsWith(key.slice(0, -1)));
 }
 

@@ -4,6 +4,7 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { builtInText } from '../../runtime/trace/readable-copy.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
+import { isReplyAddress } from '../../services/system/addresses.js';
 import { CREATION } from '../../services/system/instance.js';
 import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
 import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';
@@ -150,7 +151,8 @@ function effectTexts(effects: readonly Effect[]): string[] {
   const texts: string[] = [];
   for (const effect of effects) {
     if (effect.type === 'send') {
-      const start = `sends ${eventText(effect.event)} to `;
+      const verb = isReplyAddress(effect.to) ? 'replies' : 'sends';
+      const start = `${verb} ${eventText(effect.event)} to `;
       texts.push(
         texts.at(-1)?.startsWith(start) ? `${texts.pop()}, ${effect.to}` : start + effect.to,
       );

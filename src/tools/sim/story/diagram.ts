@@ -155,6 +155,7 @@ function headingsOf(
  * the full name.
  */
 function abbreviated(name: Address): string {
+  if (name === 'application') return 'app';
   if (name.includes('#')) return name.replace(/(?<=.)[^#]*/u, '').slice(0, 2 * COLUMN_CHARS);
   const word = name.replace(/^.*-(?=[a-z])/, '');
   if (/\d/.test(word)) return word.replace(/([a-z])[a-z]*-?/g, '$1');

@@ -64,6 +64,8 @@ export interface NodeDescriber {
   statePhrase?(state: unknown): string;
   /** Returns the simulator's actor that runs a node. Default: the actor with the node's name. */
   actorOf?(node: Address): Address;
+  /** The senders that are not actors, but get a column. */
+  readonly callers?: readonly Address[];
   /** Default: the event's field `from`. */
   senderOf?(event: Observation['event']): Address | undefined;
   /** Rewords the simulator's description of a fault. */
@@ -251,10 +253,11 @@ class StoryRecorder implements Recorder, Narrator {
     return this.#style.describer?.actorOf?.(node) ?? node;
   }
 
-  /** The simulator's actors, each followed by the other nodes that it runs. */
+  /** The callers, and the simulator's actors, each followed by the other nodes that it runs. */
   #nodes(): Address[] {
     const nodes = [...new Set(this.#rows.map(({ actor }) => actor))];
-    return this.#sim.actorNames().flatMap((actor) => {
+    const callers = this.#style.describer?.callers ?? [];
+    return [...callers, ...this.#sim.actorNames()].flatMap((actor) => {
       return [actor, ...nodes.filter((it) => it !== actor && this.#actorOf(it) === actor)];
     });
   }
