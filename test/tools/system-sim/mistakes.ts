@@ -31,6 +31,20 @@ export const MISTAKES: Record<string, Record<string, Mistake>> = {
       step: /is in a final state, and ignores commit/,
     },
   },
+  'examples/checkout.ts': {
+    'each attempt to charge has a new key': {
+      edit: ['idempotencyKey: keyOf(self)', 'idempotencyKey: crypto.randomUUID()'],
+      step: /gets pay from application#\d.* runs charge.* runs charge.*was charged twice/,
+    },
+    'the stock ignores the size of an order': {
+      edit: ['+ event.count <= ITEMS', '< ITEMS'],
+      step: /holds = \{\w: 2, \w: 1\}.*oversold/,
+    },
+    'a release is sent only once': {
+      edit: [/after: .*'releasing', reenter.*/, ''],
+      step: /→ releasing; .*sends release to stock.*a hold is unpaid/,
+    },
+  },
   'examples/paxos.ts': {
     'a proposer keeps its own value': {
       edit: [", 'adoptValue']", ']'],
