@@ -176,6 +176,8 @@ export const DRAIN_TIMEOUT_EVENT = 'drain_timed_out';
 export const MODULE_LOADED_EVENT = 'module_loaded';
 /** The `LogLine.event` for stored state that no actor of a user's module will load. */
 export const UNUSED_STATE_EVENT = 'unused_state';
+/** The `event` of the warning that stored states lack a field of the initial context. */
+export const MISSING_FIELDS_EVENT = 'missing_fields';
 
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;

@@ -45,7 +45,7 @@ export const ERROR_CODES = {
   EVENT_IGNORED: 'A strict call takes no transition, or a failed durable instance ignores a send.',
   INSTANCE_FAILED: 'A durable instance ended with an error that no state handles. See `cause`.',
   SUSPENDED: 'The work of a durable instance keeps failing. Call `retry()` or `skip()`.',
-  INCOMPATIBLE: 'A stored instance does not fit the machine, or a later deploy keeps it.',
+  INCOMPATIBLE: 'A stored instance or member does not fit the machine, or a later deploy keeps it.',
   FINISHED: 'The machine finished before the awaited state, or before an event arrived.',
   LIMIT: 'A limit was reached. The call had no effect, unless only its reply was too large.',
   CURSOR_EXPIRED: 'A watch cannot continue without a gap. Watch again without a cursor.',

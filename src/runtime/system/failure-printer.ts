@@ -4,6 +4,7 @@ import type { ThreadDeath } from '../host/actor-thread.js';
 import {
   DRAIN_TIMEOUT_EVENT,
   LATE_CALL_EVENT,
+  MISSING_FIELDS_EVENT,
   OVERFLOW_EVENT,
   STEP_FAILED_EVENT,
   UNUSED_STATE_EVENT,
@@ -20,6 +21,7 @@ const PRINTED_EVENTS = [
   STEP_FAILED_EVENT,
   DRAIN_TIMEOUT_EVENT,
   UNUSED_STATE_EVENT,
+  MISSING_FIELDS_EVENT,
 ];
 
 export class FailurePrinter {

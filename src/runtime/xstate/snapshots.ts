@@ -11,6 +11,11 @@ export interface SnapshotData<A extends Actor = Actor> {
   readonly order: readonly string[];
 }
 
+/** The active states, including the root. */
+export function activeStatesOf({ _nodes }: AnyMachineSnapshot): readonly AnyStateNode[] {
+  return _nodes;
+}
+
 export function historyOf({ historyValue }: AnyMachineSnapshot): SnapshotData['history'] {
   const history: [string, string[]][] = [];
   for (const id in historyValue) history.push([id, (historyValue[id] ?? []).map((it) => it.id)]);

@@ -7,6 +7,7 @@ import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
 import { APPLICATION } from './addresses.js';
 import { checkFields } from './fields.js';
+import type { SystemMigrate } from './migration.js';
 import { requestsOf, type SystemRequests } from './requests.js';
 import { assertRunnable } from './supported.js';
 
@@ -32,6 +33,8 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
    * its beginning.
    */
   readonly keepDeadlines?: boolean;
+  /** `startSystem` calls it for each stored state that does not fit, or has another `version`. */
+  readonly migrate?: SystemMigrate<NoInfer<M>>;
 }
 
 /**
@@ -251,6 +254,7 @@ const ACTOR_FIELDS: NamesOf<SystemActor> = {
   input: undefined,
   persist: 'boolean',
   keepDeadlines: 'boolean',
+  migrate: 'function',
 };
 const FAMILY_FIELDS: NamesOf<SystemFamily> = {
   ...ACTOR_FIELDS,
@@ -318,6 +322,9 @@ function checkActor(kind: 'actor' | 'family', name: string, actor: SystemActor):
   }
   if (actor.keepDeadlines && !actor.persist) {
     throw usage(`${where} has 'keepDeadlines', but stores no timers; add 'persist: true'`);
+  }
+  if (actor.migrate && !actor.persist) {
+    throw usage(`${where} has 'migrate', but stores no state; add 'persist: true'`);
   }
   assertRunnable(where, actor);
 }

@@ -52,9 +52,9 @@ export interface RunState {
   readonly status: MemberStatus['status'] | undefined;
 }
 
-/** The state is a record, or else the live data of an actor without `persist`. */
+/** The state is a record, the live data of an actor without `persist`, or why it is unreadable. */
 export interface InstanceReport {
-  readonly state: Uint8Array | ActorState | undefined;
+  readonly state: Uint8Array | ActorState | Error | undefined;
   readonly run: RunState;
 }
 
@@ -78,6 +78,8 @@ export interface MachineHost extends StepperHost {
   isClosing(): boolean;
   /** Whether `close` waits for the running promises. */
   finishesPromises?(): boolean;
+  /** Called once the states that the start has migrated are on disk. */
+  readonly onDeployed?: (() => void) | undefined;
   /** Calls the user's code. `event` is undefined at the start. */
   run(name: Address, step: () => Step, event: AnyEventObject | undefined): Step;
   invoke(name: Address, invoke: Invoke, listener: InvokeListener): RunningInvoke;
@@ -99,11 +101,14 @@ export interface MachineHost extends StepperHost {
   addCount?(counter: number, count: number): void;
 }
 
-export const MEMBER_STATUSES = ['active', 'done', 'failed'] as const;
+export const MEMBER_STATUSES = ['active', 'done', 'failed', 'incompatible'] as const;
 
 export interface MemberStatus {
   readonly key: string;
-  /** `done` is a final state. `failed` means that the member has crashed too often. */
+  /**
+   * `done` is a final state. A `failed` member has crashed too often. An `incompatible` one does
+   * not fit the code; see `skipIncompatible`.
+   */
   readonly status: (typeof MEMBER_STATUSES)[number];
   /** Only in a list that has a filter. */
   readonly state?: StateValue | undefined;

@@ -20,8 +20,12 @@ export {
   type SystemSource,
   type SystemStub,
 } from './define.js';
+
 export type { ActorHealth, SystemHealth } from './health.js';
 export type { ActorInspection, ActorTimer } from './inspection.js';
+
+export type { SystemMigrate } from './migration.js';
+
 export type {
   FamilyRef,
   ListedMember,

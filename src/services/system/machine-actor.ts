@@ -46,6 +46,7 @@ class MachineActor extends MachineDriver {
     const record = lastRecordOf(this.spec, records);
     const failure = this.#instance.start(record && decodeRecord(record, this.spec.machine));
     if (failure !== undefined) throw failure.error;
+    if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
     // A failure of the recovery is an ordinary crash. In the boot, it would refuse the whole start.
     if (this.#instance.stage.name === 'recovering') this.post('recovery', '', () => {});
   }

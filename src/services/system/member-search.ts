@@ -85,7 +85,7 @@ export function firstMembers(members: MemberStatus[], limit = Infinity): MemberS
 }
 
 function statusOf({ stage, lastSnapshot }: MachineInstance): MemberStatus['status'] {
-  if (stage.name === 'failed') return 'failed';
+  if (stage.name === 'failed' || stage.name === 'incompatible') return stage.name;
   return lastSnapshot?.status === 'done' ? 'done' : 'active';
 }
 

@@ -37,6 +37,11 @@ export interface SystemOptions
   readonly threads?: number;
   /** Runs the named actors on those threads too. By default, each has a thread of its own. */
   readonly shareThreads?: boolean;
+  /**
+   * Starts without the members whose stored states do not fit the code, and keeps those states.
+   * By default, such a member refuses the start.
+   */
+  readonly skipIncompatible?: boolean;
   /** Called with every new snapshot of every actor and member, from the first one on. */
   readonly onSnapshot?: (actor: string, snapshot: AnyMachineSnapshot) => void;
   /** Called with each event of an `emit` action. */
@@ -192,7 +197,7 @@ export interface FamilyRef<M extends AnyStateMachine = AnyStateMachine> {
   /** Lists the members that the options select, sorted by key, with their states. */
   list(options: MemberListOptions & ListSelection): Promise<ListedMember[]>;
   /** Lists all members, sorted by key. A `failed` member has crashed too often. */
-  list(options?: CallOptions): Promise<{ key: string; status: 'active' | 'done' | 'failed' }[]>;
+  list(options?: CallOptions): Promise<{ key: string; status: MemberStatus['status'] }[]>;
   /** Counts the members in each state. A failed member counts only in `total` and `failed`. */
   count(options?: CallOptions): Promise<MemberCounts>;
   /**

@@ -27,9 +27,11 @@ import { CREATION, type Delivery, MachineInstance, type StepFailure } from './in
 import type { MemberLog } from './member-log.js';
 import { selectMembers } from './member-search.js';
 import { MemberTimers } from './member-timers.js';
+import type { Misfit } from './migration.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
 import { withSender } from './peers.js';
-import { type ActorState, decodeRecord } from './records.js';
+import { decodeRecord } from './records.js';
+import { incompatibleError, type LoadedState } from './state-loader.js';
 import { DELAY_MICROS_MAX } from './stepper.js';
 import type { StoredMembers } from './stored-members.js';
 
@@ -88,11 +90,9 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const { log, states } = this.#load(records);
     this.#log = log;
     for (const [name, record] of log.records()) {
-      const member = new MachineInstance(name, this, record);
-      this.#members.set(name, member);
-      member.stop({ name: 'stored', state: states.get(name) as ActorState });
-      this.#stored.add(member);
+      this.#restore(name, record, states.get(name) as LoadedState | Misfit);
     }
+    if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
     this.host.open(this.#members.size, this);
     const [snapshot] = initialTransition(
       createMachine({ id: this.context.name, tags: FAMILY_TAG }),
@@ -108,7 +108,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       const member = this.#current(name);
       const { stage, record, snapshot } = member ?? {};
       if (stage?.name === 'backoff') return;
-      const state = stage?.name === 'failed' ? stage.error : (record ?? snapshot);
+      const state = (member && errorOf(member)) ?? record ?? snapshot;
       this.outbox.whenStored(() => answer(state));
     });
   }
@@ -211,13 +211,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (member === undefined) return;
     // A message ends a backoff early, so that the partition needs no mailbox for each member.
     if (member.stage.name === 'backoff') this.#start(member);
-    const { snapshot, stage } = member;
+    const { snapshot } = member;
     if (snapshot === undefined) {
       const message = `the member '${member.name}' crashed before it could take the event`;
-      this.#drop(
-        delivery,
-        stage.name === 'failed' ? stage.error : new ConclaveError('TIMEOUT', message),
-      );
+      this.#drop(delivery, errorOf(member) ?? new ConclaveError('TIMEOUT', message));
       return;
     }
     if (snapshot.status === 'done') {
@@ -267,6 +264,21 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     });
   }
 
+  #restore(name: Address, record: Uint8Array, loaded: LoadedState | Misfit): void {
+    const member = new MachineInstance(name, this, record);
+    this.#members.set(name, member);
+    if ('problem' in loaded) {
+      member.stop({ name: 'incompatible', misfit: loaded });
+      return;
+    }
+    member.stop({ name: 'stored', state: loaded.state });
+    this.#stored.add(member);
+    if (loaded.record === undefined) return;
+    member.record = loaded.record;
+    this.outbox.holdBack();
+    this.store(member);
+  }
+
   #startStoredSoon(): void {
     this.#answerLists();
     if (this.#stored.size === 0 || this.host.isClosing()) return;
@@ -300,7 +312,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
     const member = this.#current(name);
-    const report = member && this.reportOf(member);
+    let report = member && this.reportOf(member);
+    if (report && member?.stage.name === 'incompatible') {
+      report = { ...report, state: errorOf(member) };
+    }
     this.outbox.whenStored(() => answer(report));
   }
 
@@ -415,4 +430,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
     return supervisor.onDeath(this.host.monotonicMs(), error);
   }
+}
+
+/** The error with which calls to the member reject, if it takes no more steps. */
+function errorOf({ name, stage }: MachineInstance): Error | undefined {
+  if (stage.name === 'failed') return stage.error;
+  if (stage.name !== 'incompatible') return undefined;
+  return incompatibleError(`the member '${name}' does not fit the code`, stage.misfit);
 }

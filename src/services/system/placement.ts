@@ -37,6 +37,7 @@ export interface Placement {
     | 'mailboxes'
     | 'reportedInvokes'
     | 'crashLog'
+    | 'deploy'
     | 'partition'
   >;
 }
@@ -52,6 +53,7 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
   const loads = sharedCounters(countPlacements(system));
   const placements = new Map<Address, Placement>();
   const reported = new Map<AnyStateMachine, Int32Array>();
+  const warned = new Map<string, Int32Array>();
   let tenants = 0;
   const add = (name: string, spec: SystemActor, partition?: ThreadInput['partition']): void => {
     if (spec.persist && dataDir === undefined) {
@@ -80,6 +82,10 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
           sharedCounters(invokesOf(spec.machine).length),
         ),
         crashLog,
+        deploy: {
+          isStored: sharedCounters(1),
+          warned: getOrAdd(warned, name, () => sharedCounters(1)),
+        },
         ...(partition && { partition }),
       },
     });

@@ -10,6 +10,7 @@ import { decodeStructured, encodeStructured } from '../../runtime/structured/str
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import {
+  activeStatesOf,
   historyOf,
   isSameState,
   leavesOf,
@@ -17,9 +18,12 @@ import {
   type SnapshotData,
   snapshotOf,
 } from '../../runtime/xstate/snapshots.js';
+import { declaredWork } from './declared-work.js';
 import { LOSSLESS } from './messages.js';
 
 const RECORD_VERSION = 1;
+/** The same format with `CodeVersion.isBinding`, which 0.8.0 refuses. `MEMBER_RECORD` is 2. */
+const BINDING_RECORD_VERSION = 3;
 /** If a record would be too large, each error in it keeps only about this much. */
 const SHORT_ERRORS = { ...LOSSLESS, errorBytesMax: 64 * 1024 };
 const READ_ONLY = { isStrict: false, errorBytesMax: LOSSLESS.errorBytesMax };
@@ -48,20 +52,46 @@ export interface Invoke {
   input: unknown;
 }
 
+/** The code that has created a state, or has last migrated it. */
+export interface CodeVersion {
+  /** The `version` of its machine. */
+  readonly name: string | undefined;
+  /** Code with `migrate` has written the state, so another version must not load it unmigrated. */
+  readonly isBinding: boolean;
+}
+
 export interface ActorState {
   readonly snapshot: AnyMachineSnapshot;
   readonly timers: readonly Timer[];
   readonly invokes: readonly Invoke[];
   /** For `expireAfterMs`, the Unix time of reaching a final state. Release 0.8.0 ignores it. */
   finishedMs?: number | undefined;
+  /** Undefined for code that has neither a `version` nor `migrate`. */
+  readonly version?: CodeVersion | undefined;
 }
 
-interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, 'snapshot'> {
+export interface ActorRecord
+  extends Omit<SnapshotData, 'children'>,
+    Omit<ActorState, 'snapshot' | 'version'> {
   readonly machine: string;
   readonly status: string;
   readonly output: unknown;
-  /** See `declaredWork`. */
+  /** See `declared-work.ts`. */
   readonly declared: string;
+  /** `CodeVersion.name`. Release 0.8.0 ignores it. */
+  version?: string;
+  /** `CodeVersion.isBinding`. It is stored in the first byte. */
+  isBinding?: true;
+}
+
+/** The version for the records of a state. Without `migrate`, a stored state keeps its own. */
+export function versionOf(
+  { machine, migrate }: { readonly machine: AnyStateMachine; readonly migrate?: unknown },
+  stored?: ActorState,
+): CodeVersion | undefined {
+  if (migrate !== undefined) return { name: machine.version, isBinding: true };
+  if (stored !== undefined) return stored.version;
+  return machine.version === undefined ? undefined : { name: machine.version, isBinding: false };
 }
 
 /**
@@ -69,11 +99,12 @@ interface ActorRecord extends Omit<SnapshotData, 'children'>, Omit<ActorState, '
  * stores the record after a header of `headerBytes`.
  */
 export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
+  const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
   const problem = 'cannot store the state of a persistent actor';
   for (const options of [LOSSLESS, SHORT_ERRORS]) {
     let record: Uint8Array;
     try {
-      record = withVersion(encodeStructured(recordOf(state), options, encodeInPool));
+      record = withVersion(format, encodeStructured(recordOf(state), options, encodeInPool));
     } catch (error) {
       const rule = 'its context, output, delayed events and invoke inputs must be plain data';
       throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
@@ -87,37 +118,50 @@ export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
 /** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
 export function encodeSnapshot(snapshot: AnyMachineSnapshot, work?: ActorState): Uint8Array {
   const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
-  return withVersion(encodeStructured(record, READ_ONLY, encodeInPool));
+  return withVersion(RECORD_VERSION, encodeStructured(record, READ_ONLY, encodeInPool));
 }
 
-/** Throws `DATA_VERSION` or `INCOMPATIBLE` if the machine cannot continue from the record. */
+/**
+ * Decodes a record of the running code; `StateLoader` reads those of earlier code. Throws
+ * `DATA_VERSION` or `INCOMPATIBLE` if the machine cannot continue from the record.
+ */
 export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): ActorState {
-  if (bytes[0] !== RECORD_VERSION) {
+  const record = readRecord(bytes);
+  const found = snapshotOf(machine, { ...record, children: {} });
+  const problem = stateMismatchOf(record, machine, found);
+  if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
+  const snapshot = found as AnyMachineSnapshot;
+  if (hasSameWork(record, snapshot)) return stateOf(record, snapshot);
+  throw unloadable('INCOMPATIBLE', workMismatchOf(record, snapshot));
+}
+
+/** Throws `DATA_VERSION`. */
+export function readRecord(bytes: Uint8Array): ActorRecord {
+  if (bytes[0] !== RECORD_VERSION && bytes[0] !== BINDING_RECORD_VERSION) {
     throw unloadable('DATA_VERSION', 'a later release or another kind of actor has written it');
   }
   const record = decodeStructured(bytes.subarray(1)) as ActorRecord;
-  const snapshot = snapshotOf(machine, { ...record, children: {} });
-  const problem = mismatchOf(record, machine, snapshot);
-  if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
-  const { timers, invokes, output, finishedMs } = record;
-  return {
-    snapshot: Object.assign(snapshot as AnyMachineSnapshot, { output }),
-    timers,
-    invokes,
-    finishedMs,
-  };
+  if (bytes[0] === BINDING_RECORD_VERSION) record.isBinding = true;
+  return record;
+}
+
+/** `snapshot` has the record's states. */
+export function stateOf(record: ActorRecord, snapshot: AnyMachineSnapshot): ActorState {
+  const { timers, invokes, output, finishedMs, version: name, isBinding = false } = record;
+  const version = name !== undefined || isBinding ? { name, isBinding } : undefined;
+  return { snapshot: Object.assign(snapshot, { output }), timers, invokes, finishedMs, version };
 }
 
 /** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
 export function isActorRecord(bytes: Uint8Array): boolean {
   try {
-    return bytes[0] === RECORD_VERSION && 'declared' in Object(decodeStructured(bytes.subarray(1)));
+    return 'declared' in readRecord(bytes);
   } catch {
     return false;
   }
 }
 
-function recordOf({ snapshot, timers, invokes, finishedMs }: ActorState): ActorRecord {
+function recordOf({ snapshot, timers, invokes, finishedMs, version }: ActorState): ActorRecord {
   const record: ActorRecord = {
     machine: snapshot.machine.id,
     status: snapshot.status,
@@ -125,37 +169,25 @@ function recordOf({ snapshot, timers, invokes, finishedMs }: ActorState): ActorR
     context: snapshot.context,
     output: snapshot.output,
     history: historyOf(snapshot),
-    order: orderOf(snapshot._nodes),
+    order: orderOf(activeStatesOf(snapshot)),
     declared: declaredWork(snapshot),
     timers,
     invokes,
   };
   if (finishedMs !== undefined) record.finishedMs = finishedMs;
+  if (version?.name !== undefined) record.version = version.name;
   return record;
 }
 
-function withVersion(body: Uint8Array): Uint8Array {
+function withVersion(version: number, body: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + body.length);
-  bytes[0] = RECORD_VERSION;
+  bytes[0] = version;
   bytes.set(body, 1);
   return bytes;
 }
 
-/**
- * Lists the delays and invokes of the active states, and the states that are final. These take
- * effect only when a state is entered, so after an edit, a restored actor could wait forever.
- */
-function declaredWork({ _nodes: states }: AnyMachineSnapshot): string {
-  const work = new Set<string>();
-  for (const state of states) {
-    for (const { delay } of state.after) work.add(`after ${delay} in ${state.id}`);
-    for (const { id, src } of state.invoke) work.add(`invoke ${src} as ${id}`);
-    if (state.type === 'final') work.add(`final ${state.id}`);
-  }
-  return [...work].sort().join(', ');
-}
-
-function mismatchOf(
+/** Returns undefined if the machine has the record's states and histories. */
+export function stateMismatchOf(
   record: ActorRecord,
   machine: AnyStateMachine,
   snapshot: AnyMachineSnapshot | undefined,
@@ -163,18 +195,27 @@ function mismatchOf(
   if (record.machine !== machine.id) {
     return `it belongs to the machine '${record.machine}', not to '${machine.id}'`;
   }
-  const state = `the state '${leavesOf(record.value).join(', ')}'`;
   if (snapshot?.status !== record.status || !isSameState(snapshot.value, record.value)) {
-    return `${state} was removed or restructured`;
+    return `${stateText(record)} was removed or restructured`;
   }
   for (const [id] of record.history) {
     if (nodesOf(machine).get(id)?.type !== 'history') return `the history '${id}' was removed`;
     if (!(id in snapshot.historyValue)) return `the history '${id}' has a state that was removed`;
   }
-  const declared = declaredWork(snapshot);
-  if (declared === record.declared || record.status === 'done') return undefined;
-  const change = `changed from [${record.declared}] to [${declared}]`;
-  return `the timers, invokes or final states of ${state} ${change}`;
+  return undefined;
+}
+
+export function hasSameWork(record: ActorRecord, snapshot: AnyMachineSnapshot): boolean {
+  return record.status === 'done' || declaredWork(snapshot) === record.declared;
+}
+
+export function workMismatchOf(record: ActorRecord, snapshot: AnyMachineSnapshot): string {
+  const change = `changed from [${record.declared}] to [${declaredWork(snapshot)}]`;
+  return `the timers, invokes or final states of ${stateText(record)} ${change}`;
+}
+
+function stateText({ value }: ActorRecord): string {
+  return `the state '${leavesOf(value).join(', ')}'`;
 }
 
 function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): ConclaveError {

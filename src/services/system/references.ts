@@ -255,7 +255,7 @@ function checkedReply(
 
 /** A server of 0.8.0 sends no reason, so the code implies the reason wherever it can. */
 function reasonOf({ error: { code, cause } }: Refusal): RejectionReason {
-  if (code === 'EVENT_IGNORED') return 'ignored';
+  if (code === 'EVENT_IGNORED' || code === 'INCOMPATIBLE') return 'ignored';
   if (code === 'NOT_FOUND' || code === 'LIMIT') return 'absent';
   return code === 'TIMEOUT' && cause !== undefined ? 'threw' : 'unanswered';
 }

@@ -93,8 +93,8 @@ export class Reporter {
 
   #postInspection(id: number, report: InstanceReport | undefined): void {
     const { state, run } = report ?? {};
-    const isLive = state !== undefined && !(state instanceof Uint8Array);
-    const encoded = isLive ? reported(state.snapshot, state) : state;
+    const isLive = state !== undefined && 'snapshot' in state;
+    const encoded = isLive ? reported(state.snapshot, state) : reported(state);
     this.post({ type: 'inspect', id, state: encoded, run });
   }
 

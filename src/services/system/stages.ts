@@ -8,8 +8,10 @@
  *                         └─crash too often──▶ failed ──retry──▶ recovering
  *
  * A start skips `recovering` if no restart event and no overdue timer is waiting. A removal leads
- * from any stage to `stopped`. A machine in a final state stays in `running`.
+ * from any stage to `stopped`. A machine in a final state stays in `running`. Only a removal ends
+ * the stage `incompatible`.
  */
+import type { Misfit } from './migration.js';
 import type { ActorState } from './records.js';
 import type { Effect, MachineStepper } from './stepper.js';
 
@@ -22,7 +24,9 @@ export type IdleStage =
   /** It has crashed, and waits for its restart timer or for a message. */
   | { readonly name: 'backoff'; readonly error: Error }
   /** Its supervisor has given up. Calls reject with the error. */
-  | { readonly name: 'failed'; readonly error: Error };
+  | { readonly name: 'failed'; readonly error: Error }
+  /** Its record does not fit the code, and stays as it is. See `skipIncompatible`. */
+  | { readonly name: 'incompatible'; readonly misfit: Misfit };
 
 /** Each start has its own stepper, so late events of an earlier start are recognized. */
 export type Stage =

@@ -51,6 +51,7 @@ const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
   limits: 0,
   threads: 0,
   shareThreads: 0,
+  skipIncompatible: 0,
   server: 0,
   peers: 0,
   listen: 0,
@@ -179,7 +180,11 @@ async function spawnAll(opened: OpenSystem, module: string, options: SystemOptio
     return system.spawn({
       name,
       module: THREAD,
-      input: { ...shared, ...input } satisfies ThreadInput,
+      input: {
+        ...shared,
+        ...input,
+        skipsIncompatible: options.skipIncompatible === true,
+      } satisfies ThreadInput,
       supervision: supervision ?? {},
       crashLog: input.crashLog,
       limits,

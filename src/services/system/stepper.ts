@@ -18,7 +18,7 @@ import { encodeMessage, plainEvent, RESTORED } from './messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from './peers.js';
 import { copiedData, type FreshData, visitObjects } from './plain-data.js';
 import { receiverOf } from './receivers.js';
-import type { ActorState, Invoke, Timer } from './records.js';
+import { type ActorState, type Invoke, type Timer, versionOf } from './records.js';
 import { invokesOf, namesInvoke, oldXStateError, unimplemented, unsupported } from './supported.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
@@ -119,6 +119,7 @@ export class MachineStepper {
   #firstActions: Action[] | undefined;
   #microsteps = 0;
   #timerCount = 0;
+  #version: ActorState['version'];
 
   constructor(options: StepperOptions) {
     this.#options = options;
@@ -128,7 +129,8 @@ export class MachineStepper {
 
   get state(): ActorState {
     const { snapshot } = this;
-    return { snapshot, timers: [...this.#timers.values()], invokes: [...this.#invokes.keys()] };
+    const timers = [...this.#timers.values()];
+    return { snapshot, timers, invokes: [...this.#invokes.keys()], version: this.#version };
   }
 
   get timers(): ReadonlyMap<string, Timer> {
@@ -137,6 +139,7 @@ export class MachineStepper {
 
   initial(): Step {
     const { spec, host } = this.#options;
+    this.#version = versionOf(spec);
     return this.#run(() => {
       const actions: Action[] = [];
       this.#firstActions = actions;
@@ -150,7 +153,9 @@ export class MachineStepper {
   }
 
   /** Continues from a stored state. It runs no action, but starts the timers and invokes again. */
-  restore({ snapshot, timers, invokes }: ActorState): Step {
+  restore(stored: ActorState): Step {
+    const { snapshot, timers, invokes } = stored;
+    this.#version = versionOf(this.#options.spec, stored);
     return this.#run(() => {
       this.snapshot = snapshot;
       this.reviveSelf(snapshot.context);
@@ -380,12 +385,7 @@ export class MachineStepper {
   #delay({ event, id, delay }: SendParams, receiver: Pick<Timer, 'to' | 'invoke'>): boolean {
     const isAfter = id === event.type && id.startsWith('xstate.after.');
     if (delay === undefined && !isAfter) return false;
-    // XState would deliver the event at once, as if a timeout had already expired.
-    if (typeof delay !== 'number' || Number.isNaN(delay)) {
-      const given = typeof delay === 'string' ? JSON.stringify(delay) : String(delay);
-      throw usage(`the delay of '${event.type}' is ${given}; use a number of milliseconds`);
-    }
-    const delayMicros = Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
+    const delayMicros = delayMicrosOf(event.type, delay);
     this.#releaseId(id);
     this.#setTimer({ event, delayMicros, id, ...receiver, isCancellable: id !== undefined });
     return true;
@@ -532,6 +532,16 @@ export class MachineStepper {
       actionExecutor: (action: Action) => this.#execute(action),
     };
   }
+}
+
+/** Throws `USAGE` unless `delay` is a number of milliseconds. */
+export function delayMicrosOf(eventType: string, delay: unknown): Micros {
+  // XState would deliver the event at once, as if a timeout had already expired.
+  if (typeof delay !== 'number' || Number.isNaN(delay)) {
+    const given = typeof delay === 'string' ? JSON.stringify(delay) : String(delay);
+    throw usage(`the delay of '${eventType}' is ${given}; use a number of milliseconds`);
+  }
+  return Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
 }
 
 function hasEffect({ target, actions }: AnyTransitionDefinition): boolean {

@@ -1,47 +1,41 @@
 /** Loads a partition's members from its log, and finds those that no longer fit the machine. */
 import type { Address } from '../../../actors/ports.js';
-import { ConclaveError } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
-import type { SystemFamily } from './define.js';
 import { MemberLog } from './member-log.js';
+import type { Misfit } from './migration.js';
 import { keyOf } from './peers.js';
-import { type ActorState, decodeRecord } from './records.js';
+import { incompatibleError, type LoadedState, type StateLoader } from './state-loader.js';
 
 export interface StoredMembers {
   readonly log: MemberLog;
-  readonly states: ReadonlyMap<Address, ActorState>;
-  /** The keys of the members that cannot be loaded, and the error of the first one. */
-  readonly unloadable: { readonly keys: readonly string[]; readonly error: unknown } | undefined;
+  readonly states: ReadonlyMap<Address, LoadedState | Misfit>;
+  /** The members that do not fit. */
+  readonly misfits: readonly Address[];
 }
 
+/** Throws `DATA_VERSION` if a later release has written a record. */
 export function loadMembers(
   family: string,
-  { machine, persist }: SystemFamily,
+  loader: StateLoader,
   records: Iterable<Uint8Array>,
 ): StoredMembers {
-  const log = new MemberLog(family, persist ? records : []);
-  const states = new Map<Address, ActorState>();
-  let unloadable: { readonly keys: string[]; readonly error: unknown } | undefined;
+  const log = new MemberLog(family, loader.spec.persist ? records : []);
+  const states = new Map<Address, LoadedState | Misfit>();
+  const misfits: Address[] = [];
   for (const [member, record] of log.records()) {
-    try {
-      states.set(member, decodeRecord(record, machine));
-    } catch (error) {
-      unloadable ??= { keys: [], error };
-      unloadable.keys.push(keyOf(member));
-    }
+    const loaded = loader.load(member, record, log.headerBytes(member));
+    states.set(member, loaded);
+    if ('problem' in loaded) misfits.push(member);
   }
-  return { log, states, unloadable };
+  return { log, states, misfits };
 }
 
-/** `count` is the number of unloadable members in all partitions. */
-export function unloadableError(
-  family: string,
-  { keys, error }: NonNullable<StoredMembers['unloadable']>,
-  count: number,
-): Error {
-  const { code, message } = error as ConclaveError;
+/** `count` is the number of members that do not fit, in all partitions. */
+export function unloadableError(family: string, members: StoredMembers, count: number): Error {
+  const keys = members.misfits.map(keyOf);
+  const misfit = members.states.get(members.misfits[0] as Address) as Misfit;
   const some = listOf(keys, count);
   const problem = `the family '${family}' cannot load ${count} of its members: ${some}`;
-  const advice = 'To edit the machine, first finish or remove these members with the earlier code';
-  return new ConclaveError(code, `${problem}. For '${keys[0]}': ${message}. ${advice}`);
+  const remedy = `${misfit.remedy}\nTo start without these members, pass skipIncompatible: true`;
+  return incompatibleError(`${problem}. For '${keys[0]}'`, { ...misfit, remedy });
 }

@@ -46,6 +46,13 @@ export interface ThreadInput {
   readonly reportedInvokes: Int32Array;
   /** See `ThreadOptions.crashLog`. */
   readonly crashLog: SharedArrayBuffer;
+  readonly skipsIncompatible: boolean;
+  readonly deploy: {
+    /** 1 once the migrated states are on disk. Until then, a restart migrates again. */
+    readonly isStored: Int32Array;
+    /** A bit for each field of the context that a partition of the family has reported missing. */
+    readonly warned: Int32Array;
+  };
   /** Only for a partition: its index, and the family's counters (`FAMILY_COUNTERS`). */
   readonly partition?: { readonly index: number; readonly family: Int32Array };
 }
@@ -116,6 +123,7 @@ export function threadHost(
     unixMs,
     now: thread.now,
     isClosing,
+    onDeployed: () => Atomics.store(input.deploy.isStored, 0, 1),
     finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
     loads,
     ownData: input.sharesThread ? undefined : keepsModule,

@@ -1,20 +1,20 @@
 /** The module that each thread of a system runs. It hosts named actors and partitions. */
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
-import { MODULE_LOADED_EVENT } from '../../runtime/host/control-protocol.js';
+import { MISSING_FIELDS_EVENT, MODULE_LOADED_EVENT } from '../../runtime/host/control-protocol.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
-import { sleep } from '../../runtime/support/timers.js';
+import { sleep, unixMs } from '../../runtime/support/timers.js';
 import { type SystemNames, threadNames } from './addresses.js';
-import type { SystemDefinition, SystemFamily } from './define.js';
+import type { SystemDefinition } from './define.js';
 import type { PartitionHost } from './host.js';
 import { requireSystem } from './load.js';
 import { lastRecordOf, machineBinding } from './machine-actor.js';
 import { MailboxLoads } from './mailbox-loads.js';
 import { partitionBinding } from './partition.js';
-import { decodeRecord } from './records.js';
+import { missingFieldsWarning, StateLoader } from './state-loader.js';
 import { loadMembers, type StoredMembers, unloadableError } from './stored-members.js';
 import { FAMILY_COUNTERS, SYSTEM_COUNTERS, type ThreadInput, threadHost } from './thread-host.js';
 
@@ -42,7 +42,10 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
   if (spec === undefined) {
     throw usage(`the module has no actor '${name}' in this thread; give the actors fixed names`);
   }
+  const isDeploy = Atomics.load(input.deploy.isStored, 0) === 0;
+  const loader = new StateLoader(spec, { isDeploy, unixMs });
   const hostOf = (context: PortContext): PartitionHost => {
+    warnOfMissingFields(loader, input, context);
     if (!shared.isReported && context.incarnation > 1) {
       context.thread?.report('debug', MODULE_LOADED_EVENT, 'has loaded the module again', {});
     }
@@ -57,7 +60,7 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
     shared.allLoaded ??= untilZero(input.system, SYSTEM_COUNTERS.loading);
     return shared.allLoaded;
   };
-  if (partition !== undefined) return partitionOnThread(spec, input, hostOf, waitForOthers);
+  if (partition !== undefined) return partitionOnThread(loader, input, hostOf, waitForOthers);
   return {
     ...machineBinding(spec, hostOf),
     storesNothing: !spec.persist,
@@ -65,9 +68,9 @@ export async function actor(input: ThreadInput): Promise<ActorBinding> {
     segmentSizes: ACTOR_SEGMENT_SIZES,
     beforeBoot: async (records) => {
       const last = lastRecordOf(spec, records);
-      if (last !== undefined) decodeRecord(last, spec.machine);
+      const accepted = last === undefined ? [] : [loader.loadActor(name, last)];
       await waitForOthers();
-      return last === undefined ? [] : [last];
+      return accepted;
     },
   };
 }
@@ -83,11 +86,12 @@ async function load(input: ThreadInput): Promise<LoadedSystem> {
 }
 
 function partitionOnThread(
-  spec: SystemFamily,
-  { name, partition }: ThreadInput,
+  loader: StateLoader,
+  { name, partition, skipsIncompatible }: ThreadInput,
   hostOf: (context: PortContext) => PartitionHost,
   waitForOthers: () => Promise<void>,
 ): ActorBinding {
+  const { spec } = loader;
   const counters = partition?.family as Int32Array;
   /** The partition takes its members from here, so that their first states can be collected. */
   const stored: StoredMembers[] = [];
@@ -96,21 +100,33 @@ function partitionOnThread(
     storesNothing: !spec.persist,
     neededRecords: 'all',
     beforeBoot: async (records) => {
-      const members = loadMembers(name, spec, records);
-      const { unloadable } = members;
-      Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable?.keys.length ?? 0);
+      const members = loadMembers(name, loader, records);
+      const unloadable = skipsIncompatible ? 0 : members.misfits.length;
+      Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable);
       const isFirstStart = Atomics.sub(counters, FAMILY_COUNTERS.loading, 1) > 0;
-      if (unloadable !== undefined) {
+      if (unloadable > 0) {
         // The error counts the members of all partitions. After the first start, they do not wait.
         await untilZero(counters, FAMILY_COUNTERS.loading);
         const total = Atomics.load(counters, FAMILY_COUNTERS.unloadable);
-        throw unloadableError(name, unloadable, isFirstStart ? total : unloadable.keys.length);
+        throw unloadableError(name, members, isFirstStart ? total : unloadable);
       }
       await waitForOthers();
       stored.push(members);
       return [];
     },
   };
+}
+
+/** The partitions of a family share the bits, so that only the first one reports a field. */
+function warnOfMissingFields(
+  { missingFields }: StateLoader,
+  { name, deploy }: ThreadInput,
+  { thread }: PortContext,
+): void {
+  const bits = [...missingFields.values()].reduce((all, at) => all | (1 << at), 0);
+  if ((bits & ~Atomics.or(deploy.warned, 0, bits)) === 0) return;
+  const fields = [...missingFields.keys()];
+  thread?.report('warn', MISSING_FIELDS_EVENT, missingFieldsWarning(name, fields), { fields });
 }
 
 async function untilZero(counters: Int32Array, index: number): Promise<void> {

@@ -15,6 +15,7 @@ import { decodeMemberRecord } from '../../services/system/member-log.js';
 import { RESTORED } from '../../services/system/messages.js';
 import { partitionBinding } from '../../services/system/partition.js';
 import { decodeRecord } from '../../services/system/records.js';
+import { StateLoader } from '../../services/system/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
 import type { Simulation } from '../sim/simulation.js';
@@ -104,7 +105,11 @@ export class SimulatedSystem {
     };
     const hostOf = (context: unknown) => this.#hostOf(spec, context as SimPortContext, onStep);
     const load = (records: Iterable<Uint8Array>): StoredMembers => {
-      const members = loadMembers(name, spec, records);
+      const loader = new StateLoader(spec, {
+        isDeploy: false,
+        unixMs: () => EPOCH_MS + this.#sim.now / 1000,
+      });
+      const members = loadMembers(name, loader, records);
       if (hasRestartSteps(spec)) for (const it of members.states.keys()) this.#recovering.add(it);
       return members;
     };

@@ -142,8 +142,7 @@ test('families: an edit that makes members unloadable is refused with their numb
   await Promise.all(keysUpTo(30).map((key) => first.families.order.get(key).send(add, FOREVER)));
   await first.families.order.get('0').send({ type: 'finish' }, FOREVER);
   await first.close();
-  const refusal =
-    /cannot load 29 of its members: '\d+', .* more.*'open' was removed.*finish or remove/;
+  const refusal = /cannot load 29 of its members: '\d+', .* more.*'open' was removed.*migrate/s;
   for (const threads of [1, 3]) await t.rejects(start('edited', { threads }), refusal);
   t.equal((await (await start('old')).families.order.list(FOREVER)).length, 30);
 });

@@ -14,6 +14,7 @@ import type {
 import { machineBinding } from '../../../src/services/system/machine-actor.js';
 import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
 import { partitionBinding } from '../../../src/services/system/partition.js';
+import { StateLoader } from '../../../src/services/system/state-loader.js';
 import { loadMembers } from '../../../src/services/system/stored-members.js';
 
 export function message(event: AnyEventObject, more: Partial<Envelope> = {}): Input {
@@ -56,8 +57,9 @@ export class TestHost {
   constructor(spec: SystemFamily, records: readonly Uint8Array[] = [], options: Options = {}) {
     this.records = [...records];
     const hostOf = () => this.#host(options);
+    const loader = new StateLoader(spec, { isDeploy: true, unixMs: () => options.startMs ?? 0 });
     const binding = options.isFamily
-      ? partitionBinding(spec, hostOf, (stored) => loadMembers('me', spec, stored))
+      ? partitionBinding(spec, hostOf, (stored) => loadMembers('me', loader, stored))
       : machineBinding(spec, hostOf);
     const boot = { name: 'me', incarnation: 1, input: undefined };
     const complete = (port: string) => this.inbox.push({ type: 'completed', port, event: 0 });

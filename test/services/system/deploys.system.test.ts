@@ -1,0 +1,151 @@
+/** Deploys of edited code over stored members, on real threads. */
+import { t as file, type Test, test } from 'tap';
+import type { ListedMember } from '../../../src/services/system/index.js';
+import { bookingModule, EDITS, MEMBERS, NEW_FIELD } from './booking.js';
+import { FOREVER, starterOf } from './module-project.js';
+
+file.setTimeout(300_000);
+
+type Start = ReturnType<typeof starterOf>;
+type Started = Awaited<ReturnType<Start>>;
+
+/** Returns the function that starts the modules, after the first one has stored its members. */
+async function withMembers(t: Test, modules: Record<string, string>): Promise<Start> {
+  const start = starterOf(t, { first: bookingModule(), ...modules });
+  const system = await start('first');
+  for (const [key, types] of Object.entries(MEMBERS)) {
+    for (const type of types) await system.families.booking.get(key).send({ type }, FOREVER);
+  }
+  await system.close();
+  return start;
+}
+
+/** The state of each member, by key. It closes the system. */
+async function statesIn(system: Started): Promise<Record<string, string>> {
+  const members = await system.families.booking.list({ limit: 99, ...FOREVER });
+  await system.close();
+  return Object.fromEntries(members.map((it: ListedMember) => [it.key, it.state]));
+}
+
+const STORED = Object.fromEntries(Object.keys(MEMBERS).map((it) => [it, it]));
+const isIncompatible = (error: Error) => (error.cause as { code: string }).code === 'INCOMPATIBLE';
+
+for (const edit of EDITS) {
+  test(`deploys: a booking service can ${edit.name}, and go back`, async (t) => {
+    const { forward, back, renamed } = edit;
+    const start = await withMembers(t, {
+      edited: bookingModule(edit),
+      migrating: bookingModule(edit, forward?.remedy),
+      back: bookingModule(undefined, back?.remedy),
+    });
+    if (forward !== undefined) {
+      const error = await start('edited').catch((it) => it);
+      t.match(error, { code: 'ACTOR_FAILED', message: forward.error });
+      t.ok(isIncompatible(error));
+      t.same(await statesIn(await start('first')), STORED, 'the earlier code still starts');
+    }
+    const system = await start('migrating');
+    const { invokes } = await system.families.booking.get('paying').inspect(FOREVER);
+    t.match(invokes, [{ id: 'charge', input: { euros: 5 } }], 'the payment continues');
+    t.same(await statesIn(system), { ...STORED, ...renamed });
+    t.same(system.logs(), []);
+    if (back !== undefined) await t.rejects(start('first'), back.error);
+    t.same(await statesIn(await start('back')), { ...STORED, ...(!back && renamed) });
+  });
+}
+
+test('deploys: a new field is reported once, and the remedy fills it in', async (t) => {
+  const start = await withMembers(t, {
+    edited: bookingModule(NEW_FIELD),
+    migrating: bookingModule(NEW_FIELD, 'value, context: { attempts: 0, ...context }', '2'),
+    back: bookingModule(undefined, 'value, context'),
+  });
+  const warned = await start('edited');
+  await statesIn(warned);
+  t.match(warned.logs(), [/'booking' lack 'attempts'.*'version'.*migrate: .*attempts: VALUE/]);
+  t.equal(warned.logs().length, 1);
+  const system = await start('migrating');
+  const held = system.families.booking.get('held');
+  await held.send({ type: 'pay' }, FOREVER);
+  t.same((await held.getSnapshot(FOREVER)).context, { attempts: 1, seats: 1 });
+  await system.close();
+  t.same(system.logs(), []);
+  await t.rejects(start('first'), /it has the version '2'/);
+  t.same(await statesIn(await start('back')), { ...STORED, held: 'paying' });
+});
+
+const counters = (version: string, migrate = '', states = 'a: {}') => `
+const counter = createMachine({
+  id: 'counter', version: '${version}', context: { n: 1 }, initial: 'a', states: { ${states} },
+  on: { pad: { actions: assign({ pad: () => String(Math.random()).repeat(20_000) }) } },
+});
+const spec = { machine: counter, persist: true, ${migrate && `migrate: ${migrate}`} };
+const relay = createMachine({ on: { tell: { actions: sendTo(member('many', 'old'), { type: 'pad' }) } } });
+export default defineSystem({
+  actors: { one: spec, relay: { machine: relay } }, families: { many: { ...spec, membersMax: 20 } },
+});`;
+const TO_CENTS = '({ value, context }) => ({ value, context: { n: 100 * context.n } })';
+
+test('deploys: no state is migrated unless all fit, and none twice', async (t) => {
+  const start = starterOf(t, {
+    euros: counters('1'),
+    faulty: counters('2', `(it) => it.id === '7' ? undefined : (${TO_CENTS})(it)`),
+    cents: counters('2', TO_CENTS),
+  });
+  const keys = Array.from({ length: 12 }, (_, at) => String(at));
+  const amounts = async ({ actors, families }: Started) => {
+    const refs = [actors.one, ...keys.map((it) => families.many.get(it))];
+    const snapshots = await Promise.all(refs.map((it) => it.getSnapshot(FOREVER)));
+    return [...new Set(snapshots.map((it) => it.context.n))];
+  };
+  let system = await start('euros');
+  for (const key of keys) await system.families.many.get(key).send({ type: 'x' }, FOREVER);
+  await system.close();
+  await t.rejects(start('faulty'), /cannot load 1 of its members: '7'.*migrate returned no state/s);
+  system = await start('euros');
+  t.same(await amounts(system), [1]);
+  await system.close();
+  system = await start('cents');
+  // These crashes may come before or after the results are on disk.
+  await Promise.all([system.restart('many'), system.restart('one')]);
+  t.same(await amounts(system), [100]);
+  await system.close({ drainMs: 0 });
+  t.same(await amounts(await start('cents')), [100]);
+});
+
+test('deploys: skipIncompatible keeps the members that do not fit, and refuses their calls', async (t) => {
+  const withOld = counters('1', '', "a: { on: { age: 'old' } }, old: {}");
+  const start = starterOf(t, { first: withOld, second: counters('1') });
+  let system = await start('first');
+  for (const key of ['old', 'other']) await system.families.many.get(key).send({ type: 'age' });
+  await system.close();
+  system = await start('second', { skipIncompatible: true });
+  const { many } = system.families;
+  const old = many.get('old');
+  const refusal = { code: 'INCOMPATIBLE', message: /'many#old' does not fit.*'old' was removed/ };
+  await t.rejects(old.send({ type: 'pad' }, FOREVER), { ...refusal, reason: 'ignored' });
+  await t.rejects(old.ask({ type: 'pad' }, FOREVER), refusal);
+  for (const call of ['getSnapshot', 'inspect', 'retry'])
+    await t.rejects(old[call](FOREVER), refusal);
+  await t.rejects(
+    old.waitFor(() => true),
+    refusal,
+  );
+  await system.actors.relay.send({ type: 'tell' }, FOREVER);
+  // Each partition compacts its log, and the two members use up the family's last places.
+  for (let round = 0; round < 4; round++) {
+    for (let key = 0; key < 18; key++) await many.get(`${key}`).send({ type: 'pad' }, FOREVER);
+  }
+  await t.rejects(many.get('extra').send({ type: 'pad' }, FOREVER), { code: 'LIMIT' });
+  t.match(system.logs(), [/dropped 'pad' from 'relay': the member 'many#old' does not fit/]);
+  await system.restart('many');
+  await many.remove('other', FOREVER);
+  t.match(await many.list({ status: 'incompatible', ...FOREVER }), {
+    length: 1,
+    0: { key: 'old' },
+  });
+  await system.close();
+  const { families } = await start('first');
+  t.match(await families.many.get('old').getSnapshot(FOREVER), { value: 'old', context: { n: 1 } });
+  t.equal(await families.many.get('other').getSnapshot(FOREVER), undefined);
+});

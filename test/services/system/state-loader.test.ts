@@ -1,0 +1,238 @@
+/** The rules by which a stored state continues under edited code. */
+import { test } from 'tap';
+import { assign, createMachine, fromPromise, raise } from 'xstate';
+import { keyOf } from '../../../src/services/system/peers.js';
+import { StateLoader } from '../../../src/services/system/state-loader.js';
+import { TestHost } from './test-host.js';
+
+// biome-ignore lint/suspicious/noExplicitAny: the machines and their stored states have no types.
+type Any = any;
+
+const actors = { pay: fromPromise(async () => {}), mail: fromPromise(async () => {}) };
+const delays = { soon: ({ context }: Any) => context.ms };
+
+function specOf(config: object, more: object = {}) {
+  const machine = createMachine({ id: 'm', context: { ms: 70 }, ...config }, { actors, delays });
+  return { machine, persist: true, keepDeadlines: true, ...more };
+}
+
+/** A machine with the single state `a`. */
+const only = (a: object, root: object = {}) => ({ initial: 'a', states: { a }, ...root });
+const after = (...keys: (number | string)[]) => ({
+  after: Object.fromEntries(keys.map((key) => [key, { actions: () => {} }])),
+});
+const accept = { migrate: ({ value, context }: Any) => ({ value, context }) };
+
+/** The record of an actor that has started at the time 0, after the timers `fired` have fired. */
+function recordOf(spec: Any, { fired = [] as number[], events = [] as string[] } = {}): Uint8Array {
+  const host = new TestHost(spec).turn(...events.map((type) => ({ type })));
+  for (const ms of fired) {
+    host.now = 1000 * ms;
+    host.turn();
+  }
+  return host.settle().records.at(-1) as Uint8Array;
+}
+
+/** Loads the record at the time 50 ms. */
+function load(spec: Any, record: Uint8Array, isDeploy = true) {
+  const loader = new StateLoader(spec, { isDeploy, unixMs: () => 50 });
+  return { ...(loader.load('f#k', record) as Any), missing: [...loader.missingFields.keys()] };
+}
+
+function dueTimes(loaded: Any): Record<string, number> {
+  if (loaded.problem) return loaded.problem;
+  return Object.fromEntries(
+    loaded.state.timers.map((it: Any) => [it.event.type.split('.')[2], it.dueMs]),
+  );
+}
+
+const TIMER_EDITS = [
+  // The claim, the old keys, those that have fired, the new keys, and their due times.
+  ['a kept key stays pending', [100], [], [100, 200], { 100: 100, 200: 250 }],
+  ['a kept key stays fired', [10], [10], [10, 200], { 200: 250 }],
+  ['a removed key is cancelled', [100, 200], [], [200], { 200: 200 }],
+  ['a changed key counts from the start of the old one', [100], [], [150], { 150: 150 }],
+  ['a shortened timer may be overdue', [100], [], [20, 30], { 20: 20, 30: 30 }],
+  ['a new named delay reads the context', [], [], ['soon'], { soon: 120 }],
+  ['a named delay may replace a number', [100], [], ['soon'], { soon: 70 }],
+] as const;
+
+for (const [claim, before, fired, keys, expected] of TIMER_EDITS) {
+  test(`timer edits: ${claim}`, async (t) => {
+    const record = recordOf(specOf(only(after(...before))), { fired: [...fired] });
+    const edited = specOf(only(after(...keys)));
+    const loaded = load(edited, record);
+    t.strictSame(dueTimes(loaded), expected);
+    t.equal(load(edited, loaded.record).record, undefined, 'the result fits as it is');
+  });
+}
+
+test('timer edits: a changed key after a fired one needs migrate, which starts all afresh', async (t) => {
+  const record = recordOf(specOf(only(after(10, 100, 300))), { fired: [10] });
+  const config = only(after(10, 150, 300));
+  t.match(load(specOf(config), record).problem, /'m.a' has lost and gained keys/);
+  t.strictSame(dueTimes(load(specOf(config, accept), record)), { 10: 60, 150: 200, 300: 350 });
+});
+
+test('timer edits: a key that moves to another state or returns is new', async (t) => {
+  const first = specOf(only(after(10)));
+  const record = recordOf(first, { fired: [10] });
+  t.strictSame(dueTimes(load(specOf(only({}, after(10))), record)), { 10: 60 });
+  t.strictSame(dueTimes(load(first, load(specOf(only({})), record).record)), { 10: 60 });
+});
+
+test('timer edits: a pending named delay and a delayed raise keep their values', async (t) => {
+  const entry = [raise({ type: 'x.y.raised' }, { delay: 500 })];
+  const on = { set: { actions: assign({ ms: 1 }) } };
+  const record = recordOf(specOf(only({ ...after('soon'), entry, on })), { events: ['set'] });
+  const edited = specOf(only(after('soon', 5)));
+  t.strictSame(dueTimes(load(edited, record)), { soon: 70, raised: 500, 5: 55 });
+});
+
+test('timer edits: without keepDeadlines, a new timer has no due time', async (t) => {
+  const spec = (key: number) => specOf(only(after(key)), { keepDeadlines: false });
+  t.strictSame(dueTimes(load(spec(150), recordOf(spec(100)))), { 150: undefined });
+});
+
+test('timer edits: another state id, or a delay without a value, is refused', async (t) => {
+  const record = recordOf(specOf(only(after(10)), {}), { fired: [10] });
+  t.match(load(specOf(only({ id: 'x', ...after(10) })), record).problem, /after 10 in x/);
+  const lacking = recordOf(specOf(only({}, { context: {} })));
+  t.match(load(specOf(only(after('soon'))), lacking).problem, /a new timer cannot start/);
+  const migrate = ({ value }: Any) => ({ value, context: { ms: 1 } });
+  t.strictSame(dueTimes(load(specOf(only(after('soon')), { migrate }), lacking)), { soon: 51 });
+});
+
+test('migrate: it gets the stored state, runs no action, and starts new timers afresh', async (t) => {
+  const invoke = { id: 'p', src: 'pay', input: 5 };
+  const record = recordOf(specOf(only(after(100), { ...after(900), invoke, version: '1' })));
+  const calls: unknown[] = [];
+  const migrate = (stored: Any) => calls.push(stored) && { value: 'b.c', context: { ms: 2 } };
+  const c = { ...after(100), entry: () => t.fail('an action has run') };
+  const states = { b: { initial: 'd', states: { c, d: {} } } };
+  const edited = specOf({ initial: 'b', states, ...after(900), invoke, version: '2' }, { migrate });
+  const loaded = load(edited, record);
+  const problem = "the state 'a' was removed or restructured";
+  const context = { ms: 70 };
+  t.strictSame(calls, [
+    { id: 'k', path: [], version: '1', value: 'a', context, problem, inputs: { p: 5 } },
+  ]);
+  t.match(loaded.state, { snapshot: { value: { b: 'c' }, context: { ms: 2 } }, invokes: [invoke] });
+  t.strictSame(dueTimes(loaded), { 900: 900, 100: 150 });
+  t.equal(load(edited, loaded.record).record, undefined);
+  t.equal(calls.length, 1, 'it does not run on its own result');
+  t.match(load(edited, record, false).remedy, /A restart does not migrate/);
+});
+
+test('migrate: only its explicit input starts an invoke', async (t) => {
+  const pay = { id: 'p', src: 'pay', input: 'old' };
+  const first = specOf(only({ invoke: pay }));
+  const pending = recordOf(first);
+  const host = new TestHost(first).settle();
+  host.promises.get('old')?.({ output: 1 });
+  const ended = host.settle().records.at(-1) as Uint8Array;
+  const inputsAfter = (record: Uint8Array, invoke: object, result: object) => {
+    const migrate = ({ value, context }: Any) => ({ value, context, ...result });
+    const { state, problem } = load(
+      specOf(only({ invoke }, { version: '2' }), { migrate }),
+      record,
+    );
+    return problem ?? state.invokes.map((it: Any) => it.input);
+  };
+  const inputs = { p: 'new' };
+  t.same(inputsAfter(pending, pay, {}), ['old']);
+  t.same(inputsAfter(pending, pay, { inputs }), ['new']);
+  t.same(inputsAfter(ended, pay, { inputs }), [], 'an ended invoke stays ended');
+  const mail = { ...pay, src: 'mail' };
+  for (const record of [pending, ended]) {
+    t.match(inputsAfter(record, mail, {}), /whether the new invoke 'p' should start/);
+    t.match(inputsAfter(record, mail, { inputs: { p: undefined } }), /should start/);
+    t.same(inputsAfter(record, mail, { inputs }), ['new']);
+    t.same(inputsAfter(record, mail, { inputs, ended: ['p'] }), []);
+  }
+});
+
+test('migrate: an unusable result refuses the state', async (t) => {
+  const record = recordOf(specOf(only({})));
+  const nested = {
+    initial: 'x',
+    states: { x: {}, end: { type: 'final' }, h: { type: 'history' } },
+  };
+  const states = { b: { always: [{ guard: () => false, target: 'n' }, 'n'] }, n: nested };
+  const problemOf = (migrate: Any) =>
+    load(specOf({ initial: 'n', states }, { migrate }), record).problem;
+  const to = (value: unknown, context = {}) => problemOf(() => ({ value, context }));
+  t.match(to('b'), /unguarded 'always' of the state 'b'/);
+  t.match(to('n.end'), /completes the state 'n'/);
+  for (const value of ['a', 'n.h', { n: 'y' }]) t.match(to(value), /the machine cannot be in/);
+  t.match(to('n', { f() {} }), /must be plain data/);
+  t.equal(to('n'), undefined);
+  for (const migrate of [() => {}, () => ({ value: 'n' }), () => Promise.reject(new Error('x'))]) {
+    t.match(problemOf(migrate), /'a' was removed.*returned no state with a context/);
+  }
+  t.match(
+    problemOf(({ context }: Any) => context.a.b),
+    /migrate threw/,
+  );
+});
+
+test('migrate: a region that was complete may stay so, but its parent may not become so', async (t) => {
+  const region = (name: string, type?: string) => ({ initial: name, states: { [name]: { type } } });
+  const parallel = (states: object) => only({ type: 'parallel', states });
+  const record = recordOf(specOf(parallel({ x: region('end', 'final'), y: region('wait') })));
+  const migrate = ({ context }: Any) => ({ value: { a: { x: 'over' } }, context });
+  const x = region('over', 'final');
+  const { state } = load(specOf(parallel({ x, y: region('wait') }), { migrate }), record);
+  t.same(state.snapshot.value, { a: { x: 'over', y: 'wait' } });
+  t.match(load(specOf(parallel({ x }), { migrate }), record).problem, /completes the state 'a'/);
+});
+
+test('migrate: a finished member keeps its output, and a finishing one loses its work', async (t) => {
+  const final = (name: string) => ({
+    initial: name,
+    states: { [name]: { type: 'final' } },
+    output: 7,
+  });
+  const migrate = ({ context }: Any) => ({ value: 'z', context });
+  const edited = specOf(final('z'), { migrate });
+  t.match(load(edited, recordOf(specOf(final('y')))).state.snapshot, { status: 'done', output: 7 });
+  const entry = raise({ type: 'x' }, { delay: 5 });
+  const { state } = load(edited, recordOf(specOf(only({ entry, invoke: { src: 'pay' } }))));
+  t.same([state.snapshot.status, state.timers, state.invokes], ['done', [], []]);
+});
+
+test('migrate: members share nothing with its result', async (t) => {
+  const items: string[] = [];
+  const migrate = ({ value }: Any) => ({ value, context: { items } });
+  const edited = specOf(only({}, { version: '2' }), { migrate });
+  t.not(load(edited, recordOf(specOf(only({})))).state.snapshot.context.items, items);
+});
+
+test('versions: a state keeps its version until a migration, which binds it', async (t) => {
+  const of = (version?: string, more = {}) => specOf(only({}, { version }), more);
+  const restarted = (spec: Any, record: Any) =>
+    new TestHost(spec, [record]).settle().records.at(-1);
+  const plain = recordOf(of());
+  t.same(restarted(of('2'), plain), plain, 'without migrate, the bytes stay');
+  const second = load(of('2', accept), plain).record;
+  for (const record of [second, recordOf(of('2', accept)), restarted(of('2'), second)]) {
+    t.not(record[0], plain[0], 'release 0.8.0 refuses any other first byte');
+    t.ok(load(of('2'), record).state);
+    for (const other of [undefined, '1']) t.match(load(of(other), record).problem, /version '2'/);
+  }
+});
+
+test('new fields: only the top-level fields of a computable context are compared', async (t) => {
+  const record = recordOf(specOf(only({}, { context: { old: {} } })));
+  const missing = (context: Any) =>
+    load(specOf(only({ entry: t.fail }, { context })), record).missing;
+  t.same(missing({ old: { inner: 1 }, added: 0, unset: undefined }), ['added']);
+  t.same(
+    missing(({ self }: Any) => ({ id: keyOf(self) })),
+    ['id'],
+  );
+  t.same(
+    missing(({ input }: Any) => ({ added: input.absent })),
+    [],
+  );
+});
