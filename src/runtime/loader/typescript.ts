@@ -28,8 +28,9 @@ export function jitiFor(path: string): Jiti {
   const options: JitiOptions = {
     // The cache would be in a temporary directory to which other users can write.
     fsCache: false,
-    // A compiled second copy of these packages would have its own classes and state.
-    nativeModules: ['conclave', 'xstate'],
+    // A compiled second copy of these packages would have its own classes and state. The
+    // installed examples are outside dist/, and need the compiler.
+    nativeModules: ['conclave/dist', 'xstate'],
     jsx: { runtime: 'automatic' },
     interopDefault: false,
     virtualModules: { [WRAPPER]: wrapLoaders },

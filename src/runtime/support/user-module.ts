@@ -14,15 +14,24 @@ export const MODULE_FILE = /\.([cm]?[jt]s|tsx)$/;
 export const TYPESCRIPT_FILE = /\.([cm]?ts|tsx)$/;
 /** The URL escapes for `%`, `?` and `#`. */
 const ESCAPED = /%(25|3F|23)/g;
+/** V8's messages for `import` and `export` in a CommonJS file. These errors have no code. */
+const MODULE_SYNTAX = /^(Cannot use import statement outside a module|Unexpected token 'export')$/;
 /** The maximum depth of nested default exports. */
 const LAYERS_MAX = 5;
 
 /**
  * Converts a URL, path or package name to a specifier for `import`. A relative path starts at the
- * current directory.
+ * current directory. If `a.js` does not exist but `a.ts` does, or the reverse, the result names the
+ * existing file, so that a program works both before and after `tsc`.
  */
 export function moduleUrl(module: URL | string): string {
-  const text = String(module);
+  const url = urlOf(String(module));
+  const twin = url.replace(/(?<=\.[cm]?)[jt]s$/, (it) => (it === 'js' ? 'ts' : 'js'));
+  const exists = (it: string): boolean => existsSync(localPath(it) ?? '');
+  return !exists(url) && exists(twin) ? twin : url;
+}
+
+function urlOf(text: string): string {
   const isPath = isAbsolute(text) || RELATIVE.test(text);
   // A package name may look like a file name, so it counts as a file only if that file exists.
   if (!isPath && !(MODULE_FILE.test(text) && existsSync(resolve(text)))) return text;
@@ -138,8 +147,12 @@ function isClass(value: object): boolean {
   return own.writable === false || methods.some((name) => name !== 'constructor');
 }
 
-/** Adds advice to the error that Node.js throws for a missing file. */
+/** Adds advice to the error that Node.js throws for a missing file, or for the wrong format. */
 function explained(url: string, error: unknown): unknown {
+  if (error instanceof SyntaxError && MODULE_SYNTAX.test(error.message)) {
+    const remedy = "run 'npm pkg set type=module' in its project, or give it the extension .mjs";
+    error.message += `. Node.js reads the file as CommonJS; ${remedy}`;
+  }
   const path = localPath(url);
   if (path === undefined || codeOf(error) !== 'ERR_MODULE_NOT_FOUND' || existsSync(path))
     return error;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { importOrCompile } from '../../../src/runtime/loader/load.js';
+import { moduleUrl } from '../../../src/runtime/support/user-module.js';
 
 const load = (...path: string[]) => importOrCompile(pathToFileURL(join(...path)).href);
 
@@ -36,4 +37,34 @@ test('a module that throws a SyntaxError runs once', async (t) => {
   });
   await t.rejects(load(folder, 'a.cjs'), /JSON/);
   t.equal(readFileSync(join(folder, 'runs'), 'utf8'), 'x');
+});
+
+test('an ES module in a CommonJS package is refused with the remedy', async (t) => {
+  const files = { 'a.js': "import 'node:fs';", 'b.js': 'export default 1;' };
+  const folder = t.testdir({ ...files, 'package.json': '{"type":"commonjs"}' });
+  for (const name of Object.keys(files)) {
+    await t.rejects(load(folder, name), /run 'npm pkg set type=module'/, name);
+  }
+});
+
+test("an installed package's examples are compiled, but its build is not", async (t) => {
+  const conclave = {
+    'package.json': '{"type":"module"}',
+    dist: { 'state.js': 'export const state = {};' },
+    examples: { 'a.ts': "export { state } from '../dist/state.js'; export enum N {}" },
+  };
+  const folder = join(t.testdir({ node_modules: { conclave } }), 'node_modules/conclave');
+  const example = await load(folder, 'examples/a.ts');
+  t.equal(example.named('state'), (await load(folder, 'dist/state.js')).named('state'));
+});
+
+test('a module may have the extension from before or after tsc', async (t) => {
+  const names = ['a.ts', 'b.js', 'c.mts', 'both.js', 'both.ts'];
+  const folder = t.testdir(Object.fromEntries(names.map((it) => [it, ''])));
+  const found = { 'a.js': 'a.ts', 'b.ts': 'b.js', 'c.mjs': 'c.mts', 'both.js': 'both.js' };
+  for (const [given, name] of Object.entries({ ...found, 'none.js': 'none.js' })) {
+    const expected = pathToFileURL(join(folder, name)).href;
+    t.equal(moduleUrl(pathToFileURL(join(folder, given))), expected);
+    t.equal(moduleUrl(join(folder, given)), expected);
+  }
 });
