@@ -9,7 +9,6 @@ import { STEP_FAILED_EVENT } from '../../runtime/host/control-protocol.js';
 import { type Failure, failureError } from '../../runtime/host/failure.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { LinkCounters } from '../../runtime/router/link-table.js';
-import type { Network } from '../../runtime/router/network.js';
 import { ownerOf } from './addresses.js';
 import { ACTOR_COUNTERS } from './host.js';
 
@@ -59,7 +58,13 @@ interface Account {
   lost: number;
 }
 
-type Traffic = Pick<Network, 'counters' | 'totalsInto'>;
+type Counts = Pick<LinkCounters, 'sent' | 'duplicated' | 'dropped' | 'refused' | 'delivered'>;
+
+/** The part of a `Network` that counts messages. */
+export interface Traffic {
+  counters(from: Address, to: Address): Counts;
+  totalsInto(to: Address): Counts;
+}
 
 export class HealthMonitor {
   readonly #network: Traffic;
@@ -139,7 +144,7 @@ export class HealthMonitor {
   }
 }
 
-function droppedOn({ dropped, refused }: LinkCounters): number {
+function droppedOn({ dropped, refused }: Counts): number {
   return dropped + refused;
 }
 

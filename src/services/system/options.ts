@@ -239,6 +239,9 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   close(): Promise<void>;
 }
 
+/** The members of `RunningSystem` that `testSystem` lacks. */
+export type ThreadsOnly = 'actorSystem' | 'network' | 'servers' | 'remote';
+
 type ListSelection =
   | Record<'state', unknown>
   | Record<'status', unknown>

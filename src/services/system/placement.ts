@@ -12,7 +12,7 @@ import type { SystemActor, SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import { ACTOR_COUNTERS } from './host.js';
 import type { SystemOptions } from './options.js';
-import { SnapshotReader } from './snapshot-reader.js';
+import { REAL_CLOCK, type ReaderHost, SnapshotReader } from './snapshot-reader.js';
 import { storedRecordOf } from './stored-records.js';
 import { invokesOf } from './supported.js';
 import { FAMILY_COUNTERS, type ThreadInput } from './thread-host.js';
@@ -43,7 +43,11 @@ export interface Placement {
 }
 
 /** Returns the placements by their names in the router. Throws `USAGE` for a bad option or size. */
-export function place(system: SystemDefinition, options: SystemOptions): Map<Address, Placement> {
+export function place(
+  system: SystemDefinition,
+  options: Omit<SystemOptions, 'module'>,
+  readerHostOf?: (placed: Address) => ReaderHost,
+): Map<Address, Placement> {
   const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir } = options;
   const half = Math.floor(availableParallelism() / 2);
   const { threads = Math.max(1, Math.min(half, DEFAULT_THREADS_MAX)) } = options;
@@ -65,7 +69,8 @@ export function place(system: SystemDefinition, options: SystemOptions): Map<Add
     const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
     const readStored = (it: Address) =>
       directory === undefined ? undefined : storedRecordOf(directory, name, it);
-    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, readStored);
+    const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, host);
     const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
     const sharesThread = shareThreads || partition !== undefined;
     placements.set(placed, {

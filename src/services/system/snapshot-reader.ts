@@ -65,6 +65,23 @@ type Listeners = { readonly [Name in 'onSnapshot' | 'onEmit']: SystemOptions[Nam
   readonly onSummary?: ((summary: FeedSummary) => void) | undefined;
 };
 
+/** The disk and the clock, which `testSystem` replaces. */
+export interface ReaderHost {
+  /** Reads the record of an actor or a member. It is called only while the actor is down. */
+  readStored(name: Address): Uint8Array | undefined;
+  unixMs(): number;
+  /** Returns a function that cancels the timer. */
+  setTimer(ms: number, expire: () => void): () => void;
+}
+
+export const REAL_CLOCK: Omit<ReaderHost, 'readStored'> = {
+  unixMs,
+  setTimer: (ms, expire) => {
+    const timer = ms > TIMER_MS_MAX ? undefined : setTimeout(expire, ms);
+    return () => clearTimeout(timer);
+  },
+};
+
 export class SnapshotReader {
   readonly counters: FeedCounters = { requested: sharedCounters(), published: sharedCounters() };
   /** Resolves when the last incarnation has ended, and its reports have been received. */
@@ -72,7 +89,7 @@ export class SnapshotReader {
   /** Why no further report will come, unless the application restarts the actor. */
   endReason: Error | undefined;
   readonly machine: AnyStateMachine;
-  readonly #readStored: (name: Address) => Uint8Array | undefined;
+  readonly #host: ReaderHost;
   readonly #listeners: Listeners;
   readonly #watchers = new Map<Address, Set<Watcher>>();
   readonly #queries = new Map<number, Query>();
@@ -81,14 +98,9 @@ export class SnapshotReader {
   /** Undefined while the actor is starting or running. */
   #exit: Exit | undefined;
 
-  /** `readStored` reads a record from the disk. It is called only while the actor is down. */
-  constructor(
-    machine: AnyStateMachine,
-    listeners: Listeners,
-    readStored: (name: Address) => Uint8Array | undefined,
-  ) {
+  constructor(machine: AnyStateMachine, listeners: Listeners, host: ReaderHost) {
     this.machine = machine;
-    this.#readStored = readStored;
+    this.#host = host;
     this.#listeners = listeners;
   }
 
@@ -189,10 +201,10 @@ export class SnapshotReader {
       };
       const answerOffline = ({ error, isFinal }: Exit): void => {
         try {
-          const record = this.#readStored(name);
+          const record = this.#host.readStored(name);
           const status = isFinal ? 'failed' : undefined;
           const run = {
-            nowMs: unixMs(),
+            nowMs: this.#host.unixMs(),
             dueInMs: undefined,
             error: error && describeFailure(error),
             status,
@@ -242,7 +254,7 @@ export class SnapshotReader {
       const settler =
         <Result>(settle: (result: Result) => void) =>
         (result: Result): void => {
-          clearTimeout(timer);
+          cancelTimer();
           ignoreSignal();
           this.#queries.delete(id);
           query.onEnd?.();
@@ -251,7 +263,7 @@ export class SnapshotReader {
       const fail = settler(reject);
       const abort = (): void => fail(interrupted(`${what} was aborted`, signal));
       const expire = (): void => fail(new ConclaveError('TIMEOUT', `${what} timed out`));
-      const timer = timeoutMs > TIMER_MS_MAX ? undefined : setTimeout(expire, timeoutMs);
+      const cancelTimer = this.#host.setTimer(timeoutMs, expire);
       const ignoreSignal = onAbort(signal, abort);
       const query = { ...begin(id, settler(resolve), fail), fail };
       this.#queries.set(id, query);

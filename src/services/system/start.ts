@@ -2,7 +2,6 @@
 import '../../runtime/host/refuse-bundling.js';
 import { existsSync, realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Address } from '../../../actors/ports.js';
 import { UNUSED_STATE_EVENT } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
@@ -13,30 +12,25 @@ import { NAMES_MAX_DEFAULT } from '../../runtime/router/thread-directory.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
 import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
-import {
-  type NamesOf,
-  refuseMisspelt,
-  warnOfUnknownOptions,
-} from '../../runtime/support/misspelt.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
-import { APPLICATION, memberAddress, memberOf, partitionsOf, threadNames } from './addresses.js';
+import { memberAddress, partitionsOf, threadNames } from './addresses.js';
+import { applicationOf, type HostedSystem, healthMonitorOf, reportExit } from './application.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
-import { HealthMonitor } from './health.js';
+import type { HealthMonitor } from './health.js';
 import { requireSystem } from './load.js';
-import { checkStoredState, forgetIfDeleted } from './lost-state.js';
+import { checkStoredState } from './lost-state.js';
 import { EXITED_LOAD } from './mailbox-loads.js';
-import type { CloseOptions, RunningSystem, SystemOptions } from './options.js';
-import { type Placement, place } from './placement.js';
-import { References } from './references.js';
+import type { RunningSystem, SystemOptions } from './options.js';
+import { place } from './placement.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './thread-host.js';
 import { unusedState } from './unused-state.js';
 
 const THREAD = new URL('./thread.js', import.meta.url);
-const DEFAULT_DRAIN_MS = 2_000;
 /** The router keeps this many names for the application, its endpoints and other servers. */
 const SPARE_NAMES = 64;
 
@@ -64,16 +58,9 @@ const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
   signal: 0,
 };
 
-/** A system whose actors may not have started yet. */
-interface OpenSystem {
+interface OpenSystem extends HostedSystem {
   readonly definition: SystemDefinition;
   readonly system: ActorSystem;
-  readonly placements: ReadonlyMap<Address, Placement>;
-  readonly monitor: HealthMonitor;
-  /** See `SYSTEM_COUNTERS`. */
-  readonly counters: Int32Array;
-  /** An absolute path. */
-  readonly dataDir: string | undefined;
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
@@ -95,12 +82,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
       input.mailboxes.loads[input.mailboxes.index] = EXITED_LOAD;
     // The new thread is reachable only after this call has returned.
     if (event.type === 'spawned') queueMicrotask(() => reader?.open(system.channel(event.actor)));
-    if (event.type !== 'exited') return;
-    const { error: cause } = event.death;
-    const isFinal = event.death.cause === 'failed' && event.restartInMs === undefined;
-    reader?.exited({ error: cause, isFinal });
-    const message = `the actor '${event.actor}' crashed, and will not restart: ${messageOf(cause)}`;
-    if (isFinal) reader?.end(new ConclaveError('ACTOR_FAILED', message, { cause }));
+    if (event.type === 'exited' && reader) reportExit(reader, event);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
   const system = await ActorSystem.start({
@@ -112,9 +94,9 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
   try {
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
-    const counts = [...placements].map(([name, { input }]) => [name, input.counts] as const);
-    monitor = new HealthMonitor(system.network, counts);
-    const opened = { definition, system, placements, monitor, counters, dataDir };
+    monitor = healthMonitorOf(system.network, placements);
+    const names = threadNames(definition, system.addressOf(''));
+    const opened = { definition, system, names, placements, monitor, counters, dataDir };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
     if (options.dataDir !== undefined) checkDataDir(opened, options.dataDir);
@@ -196,33 +178,11 @@ async function spawnAll(opened: OpenSystem, module: string, options: SystemOptio
 }
 
 function runningSystem(opened: OpenSystem): RunningSystem {
-  const { definition, system, placements, monitor, dataDir } = opened;
-  const names = threadNames(definition, system.addressOf(''));
-  const references = new References(system.endpoint(APPLICATION), names, placements);
+  const { system, names } = opened;
+  const { references, calls } = applicationOf(opened);
   for (const family of names.families) system.network.alias(family, partitionsOf(family));
-  const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
-    return async (name, options) => {
-      if (method === 'restart' && references.closed !== undefined) throw references.closed;
-      const { family = '' } = memberOf(String(name)) ?? {};
-      if (names.families.has(family)) {
-        const message = `cannot ${method} one member; pass the name of its family, '${family}'`;
-        throw new ConclaveError('NO_SUCH_ACTOR', message);
-      }
-      const placed = names.families.has(name) ? partitionsOf(name) : [name];
-      if (method === 'restart' && dataDir !== undefined && names.families.has(name)) {
-        forgetIfDeleted(dataDir, placed);
-      }
-      await Promise.all(placed.map((it) => system[method](it, options)));
-    };
-  };
-  let closing: Promise<void> | undefined;
-  const close = async (options?: CloseOptions): Promise<void> => {
-    closing ??= stop(opened, references, checkedClose(options));
-    await closing;
-  };
   return {
-    actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
-    families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
+    ...calls,
     actorSystem: system,
     network: system.network,
     get servers() {
@@ -234,40 +194,5 @@ function runningSystem(opened: OpenSystem): RunningSystem {
       }
       return references.remote(key === undefined ? address : memberAddress(address, key));
     },
-    health: () => monitor.health(names.families),
-    kill: command('kill'),
-    restart: command('restart'),
-    close,
-    [Symbol.asyncDispose]: () => close(),
   };
-}
-
-/** A program may pass `close` as a callback, which then gets other arguments. */
-function checkedClose(options: CloseOptions | undefined): Required<CloseOptions> {
-  if (options?.constructor === Object) {
-    warnOfUnknownOptions('close', options, { drainMs: 0, finishPromises: 0 });
-  }
-  const drainMs = options?.drainMs ?? DEFAULT_DRAIN_MS;
-  const finishPromises = options?.finishPromises ?? false;
-  if (typeof finishPromises !== 'boolean') throw usage('finishPromises must be true or false');
-  if (typeof drainMs === 'number' && drainMs >= 0) return { drainMs, finishPromises };
-  throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
-}
-
-async function stop(
-  opened: OpenSystem,
-  references: References,
-  { drainMs, finishPromises }: Required<CloseOptions>,
-): Promise<void> {
-  const { system, placements, counters } = opened;
-  const closed = new ConclaveError('CLOSED', 'the system is closed');
-  references.closed = closed;
-  Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
-  Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
-  if (drainMs > 0) await system.drain(drainMs);
-  await system.close();
-  for (const { reader } of placements.values()) {
-    await reader.drained;
-    reader.end(closed);
-  }
 }

@@ -36,6 +36,7 @@ export function storedRecordOf(
   return bytes && splitRecord(owner, bytes)[1];
 }
 
-function splitRecord(owner: string, bytes: Uint8Array): [Address, Uint8Array] {
+/** Returns the actor or the member of a log record, and its record of `records.ts`. */
+export function splitRecord(owner: string, bytes: Uint8Array): [Address, Uint8Array] {
   return bytes[0] === MEMBER_RECORD ? decodeMemberRecord(owner, bytes) : [owner, bytes];
 }

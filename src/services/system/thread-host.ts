@@ -57,6 +57,9 @@ export interface ThreadInput {
   readonly partition?: { readonly index: number; readonly family: Int32Array };
 }
 
+/** The part of the input that remains once the module has loaded. */
+export type HostInput = Omit<ThreadInput, 'module' | 'compiled' | 'redirectsOutput' | 'server'>;
+
 export const SYSTEM_COUNTERS = {
   /** The number of actors and partitions that have yet to load the module and their state. */
   loading: 0,
@@ -80,8 +83,8 @@ export const FAMILY_COUNTERS = {
 /** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
 export function threadHost(
   spec: SystemActor,
-  { names, loads }: { readonly names: SystemNames; readonly loads: MailboxLoads },
-  input: ThreadInput,
+  { names, loads }: { readonly names: SystemNames; readonly loads?: MailboxLoads },
+  input: HostInput,
   context: PortContext,
 ): MachineHost & PartitionHost {
   const thread = context.thread as ThreadContext;
@@ -103,7 +106,7 @@ export function threadHost(
         <T>(data: T): T =>
           data
     : resetData(assignmentsOf(spec.machine));
-  thread.watchMailbox(mailboxWatcher(input, loads, context));
+  if (loads !== undefined) thread.watchMailbox(mailboxWatcher(input, loads, context));
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
   return {
@@ -125,7 +128,7 @@ export function threadHost(
     isClosing,
     onDeployed: () => Atomics.store(input.deploy.isStored, 0, 1),
     finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
-    loads,
+    ...(loads && { loads }),
     ownData: input.sharesThread ? undefined : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
@@ -160,7 +163,7 @@ export function threadHost(
 }
 
 function mailboxWatcher(
-  { mailboxes: { index }, name }: ThreadInput,
+  { mailboxes: { index }, name }: HostInput,
   loads: MailboxLoads,
   context: PortContext,
 ): MailboxWatcher {
@@ -175,7 +178,7 @@ function mailboxWatcher(
 }
 
 function memberCounter(
-  { partition }: ThreadInput,
+  { partition }: HostInput,
   reporter: Reporter,
 ): Pick<PartitionHost, 'open' | 'addMember' | 'removeMember'> {
   const { family, index } = partition ?? { family: new Int32Array(), index: 0 };

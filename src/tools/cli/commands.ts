@@ -10,6 +10,7 @@ import { cert } from './commands/cert.js';
 import { charts } from './commands/charts.js';
 import { check } from './commands/check.js';
 import { demo } from './commands/demo.js';
+import { init } from './commands/init.js';
 import { instances } from './commands/instances.js';
 import { kv } from './commands/kv.js';
 import { lab } from './commands/lab.js';
@@ -27,6 +28,7 @@ import { viz } from './commands/viz.js';
 export const COMMANDS: readonly CommandSpec[] = [
   defineCommand({ ...demo, run: async (it) => (await import('./demo/run-demo.js')).runDemo(it) }),
   defineCommand({ ...mapreduce, run: runMapReduceMode }),
+  defineCommand({ ...init, run: async (it) => (await import('./init-run.js')).runInit(it) }),
   defineCommand({ ...run, run: async (it) => (await import('./system-run.js')).runSystem(it) }),
   defineCommand({ ...serve, run: async (it) => (await import('./serve-run.js')).runServer(it) }),
   defineCommand({ ...admin, run: async (it) => (await import('./admin-run.js')).runAdmin(it) }),

@@ -26,6 +26,7 @@ const GROUPS: readonly CommandGroup[] = [
       'sim FILE': 'search them for bugs under faults, and explain one',
       'playground FILE': 'step through them and inject faults, in a browser',
       'charts FILE': 'draw them as diagrams',
+      'init DIR': 'create a project with a system, a server and a test',
     },
     others: ['viz'],
   },
@@ -73,7 +74,7 @@ export function firstScreen(style: HelpStyle): string {
   const others = GROUPS.flatMap((it) => it.others).join(', ');
   return helpText(style, groups, [
     hanging('More: ', others, style.columns),
-    "'conclave help --all' describes all commands and the shared options.",
+    "See 'conclave help --all' for all commands, and '<command> --help' for options.",
   ]);
 }
 
@@ -87,7 +88,11 @@ export function fullHelp(
   };
   const groups = GROUPS.map((it) => ({ heading: it.heading, rows: wordsOf(it).map(rowOf) }));
   const options = { heading: 'Options:', rows: [...SHARED_OPTIONS, VERSION_OPTION, HELP_OPTION] };
-  return helpText(style, [...groups, options], []);
+  return helpText(
+    style,
+    [...groups, options],
+    ["'conclave <command> --help' shows the options of a command."],
+  );
 }
 
 function helpText(
@@ -108,7 +113,7 @@ function helpText(
     ...sections
       .filter(({ rows }) => rows.length > 0)
       .map(({ heading, rows }) => [colours.bold(heading), ...rows.map(line)].join('\n')),
-    [...footer, "'conclave <command> --help' shows the options of a command."].join('\n'),
+    footer.join('\n'),
   ].join('\n\n');
 }
 

@@ -13,6 +13,8 @@ export interface StubWorld {
   readonly random: Pick<Prng, 'uint32'>;
   /** Returns the position of the option that `choose` takes. By default, `random` selects it. */
   pick?(count: number): number | undefined;
+  /** The caller waits for a promise that the stub returns. */
+  readonly awaitsPromise?: boolean;
 }
 
 export function stubNameOf(
@@ -64,7 +66,7 @@ export class StubCall {
       input: copyData(this.#invoke.input),
       ...tools,
     });
-    if (output instanceof Promise) {
+    if (output instanceof Promise && !world.awaitsPromise) {
       output.catch(() => {});
       this.misuse ??= `the stub of '${this.#invoke.src}' is async; return its result directly`;
     }

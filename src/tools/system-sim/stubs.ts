@@ -22,15 +22,17 @@ import { invokeText, valueText } from './words.js';
 /** Without a fault, a stub runs within this time, and its result takes as long again. */
 export const STUB_MICROS_MAX = 5_000;
 
-interface StubParts {
+interface StubParts extends Pick<StubWorld, 'pick'> {
   readonly memory: unknown;
   readonly faults: FaultHooks | undefined;
   /** Called after each call of a stub's code. */
   onRun(): void;
+  /** Replaces the way in which the stub of a promise runs. */
+  startPromise?(call: StubRun): RunningInvoke;
 }
 
 /** One invoke. `name` is the name of the actor, or the address of the member. */
-interface StubStart {
+export interface StubStart {
   readonly name: Address;
   readonly spec: SystemActor;
   readonly context: SimPortContext;
@@ -39,7 +41,7 @@ interface StubStart {
   readonly random: Prng;
 }
 
-type StubRun = StubStart & { readonly stub: StubCall };
+export type StubRun = StubStart & { readonly stub: StubCall };
 
 /** Throws `USAGE` if an invoke has no stub. */
 export function assertStubs(system: SystemDefinition): void {
@@ -77,7 +79,8 @@ export class Stubs {
     // XState reports a first snapshot, without a value, for every kind of logic.
     publish(undefined);
     const logic = catalogOf(spec.machine).get(invoke.src) as AnyActorLogic;
-    return isPromise(logic) ? this.#startPromise(call) : this.#startCallback(call, publish);
+    if (!isPromise(logic)) return this.#startCallback(call, publish);
+    return this.#parts.startPromise?.(call) ?? this.#startPromise(call);
   }
 
   /** As with real I/O, an abort or a crash may or may not prevent the effect. */
@@ -162,8 +165,8 @@ export class Stubs {
   #callStub({ stub, random, context }: StubRun, run: (world: StubWorld) => unknown): unknown {
     const { coverage } = this.#run;
     coverage.note('stub', stub.name);
-    const { memory, faults } = this.#parts;
-    const output = run({ memory, random, pick: (count) => faults?.pick?.(context.name, count) });
+    const { memory, faults, pick = (count) => faults?.pick?.(context.name, count) } = this.#parts;
+    const output = run({ memory, random, pick });
     // A function is a valid result, or a cleanup.
     if (typeof output === 'object' && isCode(output)) {
       coverage.note('unusedCode', `the stub '${stub.name}'`);

@@ -1,0 +1,149 @@
+/** `conclave init`: copies `template/` to a folder, and adds a manifest and a packed Conclave. */
+import { exec } from 'node:child_process';
+import {
+  closeSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { removeFile, removeTree } from '../../runtime/storage/files/held-files.js';
+import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
+import { listOf } from '../../runtime/support/list-of.js';
+import type { ExitCode, Invocation } from './command.js';
+import { quoted } from './sim-story.js';
+
+/** The path is relative to this module's place in `dist/`. */
+const ROOT = fileURLToPath(new URL('../../../../', new URL(import.meta.url)));
+const TEMPLATE = ['src/shop.ts', 'src/main.ts', 'src/shop.test.ts', 'tsconfig.json'];
+const TSX_VERSION = '4.23.18';
+
+type Files = Record<string, string | Uint8Array>;
+
+/** The fields of Conclave's own package.json that a project needs. */
+interface Manifest {
+  readonly version: string;
+  readonly dependencies: Readonly<Record<string, string>>;
+  readonly devDependencies: Readonly<Record<string, string>>;
+}
+
+export async function runInit({
+  operands,
+  output,
+  signal,
+}: Invocation<unknown>): Promise<ExitCode> {
+  const [folder = ''] = operands;
+  if (folder === '') throw usage("init needs the name of a folder, as in 'conclave init shop'");
+  const own: Manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const tarball = `vendor/conclave-${own.version}.tgz`;
+  const files: Files = {
+    ...Object.fromEntries(TEMPLATE.map((it) => [it, readFileSync(join(ROOT, 'template', it))])),
+    'package.json': `${JSON.stringify(manifestOf(folder, tarball, own), null, 2)}\n`,
+    // npm would leave this file out of the packed template.
+    '.gitignore': 'node_modules/\ndist/\ndata/\n',
+  };
+  const names = [...Object.keys(files), tarball];
+  const existing = names.filter((it) => exists(join(folder, it)));
+  if (existing.length > 0) {
+    const problem = `${folder} already has ${listOf(existing)}, and init overwrites nothing`;
+    throw new ConclaveError('OUTPUT', `${problem}; choose another folder`);
+  }
+  output.note(`Packing Conclave ${own.version}…`);
+  writeAll(folder, { ...files, [tarball]: await pack(signal) });
+  output.report({ folder: resolve(folder), files: names });
+  output.print(`Created a project in ${folder}. Its system is in src/shop.ts. Next:
+
+${resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`}  npm install
+  npm test          # run the unit test, in virtual time
+  npm run search    # search for bugs under faults
+  npm run play      # step through the system in a browser
+  npm start         # run it on threads, and serve it over HTTP
+
+The guide: ${join(ROOT, 'docs/guides/actor-applications.md')}`);
+  return 0;
+}
+
+function manifestOf(folder: string, tarball: string, own: Manifest): object {
+  const words =
+    basename(resolve(folder))
+      .toLowerCase()
+      .match(/[a-z\d]+/g) ?? [];
+  const name = words.join('-');
+  return {
+    // A project with the name `conclave` could not depend on that package.
+    name: name === '' || name === 'conclave' ? 'shop' : name,
+    private: true,
+    type: 'module',
+    scripts: {
+      start: 'node --import tsx src/main.ts',
+      test: 'tsx --test src/*.test.ts',
+      search: 'conclave sim src/shop.ts',
+      play: 'conclave playground src/shop.ts',
+      check: 'tsc --noEmit',
+    },
+    dependencies: {
+      conclave: `file:${tarball}`,
+      tsx: TSX_VERSION,
+      xstate: own.dependencies['xstate'],
+    },
+    devDependencies: {
+      '@types/node': own.devDependencies['@types/node'],
+      typescript: own.devDependencies['typescript'],
+    },
+  };
+}
+
+/** A broken link exists too. If the path cannot be read, the write reports the reason. */
+function exists(path: string): boolean {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the tarball of the running build. */
+async function pack(signal: AbortSignal): Promise<Uint8Array> {
+  const folder = mkdtempSync(join(tmpdir(), 'conclave-init-'));
+  // On Windows, npm needs a shell. The path is in the environment, so that it needs no quoting.
+  const env = { ...process.env, npm_config_pack_destination: folder };
+  try {
+    await promisify(exec)('npm pack --ignore-scripts --loglevel=error', { cwd: ROOT, env, signal });
+    return readFileSync(join(folder, readdirSync(folder)[0] as string));
+  } catch (cause) {
+    signal.throwIfAborted();
+    const problem = `cannot pack Conclave from ${ROOT}; check that 'npm pack' works there`;
+    throw new ConclaveError('OUTPUT', `${problem}\n${messageOf(cause).trim()}`, { cause });
+  } finally {
+    removeTree(folder);
+  }
+}
+
+/** After a failure, this deletes the files that it has written, so that a second attempt works. */
+function writeAll(folder: string, files: Files): void {
+  const written: string[] = [];
+  try {
+    for (const [name, contents] of Object.entries(files)) {
+      const path = join(folder, name);
+      mkdirSync(dirname(path), { recursive: true });
+      const file = openSync(path, 'wx');
+      written.push(path);
+      try {
+        writeFileSync(file, contents);
+      } finally {
+        closeSync(file);
+      }
+    }
+  } catch (cause) {
+    for (const path of written) removeFile(path);
+    const problem = `cannot write the project to ${folder}: ${messageOf(cause)}`;
+    throw new ConclaveError('OUTPUT', `${problem}; choose another folder`, { cause });
+  }
+}

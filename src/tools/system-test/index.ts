@@ -1,0 +1,102 @@
+/** `conclave/testing`: runs a system on the test's own thread, in virtual time. */
+import { usage } from '../../runtime/support/errors.js';
+import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { checkThreadOptions } from '../../runtime/system/system-names.js';
+import { applicationOf } from '../../services/system/application.js';
+import {
+  isSystem,
+  type SystemDefinition,
+  type SystemSource,
+} from '../../services/system/define.js';
+import type {
+  CloseOptions,
+  RunningSystem,
+  SystemOptions,
+  ThreadsOnly,
+} from '../../services/system/options.js';
+import { Calls } from './calls.js';
+import { TestHost } from './test-host.js';
+import { withStubs } from './test-stubs.js';
+
+/** About 140 years. The clock counts microseconds in a double, and must keep each one. */
+const ADVANCE_MS_MAX = 2 ** 52 / 1000;
+
+/**
+ * The options of `testSystem`.
+ *
+ * @example
+ * const options: TestSystemOptions = { stubs: { charge: async () => 'ok' } };
+ */
+export interface TestSystemOptions
+  extends Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'> {
+  /** These take precedence over the module's stubs. The stub of a promise may be asynchronous. */
+  readonly stubs?: SystemSource['stubs'];
+}
+
+/**
+ * The result of `testSystem`. It has the references and calls of a `RunningSystem`.
+ *
+ * @example
+ * const waitAnHour = (system: TestSystem) => system.advance(3_600_000);
+ */
+export interface TestSystem<S extends SystemDefinition = SystemDefinition>
+  extends Omit<RunningSystem<S>, ThreadsOnly> {
+  /** Moves the virtual time forward, and fires each timer at its due time. */
+  advance(ms: number): Promise<void>;
+}
+
+const OPTIONS: NamesOf<TestSystemOptions> = { stubs: 0, supervision: 0, onSnapshot: 0, onEmit: 0 };
+
+/**
+ * Runs a system for a unit test: without threads, files or faults, and with stubs instead of its
+ * invokes. A violation of the invariant, or an exception that no caller receives, rejects the
+ * current call and `close`.
+ *
+ * @example
+ * const light = createMachine({ initial: 'off', states: { off: { after: { 9: 'on' } }, on: {} } });
+ * const system = testSystem(defineSystem({ actors: { light: { machine: light } } }));
+ * await system.advance(9);
+ * console.log((await system.actors.light.getSnapshot()).value); // on
+ * await system.close();
+ */
+export function testSystem<S extends SystemDefinition>(
+  definition: S,
+  options: TestSystemOptions = {},
+): TestSystem<S> {
+  if (!isSystem(definition)) {
+    throw usage(
+      "testSystem needs the result of defineSystem, as from: import shop from './shop.js'",
+    );
+  }
+  refuseMisspelt('testSystem', options, OPTIONS);
+  checkThreadOptions(options);
+  const { stubs = {}, ...hostOptions } = options;
+  const host = new TestHost(withStubs(definition, stubs), hostOptions);
+  const { scheduler, monitor } = host;
+  const { references, calls: application } = applicationOf(host.hosted);
+  host.start();
+
+  const advance = async (ms: number): Promise<void> => {
+    if (!(typeof ms === 'number' && ms >= 0 && scheduler.now() / 1000 + ms < ADVANCE_MS_MAX)) {
+      throw usage(`advance needs a finite number of milliseconds from 0, not ${String(ms)}`);
+    }
+    if (references.closed !== undefined) throw references.closed;
+    await scheduler.advance(Math.round(ms * 1000));
+  };
+  const close = async (given?: CloseOptions): Promise<void> => {
+    await application.close(given ?? {});
+    await scheduler.run();
+    if (monitor.firstFailure !== undefined) throw monitor.firstFailure;
+  };
+  const calls = new Calls(scheduler, monitor);
+  const trackedAll = (all: Readonly<Record<string, object>>): object => {
+    return Object.fromEntries(Object.entries(all).map(([name, it]) => [name, calls.tracked(it)]));
+  };
+  return {
+    ...calls.tracked({ ...application, advance }),
+    actors: trackedAll(application.actors),
+    families: trackedAll(application.families),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  } as TestSystem<S>;
+}

@@ -1,0 +1,232 @@
+/** Stands in for the `ActorSystem`: it routes messages, and starts, kills and supervises actors. */
+import type { Address, Envelope, Outgoing } from '../../../actors/ports.js';
+import type { ThreadDeath } from '../../runtime/host/actor-thread.js';
+import { OVERFLOW_EVENT } from '../../runtime/host/control-protocol.js';
+import { Endpoint } from '../../runtime/host/endpoint.js';
+import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
+import { type Abortable, abortableCall } from '../../runtime/support/aborted.js';
+import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { threadNames } from '../../services/system/addresses.js';
+import {
+  type HostedSystem,
+  healthMonitorOf,
+  reportExit,
+  type SystemHost,
+} from '../../services/system/application.js';
+import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
+import { sharedCounters } from '../../services/system/feed.js';
+import type { SystemOptions } from '../../services/system/options.js';
+import { type Placement, place } from '../../services/system/placement.js';
+import { splitRecord } from '../../services/system/stored-records.js';
+import { SYSTEM_COUNTERS } from '../../services/system/thread-host.js';
+import { specsOf } from '../system-sim/families.js';
+import { Monitor } from './monitor.js';
+import { Scheduler } from './scheduler.js';
+import { TestActor } from './test-actor.js';
+import { TestStubs } from './test-stubs.js';
+
+const NO_TRAFFIC = { sent: 0, duplicated: 0, dropped: 0, refused: 0, delivered: 0 };
+
+export type HostOptions = Pick<SystemOptions, 'supervision' | 'onSnapshot' | 'onEmit'>;
+
+/** A named actor or a partition, across its incarnations. */
+interface Slot extends Placement {
+  readonly name: Address;
+  readonly spec: SystemActor;
+  log: MemoryLog;
+  incarnation: number;
+  /** The number of messages that were sent to it. */
+  sent: number;
+  /** Undefined while the actor is down. */
+  actor?: TestActor | undefined;
+  /** The error of the crash, while the actor is down because of one. */
+  crash?: Error | undefined;
+  cancelRestart?: () => void;
+}
+
+export class TestHost implements SystemHost {
+  readonly scheduler = new Scheduler(() => this.#stopEndlessWork());
+  readonly monitor: Monitor;
+  readonly hosted: HostedSystem;
+  readonly #stubs: TestStubs;
+  readonly #options: HostOptions;
+  readonly #slots = new Map<Address, Slot>();
+  #endpoint!: Endpoint;
+
+  constructor(definition: SystemDefinition, options: HostOptions) {
+    const { scheduler } = this;
+    this.#options = options;
+    this.monitor = new Monitor(scheduler.sim, definition);
+    this.#stubs = new TestStubs(this.monitor);
+    const placing = { ...options, shareThreads: true, dataDir: '' };
+    const placements = place(definition, placing, (placed) => ({
+      readStored: (name) => storedRecordOf(this.#slot(placed), name),
+      unixMs: scheduler.unixMs,
+      setTimer: (ms, expire) => scheduler.after(ms * 1000, expire),
+    }));
+    const specs = specsOf(definition);
+    for (const [name, placement] of placements) {
+      const spec = specs.get(placement.input.name) as SystemActor;
+      const log = new MemoryLog();
+      this.#slots.set(name, { ...placement, name, spec, log, incarnation: 0, sent: 0 });
+    }
+    const totalsInto = (name: Address) => ({ ...NO_TRAFFIC, sent: this.#slot(name).sent });
+    const monitor = healthMonitorOf({ counters: () => NO_TRAFFIC, totalsInto }, placements);
+    const counters = sharedCounters(SYSTEM_COUNTERS.length);
+    const names = threadNames(definition, '');
+    this.hosted = { system: this, names, placements, monitor, counters, dataDir: undefined };
+  }
+
+  /** Throws `ACTOR_FAILED` if the first step of an actor throws. */
+  start(): void {
+    for (const slot of this.#slots.values()) this.#bootForCaller(slot);
+    this.monitor.isChecking = true;
+    this.monitor.check();
+  }
+
+  endpoint(name: Address): Endpoint {
+    const { now, after } = this.scheduler;
+    const send = (_id: number, _incarnation: number, it: Outgoing): void => {
+      this.scheduler.whenSettled(this.#deliveryOf(name, it));
+    };
+    this.#endpoint = new Endpoint({
+      name,
+      id: 0,
+      incarnation: 1,
+      router: { send, flush: () => {}, isReceiving: true },
+      now,
+      alarm: (deadline) => after(deadline - now(), () => this.#endpoint.turn(now())),
+      onClose: () => {},
+      crashOf: (actor) => this.#slots.get(actor)?.crash,
+    });
+    return this.#endpoint;
+  }
+
+  async kill(name: Address, options?: Abortable): Promise<void> {
+    await abortableCall('kill', options, async () => this.#kill(this.#slot(name)));
+  }
+
+  async restart(name: Address, options?: Abortable): Promise<void> {
+    const slot = this.#slot(name);
+    await abortableCall('restart', options, async () => {
+      this.#kill(slot);
+      slot.supervisor.reset();
+      this.#bootForCaller(slot);
+    });
+  }
+
+  /** Work takes no time, so only a stub's promise that is still pending can keep an actor busy. */
+  async drain(): Promise<void> {
+    for (const { actor } of this.#slots.values()) actor?.drain();
+    await this.scheduler.run();
+  }
+
+  async close(): Promise<void> {
+    for (const slot of this.#slots.values()) this.#stop(slot);
+    this.#endpoint.close();
+  }
+
+  #slot(name: Address): Slot {
+    const slot = this.#slots.get(name);
+    if (slot === undefined) throw new ConclaveError('NO_SUCH_ACTOR', `there is no actor '${name}'`);
+    return slot;
+  }
+
+  /** Counts a message as sent, and returns the task that delivers it. */
+  #deliveryOf(from: Address, { rpc = 'none', correlation = 0, ...message }: Outgoing): () => void {
+    const envelope = { ...message, from, rpc, correlation, incarnation: 1 } as Envelope;
+    const slot = this.#slots.get(envelope.to);
+    if (slot === undefined) return () => this.#endpoint.deliver(envelope);
+    slot.sent++;
+    return () => slot.actor?.turn([{ type: 'message', envelope }]);
+  }
+
+  #boot(slot: Slot): void {
+    const { name, spec, input } = slot;
+    const { scheduler } = this;
+    const { names, counters, monitor } = this.hosted;
+    slot.log = new MemoryLog(slot.log.survivors());
+    slot.crash = undefined;
+    slot.actor = new TestActor({
+      name,
+      spec,
+      names,
+      incarnation: ++slot.incarnation,
+      input: { ...input, system: counters, supervision: this.#options.supervision },
+      log: slot.log,
+      reader: slot.reader,
+      scheduler,
+      monitor: this.monitor,
+      stubs: this.#stubs,
+      send: (message) => scheduler.soon(this.#deliveryOf(name, message)),
+      report: (level, event, message, fields) => {
+        const at = scheduler.now();
+        monitor.onEvent({ type: 'log', actor: name, at, level, event, message, fields });
+        // Exceptions reach the test as rejections instead.
+        if (event === OVERFLOW_EVENT) console.error(`conclave: actor '${name}': ${message}`);
+      },
+      onCrash: (error) => this.#crashed(slot, error),
+    });
+    monitor.onEvent({ type: 'spawned', actor: name, incarnation: slot.incarnation });
+    slot.actor.start();
+  }
+
+  #bootForCaller(slot: Slot): void {
+    try {
+      this.#boot(slot);
+    } catch (cause) {
+      this.#stop(slot, { cause: 'failed', error: cause as Error });
+      const message = `actor '${slot.name}': ${messageOf(cause)}`;
+      throw new ConclaveError('ACTOR_FAILED', message, { cause });
+    }
+  }
+
+  #crashed(slot: Slot, error: Error): void {
+    const { name, supervisor } = slot;
+    const backoffMs = supervisor.onDeath(this.scheduler.now() / 1000, error);
+    this.monitor.note(name, () => 'crashes');
+    this.#stop(slot, { cause: 'failed', error }, backoffMs);
+    slot.crash = error;
+    this.#endpoint.actorCrashed(name, error);
+    if (backoffMs === undefined) return;
+    slot.cancelRestart = this.scheduler.after(backoffMs * 1000, () => this.#recover(slot));
+  }
+
+  #recover(slot: Slot): void {
+    try {
+      this.#boot(slot);
+    } catch (error) {
+      this.#crashed(slot, error as Error);
+    }
+  }
+
+  #kill(slot: Slot): void {
+    const { name, partition } = slot.input;
+    if (slot.actor !== undefined && !partition?.index) this.monitor.note(name, () => 'is killed');
+    this.#stop(slot);
+  }
+
+  #stop(slot: Slot, death: ThreadDeath = { cause: 'killed' }, restartInMs?: number): void {
+    const { name, actor, incarnation, reader } = slot;
+    slot.cancelRestart?.();
+    if (actor === undefined) return;
+    slot.actor = undefined;
+    actor.stop();
+    const event = { type: 'exited', actor: name, incarnation, death, restartInMs } as const;
+    this.hosted.monitor.onEvent(event);
+    reportExit(reader, event);
+  }
+
+  #stopEndlessWork(): void {
+    const problem = 'the actors keep working while no time passes, so all of them were killed';
+    this.monitor.fail('LIMIT', `${problem}; end the cycle, or give it a delay with 'after'`);
+    for (const slot of this.#slots.values()) this.#stop(slot);
+  }
+}
+
+function storedRecordOf({ log, input }: Slot, name: Address): Uint8Array | undefined {
+  const records = Array.from(log.survivors().records, (it) => splitRecord(input.name, it));
+  const [, record] = records.findLast(([it]) => it === name) ?? [];
+  // An empty record stands for the removal of a member.
+  return record?.length ? record : undefined;
+}

@@ -1,0 +1,54 @@
+// Runs the system on threads, stores it in data/, and serves it over HTTP.
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { type RejectionReason, startSystem } from 'conclave/system';
+import type shop from './shop.js';
+import type { OrderEvent } from './shop.js';
+
+const STATUS = { absent: 404, ignored: 409, threw: 500, full: 503, unanswered: 503 };
+
+const module = new URL('./shop.js', import.meta.url);
+const system = await startSystem<typeof shop>({ module, dataDir: 'data' });
+
+// GET /orders/ID, POST /orders/ID/add?cents=300 and POST /orders/ID/pay.
+async function handle({ method, url = '' }: IncomingMessage): Promise<[number, object]> {
+  const { pathname, searchParams } = new URL(url, 'http://localhost');
+  const [, id, type] = /^\/orders\/([\w-]{1,64})(?:\/(add|pay))?$/.exec(pathname) ?? [];
+  if (!id || method !== (type ? 'POST' : 'GET')) return [404, { error: 'no such route' }];
+  const order = system.families.order.get(id);
+  if (type) {
+    const cents = Number(searchParams.get('cents'));
+    if (type === 'add' && !(Number.isSafeInteger(cents) && cents > 0)) {
+      return [400, { error: 'cents must be a whole number from 1' }];
+    }
+    const event: OrderEvent = type === 'add' ? { type, cents } : { type: 'pay' };
+    await order.send(event, { strict: true, create: type === 'add' });
+  }
+  const snapshot = await order.getSnapshot();
+  if (snapshot === undefined) return [404, { error: 'no such order' }];
+  return [200, { state: snapshot.value, ...snapshot.context }];
+}
+
+const server = createServer(async (request, response) => {
+  const [status, body] = await handle(request).catch(
+    (error: Error & { reason?: RejectionReason }) =>
+      [error.reason ? STATUS[error.reason] : 500, { error: error.message }] as const,
+  );
+  response.writeHead(status, { 'content-type': 'application/json' });
+  response.end(`${JSON.stringify(body)}\n`);
+});
+
+server.listen(Number(process.env['PORT'] ?? 3000), '127.0.0.1', () => {
+  const order = `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/A`;
+  console.log(`The shop is running. Try:
+  curl -X POST "${order}/add?cents=300"
+  curl -X POST "${order}/pay"
+  curl "${order}"`);
+});
+
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => {
+    server.close();
+    void system.close({ finishPromises: true });
+  });
+}

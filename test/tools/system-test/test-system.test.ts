@@ -1,0 +1,228 @@
+/** The behavior that only `testSystem` has: virtual time, stubs, and failures that end a test. */
+import { setImmediate } from 'node:timers/promises';
+import { test } from 'tap';
+import { type AnyStateMachine, assign, createMachine, fromPromise, sendTo, setup } from 'xstate';
+import {
+  defineSystem,
+  peer,
+  type SystemSource,
+  sender,
+} from '../../../src/services/system/index.js';
+import { type TestSystemOptions, testSystem } from '../../../src/tools/system-test/index.js';
+import shop from '../../fixtures/shop-system.js';
+
+const tea = { type: 'add', name: 'tea' };
+const pay = { type: 'pay' };
+
+/** Runs one persistent actor, `a`. */
+function single(machine: AnyStateMachine, more: SystemSource = {}, options?: TestSystemOptions) {
+  const actors = { a: { machine, persist: true } };
+  const system = testSystem(defineSystem({ ...more, actors }), options);
+  const a = system.actors['a'] as NonNullable<(typeof system.actors)[string]>;
+  return { ...system, a, read: async () => (await a.getSnapshot()).context };
+}
+
+test('testSystem: a timer fires at its millisecond, also across a restart', async (t) => {
+  const system = testSystem(shop);
+  const order = system.families.order.get('A');
+  await order.send(tea);
+  await system.advance(600_000);
+  await system.restart('order');
+  await system.advance(299_999);
+  t.equal((await order.getSnapshot())?.value, 'open');
+  await system.advance(1);
+  t.equal((await order.getSnapshot())?.value, 'expired');
+  for (const ms of [-1, Number.NaN, Infinity, '1']) {
+    await t.rejects(system.advance(ms as number), { code: 'USAGE' });
+  }
+  await system.close();
+  await t.rejects(system.advance(1), { code: 'CLOSED' });
+});
+
+test('testSystem: stubs and timers without a delay take no time', async (t) => {
+  const note = assign({ times: ({ context }) => [...context['times'], Date.now() % 1e6] });
+  const machine = setup({ actors: { work: fromPromise(async () => {}) } }).createMachine({
+    context: { times: [] },
+    initial: 'waiting',
+    states: {
+      waiting: { after: { 1000: 'working' } },
+      working: { invoke: { src: 'work', onDone: 'yielding' } },
+      yielding: { after: { 0: { target: 'waiting', actions: note as never } } },
+    },
+  });
+  const work = async () => {
+    for (let hops = 0; hops < 100; hops++) await undefined;
+  };
+  const { advance, read } = single(machine, {}, { stubs: { work } });
+  await advance(3000);
+  t.same(await read(), { times: [1000, 2000, 3000] });
+});
+
+test('testSystem: the test decides when a stub settles', async (t) => {
+  const settlers: ((price: number) => void)[] = [];
+  const charge = () => new Promise((resolve) => settlers.push(resolve));
+  const system = testSystem(shop, { stubs: { charge } });
+  const order = system.families.order.get('A');
+  await order.send(pay);
+  await system.advance(1e9);
+  await system.restart('order');
+  settlers[0]?.(1);
+  t.equal((await order.getSnapshot())?.value, 'charging', 'the first result is obsolete');
+  settlers[1]?.(2);
+  t.equal((await order.getSnapshot())?.context.price, 2);
+
+  const other = system.families.order.get('B');
+  const states: unknown[] = [];
+  await other.send(pay);
+  other.subscribe(({ value }) => states.push(value));
+  const closed = system.close({ finishPromises: true });
+  settlers[2]?.(3);
+  await closed;
+  t.same(states, ['paid']);
+});
+
+test('testSystem: a stub has the tools of the search, and choose takes the first', async (t) => {
+  const machine = createMachine({
+    context: {},
+    invoke: {
+      id: 'call',
+      src: fromPromise(async () => {}),
+      input: 7,
+      onDone: { actions: assign(({ event }) => event.output as object) },
+      onError: { actions: assign(({ event }) => ({ error: Object(event.error).message })) },
+    },
+  });
+  const stubs: SystemSource['stubs'] = {
+    call: ({ input, actor, memory, choose }) => ({ input, actor, memory, is: choose([1, 2, 3]) }),
+  };
+  const expected = { input: 7, actor: 'a', memory: 'm', is: 1 };
+  t.same(await single(machine, { stubs, memory: () => 'm' }).read(), expected);
+  const call = () => Promise.reject(new Error('declined'));
+  t.same(await single(machine, { stubs }, { stubs: { call } }).read(), { error: 'declined' });
+  await t.rejects(single(machine).read(), { code: 'USAGE', message: /pass stubs: { 'call':/ });
+  t.throws(() => single(machine, {}, { stubs: { cal: call } }), /no invoke; use one of 'call'$/);
+  t.throws(() => testSystem('./shop.js' as never), { code: 'USAGE' });
+});
+
+test('testSystem: an unanswered call times out at the next turn, unless time passes', async (t) => {
+  const reply = sendTo(sender, { type: 'pong' }, { delay: 1000 });
+  const { a, advance } = single(createMachine({ on: { ping: { actions: reply } } }));
+  const timeout = { code: 'TIMEOUT', message: /call advance\(ms\)/ };
+  await t.rejects(a.ask({ type: 'ping' }), { ...timeout, reason: 'unanswered' });
+  let error: unknown;
+  a.waitFor(() => false).catch((it) => (error = it));
+  await setImmediate();
+  t.match(error, timeout);
+  const answer = a.ask({ type: 'ping' });
+  await testSystem(shop).advance(5000);
+  await advance(1000);
+  t.same(await answer, { type: 'pong' });
+});
+
+test('testSystem: a violation rejects the current call and close, with the steps', async (t) => {
+  const system = testSystem(shop);
+  const order = system.families.order.get('A');
+  await system.actors.stock.send({ type: 'take', count: 10 });
+  await system.advance(25);
+  await order.send(tea);
+  const message = `the invariant is violated: oversold
+The steps:
+   0 ms  stock starts as open (left 10, restarts 0)
+   0 ms  line starts with echoes 0; invokes echo
+   0 ms  stock gets take(count 10) from application: left = 0
+  25 ms  order#A is created as open (id A, items [], price 0)
+  25 ms  order#A gets add(name tea) from application: items = [tea]
+  25 ms  order#A gets pay from application: open → charging; invokes charge(items [tea])
+  25 ms  order#A gets onDone(output 1): charging → paid; price = 1; sends take(count 1) to stock; emits paid
+  25 ms  stock gets take(count 1) from order#A: left = -1`;
+  t.equal(await order.send(pay).catch((it) => it.message), message);
+  t.equal((await system.actors.stock.getSnapshot()).context['left'], -1);
+  await t.rejects(system.close(), { code: 'APP', message });
+});
+
+test('testSystem: the invariant sees removals, and skips the restored state', async (t) => {
+  const machine = createMachine({
+    initial: 'follower',
+    states: { follower: { on: { lead: 'leader' } }, leader: {} },
+    on: { 'conclave.restored': '.follower' },
+  });
+  const definition = defineSystem({
+    families: { kept: { machine, persist: true }, lost: { machine } },
+    actors: { named: { machine, persist: true } },
+    invariant: ({ named }, { families, isDown }) => {
+      const members = Object.entries(families).flatMap(([name, it]) => {
+        return isDown(name) ? [] : [...it.values()];
+      });
+      const all = isDown('named') ? members : [named, ...members];
+      return all.filter((it) => it.matches('leader')).length < 2;
+    },
+  });
+  const { actors, families, kill, restart, close } = testSystem(definition);
+  const lead = { type: 'lead' };
+  await families.kept.get('a').send(lead);
+  await families.kept.remove('a');
+  await families.kept.get('b').send(lead);
+  await kill('kept');
+  await actors.named.send(lead);
+  await restart('kept');
+  await kill('named');
+  await families.lost.get('c').send(lead);
+  await restart('named');
+  await restart('lost');
+  await actors.named.send(lead);
+  await t.rejects(families.kept.get('b').send(lead), /invariant returned false/);
+  await t.rejects(close());
+});
+
+test('testSystem: each exception that no caller receives fails the test', async (t) => {
+  const fail = (): never => {
+    throw new Error('broken');
+  };
+  const machine = createMachine({
+    after: { 10: { actions: fail } },
+    on: {
+      throw: { actions: fail },
+      pass: { actions: sendTo(peer('a'), { type: 'throw' }, { delay: 0 }) },
+      reject: { actions: async () => fail() },
+    },
+  });
+  const causes: Record<string, (system: ReturnType<typeof single>) => Promise<unknown>> = {
+    'times out (after 10): throws': ({ advance }) => advance(10),
+    'gets throw from a: throws': ({ a }) => a.send({ type: 'pass' }),
+    'was rejected': ({ a }) => a.send({ type: 'reject' }),
+  };
+  for (const [text, cause] of Object.entries(causes)) {
+    const system = single(machine);
+    await t.rejects(system.a.send({ type: 'throw' }), { code: 'TIMEOUT' });
+    const error = await cause(system).catch((it) => it);
+    t.match(error, { code: 'APP', cause: { message: 'broken' } });
+    t.ok(String(error).includes(text), String(error));
+    t.equal(await system.close().catch((it) => it), error);
+  }
+  await t.rejects(single(machine, {}, { onSnapshot: fail }).read(), /onSnapshot or onEmit threw/);
+  t.throws(() => single(createMachine({ entry: fail })), { code: 'ACTOR_FAILED' });
+});
+
+test('testSystem: an endless exchange of messages is an error', async (t) => {
+  const to = (name: string) => ({
+    machine: createMachine({ on: { ping: { actions: sendTo(peer(name), { type: 'ping' }) } } }),
+  });
+  const system = testSystem(defineSystem({ actors: { a: to('b'), b: to('a') } }));
+  const message = /no time passes.*\nThe last 20 of \d+ steps:\n(.*\n){19}.*$/;
+  await t.rejects(system.actors.a.send({ type: 'ping' }), { code: 'LIMIT', message });
+});
+
+test('testSystem: systems repeat exactly, and change nothing outside', async (t) => {
+  const sample = assign(() => ({ at: new Date(), n: Math.random(), id: crypto.randomUUID() }));
+  const machine = createMachine({ context: {}, on: { sample: { actions: sample } } });
+  const before = [Date, Math.random, crypto.randomUUID, performance.now];
+  const [first, second] = [single(machine), single(machine)];
+  await first.advance(5);
+  await Promise.all([first, second].map(({ a }) => a.send({ type: 'sample' })));
+  const context = await second.read();
+  t.equal(context.at.getTime(), 1_900_000_000_000);
+  t.same(await first.read(), { ...context, at: new Date(1_900_000_000_005) });
+  t.ok(
+    [Date, Math.random, crypto.randomUUID, performance.now].every((it, at) => it === before[at]),
+  );
+});
