@@ -58,7 +58,10 @@ export interface ThreadInput {
 }
 
 /** The part of the input that remains once the module has loaded. */
-export type HostInput = Omit<ThreadInput, 'module' | 'compiled' | 'redirectsOutput' | 'server'>;
+export type HostInput = Omit<
+  ThreadInput,
+  'module' | 'compiled' | 'redirectsOutput' | 'server' | 'skipsIncompatible'
+>;
 
 export const SYSTEM_COUNTERS = {
   /** The number of actors and partitions that have yet to load the module and their state. */

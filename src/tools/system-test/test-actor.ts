@@ -17,6 +17,7 @@ import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import { partitionBinding } from '../../services/system/partition.js';
 import type { SnapshotReader } from '../../services/system/snapshot-reader.js';
+import { StateLoader } from '../../services/system/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
 import { type HostInput, threadHost } from '../../services/system/thread-host.js';
 import type { SimPortContext } from '../sim/sim-ports.js';
@@ -62,7 +63,9 @@ export class TestActor {
     const { name, incarnation, spec, input, log, scheduler, monitor, send } = this.#parts;
     const hostOf = (context: PortContext): PartitionHost => this.#hostOf(context);
     const load = (records: Iterable<Uint8Array>): StoredMembers => {
-      const members = loadMembers(input.name, spec, records);
+      // The code never changes here, so no timer needs the time.
+      const loader = new StateLoader(spec, { isDeploy: false, unixMs: () => 0 });
+      const members = loadMembers(input.name, loader, records);
       for (const member of members.states.keys()) monitor.recovering.add(member);
       return members;
     };
