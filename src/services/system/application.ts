@@ -24,6 +24,8 @@ export interface HostedSystem {
   readonly names: SystemNames;
   readonly placements: ReadonlyMap<Address, Placement>;
   readonly monitor: HealthMonitor;
+  /** Only on threads; see `Backups`. */
+  readonly backups?: { close(): Promise<void> };
   /** See `SYSTEM_COUNTERS`. */
   readonly counters: Int32Array;
   /** An absolute path. */
@@ -112,8 +114,10 @@ async function stop(
   references.closed = closed;
   Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
   Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
+  const backupsEnded = opened.backups?.close();
   if (drainMs > 0) await system.drain(drainMs);
   await system.close();
+  await backupsEnded;
   for (const { reader } of placements.values()) {
     await reader.drained;
     reader.end(closed);

@@ -14,6 +14,7 @@ import {
   ACTOR_COUNTERS,
   type ActorQueries,
   type InstanceReport,
+  type LogRecord,
   type MachineHost,
   type RunningInvoke,
 } from './host.js';
@@ -113,6 +114,8 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
   abstract crashed(instance: MachineInstance, failure: StepFailure): void;
   abstract inspect(...query: Parameters<ActorQueries['inspect']>): void;
   protected abstract deadlineOf(instance: MachineInstance, timer: string): Micros | undefined;
+  /** The log records of the present state. Later steps do not change the result. */
+  protected abstract liveRecords(): Iterator<LogRecord>;
   protected abstract deliver(delivery: Delivery): void;
   protected abstract fireTimer(name: string): void;
   /** Writes the changed records, at the end of a batch. */
@@ -142,6 +145,17 @@ export abstract class MachineDriver<Host extends MachineHost = MachineHost>
       this.outbox.whenStored(() => addCount(ACTOR_COUNTERS.finished, messages));
     }
     return left;
+  }
+
+  capture(): Iterator<LogRecord> {
+    this.outbox.isHeld = true;
+    return this.liveRecords();
+  }
+
+  release(): void {
+    if (!this.outbox.isHeld) return;
+    this.outbox.isHeld = false;
+    this.post('release', '', () => this.outbox.synced());
   }
 
   /** Describes an instance for `inspect`. */

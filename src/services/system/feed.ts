@@ -6,6 +6,7 @@
 import type { Address } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { BackupStep, RecordBatch } from './backup-capture.js';
 import type { MemberFilter, MemberStatus, RunState } from './host.js';
 
 /** The shared counters of one actor or partition, across its incarnations. */
@@ -27,7 +28,8 @@ export type FeedRequest =
   | { readonly type: 'watch' | 'unwatch'; readonly name: Address }
   | { readonly type: 'read' | 'inspect' | 'retry'; readonly id: number; readonly name: Address }
   | { readonly type: 'list'; readonly id: number; readonly filter: MemberFilter | undefined }
-  | { readonly type: 'count'; readonly id: number };
+  | { readonly type: 'count'; readonly id: number }
+  | { readonly type: 'backup'; readonly id: number; readonly step: BackupStep };
 
 /** A record, the reason why there is none, or undefined for a key without a member. */
 export type ReportedState =
@@ -64,6 +66,7 @@ export type Report =
       readonly state: ReportedState;
       readonly run: RunState | undefined;
     }
+  | { readonly type: 'backup'; readonly id: number; readonly batch: RecordBatch | undefined }
   | { readonly type: 'count'; readonly id: number; readonly counts: MemberCounts }
   | { readonly type: 'list'; readonly id: number; readonly members: readonly MemberStatus[] };
 

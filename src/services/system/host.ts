@@ -58,10 +58,16 @@ export interface InstanceReport {
   readonly run: RunState;
 }
 
+/** One record of a log, in parts. */
+export type LogRecord = readonly Uint8Array[];
+
 /** Answers the application's questions about a named actor or a partition. */
 export interface ActorQueries {
   /** Passes undefined for an absent member. A named actor that has crashed does not answer. */
   inspect(name: Address, answer: (report: InstanceReport | undefined) => void): void;
+  /** Returns the records of this moment, and holds back all effects of steps until `release`. */
+  capture(): Iterator<LogRecord>;
+  release(): void;
 }
 
 /** In each method, `name` is the name of the actor or the address of the member. */

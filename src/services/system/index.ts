@@ -34,6 +34,7 @@ export type {
   MemberRef,
   RemoteRef,
   RunningSystem,
+  SystemBackup,
   SystemOptions,
 } from './options.js';
 export { keyOf, member, peer, sender, senderOf } from './peers.js';

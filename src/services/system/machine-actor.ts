@@ -7,7 +7,7 @@ import type { Address, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { SystemActor } from './define.js';
 import { driverBinding, MachineDriver } from './driver.js';
-import type { InstanceReport, MachineHost } from './host.js';
+import type { InstanceReport, LogRecord, MachineHost } from './host.js';
 import { type Delivery, MachineInstance, type StepFailure } from './instance.js';
 import { decodeRecord } from './records.js';
 
@@ -108,6 +108,11 @@ class MachineActor extends MachineDriver {
 
   protected deadlineOf(_: MachineInstance, timer: string): Micros | undefined {
     return this.#deadlines.get(timer);
+  }
+
+  protected liveRecords(): Iterator<LogRecord> {
+    const { record } = this.#instance;
+    return (record === undefined ? [] : [[record]]).values();
   }
 
   protected deliver(delivery: Delivery): void {

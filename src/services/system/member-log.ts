@@ -76,6 +76,16 @@ export class MemberLog {
     for (const [member, { record }] of this.#live) yield [member, record];
   }
 
+  /** Yields the log record of each member. The caller must copy one before it takes the next. */
+  *withHeaders(
+    members: readonly { readonly name: Address }[],
+    records: readonly Uint8Array[],
+  ): Generator<readonly Uint8Array[]> {
+    for (const [at, { name }] of members.entries()) {
+      yield [this.#headerOf(name), records[at] as Uint8Array];
+    }
+  }
+
   /** Whether `compact` has work. */
   get needsCompaction(): boolean {
     if (this.#compaction !== undefined) return this.#compaction.end === undefined;
@@ -124,13 +134,18 @@ export class MemberLog {
     storage.forget(from);
   }
 
-  #append(storage: StoragePort, member: Address, record: Uint8Array | undefined): void {
+  /** The result is valid until the next call. */
+  #headerOf(member: Address): Uint8Array {
     const key = member.slice(this.#family.length + 1);
     const { written } = encoder.encodeInto(key, header.subarray(KEY_AT));
     header[0] = MEMBER_RECORD;
     header[1] = written >>> 8;
     header[2] = written;
-    const head = header.subarray(0, KEY_AT + written);
+    return header.subarray(0, KEY_AT + written);
+  }
+
+  #append(storage: StoragePort, member: Address, record: Uint8Array | undefined): void {
+    const head = this.#headerOf(member);
     storage.write(record === undefined ? head : [head, record], ++this.#token);
     this.#note(member, record, head.length + (record?.length ?? 0));
   }

@@ -109,6 +109,22 @@ export interface ListedMember {
   readonly cursor: string;
 }
 
+/**
+ * The result of `RunningSystem.backup`.
+ *
+ * @example
+ * const describe = ({ path, sizeBytes }: SystemBackup) => `${path} has ${sizeBytes} bytes`;
+ */
+export interface SystemBackup {
+  /** The absolute path of the directory. */
+  readonly path: string;
+  /** The time of the state in the backup, as ISO 8601. */
+  readonly createdAt: string;
+  readonly sizeBytes: number;
+  /** How long the actors have held back their messages and answers. */
+  readonly pausedMs: number;
+}
+
 export interface CloseOptions {
   /** The longest wait for the actors. Default 2,000. */
   readonly drainMs?: number;
@@ -227,6 +243,12 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
   remote<M extends AnyStateMachine = AnyStateMachine>(address: string, key?: string): RemoteRef<M>;
   /** Reports on each actor and family at once, even while an actor is blocked or down. */
   health(): SystemHealth<keyof S['actors'] & string, keyof FamiliesOf<S> & string>;
+  /**
+   * Writes the state of all persistent actors and members to a new directory, which `startSystem`
+   * opens as its `dataDir`. The backup is a state that a crash could have left, and has every step
+   * that was acknowledged before the call. `timeoutMs` limits each wait for an actor.
+   */
+  backup(destination: string | URL, options?: CallOptions): Promise<SystemBackup>;
   /** Ends an actor or a whole family at once, as a crash would. It stays down until `restart`. */
   kill(name: NameIn<S>, options?: Abortable): Promise<void>;
   /** Kills the actor or the family if it is running, and starts it again. */
@@ -240,7 +262,7 @@ export interface RunningSystem<S extends SystemDefinition = SystemDefinition>
 }
 
 /** The members of `RunningSystem` that `testSystem` lacks. */
-export type ThreadsOnly = 'actorSystem' | 'network' | 'servers' | 'remote';
+export type ThreadsOnly = 'actorSystem' | 'network' | 'servers' | 'remote' | 'backup';
 
 type ListSelection =
   | Record<'state', unknown>

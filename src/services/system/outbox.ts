@@ -5,6 +5,9 @@ type Release = () => void;
 export class Outbox {
   /** The effects that wait for the next write. Undefined while no step has changed a record. */
   unwritten: Release[] | undefined;
+  /** While a backup sets this, the effects wait as if the disk were slow. */
+  isHeld = false;
+  #syncedUpTo = 0;
   /** The effects of each write that is not on disk yet, oldest first. */
   readonly #unsynced: { readonly token: number; readonly releases: Release[] }[] = [];
 
@@ -30,7 +33,10 @@ export class Outbox {
     this.unwritten = undefined;
   }
 
-  synced(upTo: number): void {
+  /** Releases the effects of the writes up to this token. */
+  synced(upTo = this.#syncedUpTo): void {
+    this.#syncedUpTo = upTo;
+    if (this.isHeld) return;
     for (let first = this.#unsynced[0]; first && first.token <= upTo; first = this.#unsynced[0]) {
       for (const release of first.releases) release();
       this.#unsynced.shift();

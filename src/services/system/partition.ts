@@ -18,6 +18,7 @@ import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
 import {
   ACTOR_COUNTERS,
   type InstanceReport,
+  type LogRecord,
   type MemberFilter,
   type MemberQueries,
   type MemberStatus,
@@ -199,6 +200,12 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
 
   protected deadlineOf(member: MachineInstance, timer: string): Micros | undefined {
     return this.#timers.deadlineOf(member, timer);
+  }
+
+  protected liveRecords(): Iterator<LogRecord> {
+    const members = [...this.#members.values()];
+    const records = members.map(({ record }) => record as Uint8Array);
+    return this.#log.withHeaders(members, records);
   }
 
   protected deliver(delivery: Delivery): void {

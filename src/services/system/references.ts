@@ -39,7 +39,7 @@ import { withSender } from './peers.js';
 import type { Placement } from './placement.js';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
-const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
+export const CALL_OPTIONS = { timeoutMs: 0, signal: 0 };
 const EVENT_OPTIONS = { ...CALL_OPTIONS, strict: 0, create: 0 };
 const LIST_OPTIONS = { ...CALL_OPTIONS, state: 0, status: 0, limit: 0, cursor: 0 };
 const KINDS = { send: 'awaited', ask: 'event', remove: 'remove' } as const;
@@ -229,7 +229,11 @@ function checkedCall(
   return { timeoutMs, signal: signalOf(options), isStrict: strict, mayCreate: create };
 }
 
-function timeoutOf(method: string, options: CallOptions, defaultMs = DEFAULT_TIMEOUT_MS): number {
+export function timeoutOf(
+  method: string,
+  options: CallOptions,
+  defaultMs = DEFAULT_TIMEOUT_MS,
+): number {
   const { timeoutMs = defaultMs } = options;
   if (typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs;
   throw usage(`timeoutMs of ${method} must be a number of milliseconds, not ${timeoutMs}`);

@@ -7,6 +7,7 @@ import type { ThreadContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { isSameState } from '../../runtime/xstate/snapshots.js';
+import { BackupCapture } from './backup-capture.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -37,6 +38,7 @@ export class Reporter {
   actor: ActorQueries | undefined;
   readonly #counters: FeedCounters;
   readonly #backlog = sharedCounters();
+  readonly #capture = new BackupCapture();
   #port: MessagePort | undefined;
   /** The reports of the first step, which precedes the channel. */
   readonly #early: Report[] = [];
@@ -140,6 +142,9 @@ export class Reporter {
       this.queries.list((members) => this.post({ type: 'list', id, members }), filter);
     } else if (request.type === 'count') {
       this.queries.readCounts?.((counts) => this.post({ type: 'count', id: request.id, counts }));
+    } else if (request.type === 'backup') {
+      const batch = this.#capture.take(request.step, this.actor as ActorQueries);
+      this.post({ type: 'backup', id: request.id, batch });
     } else if (request.type === 'inspect') {
       this.actor?.inspect(request.name, (report) => this.#postInspection(request.id, report));
     } else if (request.type === 'retry') {

@@ -19,6 +19,7 @@ import {
 } from '../../runtime/support/timers.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
 import { memberOf } from './addresses.js';
+import type { BackupStep, RecordBatch } from './backup-capture.js';
 import {
   BACKLOG_MAX,
   type FeedCounters,
@@ -102,6 +103,10 @@ export class SnapshotReader {
     this.machine = machine;
     this.#host = host;
     this.#listeners = listeners;
+  }
+
+  get isDown(): boolean {
+    return this.#exit !== undefined;
   }
 
   /** Switches to the channel of a new incarnation. */
@@ -238,6 +243,24 @@ export class SnapshotReader {
       request: { type: 'count', id },
       answer: (report) => report.type === 'count' && resolve(report.counts),
     }));
+  }
+
+  /** Resolves with undefined if the step has no batch, or the actor is down. */
+  backup(
+    step: BackupStep,
+    name: Address,
+    options: Required<CallOptions>,
+  ): Promise<RecordBatch | undefined> {
+    return this.#query(`the backup's wait for '${name}'`, options, (id, resolve) => ({
+      request: { type: 'backup', id, step },
+      answer: (report) => report.type === 'backup' && resolve(report.batch),
+      answerOffline: () => resolve(undefined),
+    }));
+  }
+
+  /** Like `backup`, without a wait. No query has the id 0. */
+  endBackup(step: 'release' | 'end'): void {
+    this.#request({ type: 'backup', id: 0, step });
   }
 
   #query<T>(

@@ -19,6 +19,8 @@ import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { memberAddress, partitionsOf, threadNames } from './addresses.js';
 import { applicationOf, type HostedSystem, healthMonitorOf, reportExit } from './application.js';
+import { type BackupSource, Backups } from './backup.js';
+import { adoptBackup } from './backup-files.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import type { HealthMonitor } from './health.js';
@@ -61,6 +63,7 @@ const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
 interface OpenSystem extends HostedSystem {
   readonly definition: SystemDefinition;
   readonly system: ActorSystem;
+  readonly backups: Backups;
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
@@ -85,6 +88,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     if (event.type === 'exited' && reader) reportExit(reader, event);
   };
   const namesMax = Math.min(SLOTS_MAX, Math.max(NAMES_MAX_DEFAULT, placements.size + SPARE_NAMES));
+  if (typeof options.dataDir === 'string') adoptBackup(resolve(options.dataDir));
   const system = await ActorSystem.start({
     ...Object.fromEntries(Object.entries(options).filter(([name]) => name in SYSTEM_OPTIONS)),
     namesMax,
@@ -96,7 +100,8 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     const dataDir = options.dataDir === undefined ? undefined : resolve(options.dataDir);
     monitor = healthMonitorOf(system.network, placements);
     const names = threadNames(definition, system.addressOf(''));
-    const opened = { definition, system, names, placements, monitor, counters, dataDir };
+    const backups = new Backups({ system, dataDir, readers: persistentOf(definition, placements) });
+    const opened = { definition, system, names, placements, monitor, backups, counters, dataDir };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
     if (options.dataDir !== undefined) checkDataDir(opened, options.dataDir);
@@ -134,11 +139,19 @@ async function load(url: string): Promise<SystemDefinition> {
   }
 }
 
+/** The readers of the persistent actors and partitions. */
+function persistentOf(
+  { actors, families }: SystemDefinition,
+  placements: OpenSystem['placements'],
+): BackupSource['readers'] {
+  const specs = { ...actors, ...families };
+  const persistent = [...placements].filter(([, { input }]) => specs[input.name]?.persist);
+  return new Map(persistent.map(([name, { reader }]) => [name, reader]));
+}
+
 /** Throws if stored state is incomplete, and warns of state that the module does not load. */
 function checkDataDir({ definition, system, placements }: OpenSystem, dataDir: string): void {
-  const specs = { ...definition.actors, ...definition.families };
-  const persistent = [...placements].filter(([, { input }]) => specs[input.name]?.persist);
-  const used = persistent.map(([name]) => name);
+  const used = [...persistentOf(definition, placements).keys()];
   checkStoredState(dataDir, used);
   const names = unusedState(dataDir, used);
   if (names.length === 0) return;
@@ -183,6 +196,7 @@ function runningSystem(opened: OpenSystem): RunningSystem {
   for (const family of names.families) system.network.alias(family, partitionsOf(family));
   return {
     ...calls,
+    backup: (destination, options) => opened.backups.take(destination, options),
     actorSystem: system,
     network: system.network,
     get servers() {

@@ -9,7 +9,7 @@ import { decodeMemberRecord, MEMBER_RECORD } from './member-log.js';
  * Returns the last log record of each member, by its address in the family `owner`, or that of the
  * named actor `owner`. Throws `DATA_MISSING`, `DATA_CORRUPT` or `STORAGE`.
  */
-function liveRecordsIn(directory: string, owner: string): Map<Address, Uint8Array> {
+export function liveRecordsIn(directory: string, owner: string): Map<Address, Uint8Array> {
   const live = new Map<Address, Uint8Array>();
   try {
     const loss = lossOf(directory);

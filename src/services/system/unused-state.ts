@@ -10,8 +10,13 @@ import { isActorRecord } from './records.js';
 
 /** Returns the names of the actors and families. `used` has the router's persistent actors. */
 export function unusedState(dataDir: string, used: Iterable<Address>): string[] {
+  return [...new Set(unusedLogs(dataDir, used).values())].sort();
+}
+
+/** Returns the actor or the family of each such log, by its folder in `actors/`. */
+export function unusedLogs(dataDir: string, used: Iterable<Address>): Map<string, string> {
   const known = new Set([...used].map(directoryNameOf));
-  const names = readdirSync(join(dataDir, ACTORS)).flatMap((directory) => {
+  const logs = readdirSync(join(dataDir, ACTORS)).flatMap((directory) => {
     // A journal has a dot in its name, which an actor's directory would escape.
     if (known.has(directory) || directory.includes('.')) return [];
     try {
@@ -19,11 +24,11 @@ export function unusedState(dataDir: string, used: Iterable<Address>): string[] 
       const record = firstRecordIn(join(dataDir, ACTORS, directory));
       if (record === undefined) return [];
       const isMember = record[0] === MEMBER_RECORD && ownerOf(name) !== name;
-      return isMember || isActorRecord(record) ? [ownerOf(name)] : [];
+      return isMember || isActorRecord(record) ? [[directory, ownerOf(name)] as const] : [];
     } catch {
       // The entry is not a readable log. It must not keep the other actors from starting.
       return [];
     }
   });
-  return [...new Set(names)].sort();
+  return new Map(logs);
 }

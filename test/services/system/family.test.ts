@@ -2,6 +2,7 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
+import type { ActorQueries } from '../../../src/services/system/host.js';
 import { defineSystem, keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
 import { MemberTimers } from '../../../src/services/system/member-timers.js';
 import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
@@ -448,4 +449,18 @@ test('family: the time of an expiry survives restarts, and begins with the optio
     t.same(read(late, 'a').context.list, ['new']);
   }
   t.throws(() => defineSystem({ families: { a: { machine, expireAfterMs: -1 } } }), /0 or more/);
+});
+
+test('family: between a capture and its release, steps go on but nothing leaves', async (t) => {
+  let actor!: ActorQueries;
+  const host = familyOf([], {}, { serve: (it: ActorQueries) => (actor = it) });
+  host.receive(add('a', '1'), add('b', '1')).settle();
+  const records = actor.capture();
+  host.receive(add('a', '2'), remove('b'), call('c', { type: 'wait' })).settle();
+  t.same([host.sent.length, host.promises.size], [2, 0]);
+  actor.release();
+  t.same([host.settle().sent.length, host.promises.size], [5, 1]);
+  const copies = Array.from({ [Symbol.iterator]: () => records }, (parts) => Buffer.concat(parts));
+  const restored = familyOf(copies);
+  t.same([list(restored), read(restored, 'a').context.list], [['a active', 'b active'], ['1']]);
 });
