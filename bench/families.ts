@@ -1,8 +1,9 @@
 /**
  * Measures a persistent family at three sizes: its rate under random events, compared with durable
- * statecharts, and the memory and the restart of the largest size.
+ * statecharts, and the memory, the backup and the restart of the largest size.
  */
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { startDurable } from '../src/entry/durable.js';
 import { stream } from '../src/runtime/random/prng.js';
@@ -24,6 +25,8 @@ const ROUNDS = 5;
 const WARM_UP_ROUNDS = 2;
 /** A long timeout, so that a disk stall does not trigger an election during the measurement. */
 const ELECTION_MS = [2_000, 4_000] as const;
+/** The slowest answer without an operator's call is measured over this time. */
+const IDLE_MS = 500;
 const MODULE = new URL('./families-system.js', import.meta.url);
 const RESTART = fileURLToPath(new URL('./families-restart.js', import.meta.url));
 const SHIFTED_CLOCK = fileURLToPath(new URL('./peers/shifted-clock.cjs', import.meta.url));
@@ -60,7 +63,14 @@ async function startFamily(dataDir: string, count: number, context: RunContext) 
   const emptyBytes = await workerHeapBytes(context.signal);
   await createAll(count, (key) => send(key, { type: 'add' }));
   const close = (): Promise<void> => running.close();
-  return { system: FAMILY, count, send, emptyBytes, [Symbol.asyncDispose]: close } as const;
+  return {
+    system: FAMILY,
+    count,
+    send,
+    running,
+    emptyBytes,
+    [Symbol.asyncDispose]: close,
+  } as const;
 }
 
 async function startInstances(dataDir: string, count: number): Promise<Orders> {
@@ -121,12 +131,55 @@ async function compareWith(largest: Orders, sandbox: Sandbox, context: RunContex
   return await measureRates([smallest, middle, largest, durable], context);
 }
 
+/** Times an operator's calls under the usual load, with the slowest answer during each call. */
+async function measureOperations(
+  { running, count, send }: Awaited<ReturnType<typeof startFamily>>,
+  sandbox: Sandbox,
+  context: RunContext,
+): Promise<Row[]> {
+  const orders = running.families.order;
+  const random = stream(context.seed, 'keys');
+  const rows: Row[] = [];
+  const backup = async (): Promise<void> => {
+    const { pausedMs } = await running.backup(sandbox.directory());
+    rows.push(cellRow('backup', 'pause', 'ms', pausedMs));
+  };
+  for (const [name, call] of [
+    ['no call', () => sleep(IDLE_MS)],
+    ['count', () => orders.count()],
+    ['list, one page', () => orders.list({ state: 'open', limit: 100 })],
+    ['list, all members', () => orders.list({ state: 'open' })],
+    ['backup', backup],
+  ] as const) {
+    context.progress(name);
+    let isCalling = true;
+    let slowestMs = 0;
+    const load = drive(
+      CALLERS,
+      () => isCalling,
+      async () => {
+        const sentMs = performance.now();
+        await send(keyAt(random.below(count)), { type: 'add' });
+        slowestMs = Math.max(slowestMs, performance.now() - sentMs);
+      },
+    );
+    const startMs = performance.now();
+    await call();
+    const ms = performance.now() - startMs;
+    isCalling = false;
+    await load;
+    rows.push(cellRow(name, 'duration', 'ms', ms), cellRow(name, 'slowest send', 'ms', slowestMs));
+  }
+  return rows;
+}
+
 async function measureRunning(sandbox: Sandbox, dataDir: string, context: RunContext) {
   const count = context.option('members');
   await using largest = await startFamily(dataDir, count, context);
   const rates = await compareWith(largest, sandbox, context);
   const bytes = ((await workerHeapBytes(context.signal)) - largest.emptyBytes) / count;
-  return [...rates, cellRow(`${caseOf(count)} after the load`, 'memory each', 'bytes', bytes)];
+  const memory = cellRow(`${caseOf(count)} after the load`, 'memory each', 'bytes', bytes);
+  return [...rates, memory, ...(await measureOperations(largest, sandbox, context))];
 }
 
 /** The second restart comes after all deadlines, so each member takes a step and stores it. */
@@ -159,7 +212,7 @@ async function measureRestarts(sandbox: Sandbox, dataDir: string, context: RunCo
 
 export const familiesBenchmark: Benchmark = {
   name: 'families',
-  description: 'a persistent family of actors: rate by size, memory, and restart',
+  description: 'a persistent family of actors: rate by size, memory, backup, and restart',
   options: [
     { ...durationOption(28, 2), description: 'time for comparing the rates' },
     {

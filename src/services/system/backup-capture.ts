@@ -1,6 +1,6 @@
 /**
  * An actor's part of a backup (`backup.ts`). The actor captures its records, and holds back the
- * effects of its steps until all other actors have captured theirs. It keeps taking steps meanwhile.
+ * effects of its steps until all other actors have captured theirs. Its steps go on meanwhile.
  */
 import { PendingBatch } from '../../runtime/storage/log/pending-batches.js';
 import type { ActorQueries, LogRecord } from './host.js';
