@@ -22,6 +22,14 @@ import type { SimInvocation, SimValues } from './commands/sim.js';
 import { hanging } from './hanging.js';
 import type { Output } from './output.js';
 import { formatCount, plural } from './quantities.js';
+import {
+  DRAFT_ADVICE,
+  draftOf,
+  type Receiver,
+  receiversOf,
+  requestTexts,
+  unhandledRequestWarnings,
+} from './sim-requests.js';
 
 export const NOT_DETERMINISTIC =
   'The code is not deterministic: look for I/O, and for variables of modules or packages. ' +
@@ -29,7 +37,7 @@ export const NOT_DETERMINISTIC =
 
 export const NO_ACTIVITY = 'no actor got a message or changed its state';
 export const NOTHING_TESTED = `Nothing was tested, because ${NO_ACTIVITY}.`;
-export const IDLE_ADVICE = 'To test the system, add an actor that sends it requests.';
+export const IDLE_ADVICE = "To test the system, list the application's events in 'requests'.";
 
 const CHECKS = ['invariant', 'eventually', 'sometimes', 'linearizable'] as const;
 
@@ -41,6 +49,9 @@ export interface SystemSearch {
   readonly conditions: readonly string[];
   readonly checks: readonly string[];
   readonly vocabulary: Vocabulary;
+  readonly receivers: readonly Receiver[];
+  /** Whether the module has the field `requests`, even an empty one. */
+  readonly hasRequestsField: boolean;
   /** The fields to which an `assign` gives a copy of a non-empty object. */
   readonly copiedFields: readonly string[];
 }
@@ -55,7 +66,15 @@ export function searchOf(system: SystemDefinition): SystemSearch {
   const checks = CHECKS.filter((it) => (it === 'sometimes' ? conditions.length > 0 : system[it]));
   const copied = [...specsOf(system).values()].flatMap(({ machine }) => copiedFieldsOf(machine));
   const copiedFields = [...new Set(copied)];
-  return { allowed, conditions, checks, vocabulary: vocabularyOf(system), copiedFields };
+  return {
+    allowed,
+    conditions,
+    checks,
+    vocabulary: vocabularyOf(system),
+    receivers: receiversOf(system),
+    hasRequestsField: system.requests !== undefined,
+    copiedFields,
+  };
 }
 
 export function searchDefaults({ values, given }: SimInvocation): Partial<SimValues> {
@@ -79,6 +98,8 @@ export interface SearchSummary {
   readonly untaken: readonly string[];
   /** The types of the events that a machine handles, but that no run has sent or raised. */
   readonly unsent: readonly string[];
+  /** The source of a `requests` field that sends those events, if the module has no such field. */
+  readonly requestsDraft: string | undefined;
   /** Whether no actor has got a message or changed its state, so that nothing was tested. */
   readonly isIdle: boolean;
   readonly uncalledStubs: readonly string[];
@@ -102,10 +123,12 @@ export function summaryOf(
 ): SearchSummary {
   const cut = counters[`${FACTS.longRun}cut short`];
   const limit = `${formatCount(LONG_RUN.stepsMax)} steps (fewer if contexts are large)`;
+  const unsent = isPartial ? [] : unsentEvents(search.vocabulary, subjectsOf(counters, 'event'));
   return {
     unreached: missing(counters, 'state'),
     untaken: missing(counters, 'event'),
-    unsent: isPartial ? [] : unsentEvents(search.vocabulary, subjectsOf(counters, 'event')),
+    unsent,
+    requestsDraft: search.hasRequestsField ? undefined : draftOf(search.receivers, unsent),
     isIdle: !isPartial && !counters[ACTIVE_RUNS],
     uncalledStubs: missing(counters, 'stub'),
     cutShort: cut
@@ -119,7 +142,7 @@ export function summaryOf(
 
 /** A pass means little if nothing was checked, or if the runs never got to the hard part. */
 export function printPassedSearch(
-  { allowed, checks }: SystemSearch,
+  { allowed, checks, receivers }: SystemSearch,
   summary: SearchSummary,
   output: Output,
 ): void {
@@ -128,6 +151,7 @@ export function printPassedSearch(
     if (text !== '') output.print(hanging(`${heading}: `, text, output.columns));
   };
   print('Checks', checks, 'only that no actor throws');
+  print('Requests', requestTexts(receivers));
   const faults = allowed.map(
     ({ kind, actors }) => kind + (actors ? ` (${actors.join(', ')})` : ''),
   );
@@ -140,11 +164,15 @@ export function printPassedSearch(
 }
 
 /** Prints the events that no run has sent, after the last verdict. */
-export function printUntested({ unsent, isIdle }: SearchSummary, output: Output): void {
+export function printUntested(summary: SearchSummary, output: Output): void {
+  const { unsent, requestsDraft, isIdle } = summary;
   if (unsent.length > 0) {
     output.print(hanging('Events handled but never sent: ', unsent.join(', '), output.columns));
   }
-  if (isIdle) output.print(IDLE_ADVICE);
+  if (requestsDraft !== undefined) {
+    output.print(hanging('', DRAFT_ADVICE, output.columns));
+    output.print(requestsDraft.replace(/^/gm, '  '));
+  } else if (isIdle) output.print(IDLE_ADVICE);
 }
 
 function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefined {
@@ -161,7 +189,8 @@ function copyWarning(fields: readonly string[]): string {
   );
 }
 
-function warningsOf({ vocabulary, copiedFields }: SystemSearch, counters: Counters): string[] {
+function warningsOf(search: SystemSearch, counters: Counters): string[] {
+  const { vocabulary, receivers, copiedFields } = search;
   const unknown = (fact: Fact, noun: string, known: readonly string[]): string[] =>
     subjectsOf(counters, fact).map((name) => {
       const nearest = nearestName(name, known);
@@ -170,6 +199,7 @@ function warningsOf({ vocabulary, copiedFields }: SystemSearch, counters: Counte
     });
   return [
     ...(copiedFields.length > 0 ? [copyWarning(copiedFields)] : []),
+    ...unhandledRequestWarnings(receivers),
     ...unknown('unknownState', 'state', vocabulary.states),
     ...unknown('unknownTag', 'tag', vocabulary.tags),
     ...unknown('unknownEvent', 'event', vocabulary.events),

@@ -100,16 +100,17 @@ function startSearch(
   { system, requests }: { system: SystemDefinition; requests: readonly ListedRequest[] },
   tools: RunTools,
 ): Goal {
+  const seed = Number(sim.kernel.seed);
+  const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
+  const phase = { steps: FAULT_STEPS, isLong: hasLongFaults };
   const run = new SystemRun(sim, system, tools);
-  const workload = requests.length > 0 ? new Workload(run, requests, FAULT_STEPS) : undefined;
+  const workload = requests.length > 0 ? new Workload(run, requests, phase) : undefined;
   const faultSteps = workload?.faultSteps ?? random.pick(FAULT_STEPS);
   const recovery = new Recovery();
   recovery.noteExpiries(system);
   const faults = new AimedFaults(sim, system, random, recovery);
   const simulated = new SimulatedSystem(run, faults, workload?.onStep.bind(workload));
   const { checks, linearizability } = simulated;
-  const seed = Number(sim.kernel.seed);
-  const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
   const isLongRun = LONG_RUN.seeds.includes(seed % SEARCH_SEEDS);
   const hasFaults = (): boolean => {
     if (recovery.steps < faultSteps) return true;

@@ -1,5 +1,5 @@
 /** Notices when a check asks for a state, a tag or an event that no machine of the system has. */
-import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine, StateValue } from 'xstate';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
@@ -20,8 +20,18 @@ export function vocabularyOf(system: SystemDefinition): Vocabulary {
   return {
     states: nodes.filter(({ parent }) => parent !== undefined).map(({ path }) => path.join('.')),
     tags: nodes.flatMap(({ tags }) => tags),
-    events: nodes.flatMap(({ transitions }) => [...transitions.keys()]),
+    events: [...machines].flatMap(eventsOf),
   };
+}
+
+/** The keys of all transitions of a machine. */
+export function eventsOf(machine: AnyStateMachine): string[] {
+  return [...nodesOf(machine).values()].flatMap(({ transitions }) => [...transitions.keys()]);
+}
+
+/** Whether the key of a transition names events that the user's code sends. */
+export function isUsersEvent(key: string): boolean {
+  return !key.startsWith('xstate.') && key !== RESTORED && key !== '*';
 }
 
 type Methods = Pick<AnyMachineSnapshot, 'matches' | 'hasTag' | 'can'>;
@@ -61,10 +71,8 @@ export function takes(key: string, type: string): boolean {
 
 /** Returns the types of the user's events that a machine handles, but that are not among `sent`. */
 export function unsentEvents({ events }: Vocabulary, sent: readonly string[]): string[] {
-  const isUsers = (key: string): boolean => {
-    return !key.startsWith('xstate.') && key !== RESTORED && key !== '*';
-  };
-  return [...new Set(events)].filter((key) => isUsers(key) && !sent.some((it) => takes(key, it)));
+  const keys = [...new Set(events)].filter(isUsersEvent);
+  return keys.filter((key) => !sent.some((it) => takes(key, it)));
 }
 
 /** Returns the known name with the smallest edit distance. A state's parents may be left out. */

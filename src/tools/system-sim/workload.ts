@@ -49,6 +49,13 @@ interface Candidate extends ListedRequest {
   left: number;
 }
 
+interface FaultPhase {
+  /** Its possible lengths. */
+  readonly steps: readonly number[];
+  /** Whether it goes on until the last slot. Only then can a long gap outlast many heartbeats. */
+  readonly isLong: boolean;
+}
+
 /** The latest step of an actor or a member. */
 interface Latest {
   readonly snapshot: AnyMachineSnapshot;
@@ -79,17 +86,16 @@ export class Workload {
   #next: ScheduledEvent | undefined;
   #isStopped = false;
 
-  /** `faultSteps` are the possible lengths of the fault phase. */
-  constructor(run: SystemRun, requests: readonly ListedRequest[], faultSteps: readonly number[]) {
+  constructor(run: SystemRun, requests: readonly ListedRequest[], phase: FaultPhase) {
     const { sim } = run;
     const random = stream(sim.kernel.seed, 'requests');
     this.#run = run;
     this.#sim = sim;
     this.#random = random;
-    this.faultSteps = random.pick(faultSteps);
+    this.faultSteps = random.pick(phase.steps);
     this.#slotsMax = random.uniform(1, random.uniform(1, SLOTS_PER_STEP * this.faultSteps));
     this.#shortGapMicros = random.pick(SHORT_GAPS_MICROS);
-    this.#longGapPercent = random.pick(LONG_GAP_PERCENTS);
+    this.#longGapPercent = random.pick(LONG_GAP_PERCENTS.slice(phase.isLong ? -1 : 0));
     this.#waitsForRestarts = random.bernoulli(1, 2);
     this.#candidates = requests.map((request, at) => {
       const percent = random.pick(REQUEST_PERCENTS);

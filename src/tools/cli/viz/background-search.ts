@@ -14,6 +14,7 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../../viz/model/build-status.js';
 import type { Output } from '../output.js';
+import { DRAFT_ADVICE } from '../sim-requests.js';
 import { IDLE_ADVICE, NOTHING_TESTED, type SearchSummary } from '../sim-system.js';
 
 const MAIN = fileURLToPath(new URL('../../../cli/main.js', import.meta.url));
@@ -104,11 +105,12 @@ function resultOf(report: SimReport): SystemSearch {
   if (problem !== undefined) return { type: 'stopped', text: `The search has stopped: ${problem}` };
   const list = (heading: string, items: readonly string[] = []): string =>
     items.length === 0 ? '' : `${heading}: ${items.join('; ')}`.replace(/(?<!\?)$/, '.');
+  const draft = report.requestsDraft?.replace(/\n */g, ' ');
   const sentences = [
     list('The search has failed', unmet),
     report.isIdle ? NOTHING_TESTED : `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
     list('Events handled but never sent', report.unsent),
-    report.isIdle && IDLE_ADVICE,
+    draft ? `${DRAFT_ADVICE} ${draft}` : report.isIdle && IDLE_ADVICE,
     list('Warning', warnings),
     list('Never reached', report.unreached),
     list('Events never taken', report.untaken),

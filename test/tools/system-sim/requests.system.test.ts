@@ -1,0 +1,113 @@
+// biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+/** The stories of failures that need requests, and the command's output about `requests`. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Test, test } from 'tap';
+import { keyOf, peer, sender } from '../../../src/services/system/index.js';
+import { ROOT } from '../../docs/documents.js';
+import { examplesOf } from '../../docs/examples.js';
+import { conclaveHere } from '../cli/in-process.js';
+import { projectWith } from '../cli/user-project.js';
+import { MISTAKES } from './mistakes.js';
+import { actorOf, count, explained, NONE, search, x } from './runs.js';
+
+const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
+const GUIDE = read('docs/guides/actor-applications.md');
+const SHOP = `${examplesOf(GUIDE).files.get('shop.js')}`;
+
+function fileWith(t: Test, source: string): string {
+  return join(projectWith(t, { 'a.ts': source }), 'a.ts');
+}
+
+test('requests: the seeds get through a long dialog that any step can cancel', async (t) => {
+  const steps = Array.from({ length: 15 }, (_, at) => `s${at}`);
+  const states = steps.map((it, at) => [it, { on: { [it]: `s${at + 1}`, cancel: 'end' } }]);
+  const all = { ...Object.fromEntries(states), s15: {}, end: { type: 'final' } };
+  const actors = { a: actorOf({ initial: 's0', states: all }) };
+  const requests = { a: [...steps, 'cancel'] };
+  t.same(search({ actors, requests }, { seeds: 150 }).unreached, []);
+});
+
+test('requests: one whose step throws fails the search', async (t) => {
+  const actors = {
+    a: actorOf({ on: { add: { actions: ({ event }: any) => event.name.trim() } } }),
+  };
+  const [found] = explained({ actors, requests: { a: [{ type: 'add', name: '' }, 'add'] } });
+  t.match(found?.text, /a gets add from application#1: throws.*Violation of "no exception"/);
+});
+
+test('requests: a story has only the requests that matter, and their replies', async (t) => {
+  const reply = x.sendTo(sender, ({ self }: any) => ({ type: 'receipt', id: keyOf(self) }));
+  const pay = { actions: [reply, x.sendTo(peer('bank'), { type: 'take' }), count('paid')] };
+  const order = { context: { paid: 0, views: 0 }, on: { pay, view: { actions: count('views') } } };
+  const bank = { context: { taken: 0 }, on: { take: { actions: count('taken') } } };
+  const config = {
+    actors: { bank: actorOf(bank) },
+    families: { order: actorOf(order) },
+    requests: { order: { keys: ['A', 'B'], events: ['view', 'pay'] } },
+    faults: { ...NONE, duplicate: true },
+    invariant: ({ bank }: any, { families }: any) =>
+      bank.context.taken <= [...families.order.values()].reduce((n, it) => n + it.context.paid, 0),
+  };
+  const found = explained(config, 4);
+  t.equal(found.length, 4);
+  for (const { shrunk, text } of found) {
+    t.match(shrunk?.to, { faults: 1, operations: 1 });
+    t.match(text, /gets pay from application#1: .*replies receipt\(id \w\) to application#1/);
+    t.match(text, /^.* ms app\w* bank .* \d+ \+-+>\*/, 'the application has a column');
+  }
+  t.same(search({ ...config, invariant: undefined }, { seeds: 5 }).untaken, [], 'a reply is taken');
+});
+
+test('requests: a crash after a reply is not reported as the loss of that reply', async (t) => {
+  const on = { add: { actions: [count('n'), x.sendTo(sender, { type: 'added' })] } };
+  const found = explained(
+    {
+      actors: { a: actorOf({ context: { n: 0 }, on }) },
+      requests: { a: ['add'] },
+      faults: { ...NONE, crash: true },
+      invariant: ({ a }: any, { memory }: any) => {
+        memory.highest = Math.max(memory.highest ?? 0, a.context.n);
+        return a.context.n > 0 || memory.highest < 2;
+      },
+    },
+    2,
+  );
+  t.equal(found.length, 2);
+  for (const { text } of found) t.notMatch(text, /could send added to application#1/);
+});
+
+
+for (const [name, { edit }] of Object.entries(MISTAKES['examples/checkout.ts'] ?? {})) {
+  test(`checkout: the story has at most 25 steps, and replays, if ${name}`, async (t) => {
+    const file = fileWith(t, read('examples/checkout.ts').replace(...edit));
+    const found = await conclaveHere(['sim', file, '--no-exhaustive']);
+    t.match(found, { code: 1, stdout: /^Shrunk from .* to \d faults? and \d requests? /m });
+    t.ok(Number(/\(\d+ of (\d+) steps\)/.exec(found.stdout)?.[1]) <= 25);
+    const [, story, words = ''] = /^( +ms .*)^Replay: .*? (--seed .*?)$/ms.exec(found.stdout) ?? [];
+    t.match(await conclaveHere(['sim', file, ...words.split(' ')]), { code: 1, stdout: story });
+  });
+}
+
+test("sim: the guide's shop passes, and names its requests", async (t) => {
+  const passed = await conclaveHere(['sim', fileWith(t, SHOP), '--seeds', '1..50']);
+  t.match(passed, { code: 0, stdout: /^Requests: order \(add, pay\)\n.*never reached: none/ms });
+});
+
+test("sim: a duplicated take breaks the guide's invariant, and the guide's fix works", async (t) => {
+  const { files } = examplesOf(GUIDE);
+  const checked = SHOP.replace(/\}\);\n$/, `${files.get('shop-invariant.js')}});`);
+  const story = `${/```text story=shop.js\n(.*?)```/s.exec(GUIDE)?.[1]}`;
+  t.match(await conclaveHere(['sim', fileWith(t, checked)]), { code: 1, stdout: story });
+  const fixed = checked
+    .replace(/^const stock.*?^\}\);/ms, `${files.get('shop-stock.js')}`)
+    .replace('sender }', 'sender, senderOf }');
+  t.match(await conclaveHere(['sim', fileWith(t, fixed), '--seeds', '1..100']), { code: 0 });
+});
+
+test('sim: a module without requests gets a draft', async (t) => {
+  const file = fileWith(t, SHOP.replace(/^ {2}requests: .*?^ {2}\},\n/ms, ''));
+  const { stdout } = await conclaveHere(['sim', file, '--seed', '1']);
+  t.match(stdout, /Nothing was tested.*Remove the events.*add the fields/s);
+  t.match(stdout, "stock: ['take'],\n    order: { keys: ['A', 'B'], events: ['add', 'pay'] },");
+});
