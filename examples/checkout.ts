@@ -130,13 +130,6 @@ export default defineSystem({
   eventually: ({ stock }, { memory: { charged } }) =>
     sum(Object.values(stock.context.holds)) === sum(Object.values(charged)) || 'a hold is unpaid',
   sometimes: {
-    'both orders are paid': (
-      _,
-      {
-        memory: {
-          charged: { A, B },
-        },
-      },
-    ) => A === 1 && B === 1,
+    'both orders are paid': (_, { memory }) => Object.keys(memory.charged).length === 2,
   },
 });

@@ -181,7 +181,9 @@ class SimRun {
     const durationMicros = Math.round(values.durationSeconds * 1_000_000);
     this.task = { scenario, nodes, durationMicros, bug, keep, variant };
     const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
-    this.#spelling = { isModule: operands.length > 0, isSystem: search !== undefined, bugFlag };
+    const hasRequests = search?.hasRequestsField === true;
+    const isSystem = search !== undefined;
+    this.#spelling = { isModule: operands.length > 0, isSystem, hasRequests, bugFlag };
     const named = values.scenario === 'swarm' ? undefined : findScenario(values.scenario);
     this.retirement = retirementNotice(named, undefined);
     this.#range = range;

@@ -11,11 +11,15 @@ import type { Output } from './output.js';
 import { formatDuration, plural } from './quantities.js';
 import type { Explanation, SeedTask } from './sim-worker.js';
 
+const WAITING_ADVICE =
+  "Requests stop when the faults stop, so 'eventually' must accept an actor that waits for one.";
+
 /** How the user named the scenario and the bug. */
 export interface Spelling {
   readonly isModule: boolean;
   /** A system chooses its own nodes and duration, and its operations are requests. */
   readonly isSystem?: boolean;
+  readonly hasRequests?: boolean;
   readonly bugFlag: string;
 }
 
@@ -66,7 +70,11 @@ export function printStory(explanation: Explanation, spelling: Spelling, output:
     output.print(fitted(summary, 0, storyWidth(output)).join('\n'));
   }
   const report = storyReport(explanation, spelling, output);
-  output.print(`\n${story.lines.join('\n')}\n\nReplay: ${output.pasteable(report.replay)}`);
+  output.print(`\n${story.lines.join('\n')}\n`);
+  if (spelling.hasRequests && story.violation.invariant === 'eventually') {
+    output.print(fitted(WAITING_ADVICE, 0, storyWidth(output)).join('\n'));
+  }
+  output.print(`Replay: ${output.pasteable(report.replay)}`);
   output.print(`Visualizer: ${report.link}`);
   return report;
 }

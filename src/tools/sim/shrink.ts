@@ -235,10 +235,9 @@ class Shrinker {
       const best = this.#best;
       const operations = best.choices.filter(isWorkload);
       if (operations.length <= 1) return;
-      const removed = random.pick(operations);
-      const percent = random.pick([100, 100, 75, 50]);
+      // Adjacent operations often cancel each other, and can only be removed together.
       const isKept = only(
-        operations.filter((it) => it !== removed && random.bernoulli(percent, 100)),
+        operations.toSpliced(random.below(operations.length), random.pick([1, 1, 2, 2, 4])),
       );
       const sources = new Set(best.choices.map(({ source }) => source));
       const filter: ChoiceFilter = (choice) =>

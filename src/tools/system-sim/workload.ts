@@ -60,6 +60,8 @@ interface FaultPhase {
 interface Latest {
   readonly snapshot: AnyMachineSnapshot;
   readonly incarnation: number;
+  /** The time at which `expireAfterMs` removes the member. */
+  readonly expiresAt: Micros;
 }
 
 /** Whether `--keep` may name this source. */
@@ -80,7 +82,7 @@ export class Workload {
   /** Whether the slots wait while a receiver is down, so that requests also follow its restart. */
   readonly #waitsForRestarts: boolean;
   readonly #latest = new Map<Address, Latest>();
-  /** When each type of timer of each actor or member is due. It may have been cancelled. */
+  /** When each type of timer of each actor or member is due, or its expiry. It may be cancelled. */
   readonly #deadlines = new Map<string, Micros>();
   #slot = 0;
   #next: ScheduledEvent | undefined;
@@ -110,10 +112,16 @@ export class Workload {
   }
 
   /** Must see each step of each actor and member. */
-  onStep(instance: Address, { after, effects }: Observation): void {
+  onStep(instance: Address, { before, after, effects }: Observation): void {
+    // A final member's step only reports that it has ignored an event.
+    if ((before as AnyMachineSnapshot | undefined)?.status === 'done') return;
     const sim = this.#sim;
-    const { incarnation } = sim.actor(actorOf(instance));
-    this.#latest.set(instance, { snapshot: after as AnyMachineSnapshot, incarnation });
+    const snapshot = after as AnyMachineSnapshot;
+    const { name, incarnation } = sim.actor(actorOf(instance));
+    const { expireAfterMs = Infinity } = this.#run.system.families?.[name] ?? {};
+    const expiresAt = snapshot.status === 'done' ? sim.now + 1000 * expireAfterMs : Infinity;
+    this.#latest.set(instance, { snapshot, incarnation, expiresAt });
+    if (expiresAt < HORIZON_MICROS) this.#deadlines.set(instance, expiresAt);
     for (const effect of effects as readonly Effect[]) {
       if (effect.type !== 'setTimer' || effect.micros > HORIZON_MICROS) continue;
       this.#deadlines.set(`${instance} ${effect.timer.event.type}`, sim.now + effect.micros);
@@ -184,9 +192,9 @@ export class Workload {
 
   /** Guards do not count. A member that may be absent counts as handling each event. */
   #isHandled({ name, address, event }: ListedRequest): boolean {
-    const { snapshot, incarnation } = this.#latest.get(address) ?? {};
+    const { snapshot, incarnation, expiresAt = 0 } = this.#latest.get(address) ?? {};
     if (snapshot === undefined || incarnation !== this.#sim.actor(name).incarnation) return true;
-    if (snapshot.status !== 'active') return false;
+    if (snapshot.status !== 'active') return this.#sim.now >= expiresAt;
     return handledTypesOf(snapshot).some((key) => takes(key, event.type));
   }
 }

@@ -77,7 +77,6 @@ test('requests: a crash after a reply is not reported as the loss of that reply'
   for (const { text } of found) t.notMatch(text, /could send added to application#1/);
 });
 
-
 for (const [name, { edit }] of Object.entries(MISTAKES['examples/checkout.ts'] ?? {})) {
   test(`checkout: the story has at most 25 steps, and replays, if ${name}`, async (t) => {
     const file = fileWith(t, read('examples/checkout.ts').replace(...edit));
@@ -94,14 +93,15 @@ test("sim: the guide's shop passes, and names its requests", async (t) => {
   t.match(passed, { code: 0, stdout: /^Requests: order \(add, pay\)\n.*never reached: none/ms });
 });
 
-test("sim: a duplicated take breaks the guide's invariant, and the guide's fix works", async (t) => {
+test("sim: a duplicated take breaks the guide's invariant, and nothing else does", async (t) => {
   const { files } = examplesOf(GUIDE);
   const checked = SHOP.replace(/\}\);\n$/, `${files.get('shop-invariant.js')}});`);
   const story = `${/```text story=shop.js\n(.*?)```/s.exec(GUIDE)?.[1]}`;
-  t.match(await conclaveHere(['sim', fileWith(t, checked)]), { code: 1, stdout: story });
-  const fixed = checked
-    .replace(/^const stock.*?^\}\);/ms, `${files.get('shop-stock.js')}`)
-    .replace('sender }', 'sender, senderOf }');
+  t.match(await conclaveHere(['sim', fileWith(t, checked), '--no-exhaustive']), {
+    code: 1,
+    stdout: story,
+  });
+  const fixed = checked.replace('  requests:', 'faults: { duplicate: false }, requests:');
   t.match(await conclaveHere(['sim', fileWith(t, fixed), '--seeds', '1..100']), { code: 0 });
 });
 
@@ -110,4 +110,13 @@ test('sim: a module without requests gets a draft', async (t) => {
   const { stdout } = await conclaveHere(['sim', file, '--seed', '1']);
   t.match(stdout, /Nothing was tested.*Remove the events.*add the fields/s);
   t.match(stdout, "stock: ['take'],\n    order: { keys: ['A', 'B'], events: ['add', 'pay'] },");
+});
+
+test("sim: if 'eventually' waits for a request, the output says why that fails", async (t) => {
+  const source = SHOP.replace(
+    '  requests:',
+    'eventually: (_, it) => it.families.order.size > 0, $&',
+  );
+  const { stdout } = await conclaveHere(['sim', fileWith(t, source), '--no-exhaustive']);
+  t.match(stdout, /^Violation of "eventually".*^Requests stop when the faults stop/ms);
 });

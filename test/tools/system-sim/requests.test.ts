@@ -95,6 +95,20 @@ test('requests: they come milliseconds apart, at a deadline, and after the longe
   t.notMatch(unmet.join(), /'late'/, 'heartbeats do not use up every hundredth seed');
 });
 
+test('requests: one creates a member again after its expiry', async (t) => {
+  const states = { open: { on: { pay: 'paid' } }, paid: { type: 'final' } };
+  const config = {
+    families: { a: actorOf({ initial: 'open', states }, { expireAfterMs: 86_400_000 }) },
+    requests: { a: { keys: ['A'], events: ['pay'] } },
+    invariant: (_: any, { families, memory }: any) => {
+      memory.isGone ||= memory.wasSeen && families.a.size === 0;
+      memory.wasSeen ||= families.a.size > 0;
+      return !(memory.isGone && families.a.size > 0) || 'back';
+    },
+  };
+  t.same(search(config, { seeds: 20 }).failures, ['invariant: back']);
+});
+
 test('requests: a deadline by Date.now() passes without any timer', async (t) => {
   const on = {
     issue: { actions: x.assign({ at: () => Date.now() }) },

@@ -28,8 +28,12 @@ export function search(config: any, { first = 1, seeds = 1 } = {}) {
   return { failures: [...failures], ...summary };
 }
 
-export const count = (field: string) => x.assign({ [field]: ({ context }: any) => context[field] + 1 });
-export const actorOf = (config: object, more = {}) => ({ machine: x.createMachine(config), ...more });
+export const count = (field: string) =>
+  x.assign({ [field]: ({ context }: any) => context[field] + 1 });
+export const actorOf = (config: object, more = {}) => ({
+  machine: x.createMachine(config),
+  ...more,
+});
 
 /** Returns the explanations of the first failing seeds, and checks that each one replays. */
 export function explained(config: any, wanted = 1) {

@@ -74,6 +74,15 @@ async function checkLinearizable(t: Test, page: Page, save: Save): Promise<void>
   t.notOk(await page.isVisible('#stand-ins'));
 }
 
+/** The browser must send the same requests as the search, and its stubs must choose alike. */
+async function checkRequests(page: Page, save: Save): Promise<void> {
+  const example = readFileSync(join(ROOT, 'examples/checkout.ts'), 'utf8');
+  save(example.replace('idempotencyKey: keyOf(self)', 'idempotencyKey: crypto.randomUUID()'));
+  await shows(page, '#search', 'was charged twice');
+  await click(page, 'Show the failure');
+  await shows(page, '#broken', 'was charged twice');
+}
+
 /** The browser must create the same id as the search. A system that only waits is not green. */
 async function checkIdsAndIdleness(t: Test, page: Page, save: Save): Promise<void> {
   const source = (invariant: string): string => `import { randomUUID } from 'node:crypto';
@@ -129,6 +138,7 @@ scaledTest(
     await click(page, 'Read its story');
     await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
     await checkLinearizable(t, page, save);
+    await checkRequests(page, save);
     await checkIdsAndIdleness(t, page, save);
     if (HAS_REPEATS) await checkStandIn(page, save);
     await stop();
