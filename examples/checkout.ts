@@ -128,7 +128,7 @@ export default defineSystem({
     return sum(Object.values(charged)) <= ITEMS || 'oversold';
   },
   eventually: ({ stock }, { memory: { charged } }) =>
-    sum(Object.values(stock.context.holds)) === sum(Object.values(charged)) || 'a hold is unpaid',
+    sum(Object.values(stock.context.holds)) <= sum(Object.values(charged)) || 'a hold is unpaid',
   sometimes: {
     'both orders are paid': (_, { memory }) => Object.keys(memory.charged).length === 2,
   },

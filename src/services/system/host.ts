@@ -6,6 +6,7 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { MemberTimers } from './member-timers.js';
 import type { ActorState, Invoke } from './records.js';
 import type { Step, StepperHost } from './stepper.js';
 
@@ -146,8 +147,10 @@ export interface MemberQueries {
 
 /** The host of one partition of a family. */
 export interface PartitionHost extends MachineHost {
-  /** Called at the start, with the number of stored members. */
-  open(count: number, queries: MemberQueries): void;
+  /** Called at the start, with the number and the addresses of the stored members. */
+  open(count: number, queries: MemberQueries, stored: Iterable<Address>): void;
+  /** Replaces the partition's own timers, in the replay of a path. */
+  readonly memberTimers?: MemberTimers<{ readonly name: Address }>;
   /** Counts a new member. Returns false instead if the family already has `membersMax`. */
   addMember(membersMax: number): boolean;
   removeMember(): void;

@@ -5,9 +5,12 @@
 import { BinaryHeap } from '../../../actors/binary-heap.js';
 import type { Micros } from '../../../actors/ports.js';
 
-interface MemberTimer<Member> {
+export interface DueTimer<Member> {
   readonly member: Member;
   readonly name: string;
+}
+
+interface MemberTimer<Member> extends DueTimer<Member> {
   readonly deadline: Micros;
   /** Breaks ties between equal deadlines: the timer that was set first fires first. */
   readonly sequence: number;
@@ -55,7 +58,7 @@ export class MemberTimers<Member> {
   }
 
   /** Removes and returns the most overdue timer at `now`, if any is due. */
-  takeDue(now: Micros): MemberTimer<Member> | undefined {
+  takeDue(now: Micros): DueTimer<Member> | undefined {
     if ((this.next() ?? Infinity) > now) return undefined;
     const timer = this.#heap.pop() as MemberTimer<Member>;
     this.cancel(timer.member, timer.name);

@@ -64,7 +64,8 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   declare readonly spec: SystemFamily;
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
   readonly #members = new Map<Address, MachineInstance>();
-  readonly #timers = new MemberTimers<MachineInstance>();
+  readonly #timers = (this.host.memberTimers ??
+    new MemberTimers()) as MemberTimers<MachineInstance>;
   readonly #pacer = new Pacer(this);
   /** The members in the stage `stored`, in the order of their start. */
   readonly #stored = new Set<MachineInstance>();
@@ -94,7 +95,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       this.#restore(name, record, states.get(name) as LoadedState | Misfit);
     }
     if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
-    this.host.open(this.#members.size, this);
+    this.host.open(this.#members.size, this, this.#members.keys());
     const [snapshot] = initialTransition(
       createMachine({ id: this.context.name, tags: FAMILY_TAG }),
     );

@@ -30,6 +30,8 @@ const SAMPLED_AT_LOAD: Record<LoadInput, string> = {
   time: 'one time of the clock',
 };
 
+const USER_LIMIT = "no move is made from a state that fails 'within'";
+
 const LONG_JUMP = `${JUMP_MICROS.long / DAY_MICROS} days`;
 
 /** The field `exhaustive` of `--json`. */
@@ -45,6 +47,8 @@ export interface Verdict {
   readonly limits: readonly string[];
   /** Whether no actor has got a message or changed its state, so that nothing was tested. */
   readonly isIdle: boolean;
+  /** Whether the search has sent the events of `requests`. */
+  readonly hasRequests: boolean;
   /** Whether time has made a long jump. `eventually` is not tried after one. */
   readonly hasLongJump: boolean;
   /** From which of the states `eventually` was tried. */
@@ -60,12 +64,16 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
   const { end, bound, model, unconfirmed, growing, triedRecovery, isIdle, hasLongJump } = result;
   const sampled = sampledOf(result);
   const limit = `at most ${EQUAL_ORPHANS_MAX} equal abandoned invokes wait to run their stubs`;
-  const limits = result.hasLimitedOrphans ? [limit] : [];
+  const limits = [
+    ...(result.hasWithin ? [USER_LIMIT] : []),
+    ...(result.hasLimitedOrphans ? [limit] : []),
+  ];
   const known = {
     states: result.visited,
     sampled,
     limits,
     isIdle,
+    hasRequests: result.hasRequests,
     hasLongJump,
     eventually: triedRecovery && hasLongJump ? 'some' : triedRecovery,
     unconfirmed,
@@ -82,7 +90,7 @@ export function verdictOf(result: Exploration, search: SystemSearch): Verdict {
     return { verdict: sampled.length + limits.length === 0 ? 'complete' : 'finished', ...known };
   }
   if (bound === undefined) return { verdict: 'inconclusive', ...known, reason };
-  const counted = ['timeout'];
+  const counted = result.hasRequests ? ['request', 'timeout'] : ['timeout'];
   if (search.allowed.some(({ kind }) => kind === 'crash' || kind === 'permanentCrash')) {
     counted.push('crash');
   }
@@ -128,7 +136,10 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
   const faults = search.allowed.map(({ kind, actors }) => {
     return FAULT_NOUNS[kind] + (actors === undefined ? '' : ` (${actors.join(', ')})`);
   });
-  const claim = `${claimOf(search)} under any ${listed([...faults, 'timeouts'], 'and')}`;
+  const requests = verdict.hasRequests ? ['listed requests'] : [];
+  const causes = listed([...requests, ...faults, 'timeouts'], 'and');
+  const claim = `${claimOf(search)} under any ${causes}`;
+  const hasUserLimit = verdict.limits.includes(USER_LIMIT);
   if (hasTestedNothing(verdict)) {
     return `Exhaustive: nothing was tested in ${states}, because ${NO_ACTIVITY}.`;
   }
@@ -137,13 +148,16 @@ function headlineOf(verdict: Verdict, search: SystemSearch): string {
       return `Exhaustive: complete, ${states}. ${claim}.`;
     case 'finished': {
       const how = verdict.sampled.length > 0 ? ['with sampling'] : [];
-      if (verdict.limits.length > 0) how.push('within a limit');
-      return `Exhaustive: finished ${how.join(' and ')}, ${states}. ${claim}.`;
+      if (verdict.limits.length > 0)
+        how.push(hasUserLimit ? 'within your limit' : 'within a limit');
+      const scope = hasUserLimit ? ', up to that limit' : '';
+      return `Exhaustive: finished ${how.join(' and ')}, ${states}. ${claim}${scope}.`;
     }
     case 'bounded': {
       const nouns = counted.map((it) => (bound > 1 ? (FAULT_NOUNS[it] ?? `${it}s`) : it));
       const limit = bound === 0 ? 'without a' : `with up to ${formatCount(bound)}`;
-      const runs = `every run ${limit} ${listed(nouns, 'or')}`;
+      const scope = hasUserLimit ? 'every run within your limit' : 'every run';
+      const runs = `${scope} ${limit} ${listed(nouns, 'or')}`;
       return `Exhaustive: ${runs}, ${states}. ${claimOf(search)} in these runs.`;
     }
     case 'inconclusive':

@@ -3,14 +3,15 @@
  * cuts therefore apply to the whole family, as `kill` and `network` do on threads.
  */
 import type { Address, Envelope } from '../../../actors/ports.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import {
   hashOf,
   replyAddress,
   type SystemNames,
   threadNames,
 } from '../../services/system/addresses.js';
-import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
-import { type Route, routeOf } from '../../services/system/messages.js';
+import type { SystemActor, SystemDefinition, SystemFamily } from '../../services/system/define.js';
+import { RESTORED, type Route, routeOf } from '../../services/system/messages.js';
 import type { LaneOf } from '../sim/wire.js';
 
 /** The messages of a link to or from a family are spread over this many lanes. */
@@ -43,3 +44,9 @@ export const laneOf: LaneOf = (_from, _to, _kind, payload) => {
   const route = routeOf(payload);
   return route === undefined ? 0 : hashOf(`${route.from}\n${route.to}`) % LANES;
 };
+
+/** Whether the restart event or an overdue timer may change or remove the stored state. */
+export function hasRestartSteps({ machine, keepDeadlines, expireAfterMs }: SystemFamily): boolean {
+  if (keepDeadlines || expireAfterMs !== undefined) return true;
+  return [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
+}

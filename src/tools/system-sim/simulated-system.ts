@@ -6,13 +6,11 @@ import type { Address } from '../../../actors/ports.js';
 import type { ActorBinding } from '../../runtime/host/binding.js';
 import { Supervisor } from '../../runtime/host/supervision.js';
 import { usage } from '../../runtime/support/errors.js';
-import { nodesOf } from '../../runtime/xstate/internals.js';
 import type { SystemNames } from '../../services/system/addresses.js';
 import type { SystemActor } from '../../services/system/define.js';
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import { decodeMemberRecord } from '../../services/system/member-log.js';
-import { RESTORED } from '../../services/system/messages.js';
 import { partitionBinding } from '../../services/system/partition.js';
 import { decodeRecord } from '../../services/system/records.js';
 import { StateLoader } from '../../services/system/state-loader.js';
@@ -22,7 +20,7 @@ import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
 import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
-import { actorOf, laneOf, simulatedNames, specsOf } from './families.js';
+import { actorOf, hasRestartSteps, laneOf, simulatedNames, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { narrateLosses } from './story.js';
@@ -198,6 +196,8 @@ export class SimulatedSystem {
       reportDrop: (message) => sim.narrate(context.name, `has ${message}`),
       open: (count) => {
         memberCount = count;
+        // A restart changes the result of `isDown`, and may have removed the members.
+        this.#check();
       },
       addMember: (membersMax) => memberCount < membersMax && ++memberCount > 0,
       removeMember: () => memberCount--,
@@ -222,9 +222,4 @@ export class SimulatedSystem {
     if (!spec.persist) this.checks.forgetMembers(name);
     else if (!this.#names.families.has(name) && hasRestartSteps(spec)) this.#recovering.add(name);
   }
-}
-
-/** Whether the restart event or an overdue timer may change the stored state. */
-function hasRestartSteps({ machine, keepDeadlines = false }: SystemActor): boolean {
-  return keepDeadlines || [...nodesOf(machine).values()].some((it) => it.transitions.has(RESTORED));
 }

@@ -4,20 +4,24 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
-import type { SystemActor, SystemDefinition } from '../../../services/system/define.js';
+import type { SystemDefinition, SystemFamily } from '../../../services/system/define.js';
 import { simulatedGlobals, type WithGlobals } from '../clock.js';
 import { Coverage } from '../coverage.js';
 import { ID_OWNERS, idStream } from '../random-ids.js';
 import type { RunTools } from '../system-run.js';
-import type { Budget } from './budget.js';
+import { type Budget, MEMBER_COLUMNS_MAX } from './budget.js';
 import { Constants } from './constants.js';
 import { FaultRules } from './fault-rules.js';
 import { fingerprint, type Order, UnsupportedModule } from './fingerprint.js';
 import { REPLAY_SEED } from './path.js';
-import { otherChoices, type Sample, sampledNumber } from './samples.js';
+import { Roster } from './roster.js';
+import { type Sample, Sampler } from './samples.js';
 
 /** The first calls run twice, to find code that is not deterministic. After that, a share does. */
 const REPEATED_CALLS = { first: 500, every: 16 };
+/** The limits of `choose` in one call of a stub: its calls, and their combinations of options. */
+const CHOICES_MAX = 100;
+const COMBINATIONS_MAX = 10_000;
 /** The estimated size of an object of the search, without its text. */
 const OBJECT_BYTES = 400;
 
@@ -43,7 +47,7 @@ export interface Model {
   readonly saltsRandom?: boolean;
 }
 
-/** The result of the user's code for one sample. Without random numbers, it has no sample. */
+/** The result of the user's code for one sample. Without a decision, it has no sample. */
 export interface Sampled<T> {
   readonly result: T;
   readonly sample: Sample | undefined;
@@ -68,8 +72,12 @@ interface Call {
 
 export class Attempt {
   readonly system: SystemDefinition;
+  readonly roster: Roster;
+  /** The lists of the roster, which grow with each new member. */
   readonly names: readonly string[];
-  readonly specs: readonly SystemActor[];
+  readonly specs: readonly SystemFamily[];
+  /** More than the number of any actor that takes a step. */
+  readonly actorsMax: number;
   readonly rules: FaultRules;
   readonly model: Model;
   readonly budget: Budget;
@@ -89,16 +97,18 @@ export class Attempt {
   readonly #watched: NonNullable<RunTools['watched']>;
   readonly #withGlobals: WithGlobals;
   readonly #constants = new Constants();
-  #sample: Sample = { salt: 0, choices: [] };
-  #numbersUsed = 0;
+  #sampler = new Sampler({ salt: 0, choices: [] });
   #idOwner = '';
   #calls = 0;
 
   constructor(system: SystemDefinition, model: Model, budget: Budget, tools: RunTools) {
     this.system = system;
-    this.names = Object.keys(system.actors);
-    this.specs = Object.values(system.actors);
-    this.rules = new FaultRules(system);
+    this.roster = new Roster(system);
+    const { names, specs, firstFamily, firstMember } = this.roster;
+    this.names = names;
+    this.specs = specs;
+    this.actorsMax = firstMember + (firstMember > firstFamily ? MEMBER_COLUMNS_MAX : 0);
+    this.rules = new FaultRules(system, this.roster);
     this.model = model;
     this.budget = budget;
     this.coverage = new Coverage(system);
@@ -119,12 +129,20 @@ export class Attempt {
 
   /** Returns the next random number of the current sample. */
   uint32(): number {
-    return sampledNumber(this.#sample, this.#numbersUsed++);
+    return this.#sampler.uint32();
+  }
+
+  /** Returns the position that `choose` takes in the current sample. */
+  pick(count: number): number {
+    const position = this.#sampler.pick(count);
+    if (this.#sampler.widths.length <= CHOICES_MAX) return position;
+    // The exception ends the stub's loop. `fork` then refuses the module.
+    throw new RangeError('too many choices');
   }
 
   /** Whether the current call has used a random number. */
   get hasSampled(): boolean {
-    return this.#numbersUsed > 0;
+    return this.#sampler.numbers > 0;
   }
 
   /** Asks for another attempt, unless the model already has these features. */
@@ -149,7 +167,7 @@ export class Attempt {
     }
   }
 
-  /** Calls `run` for each sample of its random numbers, and returns one result for each key. */
+  /** Calls `run` for each sample of its decisions, and returns one result for each key. */
   fork<T extends { readonly key: string }>(
     { kind, subject, salt, ids }: Call,
     run: () => T,
@@ -162,11 +180,18 @@ export class Attempt {
         this.#use(sample, ids);
         return run();
       });
-      const count = this.#numbersUsed;
-      if (count > 0) this.sampled.add(kind);
-      untried.push(...otherChoices(choices, count));
+      if (this.hasSampled) this.sampled.add(kind);
+      for (const other of this.#sampler.untried()) {
+        if (untried.push(other) > COMBINATIONS_MAX) break;
+      }
+      if (untried.length > COMBINATIONS_MAX || this.#sampler.widths.length > CHOICES_MAX) {
+        throw new UnsupportedModule(`${subject} has too many choices; call choose() less often`);
+      }
       if (!results.has(result.key)) {
-        results.set(result.key, { result, sample: count > 0 ? sample : undefined });
+        results.set(result.key, {
+          result,
+          sample: this.#sampler.widths.length > 0 ? sample : undefined,
+        });
       }
       const isRepeated =
         ++this.#calls <= REPEATED_CALLS.first || this.#calls % REPEATED_CALLS.every === 0;
@@ -193,7 +218,6 @@ export class Attempt {
   #use(sample: Sample, { owner, count }: NextIds): void {
     this.#idOwner = owner;
     this.idCount = count;
-    this.#sample = sample;
-    this.#numbersUsed = 0;
+    this.#sampler = new Sampler(sample);
   }
 }

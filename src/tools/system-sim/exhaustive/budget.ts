@@ -29,6 +29,9 @@ export const HELD_BYTES_MAX = 2 ** 30;
 /** Each crash can abandon the same invoke again, so without a limit the states would never end. */
 export const EQUAL_ORPHANS_MAX = 2;
 
+/** Each state has a column for each member, so the search stops at this many keys. */
+export const MEMBER_COLUMNS_MAX = 500;
+
 export class Budget {
   /** The estimated size of the objects that the current attempt holds. */
   heldBytes = 0;

@@ -1,6 +1,7 @@
 /**
- * Tries `eventually` from a state. The faults stop, lossy links lose their messages, and the actors
- * run with their real delays. This is a quick filter: if the run fails, the simulator decides.
+ * Tries `eventually` from a state. The faults and the requests stop, lossy links lose their
+ * messages, and the actors run with their real delays, also outside of `within`. This is a quick
+ * filter: if the run fails, the simulator decides.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import { stream } from '../../../runtime/random/prng.js';
@@ -9,7 +10,7 @@ import { RECOVERY, SETTLING_STEPS } from '../recovery.js';
 import type { Sampled } from './attempt.js';
 import { FAILED } from './check-results.js';
 import type { Message } from './links.js';
-import type { Input, Local } from './local-steps.js';
+import { type Input, type Local, START } from './local-steps.js';
 import type { MoveParts } from './moves.js';
 import type { Node, PendingInvoke } from './nodes.js';
 import { RowTable } from './row-table.js';
@@ -49,7 +50,7 @@ export class CalmRuns {
 
   constructor(parts: MoveParts) {
     this.#parts = parts;
-    this.#row = new Int32Array(parts.attempt.names.length + 2);
+    this.#row = new Int32Array(parts.width + 2);
     this.#tried = new RowTable(this.#row.length);
   }
 
@@ -66,7 +67,7 @@ export class CalmRuns {
       while (this.#withoutLosses.length <= node.id) this.#withoutLosses.push(undefined);
       const start =
         this.#withoutLosses[node.id] ??
-        nodes.of({ ...node, inbox: node.inbox.filter(({ link }) => !link.loses) });
+        nodes.of({ ...node, requested: [], inbox: node.inbox.filter(({ link }) => !link.loses) });
       this.#withoutLosses[node.id] = start;
       row[actor] = start.id;
     }
@@ -74,7 +75,8 @@ export class CalmRuns {
     row[row.length - 1] = state.now / 1000;
     if (!this.#tried.add(row, 0)) return true;
     const hasRecovered = this.#run(state);
-    attempt.budget.spend('move', 2 * this.#steps);
+    const members = this.#actors.length - attempt.roster.firstMember;
+    attempt.budget.spend('move', (2 + members / 8) * this.#steps);
     // The invariant has not kept the memory up to date in this run.
     return checks.recoveryUsesMemory === usesMemory ? hasRecovered : this.recovers(state);
   }
@@ -107,30 +109,52 @@ export class CalmRuns {
   }
 
   #begin({ nodes, memory, now }: State): boolean {
-    this.#parts.attempt.now = now;
+    const { attempt, steps } = this.#parts;
+    attempt.now = now;
     this.#memory = memory;
     this.#steps = 0;
     this.#queue = [];
     this.#actors = nodes.map((node) => {
       const { local, timers, invokes, inbox, isLost } = node;
       if (isLost) return { local, isDown: true, dues: [], tasks: [] };
+      const { actor } = local;
+      if (node.mode !== 'up' && attempt.roster.isMember(actor) && !attempt.specs[actor]?.persist) {
+        this.#queue.push(...inbox.filter(({ link }) => !link.loses));
+        return { local: steps.absent(actor, local), isDown: false, dues: [], tasks: [] };
+      }
       const dues = Array.from(local.state.timers.values(), ({ delayMicros }) => now + delayMicros);
+      if (local.expiry !== undefined) dues.push(now + local.expiry);
       for (const { at, wait } of timers) if (!Number.isNaN(wait)) dues[at] = now + wait;
       const tasks = invokes.map((invoke): Task => ({ kind: 'invoke', actor: local.actor, invoke }));
       this.#queue.push(...inbox.filter(({ link }) => !link.loses), ...tasks);
       return { local, isDown: false, dues, tasks };
     });
-    return nodes.every(({ mode, isLost }, at) => {
-      if (mode === 'up' || isLost) return true;
-      const actor = Object.assign(this.#actors[at] as CalmActor, { tasks: [] });
-      return this.#step(actor, { kind: 'start', overdue: [] });
+    return nodes.every(({ mode, isStored, isLost }, at) => {
+      const actor = this.#actors[at] as CalmActor;
+      if ((mode === 'up' && !isStored) || isLost || actor.local.isAbsent) return true;
+      return this.#step(Object.assign(actor, { tasks: [] }), START);
     });
   }
 
+  /** The run may create members for which the search has no node. */
+  #deliver(message: Message): boolean {
+    const { attempt, steps } = this.#parts;
+    const { roster } = attempt;
+    const actors = this.#actors;
+    if (message.to >= attempt.actorsMax) return false;
+    for (let next = actors.length; next <= message.to; next++) {
+      const { isDown } = actors[roster.ownerOf(next)] as CalmActor;
+      actors.push({ local: steps.absent(next), isDown, dues: [], tasks: [] });
+    }
+    const actor = actors[message.to] as CalmActor;
+    const { isAbsent } = actor.local;
+    if (actor.isDown || (isAbsent && roster.isFull(message.to, actors))) return true;
+    return (!isAbsent || this.#step(actor, START)) && this.#step(actor, message);
+  }
+
   #handle(task: Task): boolean {
-    const actor = this.#actors[task.kind === 'message' ? task.to : task.actor] as CalmActor;
-    if (actor.isDown) return true;
-    if (task.kind === 'message') return this.#step(actor, task);
+    if (task.kind === 'message') return this.#deliver(task);
+    const actor = this.#actors[task.actor] as CalmActor;
     const at = actor.tasks.indexOf(task);
     if (at < 0) return true;
     const { invoke } = task;

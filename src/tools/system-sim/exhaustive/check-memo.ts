@@ -3,12 +3,17 @@
  * each context through getters. States share a result if they agree on each field read so far.
  */
 import type { AnyMachineSnapshot } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { historyOf } from '../../../runtime/xstate/snapshots.js';
+import { keyOf } from '../../../services/system/peers.js';
 import { StableCopies } from '../snapshot-copy.js';
 import type { Attempt } from './attempt.js';
 import { Interned } from './fingerprint.js';
 import type { Local } from './local-steps.js';
 import { RowTable } from './row-table.js';
+
+/** The visible part of a member that does not exist. */
+const ABSENT = 0;
 
 /** An actor as the checks see it. */
 export interface Seen {
@@ -18,11 +23,11 @@ export interface Seen {
 
 export class CheckMemo {
   readonly #attempt: Attempt;
-  readonly #results: RowTable;
-  /** The key of a lookup: the visible part of each actor, the memory and the time. */
-  readonly #row: Int32Array;
+  #results = new RowTable(0);
+  /** The key of a lookup: the memory, the time, and the visible part of each actor. */
+  #row = new Int32Array(0);
   /** The fields of each actor's context that the check has read. */
-  readonly #fields: readonly Set<string>[];
+  readonly #fields = new Map<number, Set<string>>();
   readonly #parts = new Interned<number>();
   /** The number of each view's visible part, and each view's snapshot, by the view's number. */
   readonly #partOfView = new Map<number, number>();
@@ -31,9 +36,6 @@ export class CheckMemo {
 
   constructor(attempt: Attempt) {
     this.#attempt = attempt;
-    this.#fields = attempt.names.map(() => new Set());
-    this.#row = new Int32Array(attempt.names.length + 3);
-    this.#results = new RowTable(this.#row.length);
   }
 
   get bytes(): number {
@@ -41,55 +43,83 @@ export class CheckMemo {
   }
 
   get(actors: readonly Seen[], memory: number): number | undefined {
-    return this.#results.get(this.#rowOf(actors, memory));
+    const row = this.#rowOf(actors, memory);
+    return this.#results.get(row);
   }
 
   set(actors: readonly Seen[], memory: number, result: number): void {
-    this.#results.add(this.#rowOf(actors, memory), result);
+    const row = this.#rowOf(actors, memory);
+    this.#results.add(row, result);
   }
 
   /** The first argument of the check. */
   snapshotsOf(actors: readonly Seen[]): Record<string, AnyMachineSnapshot> {
     const snapshots: Record<string, AnyMachineSnapshot> = {};
-    for (const { local } of actors) {
-      const snapshot = this.#snapshots.get(local.view.id) ?? this.#watched(local);
-      this.#snapshots.set(local.view.id, snapshot);
-      snapshots[this.#attempt.names[local.actor] as string] = snapshot;
+    for (const { local } of actors.slice(0, this.#attempt.roster.firstFamily)) {
+      snapshots[this.#attempt.names[local.actor] as string] = this.#snapshotOf(local);
     }
     return snapshots;
   }
 
+  /** The `families` of the check. A state does not know the order in which its members came. */
+  familiesOf(actors: readonly Seen[]): Record<string, Map<string, AnyMachineSnapshot>> {
+    const { roster, names } = this.#attempt;
+    const families = names.slice(roster.firstFamily, roster.firstMember).map((name, at) => {
+      const members = actors.flatMap(({ local }) => {
+        if (local.isAbsent || roster.ownerOf(local.actor) !== roster.firstFamily + at) return [];
+        return [[keyOf(names[local.actor] as string), this.#snapshotOf(local)] as const];
+      });
+      return [name, new Map(members.sort(([a], [b]) => (a < b ? -1 : 1)))];
+    });
+    return Object.fromEntries(families);
+  }
+
+  #snapshotOf(local: Local): AnyMachineSnapshot {
+    return getOrAdd(this.#snapshots, local.view.id, () => this.#watched(local));
+  }
+
   #rowOf(actors: readonly Seen[], memory: number): Int32Array {
-    const { model, now } = this.#attempt;
+    const { model, now, roster } = this.#attempt;
+    if (this.#row.length < actors.length + 3) {
+      // The new table has room for as many members again.
+      this.#row = new Int32Array(2 * actors.length - roster.firstMember + 3);
+      this.#results = new RowTable(this.#row.length);
+    }
     const row = this.#row;
+    row[0] = memory;
+    row[1] = now % 2 ** 31;
+    row[2] = now / 2 ** 31;
     for (let at = 0; at < actors.length; at++) {
       const { local, isDown } = actors[at] as Seen;
       const part = this.#partOfView.get(local.view.id) ?? this.#partOf(local);
-      row[at] = isDown && model.readsDown ? -1 - part : part;
+      row[at + 3] = isDown && model.readsDown ? -1 - part : part;
     }
-    row[actors.length] = memory;
-    row[actors.length + 1] = now % 2 ** 31;
-    row[actors.length + 2] = now / 2 ** 31;
+    for (let at = actors.length + 3; at < row.length; at++) row[at] = ABSENT;
     return row;
   }
 
-  #partOf({ actor, view }: Local): number {
+  #fieldsOf(actor: number): Set<string> {
+    return getOrAdd(this.#fields, actor, () => new Set());
+  }
+
+  #partOf({ actor, view, isAbsent }: Local): number {
+    if (isAbsent) return ABSENT;
     const { value, status, output, context } = view.snapshot;
-    const fields = this.#fields[actor] as Set<string>;
+    const fields = this.#fieldsOf(actor);
     const entries =
       isPlain(context) &&
       Object.keys(context).map((key) => {
         return fields.has(key) ? [key, context[key]] : key;
       });
     const data = [value, status, output, historyOf(view.snapshot), entries || [context]];
-    const part = this.#parts.of(this.#attempt.keyOf(data, ''), (id) => id);
+    const part = this.#parts.of(this.#attempt.keyOf(data, ''), (id) => ABSENT + 1 + id);
     this.#partOfView.set(view.id, part);
     return part;
   }
 
   /** As in the simulator, the check gets copies, so it may sort a list in place. */
   #watched({ actor, view: { snapshot } }: Local): AnyMachineSnapshot {
-    const fields = this.#fields[actor] as Set<string>;
+    const fields = this.#fieldsOf(actor);
     const copyOf = (data: unknown): unknown => {
       const { work } = this.#copies;
       const copy = this.#copies.of(data);

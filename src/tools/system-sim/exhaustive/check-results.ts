@@ -5,11 +5,13 @@
 
 import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemCheck } from '../../../services/system/define.js';
 import { visitObjects } from '../../../services/system/plain-data.js';
 import type { Invoke } from '../../../services/system/records.js';
 import { runCheck } from '../../sim/run-check.js';
 import { firstMemory } from '../checks.js';
+import { actorOf } from '../families.js';
 import { ID_OWNERS } from '../random-ids.js';
 import { outcomeOf, StubCall } from '../stub-call.js';
 import type { Attempt, Sampled } from './attempt.js';
@@ -64,7 +66,7 @@ export class CheckResults {
   readonly #attempt: Attempt;
   readonly #jobs = new Interned<Job>();
   readonly #results = new Interned<StubResult>();
-  readonly #memos: Record<Purpose, CheckMemo>;
+  readonly #memos: Record<Purpose | 'within', CheckMemo>;
   /** The memory of the current call, and the copy of it that the call has read. */
   #memory: Memory | undefined;
   #copy: unknown;
@@ -78,7 +80,7 @@ export class CheckResults {
       Object.entries(system.sometimes ?? {}).filter(([it]) => wanted.includes(it)),
     );
     const memo = (): CheckMemo => new CheckMemo(attempt);
-    this.#memos = { invariant: memo(), upkeep: memo(), eventually: memo() };
+    this.#memos = { invariant: memo(), upkeep: memo(), eventually: memo(), within: memo() };
     const onIteration = ({ size }: Set<unknown>): void => {
       if (size > 1 && this.#memory !== undefined) attempt.need({ readsOrder: true });
     };
@@ -111,6 +113,26 @@ export class CheckResults {
     return result;
   }
 
+  /** Runs `within` at the time `attempt.now`, and discards its changes of the memory. */
+  isWithin(actors: readonly Seen[], memory: number): boolean {
+    const { within } = this.#attempt.system;
+    if (within === undefined) return true;
+    const memo = this.#memos.within;
+    const known = memo.get(actors, memory);
+    if (known !== undefined) return known !== FAILED;
+    const outcome = outcomeOf(() => this.#call('within', within, { memo, actors }, memory));
+    this.#memory = undefined;
+    // A mistake in the check must not pass for a limit, which would end the search at once.
+    if ('error' in outcome)
+      throw new UnsupportedModule(`'within' threw: ${messageOf(outcome.error)}`);
+    if (outcome.output instanceof Promise) {
+      throw new UnsupportedModule("'within' returned a promise; remove its 'async'");
+    }
+    const isWithin = runCheck('within', () => outcome.output) === undefined;
+    memo.set(actors, memory, isWithin ? memory : FAILED);
+    return isWithin;
+  }
+
   /** Call this with the state right after the step that starts the invoke. */
   jobOf(local: Local, at: number): Job {
     const { system, names } = this.#attempt;
@@ -135,9 +157,10 @@ export class CheckResults {
       const subject = `the stub '${stub.name}'`;
       const ids = { owner: ID_OWNERS.stubs, count: (this.memories.all[memory] as Memory).idCount };
       const { clockReads } = attempt;
+      const pick = (count: number): number => attempt.pick(count);
       attempt.hold();
       return attempt.fork({ kind: 'stub', subject, salt: this.#saltOf(job), ids }, () => {
-        const world = this.#toolsWith(memory, { random: attempt });
+        const world = this.#toolsWith(memory, { random: attempt, pick });
         const outcome = outcomeOf(() => attempt.call(subject, () => stub.runPromise(world)));
         if (stub.misuse !== undefined) throw new UnsupportedModule(stub.misuse);
         // At another time, the stub may decide to read the memory.
@@ -152,8 +175,8 @@ export class CheckResults {
   }
 
   #saltOf({ id, actor }: Job): number {
-    const { model, names } = this.#attempt;
-    return model.saltsRandom ? names.length + id : actor;
+    const { model, actorsMax } = this.#attempt;
+    return model.saltsRandom ? actorsMax + id : actor;
   }
 
   #evaluate(name: 'invariant' | 'eventually', subject: Subject, memory: number): number {
@@ -186,11 +209,16 @@ export class CheckResults {
     const attempt = this.#attempt;
     const { memo, actors } = subject;
     const snapshots = memo.snapshotsOf(actors);
-    const isDown = (actor: string): boolean => {
+    const isDown = (address: string): boolean => {
       attempt.need({ readsDown: true });
-      return (actors[attempt.names.indexOf(actor)] as Seen).isDown;
+      const { names } = attempt;
+      if ((actors[names.indexOf(actorOf(address))] as Seen).isDown) return true;
+      // A family is down while any of its members is.
+      return actors.some((it, at) => {
+        return it.isDown && (names[at] === address || actorOf(names[at] as string) === address);
+      });
     };
-    const tools = this.#toolsWith(memory, { isDown, families: {} });
+    const tools = this.#toolsWith(memory, { isDown, families: memo.familiesOf(actors) });
     const result = attempt.check(`the check '${name}'`, () => check(snapshots, tools));
     if (result instanceof Promise) result.catch(() => {});
     return result;

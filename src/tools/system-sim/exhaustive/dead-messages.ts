@@ -57,6 +57,8 @@ export class DeadMessages {
   }
 
   #isIdle(local: Local, message: Message): boolean {
+    // Any message creates an absent member.
+    if (local.isAbsent) return false;
     return this.#steps.take(local, message).every(({ result }) => {
       return changesNothing(result, local) && result.sends.length + result.calls.length === 0;
     });

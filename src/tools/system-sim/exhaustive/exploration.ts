@@ -21,6 +21,9 @@ export interface Exploration {
   reads: LoadReads;
   /** Whether the search has dropped an abandoned invoke because of `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans: boolean;
+  /** Whether the module has `within`, and whether it lists any request. */
+  hasWithin: boolean;
+  hasRequests: boolean;
   /** Whether the search has visited states after a long jump, from which it tries no recovery. */
   hasLongJump: boolean;
   /** Whether no actor has got a message or changed its state. */
@@ -52,6 +55,8 @@ export const NOTHING_EXPLORED: Readonly<Exploration> = {
   sampled: [],
   reads: {},
   hasLimitedOrphans: false,
+  hasWithin: false,
+  hasRequests: false,
   hasLongJump: false,
   isIdle: false,
   sent: [],

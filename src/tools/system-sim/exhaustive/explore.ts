@@ -10,10 +10,11 @@ import type { SystemDefinition } from '../../../services/system/define.js';
 import { invokesOf, isPromise } from '../../../services/system/supported.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
 import { type Counters, FACTS } from '../coverage.js';
+import { actorOf, specsOf } from '../families.js';
 import { allowsFault } from '../faults.js';
 import type { RunTools } from '../system-run.js';
 import { Attempt, type Model } from './attempt.js';
-import { Budget } from './budget.js';
+import { Budget, MEMBER_COLUMNS_MAX } from './budget.js';
 import { CheckResults } from './check-results.js';
 import { DeadMessages } from './dead-messages.js';
 import { type Exploration, type LoadReads, NOTHING_EXPLORED } from './exploration.js';
@@ -32,6 +33,14 @@ const REPLAY_OPTIONS = { seed: REPLAY_SEED, recorder: undefined, isOpen: false }
 const UNCONFIRMED_MAX = 20;
 /** If unlimited duplicates have not finished bound 0 within this share, they count instead. */
 const FREE_DUPLICATES_SHARE = 0.6;
+/**
+ * With requests, any bound can be the first with a message whose duplicates never stop changing the
+ * state. After each such share of the budget within one bound, the search looks at its newest
+ * states. If one of them needs this many duplicates of one message, duplicates count from then on.
+ */
+const ENDLESS_DUPLICATES = { share: 0.05, count: 4 };
+/** A family's keys are still growing if the last new one came after this part of the search. */
+const LATE_KEY_SHARE = 0.05;
 
 export interface ExploreOptions extends RunTools {
   /** A multiple of the default budget. Default 1. */
@@ -62,10 +71,8 @@ export function explore(system: SystemDefinition, options: ExploreOptions = {}):
   }
 }
 
-function assertSupported({ actors, families = {} }: SystemDefinition): void {
-  const [family] = Object.keys(families);
-  if (family !== undefined) throw new UnsupportedModule(`the system has a family ('${family}')`);
-  for (const [name, { machine }] of Object.entries(actors)) {
+function assertSupported(system: SystemDefinition): void {
+  for (const [name, { machine }] of specsOf(system)) {
     for (const { src, onSnapshot } of invokesOf(machine)) {
       const logic = catalogOf(machine).get(String(src)) as AnyActorLogic;
       if (isPromise(logic) && !onSnapshot) continue;
@@ -73,6 +80,10 @@ function assertSupported({ actors, families = {} }: SystemDefinition): void {
       throw new UnsupportedModule(`'${name}' ${what}`);
     }
   }
+}
+
+function isSameModel(a: Model, b: Model): boolean {
+  return Object.keys({ ...a, ...b }).every((it) => a[it as keyof Model] === b[it as keyof Model]);
 }
 
 class Explorer implements SearchListener {
@@ -88,6 +99,10 @@ class Explorer implements SearchListener {
   #nodeCounts: number[] = [];
   /** The number of memories at each report of progress, by the number of nodes. */
   readonly #memoryCounts = new Map<number, number>();
+  /** The used share of the budget at the last new key of each family. */
+  readonly #lastKeys = new Map<string, number>();
+  /** The used share of the budget at the last finished bound, or at the last look at duplicates. */
+  #lookedAt = 0;
   /** The candidates that were not reproduced, for `eventually` and for each condition. */
   readonly #unreproduced = new Map<string | undefined, number>();
 
@@ -114,7 +129,11 @@ class Explorer implements SearchListener {
     const triedRecovery = this.#system.eventually && only === 'eventually' ? 'all' : undefined;
     // Code may keep a random number from an earlier attempt, so those samples still count.
     const { reached, sampled } = result;
-    Object.assign(result, NOTHING_EXPLORED, { model, triedRecovery, reached, sampled, reads });
+    // A bound that has finished with unlimited duplicates also holds with counted ones.
+    const keepsBound =
+      result.bound !== undefined && isSameModel(model, { ...result.model, countsDuplicates: true });
+    if (keepsBound) result.model = model;
+    else Object.assign(result, NOTHING_EXPLORED, { model, triedRecovery, reached, sampled, reads });
     const attempt = new Attempt(this.#system, model, this.#budget, this.#options);
     const wanted = conditions.filter((it) => !reached.includes(it));
     this.#attempt = attempt;
@@ -129,8 +148,11 @@ class Explorer implements SearchListener {
     return undefined;
   }
 
-  /** Starts again after each wrong guess about a dead message. The known steps stay valid. */
-  #visitStates(): Exclude<SearchEnd, 'guess'> {
+  /**
+   * Starts again after each wrong guess about a dead message, and for each new member. The known
+   * steps and the finished bounds stay valid.
+   */
+  #visitStates(): Exclude<SearchEnd, 'guess' | 'member'> {
     const attempt = this.#attempt;
     const checks = this.#checks;
     const { model } = attempt;
@@ -140,9 +162,17 @@ class Explorer implements SearchListener {
     // A message that does nothing now may do something at a later time.
     const dead = deadMessages && !model.readsClock ? new DeadMessages(attempt, steps) : undefined;
     const takesEchoes = echoes && !model.hasEndlessEchoes;
-    for (;;) {
+    this.result.hasRequests = steps.requests.length > 0;
+    this.result.hasWithin = this.#system.within !== undefined;
+    for (let width = attempt.names.length; ; width = this.#widen(width)) {
+      if (width > attempt.actorsMax) {
+        const reason = `the families have more than ${MEMBER_COLUMNS_MAX} keys`;
+        if (this.result.visited === 0) throw new UnsupportedModule(reason);
+        this.result.reason = reason;
+        return 'memory';
+      }
       const nodes = new Nodes(attempt, checks, dead);
-      const parts = { attempt, checks, steps, dead, histories, nodes, takesEchoes };
+      const parts = { attempt, checks, steps, dead, histories, nodes, takesEchoes, width };
       this.#nodes = nodes;
       this.#nodeCounts = [];
       this.#memoryCounts.clear();
@@ -150,8 +180,18 @@ class Explorer implements SearchListener {
       const end = this.#search.run();
       this.#update();
       this.result.hasCheckedCall = histories.hasResult;
-      if (end !== 'guess') return end;
+      if (end !== 'guess' && end !== 'member') return end;
     }
+  }
+
+  /** Returns the number of nodes that the states of the next search need. */
+  #widen(width: number): number {
+    const { names } = this.#attempt;
+    const { neededWidth } = this.#search;
+    for (const member of names.slice(width, neededWidth)) {
+      this.#lastKeys.set(actorOf(member), this.#budget.share);
+    }
+    return Math.max(width, neededWidth);
   }
 
   /** Compares all data with the data that the search had found before its last finished bound. */
@@ -164,24 +204,35 @@ class Explorer implements SearchListener {
       nodes: nodes.slice(0, nodeCount),
       memories: memories.slice(0, memoryCount),
     };
-    return growingFields(this.#attempt.names, early, { nodes, memories });
+    const keys = [...this.#lastKeys].flatMap(([family, share]) => {
+      return share > LATE_KEY_SHARE * this.#budget.share ? `the keys of ${family}` : [];
+    });
+    return [...keys, ...growingFields(this.#attempt.roster, early, { nodes, memories })];
   }
 
   onLevel(bound: number, states: number): void {
     this.#nodeCounts.push(this.#nodes.all.length);
+    this.#lookedAt = this.#budget.share;
     if (bound >= (this.result.bound ?? 0)) Object.assign(this.result, { bound, states });
     this.onProgress();
   }
 
   onProgress(): void {
     const attempt = this.#attempt;
-    const isStuck = this.result.bound === undefined && this.#budget.share > FREE_DUPLICATES_SHARE;
-    if (isStuck && allowsFault(this.#system, 'duplicate', attempt.names)) {
-      attempt.need({ countsDuplicates: true });
-    }
+    if (this.#isStuckOnDuplicates()) attempt.need({ countsDuplicates: true });
     getOrAdd(this.#memoryCounts, this.#nodes.all.length, () => this.#checks.memories.all.length);
     this.#update();
     if (attempt.nextModel === undefined) this.#options.onProgress?.(this.result);
+  }
+
+  #isStuckOnDuplicates(): boolean {
+    const { names, model } = this.#attempt;
+    const { share } = this.#budget;
+    if (model.countsDuplicates || !allowsFault(this.#system, 'duplicate', names)) return false;
+    if (this.result.bound === undefined && share > FREE_DUPLICATES_SHARE) return true;
+    if (!this.result.hasRequests || share < this.#lookedAt + ENDLESS_DUPLICATES.share) return false;
+    this.#lookedAt = share;
+    return this.#search.duplicatesInRecentRuns() >= ENDLESS_DUPLICATES.count;
   }
 
   /** Replays a candidate. If the simulator disagrees, the model may need another feature. */
@@ -244,8 +295,8 @@ class Explorer implements SearchListener {
       visited: this.#search.states,
       spent: Math.min(1, this.#budget.share),
       sampled: [...new Set([...result.sampled, ...sampled])],
-      hasLimitedOrphans,
-      hasLongJump: this.#search.hasLongJump,
+      hasLimitedOrphans: result.hasLimitedOrphans || hasLimitedOrphans,
+      hasLongJump: result.hasLongJump || this.#search.hasLongJump,
       isIdle: coverage.isIdle,
       sent: coverage.sent,
     });

@@ -1,9 +1,10 @@
-/** What a system's `faults` allow for each actor and link. Actors are numbered as in the module. */
+/** What a system's `faults` allow for each actor and link. `Roster` numbers the actors. */
 import type { Micros } from '../../../../actors/ports.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { GOOD_DISK } from '../../sim/disk.js';
 import { allowsFault } from '../faults.js';
 import { STUB_MICROS_MAX } from '../stubs.js';
+import type { Roster } from './roster.js';
 
 /** Without a fault, a message takes at most this long, as with the seeds. */
 export const MESSAGE_MICROS_MAX: Micros = 3000;
@@ -30,11 +31,15 @@ export interface LinkRules {
 export class FaultRules {
   readonly #actors: readonly ActorRules[];
   readonly #links: readonly (readonly LinkRules[])[];
+  readonly #roster: Roster;
 
-  constructor(system: SystemDefinition) {
-    const names = Object.keys(system.actors);
+  constructor(system: SystemDefinition, roster: Roster) {
+    this.#roster = roster;
+    const names = roster.names.slice(0, roster.firstMember);
     // The effects of a persistent actor's step first wait for its sync.
-    const syncOf = (name: string) => (system.actors[name]?.persist ? GOOD_DISK.syncMicrosMin : 0);
+    const syncOf = (name: string) => {
+      return roster.specs[roster.numberOf(name)]?.persist ? GOOD_DISK.syncMicrosMin : 0;
+    };
     this.#actors = names.map((name) => ({
       mayRestart: allowsFault(system, 'crash', [name]),
       mayStayDown: allowsFault(system, 'permanentCrash', [name]),
@@ -43,11 +48,12 @@ export class FaultRules {
     }));
     const rulesOf = (from: string, to: string): LinkRules => {
       const ends = [from, to];
-      // The messages of an actor to itself are reliable.
-      const reorders = from !== to && allowsFault(system, 'reorder', ends);
+      // The messages of a named actor to itself are reliable, but not those within a family.
+      const hasFaults = from !== to || roster.isFamily(roster.numberOf(to));
+      const reorders = hasFaults && allowsFault(system, 'reorder', ends);
       return {
-        loses: from !== to && allowsFault(system, 'loss', ends),
-        duplicates: from !== to && allowsFault(system, 'duplicate', ends),
+        loses: hasFaults && allowsFault(system, 'loss', ends),
+        duplicates: hasFaults && allowsFault(system, 'duplicate', ends),
         reorders,
         isTimely: !reorders && !allowsFault(system, 'delay', ends),
         microsMax: syncOf(from) + MESSAGE_MICROS_MAX,
@@ -57,15 +63,16 @@ export class FaultRules {
   }
 
   actor(actor: number): ActorRules {
-    return this.#actors[actor] as ActorRules;
+    return this.#actors[this.#roster.ownerOf(actor)] as ActorRules;
   }
 
   link(from: number, to: number): LinkRules {
-    return this.#links[from]?.[to] as LinkRules;
+    return this.#links[this.#roster.ownerOf(from)]?.[this.#roster.ownerOf(to)] as LinkRules;
   }
 
-  /** Whether the network may lose each message from another actor to this one. */
+  /** Whether the network may lose each message from another actor to this actor or family. */
   losesAllTo(to: number): boolean {
-    return this.#actors.every((_, from) => from === to || this.link(from, to).loses);
+    const self = this.#roster.isFamily(to) ? -1 : to;
+    return this.#actors.every((_, from) => from === self || this.link(from, to).loses);
   }
 }

@@ -2,6 +2,7 @@
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { fingerprint } from './fingerprint.js';
 import type { Node } from './nodes.js';
+import type { Roster } from './roster.js';
 
 /** The nodes and the memories that the search had found at one moment. */
 export interface Found {
@@ -10,11 +11,13 @@ export interface Found {
 }
 
 /** Returns phrases such as `'term' of a, b`, for the data that is larger in `all` than `early`. */
-export function growingFields(names: readonly string[], early: Found, all: Found): string[] {
+export function growingFields(roster: Roster, early: Found, all: Found): string[] {
   const owners = new Map<string, string[]>();
-  for (const [actor, name] of names.entries()) {
+  for (const [actor, name] of roster.names.slice(0, roster.firstMember).entries()) {
     const contextsOf = ({ nodes }: Found): unknown[] => {
-      const own = nodes.filter(({ local }) => local.actor === actor);
+      const own = nodes.filter(
+        ({ local }) => !local.isAbsent && roster.ownerOf(local.actor) === actor,
+      );
       return [...new Set(own.map(({ local }) => local.view.snapshot.context))];
     };
     for (const field of grownKeys(contextsOf(early), contextsOf(all))) {

@@ -50,7 +50,8 @@ export class Histories {
   /** The order of the calls in the list means nothing, because their logical times order them. */
   #intern(history: CallHistory): History {
     const { state } = history;
-    const calls = this.#attempt.names.map((client) => {
+    const clients = [...new Set(state.calls.map(({ client }) => client))].sort();
+    const calls = clients.map((client) => {
       const own = state.calls.filter((call) => call.client === client);
       return [state.open.has(client), own.map(({ index: _, ...call }) => call)];
     });

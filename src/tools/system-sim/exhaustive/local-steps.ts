@@ -4,16 +4,22 @@
  */
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { copyData } from '../../../../actors/copy-data.js';
-import type { Micros } from '../../../../actors/ports.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address, Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
-import type { SystemActor } from '../../../services/system/define.js';
+import { APPLICATION } from '../../../services/system/addresses.js';
+import type { SystemFamily } from '../../../services/system/define.js';
 import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
 import {
   eventOfTimer,
   restartInputs,
   settleInvoke,
 } from '../../../services/system/machine-inputs.js';
-import { decodeMessage, type SystemMessage } from '../../../services/system/messages.js';
+import {
+  decodeMessage,
+  encodeMessage,
+  type SystemMessage,
+} from '../../../services/system/messages.js';
 import { hideSender, withSender } from '../../../services/system/peers.js';
 import {
   decodeRecord,
@@ -21,8 +27,10 @@ import {
   type Invoke,
   type Timer,
 } from '../../../services/system/records.js';
+import { requestsOf } from '../../../services/system/requests.js';
 import {
   type Checkpoint,
+  DELAY_MICROS_MAX,
   type Effect,
   MachineStepper,
   type StepperHost,
@@ -34,6 +42,7 @@ import { rejectionReporter } from '../system-run.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
 import { linkKindOf, type Message } from './links.js';
+import { numberOfRequest } from './path.js';
 
 /** The part of a local state that the checks see. */
 export interface View {
@@ -46,6 +55,10 @@ export interface Local {
   readonly id: number;
   readonly actor: number;
   readonly key: string;
+  /** The state has no machine: it belongs to a family, or to a member that does not exist. */
+  readonly isAbsent: boolean;
+  /** The delay of a finished member's removal. The removal is that member's only timer. */
+  readonly expiry?: Micros | undefined;
   /** With `saltsRandom`, the number of the actor's steps so far that have used random numbers. */
   readonly randomSteps: number;
   /** The number of the actor's calls of `crypto` so far, from which its next id follows. */
@@ -56,12 +69,23 @@ export interface Local {
   readonly outcomes: Map<string | number, readonly Sampled<Outcome>[]>;
 }
 
+/** One entry of `requestsOf`, whose position is its `id`. */
+export interface Request {
+  readonly kind: 'request';
+  readonly id: number;
+  readonly to: number;
+  readonly sender: Address;
+  readonly payload: Uint8Array;
+  readonly times: number;
+}
+
 /** `at` is a position among the timers or the invokes of the local state. */
 export type Input =
   | Message
+  | Request
   | { readonly kind: 'timer'; readonly at: number }
   | { readonly kind: 'settle'; readonly at: number; readonly result: StubResult }
-  /** A restart, in which these timers have missed their deadlines. */
+  /** A restart, in which these timers have missed their deadlines, or a member's creation. */
   | { readonly kind: 'start'; readonly overdue: readonly number[] };
 
 export interface StubResult {
@@ -83,22 +107,19 @@ export interface Outcome {
   readonly invokes: readonly number[];
 }
 
-const THROWN: Outcome = {
-  key: '',
-  local: undefined,
-  sends: [],
-  calls: [],
-  timers: [],
-  invokes: [],
-};
+const NO_EFFECTS = { sends: [], calls: [], timers: [], invokes: [] };
+const THROWN: Outcome = { ...NO_EFFECTS, key: '', local: undefined };
+
+export const START = { kind: 'start', overdue: [] } as const;
 
 export class LocalSteps {
+  readonly requests: readonly Request[];
   readonly locals = new Interned<Local>();
   readonly #attempt: Attempt;
   readonly #views = new Interned<View>();
   readonly #messages = new Interned<Message>();
   /** Each actor keeps one stepper, because a context may hold the stepper's `self`. */
-  readonly #steppers: readonly MachineStepper[];
+  readonly #steppers = new Map<number, MachineStepper>();
   readonly #host: StepperHost;
 
   constructor(attempt: Attempt) {
@@ -111,17 +132,27 @@ export class LocalSteps {
       onMicrostep: (event, transitions) => attempt.coverage.noteEvent(event.type, transitions),
     };
     this.#host = host;
-    this.#steppers = attempt.names.map((name, actor) => {
-      const sendLate = (): never => {
-        throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
-      };
-      return new MachineStepper({ name, spec: this.#specOf(actor), host, sendLate });
+    this.requests = requestsOf(attempt.system).map(({ address, event, times }, id) => {
+      const to = attempt.roster.numberOf(address);
+      const sender = `${APPLICATION}#${numberOfRequest(id)}`;
+      return { kind: 'request', id, to, sender, payload: encodeMessage('event', event), times };
     });
   }
 
-  /** The results of an actor's first step. */
+  /** The results of a named actor's first step. */
   first(actor: number): Sampled<Outcome>[] {
-    return this.#fork(actor, undefined, { kind: 'start', overdue: [] });
+    return this.#fork(actor, undefined, START);
+  }
+
+  /** The state without a machine. A removed member keeps its counts, so that no id repeats. */
+  absent(actor: number, { randomSteps, idCount } = { randomSteps: 0, idCount: 0 }): Local {
+    const key = `${actor} absent`;
+    return this.locals.of(`${randomSteps} ${idCount} ${key}`, (id) => {
+      const view = this.#views.of(key, (viewId) => ({ id: viewId, snapshot: undefined as never }));
+      const counts = { randomSteps, idCount };
+      const state = stoppedState();
+      return { id, actor, key, isAbsent: true, ...counts, view, state, outcomes: new Map() };
+    });
   }
 
   /** The results of a step at the time `attempt.now`. */
@@ -130,6 +161,11 @@ export class LocalSteps {
     const key = keyOfInput(input);
     const known = local.outcomes.get(key) ?? local.outcomes.get(`${key} at ${attempt.now}`);
     if (known !== undefined) return known;
+    const isDue = input.kind === 'timer' || (input.kind === 'start' && input.overdue.length > 0);
+    if (isDue && local.expiry !== undefined) {
+      const absent = this.absent(local.actor, local);
+      return [{ result: { ...NO_EFFECTS, key: `${absent.id}`, local: absent }, sample: undefined }];
+    }
     const { clockReads } = attempt;
     const outcomes = this.#fork(local.actor, local, input);
     const isTimeless = attempt.clockReads === clockReads;
@@ -138,13 +174,23 @@ export class LocalSteps {
     return outcomes;
   }
 
-  #specOf(actor: number): SystemActor {
-    return this.#attempt.specs[actor] as SystemActor;
+  #specOf(actor: number): SystemFamily {
+    return this.#attempt.specs[actor] as SystemFamily;
+  }
+
+  #stepperOf(actor: number): MachineStepper {
+    return getOrAdd(this.#steppers, actor, () => {
+      const name = this.#attempt.names[actor] as string;
+      const sendLate = (): never => {
+        throw new UnsupportedModule(`'${name}' uses self.send() outside of its steps`);
+      };
+      return new MachineStepper({ name, spec: this.#specOf(actor), host: this.#host, sendLate });
+    });
   }
 
   #fork(actor: number, local: Local | undefined, input: Input): Sampled<Outcome>[] {
-    const { names } = this.#attempt;
-    const salt = actor + names.length * (local?.randomSteps ?? 0);
+    const { names, actorsMax } = this.#attempt;
+    const salt = actor + actorsMax * (local?.randomSteps ?? 0);
     const subject = `a step of '${names[actor]}'`;
     const ids = { owner: names[actor] as string, count: local?.idCount ?? 0 };
     return this.#attempt.fork({ kind: 'machine', subject, salt, ids }, () => {
@@ -155,7 +201,7 @@ export class LocalSteps {
         if (error instanceof UnsupportedModule) throw error;
         return THROWN;
       } finally {
-        if (local !== undefined) this.#checkUnchanged(local, subject);
+        if (local?.isAbsent === false) this.#checkUnchanged(local, subject);
       }
     });
   }
@@ -170,15 +216,16 @@ export class LocalSteps {
   }
 
   #run(actor: number, local: Local | undefined, input: Input, subject: string): Outcome {
-    const stepper = this.#steppers[actor] as MachineStepper;
+    const stepper = this.#stepperOf(actor);
     const spec = this.#specOf(actor);
-    const isFresh = local === undefined || (input.kind === 'start' && !spec.persist);
+    const isFresh =
+      local === undefined || local.isAbsent || (input.kind === 'start' && !spec.persist);
     const isLoaded = !isFresh && input.kind !== 'start';
     stepper.rollBack(isLoaded ? this.#copyOf(local.state) : stoppedState());
     if (!isFresh && input.kind === 'start') this.#restore(actor, local.state, input.overdue);
     const before = stepper.state;
     const { coverage } = this.#attempt;
-    if (input.kind === 'message') coverage.noteActivity();
+    if (input.kind === 'message' || input.kind === 'request') coverage.noteActivity();
     if (!isFresh) coverage.noteSnapshot(undefined, before.snapshot);
     const effects = this.#attempt.call(subject, () => {
       return isFresh ? stepper.initial()[1] : this.#feed(actor, stepper, input);
@@ -194,6 +241,12 @@ export class LocalSteps {
       }),
       invokes: invokes.map((invoke) => before.invokes.indexOf(invoke)),
     };
+    const { expiry } = outcome.local;
+    if (expiry !== undefined) {
+      outcome.timers.push(
+        local?.expiry === undefined ? { was: -1, micros: expiry } : { was: 0, micros: 0 },
+      );
+    }
     coverage.noteSends(effects);
     if (!isFresh) coverage.noteSnapshot(before.snapshot, stepper.snapshot);
     const key = [
@@ -213,7 +266,7 @@ export class LocalSteps {
     for (const [order, at] of overdue.entries()) {
       (state.timers[at] as Timer).dueMs = EPOCH_MS - overdue.length + order;
     }
-    this.#steppers[actor]?.restore(state);
+    this.#stepperOf(actor).restore(state);
   }
 
   /** Passes the input to the stepper, and returns the effects. */
@@ -234,6 +287,8 @@ export class LocalSteps {
     switch (input.kind) {
       case 'message':
         return step(withSender(eventOf(input.payload), names[input.from] as string));
+      case 'request':
+        return step(withSender(eventOf(input.payload), input.sender));
       case 'timer':
         return fire([...stepper.timers.keys()][input.at] as string);
       case 'settle': {
@@ -248,14 +303,14 @@ export class LocalSteps {
   }
 
   #outputsOf(actor: number, effects: readonly Effect[]): Pick<Outcome, 'sends' | 'calls'> {
-    const { names, rules, system, model } = this.#attempt;
+    const { roster, rules, system, model } = this.#attempt;
     const sends: Message[] = [];
     const calls: AnyEventObject[] = [];
     for (const effect of effects) {
       if (effect.type === 'emit' && system.linearizable && isHistoryEvent(effect.event)) {
         calls.push(eventOf(effect.payload));
       }
-      const to = effect.type === 'send' ? names.indexOf(effect.to) : -1;
+      const to = effect.type === 'send' ? roster.numberOf(effect.to) : -1;
       if (effect.type !== 'send' || to < 0) continue;
       const { payload } = effect;
       const key = `${actor} ${to} ${this.#attempt.keyOf(eventOf(payload), 'a message')}`;
@@ -281,7 +336,20 @@ export class LocalSteps {
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
       this.#attempt.hold(key + viewKey);
-      return { id, actor, key, randomSteps, idCount, view, state, outcomes: new Map() };
+      const counts = { randomSteps, idCount };
+      const micros = Math.ceil(1000 * (this.#specOf(actor).expireAfterMs ?? Infinity));
+      const expiry = snapshot.status === 'done' && micros < DELAY_MICROS_MAX ? micros : undefined;
+      return {
+        id,
+        actor,
+        key,
+        isAbsent: false,
+        expiry,
+        ...counts,
+        view,
+        state,
+        outcomes: new Map(),
+      };
     });
   }
 
@@ -319,6 +387,7 @@ export function changesNothing({ local, timers, invokes }: Outcome, before: Loca
 
 function keyOfInput(input: Input): string | number {
   if (input.kind === 'message') return input.id;
+  if (input.kind === 'request') return `request ${input.id}`;
   if (input.kind === 'start') return `start ${input.overdue}`;
   return input.kind === 'timer' ? -1 - input.at : `settle ${input.at} ${input.result.id}`;
 }

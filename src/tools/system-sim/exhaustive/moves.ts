@@ -3,7 +3,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Attempt, Sampled } from './attempt.js';
 import type { CheckResults, Job, StubRun } from './check-results.js';
 import { arrivalsIn, type Message, SET } from './links.js';
-import { changesNothing, type Input, type LocalSteps, type Outcome } from './local-steps.js';
+import { changesNothing, type Input, type LocalSteps, type Outcome, START } from './local-steps.js';
 import type { Node, NodeParts, Nodes, PendingTimer } from './nodes.js';
 import type { Sample } from './samples.js';
 
@@ -24,10 +24,14 @@ export interface Move {
   readonly action: Action;
   /** The actor's node afterward. Undefined if its step throws. */
   readonly node: Node | undefined;
+  /** The first step of the member, if the move creates it. */
+  readonly creation?: Sampled<Outcome> | undefined;
+  /** The move drops a message to an absent member. Only a full family allows that. */
+  readonly isRefusal?: boolean;
   /** The machine's step, if the move has one. */
-  readonly outcome?: Outcome;
+  readonly outcome?: Outcome | undefined;
   readonly sample?: Sample | undefined;
-  /** The step's messages that leave the actor. */
+  /** The steps' messages that leave the actor. */
   readonly sends: readonly Message[];
   /** The memory after a stub. */
   readonly memory?: number;
@@ -46,9 +50,13 @@ export interface MoveParts {
   readonly checks: CheckResults;
   readonly nodes: Nodes;
   readonly takesEchoes: boolean;
+  /** The number of nodes in each state. Later members of the roster have none. */
+  readonly width: number;
 }
 
 export class Moves {
+  /** Above `width` if a move sends to a member without a node. Such a move is not listed. */
+  neededWidth = 0;
   readonly #parts: MoveParts;
   /** The moves of each node. Some also depend on the memory or the time, and then have a key. */
   readonly #plain: (MoveLists | undefined)[] = [];
@@ -60,13 +68,15 @@ export class Moves {
 
   /** The possible first steps of an actor. */
   first(actor: number): Move[] {
-    const { steps, nodes } = this.#parts;
-    const action: Action = { kind: 'start', overdue: [] };
+    const { attempt, steps, nodes } = this.#parts;
+    if (actor >= attempt.roster.firstFamily) {
+      return [{ actor, action: START, node: nodes.blank(steps.absent(actor)), sends: [] }];
+    }
     const moves = steps.first(actor).flatMap((step) => {
       const after = step.result.local && nodes.afterStep(undefined, step);
-      return this.#stepMoves(actor, action, step, after);
+      return this.#stepMoves({ actor, action: START }, step, after);
     });
-    return distinct(moves);
+    return distinct(moves).filter((it) => this.#fits(it));
   }
 
   /** The moves of a node at the time `attempt.now`. */
@@ -87,17 +97,23 @@ export class Moves {
     const lists: MoveLists = { free: [], counted: [], echo: [] };
     const all = [
       ...this.#deliveries(node),
+      ...this.#requests(node),
       ...this.#timeouts(node),
       ...this.#stubRuns(node, memory),
       ...this.#crashes(node),
     ];
     for (const move of distinct(all, (it) => this.#isCounted(node, it))) {
       const kind = this.#kindOf(node, move);
-      if (kind !== undefined) lists[kind].push(move);
+      if (kind !== undefined && this.#fits(move)) lists[kind].push(move);
     }
     attempt.hold();
     attempt.budget.heldBytes += MOVE_BYTES * all.length;
     return lists;
+  }
+
+  #fits({ sends }: Move): boolean {
+    for (const { to } of sends) this.neededWidth = Math.max(this.neededWidth, to + 1);
+    return sends.every(({ to }) => to < this.#parts.width);
   }
 
   /** Returns undefined if the move changes nothing (reduction 2). */
@@ -107,7 +123,9 @@ export class Moves {
     const onlySends = move.node === node && !outcome?.calls.length && action.kind !== 'start';
     if (onlySends && sends.length === 0) return undefined;
     const isEcho = onlySends && sends.every(({ linkKind }) => linkKind === SET);
-    if (isEcho && this.#parts.takesEchoes) return 'echo';
+    // The run that tries `eventually` must not get the messages of a request that was never made.
+    const isOptional = action.kind === 'request' && sends.some(({ link }) => !link.loses);
+    if (isEcho && !isOptional && this.#parts.takesEchoes) return 'echo';
     return this.#isCounted(node, move) ? 'counted' : 'free';
   }
 
@@ -115,29 +133,55 @@ export class Moves {
    * A crash counts once, at the move that begins it. With deadlines, the jump of time counts
    * instead of the timers that it makes due.
    */
-  #isCounted({ mode }: Node, { action, node: after }: Move): boolean {
+  #isCounted({ mode, isStored }: Node, { action, node: after }: Move): boolean {
     const { isTimed, countsDuplicates = false } = this.#parts.attempt.model;
-    if (mode === 'up' && (action.kind === 'start' || (after?.mode ?? 'up') !== 'up')) return true;
+    if (action.kind === 'request') return true;
+    const isRestart = action.kind === 'start' && !isStored;
+    if (mode === 'up' && (isRestart || (after?.mode ?? 'up') !== 'up')) return true;
     if (mode === 'down' && after?.mode === 'crashing') return true;
     if (action.kind === 'deliver') return action.isKept && countsDuplicates;
     return action.kind === 'timer' && !isTimed;
   }
 
   *#deliveries(node: Node): Generator<Move> {
-    const { nodes } = this.#parts;
+    const { attempt, nodes } = this.#parts;
+    // A message to a stored member waits for its start.
+    if (node.isStored) return;
+    const mayRefuse =
+      node.local.isAbsent && attempt.specs[node.local.actor]?.membersMax !== undefined;
     for (const { message, without, withCopy } of arrivalsIn(node.inbox)) {
       const { link, linkKind, to: actor } = message;
       const action = { kind: 'deliver', message, isKept: false } as const;
-      if (node.isDown) {
-        // The actor misses the message. On a lossy link, that is a loss (reduction 1).
-        if (link.loses) continue;
-        yield { actor, action, node: nodes.of({ ...node, inbox: without }), sends: [] };
-        continue;
+      // The actor misses the message. On a lossy link, that is a loss (reduction 1).
+      if ((node.isDown || mayRefuse) && !link.loses) {
+        const after = nodes.of({ ...node, inbox: without });
+        yield { actor, action, node: after, sends: [], isRefusal: !node.isDown };
       }
+      if (node.isDown) continue;
       if (!linkKind.keepsDelivered) yield* this.#take({ ...node, inbox: without }, message, action);
       if (!link.duplicates) continue;
       const kept = withCopy === node.inbox ? node : { ...node, inbox: withCopy };
       yield* this.#take(kept, message, { ...action, isKept: true });
+    }
+  }
+
+  /** A request may come at any moment, so it needs no time in flight. */
+  *#requests(node: Node): Generator<Move> {
+    const { steps, nodes } = this.#parts;
+    for (const request of node.isDown ? [] : steps.requests) {
+      const { id, to, times } = request;
+      if (to !== node.local.actor) continue;
+      if (times === Infinity) yield* this.#take(node, request, request);
+      else if (node.requested.filter((it) => it === id).length < times) {
+        const used = nodes.of({
+          ...node,
+          requested: [...node.requested, id].sort((a, b) => a - b),
+        });
+        for (const move of this.#take(used, request, request)) {
+          // A request without any effect would only use up one of its times (reduction 2).
+          if (move.node !== used || move.sends.length > 0 || move.outcome?.calls.length) yield move;
+        }
+      }
     }
   }
 
@@ -192,8 +236,10 @@ export class Moves {
       const action = { kind: 'crash', isPermanent: mode === 'dead' } as const;
       return { actor, action, node: nodes.of(nodes.afterCrash(node, mode)), sends: [] };
     };
-    if (node.mode === 'down') yield* this.#restarts(node);
-    if (node.isDown) return;
+    // A member crashes only with its family; see `family-crashes.ts`.
+    const isMember = attempt.roster.isMember(actor);
+    if (isMember ? node.isStored : node.mode === 'down') yield* this.#restarts(node);
+    if (node.isDown || isMember) return;
     if (mayStayDown) yield crash('dead');
     if (!mayRestart) return;
     if (this.#isDowntimeVisible(node)) yield crash('down');
@@ -205,6 +251,8 @@ export class Moves {
     const { attempt, nodes } = this.#parts;
     const { isTimed, readsDown } = attempt.model;
     if (isTimed || readsDown || mode === 'crashing' || nodes.keepsDeadlines(local)) return true;
+    // The time of a member's removal also passes while its family is down.
+    if (attempt.specs[local.actor]?.expireAfterMs !== undefined) return true;
     // The network never loses an actor's messages to itself.
     return !attempt.rules.losesAllTo(local.actor) || inbox.some(({ from }) => from === local.actor);
   }
@@ -212,6 +260,11 @@ export class Moves {
   /** With `keepDeadlines`, the restart itself handles the timers that have become due. */
   *#restarts(down: NodeParts, overdue: readonly number[] = []): Generator<Move> {
     const { attempt, nodes } = this.#parts;
+    const { actor } = down.local;
+    if (attempt.roster.isFamily(actor)) {
+      yield { actor, action: START, node: nodes.of({ ...down, mode: 'up' }), sends: [] };
+      return;
+    }
     const left = down.timers.filter(({ at }) => !overdue.includes(at));
     const next = nodes.keepsDeadlines(down.local) ? this.#nextTimers(left) : [];
     const input = { kind: 'start', overdue } as const;
@@ -222,24 +275,65 @@ export class Moves {
   }
 
   /** Yields the moves in which the machine handles an input, for each sample of its randomness. */
-  *#take(before: NodeParts, input: Input, action: Action): Generator<Move> {
+  *#take(
+    before: NodeParts,
+    input: Input,
+    action: Action,
+    creation?: Sampled<Outcome>,
+  ): Generator<Move> {
     const { attempt, steps, nodes } = this.#parts;
-    const { actor } = before.local;
+    const { actor, isAbsent } = before.local;
     // Only the steps of a persistent actor can pile up before their messages leave.
     if (before.mode === 'crashing' && !attempt.specs[actor]?.persist) return;
+    if (isAbsent) return yield* this.#create(before, input, action);
+    const isEvent = input.kind === 'message' || input.kind === 'request';
     for (const step of steps.take(before.local, input)) {
-      const isSame = input.kind === 'message' && changesNothing(step.result, before.local);
+      const isSame = isEvent && changesNothing(step.result, before.local);
       const after = isSame ? before : step.result.local && nodes.afterStep(before, step);
-      yield* this.#stepMoves(actor, action, step, after);
+      yield* this.#stepMoves({ actor, action, creation }, step, after);
     }
   }
 
-  /** Returns the whole step, and the parts of it that a crash can leave (reduction 6). */
-  #stepMoves(actor: number, action: Action, step: Sampled<Outcome>, after?: NodeParts): Move[] {
+  /** An absent member takes its first step, and then handles the input in the same turn. */
+  *#create(before: NodeParts, input: Input, action: Action): Generator<Move> {
+    const { attempt, steps, nodes } = this.#parts;
+    const { actor } = before.local;
+    const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
+    for (const creation of steps.take(before.local, START)) {
+      const { local, sends } = creation.result;
+      const created = local && nodes.afterStep(before, creation);
+      const alone = this.#stepMoves({ actor, action, creation }, undefined, created);
+      if (created === undefined) {
+        yield* alone;
+        continue;
+      }
+      yield* this.#take(created, input, action, creation);
+      // Without `persist`, the first step's messages leave at once, and a crash can end the turn.
+      if (sends.length === 0 || attempt.specs[actor]?.persist || !(mayRestart || mayStayDown))
+        continue;
+      for (const move of alone) yield { ...move, node: nodes.of({ ...created, mode: 'crashing' }) };
+    }
+  }
+
+  /** Returns the whole move, and the parts of it that a crash can leave (reduction 6). */
+  #stepMoves(
+    start: Pick<Move, 'actor' | 'action' | 'creation'>,
+    step: Sampled<Outcome> | undefined,
+    after: NodeParts | undefined,
+  ): Move[] {
     const { attempt, nodes } = this.#parts;
-    const { result: outcome, sample } = step;
-    const sends = after?.mode === 'crashing' ? [] : outcome.sends;
-    const whole = { actor, action, outcome, sample, sends, node: after && nodes.of(after) };
+    const { actor, action, creation } = start;
+    const { result: outcome, sample } = step ?? {};
+    const sends = after?.mode === 'crashing' ? [] : sendsOf({ creation, outcome });
+    const whole = {
+      actor,
+      action,
+      creation,
+      outcome,
+      sample,
+      sends,
+      node: after && nodes.of(after),
+    };
     const { mayRestart, mayStayDown } = attempt.rules.actor(actor);
     if (after === undefined || !(mayRestart || mayStayDown)) return [whole];
     const cut = sends.flatMap(({ link }, count) => {
@@ -254,13 +348,23 @@ export class Moves {
   }
 }
 
+/** Returns all messages of a move's steps, including those that a crash keeps from leaving. */
+export function sendsOf({
+  creation,
+  outcome,
+}: Pick<Move, 'creation' | 'outcome'>): readonly Message[] {
+  const sends = outcome?.sends ?? [];
+  return creation === undefined ? sends : [...creation.result.sends, ...sends];
+}
+
 /** Keeps the first of the moves that have the same result and the same group (reduction 2). */
 function distinct(moves: readonly Move[], groupOf?: (move: Move) => unknown): Move[] {
   const byResult = new Map<string, Move>();
   for (const move of moves) {
-    const { node, sends, memory, outcome, action } = move;
+    const { node, sends, memory, outcome, action, creation, isRefusal = false } = move;
     const history = `${outcome?.calls.length ? outcome.key : ''} ${action.kind === 'start'}`;
-    const key = `${node?.id} ${sends.map(({ id }) => id)} ${memory} ${history} ${groupOf?.(move)}`;
+    const group = `${creation?.result.key} ${isRefusal} ${groupOf?.(move)}`;
+    const key = `${node?.id} ${sends.map(({ id }) => id)} ${memory} ${history} ${group}`;
     if (!byResult.has(key)) byResult.set(key, move);
   }
   return [...byResult.values()];

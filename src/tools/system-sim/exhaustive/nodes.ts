@@ -28,9 +28,13 @@ export interface NodeParts {
   readonly local: Local;
   /**
    * A `crashing` actor is about to crash, and its messages no longer leave. A `down` actor can
-   * restart, and a `dead` one cannot.
+   * restart, and a `dead` one cannot. A member has the mode of its family.
    */
   readonly mode: 'up' | 'crashing' | 'down' | 'dead';
+  /** The member's family has restarted, but has yet to start the member from its record. */
+  readonly isStored: boolean;
+  /** The ids of the limited requests that the actor has handled, in order, with repetitions. */
+  readonly requested: readonly number[];
   /** A timer cannot fire before an earlier one in this list that has no longer to wait. */
   readonly timers: readonly PendingTimer[];
   /** In the order of the local state. */
@@ -72,8 +76,11 @@ export class Nodes {
     return this.#intern(parts, inbox.filter(isKept));
   }
 
-  #intern({ local, mode, timers, invokes, orphans }: NodeParts, inbox: readonly Message[]): Node {
+  #intern(parts: NodeParts, inbox: readonly Message[]): Node {
+    const { local, mode, isStored, requested, timers, invokes, orphans } = parts;
     let key = `${local.id} ${mode}`;
+    if (isStored) key += ' stored';
+    for (const id of requested) key += ` r${id}`;
     for (const { at, delay, wait } of timers) key += ` t${at} ${delay} ${wait}`;
     for (const { kind, id } of invokes) key += ` ${kind}${id}`;
     for (const { id } of orphans) key += ` o${id}`;
@@ -81,10 +88,24 @@ export class Nodes {
     this.#attempt.budget.spend('node');
     return this.#interned.of(key, (id) => {
       this.#attempt.hold(key + key);
-      const isDown = mode === 'down' || mode === 'dead';
+      const isDown = mode === 'down' || mode === 'dead' || isStored;
       const { mayRestart } = this.#attempt.rules.actor(local.actor);
       const isLost = mode === 'dead' || (mode !== 'up' && !mayRestart);
-      return { id, local, mode, timers, invokes, orphans, inbox, isDown, isLost, plus: new Map() };
+      const plus = new Map();
+      return {
+        id,
+        local,
+        mode,
+        isStored,
+        requested,
+        timers,
+        invokes,
+        orphans,
+        inbox,
+        isDown,
+        isLost,
+        plus,
+      };
     });
   }
 
@@ -100,16 +121,30 @@ export class Nodes {
     return sum;
   }
 
+  /** Returns the first node of a family or a member. */
+  blank(local: Local): Node {
+    const lists = { requested: [], timers: [], invokes: [], orphans: [], inbox: [] };
+    return this.of({ local, mode: 'up', isStored: false, ...lists });
+  }
+
+  /** Replaces the local state without a step. */
+  withLocal(before: NodeParts, local: Local): NodeParts {
+    this.#dead?.noteMove(before.local, local);
+    return { ...before, local };
+  }
+
   /** Returns the parts after a step. Undefined `before` is the actor's first step. */
   afterStep(before: NodeParts | undefined, step: Sampled<Outcome>): NodeParts {
     const { result } = step;
     const local = result.local as Local;
-    const { invokes = [], orphans = [], inbox = [] } = before ?? {};
+    const { requested = [], invokes = [], orphans = [], inbox = [] } = before ?? {};
     if (before !== undefined) this.#dead?.noteMove(before.local, local);
     const abandoned = invokes.filter((_, at) => !result.invokes.includes(at));
     return {
       local,
       mode: before?.mode === 'crashing' ? 'crashing' : 'up',
+      isStored: false,
+      requested,
       timers: this.#timersAfter(before, step),
       invokes: result.invokes.map((was, at) => invokes[was] ?? this.#checks.jobOf(local, at)),
       orphans: this.#orphansWith(orphans, abandoned),
@@ -136,18 +171,20 @@ export class Nodes {
       return was >= 0 || micros >= DELAY_MICROS_MAX ? [] : { at, delay, wait: delay };
     });
     // A restart without `keepDeadlines` sets all timers at once.
-    const isOneMoment = isTimed || (before?.mode === 'down' && !this.keepsDeadlines(before.local));
+    const isRestart = before?.mode === 'down' || before?.isStored === true;
+    const isOneMoment = isTimed || (isRestart && !this.keepsDeadlines(before.local));
     return isOneMoment ? byWait([...kept, ...added]) : [...kept, ...byWait(added)];
   }
 
   /** A crash abandons all invokes. The timers of a persistent actor wait for its restart. */
   afterCrash(before: NodeParts, mode: 'down' | 'dead'): NodeParts {
-    const { local, inbox } = before;
-    const isStored = mode === 'down' && this.#attempt.specs[local.actor]?.persist === true;
+    const { local, requested, inbox } = before;
+    const keepsTimers = mode === 'down' && this.#attempt.specs[local.actor]?.persist === true;
     const unset = before.timers.map((timer) => ({ ...timer, wait: timer.delay }));
     const timers = this.keepsDeadlines(local) ? before.timers : unset.sort((a, b) => a.at - b.at);
     const orphans = this.#orphansWith(before.orphans, before.invokes);
-    return { local, mode, timers: isStored ? timers : [], invokes: [], orphans, inbox };
+    const kept = { local, requested, timers: keepsTimers ? timers : [], inbox };
+    return { ...kept, mode, isStored: false, invokes: [], orphans };
   }
 
   /** Returns the node after some time. A message or an orphan that cannot be late is lost. */
@@ -163,8 +200,8 @@ export class Nodes {
     });
   }
 
-  keepsDeadlines({ actor }: Local): boolean {
-    return this.#attempt.specs[actor]?.keepDeadlines === true;
+  keepsDeadlines({ actor, expiry }: Local): boolean {
+    return expiry !== undefined || this.#attempt.specs[actor]?.keepDeadlines === true;
   }
 
   /** Adds the jobs of abandoned invokes, if they can still matter (reduction 7). */

@@ -7,10 +7,13 @@
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
 import { PLAIN_LINK } from '../../../runtime/router/link-settings.js';
+import { KEY_LENGTH_MAX, memberAddress } from '../../../services/system/addresses.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
+import { type ListedRequest, requestsOf } from '../../../services/system/requests.js';
 import { GOOD_DISK } from '../../sim/disk.js';
 import type { World } from '../../sim/scenario.js';
 import type { Simulation } from '../../sim/simulation.js';
+import { endsOf } from '../families.js';
 import type { FaultHooks } from '../fault-hooks.js';
 import { Recovery } from '../recovery.js';
 import { type SearchScenario, storyScenario } from '../scenario.js';
@@ -20,7 +23,8 @@ import { type RunTools, SystemRun } from '../system-run.js';
 import { eventName, messageText } from '../words.js';
 import { FaultRules, type LinkRules, MESSAGE_MICROS_MAX } from './fault-rules.js';
 import { HeldActor } from './held-actor.js';
-import { type PathMove, REFUSALS } from './path.js';
+import { numberOfRequest, type PathMove, REFUSALS } from './path.js';
+import { Roster } from './roster.js';
 import { DAY_MICROS, JUMP_MICROS } from './state.js';
 
 /** A timer, a message or a stub that is later than this gets a row in the story. */
@@ -55,8 +59,12 @@ export function pathScenario(
 class Replay {
   readonly run: SystemRun;
   readonly #sim: Simulation;
+  readonly #roster: Roster;
   readonly #rules: FaultRules;
+  /** Each request, with the number of times that the path may still send it. */
+  readonly #requests: (ListedRequest & { times: number })[];
   readonly #path: readonly PathMove[];
+  /** The named actors and the families. */
   readonly #actors: readonly HeldActor[];
   readonly simulated: SimulatedSystem;
   readonly #recovery = new Recovery();
@@ -74,13 +82,20 @@ class Replay {
     tools: RunTools,
   ) {
     this.#sim = sim;
-    this.#rules = new FaultRules(system);
+    const roster = new Roster(system);
+    this.#roster = roster;
+    this.#rules = new FaultRules(system, roster);
+    this.#requests = requestsOf(system);
     this.#path = path;
-    this.#actors = Object.keys(system.actors).map((name) => new HeldActor(sim, name));
-    for (const { kind, actor, sample } of path)
-      if (kind === 'first') this.#actors[actor]?.steer(sample);
-    sim.interceptArrivals((envelope, id, arrive) => this.#onArrival(envelope, id, arrive));
+    this.#recovery.noteExpiries(system);
     this.run = new SystemRun(sim, system, tools);
+    this.#actors = roster.names.map((name) => new HeldActor(this.run, name));
+    for (const { kind, actor, sample, key = '' } of path) {
+      if (kind === 'first') this.#actors[actor]?.steer(sample);
+      if (kind !== 'key' || !roster.isFamily(actor) || key.length > KEY_LENGTH_MAX) continue;
+      roster.numberOf(memberAddress(roster.names[actor] as string, key));
+    }
+    sim.interceptArrivals((envelope, id, arrive) => this.#onArrival(envelope, id, arrive));
     this.simulated = new SimulatedSystem(this.run, this.#hooks());
   }
 
@@ -111,6 +126,7 @@ class Replay {
       onStep: (_, step) => this.#recovery.noteStep(step),
       onInvoke: (_, __, proceed) => proceed(),
       wrap: (name, binding) => heldOf(name).wrap(binding),
+      pick: (name, count) => heldOf(name).pick(count),
       holds: (name, stage) => {
         if (!this.#isCalm)
           heldOf(name).stages.push({ ...stage, since: this.#sim.now, isDone: false });
@@ -120,14 +136,13 @@ class Replay {
   }
 
   #onArrival(envelope: Envelope, id: number, pass: () => void): void {
-    const [from = -1, to = -1] = [envelope.from, envelope.to].map((name) => {
-      return this.#actors.findIndex((it) => it.name === name);
-    });
+    const ends = endsOf(envelope);
+    const [from = -1, to = -1] = [ends.from, ends.to].map((it) => this.#roster.numberOf(it));
     const arrive = (): void => {
       if (to >= 0) narrateArrival(this.#sim, envelope);
       pass();
     };
-    if (to < 0 || this.#isCalm) return void arrive();
+    if (from < 0 || to < 0 || this.#isCalm) return void arrive();
     const link = this.#rules.link(from, to);
     const message: HeldMessage = {
       id,
@@ -138,23 +153,46 @@ class Replay {
       arrive,
       fate: 'pending',
     };
-    if (this.#actors[from]?.crashingSince !== undefined) this.#lose(message, 'will not leave');
+    if (this.#heldOf(from)?.crashingSince !== undefined) this.#lose(message, 'will not leave');
     else getOrAdd(this.#links, `${from} ${to}`, () => []).push(message);
   }
 
+  /** Returns the named actor or the family that runs the actor with this number. */
+  #heldOf(actor: number): HeldActor | undefined {
+    return this.#actors[this.#roster.ownerOf(actor)];
+  }
+
   #play({ kind, actor: number, numbers: [first = -1, second = -1], sample }: PathMove): void {
-    const actor = this.#actors[number];
+    const actor = this.#heldOf(number);
+    const instance = this.#roster.names[number] as Address;
     if (actor === undefined)
       return void this.#refuse('misfit', `the module has no actor ${number}`);
     actor.steer(sample);
     if (kind !== 'deliver' && kind !== 'recover') this.#listPending();
     if (kind === 'deliver') this.#deliver(this.#links.get(`${first} ${number}`) ?? [], second);
-    else if (kind === 'timer') this.#fire(actor, first);
+    else if (kind === 'timer') this.#fire(actor, instance, first);
     else if (kind === 'stub') this.#proceed(actor, first);
     else if (kind === 'unsent') this.#withhold(actor, first);
     else if (kind === 'recover') this.#recover();
     else if (kind === 'check') this.simulated.check();
-    else if (kind !== 'first') this.#crash(actor, kind);
+    else if (kind === 'request') this.#request(actor, instance, first);
+    else if (kind === 'create') actor.members?.prepareCreation({ sample, isAlone: first === 1 });
+    else if (kind === 'restart' && instance !== actor.name) this.#startMember(actor, instance);
+    else if (kind !== 'first' && kind !== 'key') this.#crash(actor, kind);
+  }
+
+  #request(actor: HeldActor, instance: Address, position: number): void {
+    const request = this.#requests[position];
+    if (request?.address !== instance || request.times-- <= 0) {
+      this.#refuse('misfit', `'requests' do not allow this request to ${instance}`);
+    } else if (!this.#sim.actor(actor.name).isAlive)
+      this.#refuse('misfit', `${actor.name} is down`);
+    else this.simulated.application.request(request, numberOfRequest(position));
+  }
+
+  #startMember({ name, members }: HeldActor, member: Address): void {
+    if (this.#sim.actor(name).isAlive && members?.start(member)) return;
+    this.#refuse('misfit', `${member} is not waiting for its start`);
   }
 
   #deliver(messages: readonly HeldMessage[], position: number): void {
@@ -182,14 +220,14 @@ class Replay {
     }
   }
 
-  #fire(actor: HeldActor, position: number): void {
-    const timers = this.#sim.actor(actor.name).isAlive ? [...actor.timers.values()] : [];
+  #fire(actor: HeldActor, instance: Address, position: number): void {
+    const all = this.#sim.actor(actor.name).isAlive ? [...actor.timers.values()] : [];
+    const timers = all.filter((it) => it.instance === instance);
     const timer = timers[position];
-    if (timer === undefined) return void this.#refuse('misfit', `${actor.name} has no such timer`);
+    if (timer === undefined) return void this.#refuse('misfit', `${instance} has no such timer`);
     const isFirst = timers.every(({ due, slack }) => due + slack >= timer.due - timer.slack);
     const early = timer.due - this.#sim.now;
-    if (!isFirst || early > timer.slack)
-      this.#refuse('timing', `a timer of ${actor.name} is early`);
+    if (!isFirst || early > timer.slack) this.#refuse('timing', `a timer of ${instance} is early`);
     else actor.fire(timer);
   }
 
@@ -281,21 +319,25 @@ class Replay {
       else this.#deliverWhileDown(message);
     }
     for (const actor of this.#actors.filter(({ name }) => sim.actor(name).isAlive)) {
-      const { name, timers, stages, crashingSince = sim.now } = actor;
+      const { name, timers, stages, members, crashingSince = sim.now } = actor;
       const { isTimely } = this.#rulesOf(actor);
       const waiting = stages.filter((it) => !it.isDone && !it.isAbandoned());
-      const starts = [crashingSince, ...waiting.map(({ since }) => since)];
+      const starts = [
+        crashingSince,
+        ...waiting.map(({ since }) => since),
+        ...(members?.stored.values() ?? []),
+      ];
       if (starts.some((since) => this.#hasStalled(actor, since))) {
         this.#refuse('timing', `${name} stalls`);
       }
       for (const timer of timers.values()) {
-        const text = `timer (${eventName(timer.name.slice(0, timer.name.lastIndexOf('#')))})`;
+        const text = `timer (${eventName(timer.name.replace(/#[^#]*$/, ''))})`;
         const late = sim.now - timer.due;
         if (isTimely && late > timer.slack)
-          this.#refuse('timing', `the ${text} of ${name} is late`);
+          this.#refuse('timing', `the ${text} of ${timer.instance} is late`);
         if (late <= LATE_MICROS || timer.isReportedLate) continue;
         timer.isReportedLate = true;
-        this.#report(name, `stalls, so its ${text} is late`);
+        this.#report(timer.instance, `stalls, so its ${text} is late`);
       }
     }
   }
@@ -341,6 +383,7 @@ function isPending({ fate }: HeldMessage): boolean {
   return fate === 'pending';
 }
 
-function textOf({ envelope: { payload, from, to } }: HeldMessage): string {
-  return `${messageText(payload)} from ${from} to ${to}`;
+function textOf({ envelope }: HeldMessage): string {
+  const { from, to } = endsOf(envelope);
+  return `${messageText(envelope.payload)} from ${from} to ${to}`;
 }

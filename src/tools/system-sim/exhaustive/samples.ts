@@ -1,4 +1,7 @@
-/** The random numbers of a step. The search tries a low, a middle and a high value of each. */
+/**
+ * The random numbers and the choices of a step or a stub. The search tries a low, a middle and a
+ * high value of each random number, and each option of `choose`.
+ */
 
 /** Only this many numbers of a step take all three values. The others take one. */
 const BRANCHING_NUMBERS = 4;
@@ -9,26 +12,45 @@ const SPREAD = 0.0009;
 export interface Sample {
   /** Selects the low digits, so that the random ids of two actors differ. */
   readonly salt: number;
-  /** An index into `BASES` for each of the first numbers. */
+  /** For each decision in turn, an index into `BASES` or into the options. The default is 0. */
   readonly choices: readonly number[];
 }
 
-/** Returns the step's random number at this position, as an unsigned 32-bit integer. */
-export function sampledNumber({ salt, choices }: Sample, position: number): number {
-  let hash = Math.imul(salt + 1, 0x9e3779b1) ^ Math.imul(position + 1, 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 16), 0xc2b2ae35);
-  const share = ((hash ^ (hash >>> 15)) >>> 0) / 2 ** 32;
-  const base = BASES[choices[position] ?? 0] as number;
-  const value = position < BRANCHING_NUMBERS ? base + SPREAD * share : (1 - SPREAD) * share;
-  return Math.floor(value * 2 ** 32);
-}
+/** Supplies the random numbers and the choices of one call of the user's code. */
+export class Sampler {
+  /** The number of random numbers that the call has used. */
+  numbers = 0;
+  /** The number of alternatives in each decision of the call. */
+  readonly widths: number[] = [];
+  readonly #sample: Sample;
 
-/** Returns the choices that are still untried, after a run with `choices` used `count` numbers. */
-export function otherChoices(choices: readonly number[], count: number): number[][] {
-  const others: number[][] = [];
-  for (let at = choices.length; at < Math.min(count, BRANCHING_NUMBERS); at++) {
-    const before = Array.from({ length: at }, (_, position) => choices[position] ?? 0);
-    for (let choice = 1; choice < BASES.length; choice++) others.push([...before, choice]);
+  constructor(sample: Sample) {
+    this.#sample = sample;
   }
-  return others;
+
+  uint32(): number {
+    const position = this.numbers++;
+    let hash = Math.imul(this.#sample.salt + 1, 0x9e3779b1) ^ Math.imul(position + 1, 0x85ebca6b);
+    hash = Math.imul(hash ^ (hash >>> 16), 0xc2b2ae35);
+    const share = ((hash ^ (hash >>> 15)) >>> 0) / 2 ** 32;
+    const base = position < BRANCHING_NUMBERS ? BASES[this.pick(BASES.length)] : undefined;
+    const value = base === undefined ? (1 - SPREAD) * share : base + SPREAD * share;
+    return Math.floor(value * 2 ** 32);
+  }
+
+  /** Returns one of `count` positions. A path for other code may name one that does not exist. */
+  pick(count: number): number {
+    const choice = this.#sample.choices[this.widths.push(count) - 1] ?? 0;
+    return Math.min(choice, count - 1);
+  }
+
+  /** Yields the choices that differ from this call's in one of the decisions that had none. */
+  *untried(): Generator<number[]> {
+    const { choices } = this.#sample;
+    for (let at = choices.length; at < this.widths.length; at++) {
+      const before = Array.from({ length: at }, (_, position) => choices[position] ?? 0);
+      const width = this.widths[at] as number;
+      for (let choice = 1; choice < width; choice++) yield [...before, choice];
+    }
+  }
 }

@@ -6,12 +6,14 @@
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Micros } from '../../../../actors/ports.js';
+import { memberOf } from '../../../services/system/addresses.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { Message } from './links.js';
 import type { Local, Outcome } from './local-steps.js';
-import type { Action, Move } from './moves.js';
+import { type Action, type Move, sendsOf } from './moves.js';
 import type { PathMove } from './path.js';
+import { Roster } from './roster.js';
 import { CHECK_AGAIN, type TraceEntry } from './state.js';
 
 /** If the timers allow it, the moves are this far apart, as a real message would take. */
@@ -38,8 +40,13 @@ interface StubTask {
   readonly askedBy: number;
   readonly hasRun?: boolean;
 }
+/** For a member, its family has `isUp`, `crashingSince` and `taskCount`. */
 interface Tracked {
   isUp: boolean;
+  /** The restart of the family, while the member waits for its own start. */
+  storedSince?: number | undefined;
+  /** The state after the last step. */
+  local?: Local | undefined;
   /** The move since which the actor's messages no longer leave. */
   crashingSince: number | undefined;
   timers: SetTimer[];
@@ -62,7 +69,9 @@ export class Schedule {
   constructor(attempt: Attempt, checks: CheckResults, trace: readonly TraceEntry[]) {
     this.#attempt = attempt;
     this.#checks = checks;
-    this.#actors = attempt.names.map(() => {
+    // The trace begins with one move for each node.
+    const width = trace.findIndex(({ transition }, at) => Object(transition).actor !== at);
+    this.#actors = trace.slice(0, width < 0 ? undefined : width).map(() => {
       return {
         isUp: true,
         crashingSince: undefined,
@@ -85,14 +94,39 @@ export class Schedule {
     const path = this.#attempt.model.isTimed
       ? this.#moves
       : (this.#solve(PACE_MICROS) ?? this.#solve(0));
-    return path?.filter(({ kind, sample }, at) => kind !== 'first' || sample || at === 0);
+    const moves = path?.filter(({ kind, sample }, at) => kind !== 'first' || sample || at === 0);
+    return moves && this.#withKeys(moves);
+  }
+
+  /** Names the members that take part, and gives them the numbers that the replay will use. */
+  #withKeys(moves: readonly PathMove[]): PathMove[] {
+    const { system, names } = this.#attempt;
+    const roster = new Roster(system);
+    const renumber = (actor: number): number => roster.numberOf(names[actor] as string);
+    const renumbered = moves.map((move) => {
+      const { kind, actor, numbers } = move;
+      const own = kind === 'deliver' ? numbers.with(0, renumber(numbers[0] as number)) : numbers;
+      return { ...move, actor: renumber(actor), numbers: own };
+    });
+    const keys = roster.names.flatMap((name, actor): PathMove | [] => {
+      const { key } = memberOf(name) ?? {};
+      if (key === undefined) return [];
+      return { kind: 'key', actor: roster.ownerOf(actor), numbers: [], key, at: 0 };
+    });
+    return [...keys, ...renumbered];
+  }
+
+  #ownerOf(actor: number): Tracked {
+    return this.#actors[this.#attempt.roster.ownerOf(actor)] as Tracked;
   }
 
   /** Finds the least solution, as Bellman-Ford does. All first steps stay at time 0. */
   #solve(pace: Micros): PathMove[] | undefined {
     const moves = this.#moves;
-    const order = moves.slice(1).map(({ kind }, at): Constraint => {
-      return [at + 1, at, kind === 'first' || kind === 'unsent' ? 0 : pace];
+    const order = moves.slice(1).map(({ kind, actor }, at): Constraint => {
+      const isStart = kind === 'restart' && this.#attempt.roster.isMember(actor);
+      const isPart = kind === 'first' || kind === 'unsent' || kind === 'create';
+      return [at + 1, at, isStart || isPart ? 0 : pace];
     });
     const times = moves.map(() => 0);
     for (let round = 0; round <= moves.length; round++) {
@@ -112,16 +146,20 @@ export class Schedule {
   /** Adds a move, and returns its index. No timely actor or message may be late at that time. */
   #add(kind: PathMove['kind'], actor: number, numbers: number[], sample?: Move['sample']): number {
     const index = this.#moves.push({ kind, actor, numbers, sample, at: this.#now }) - 1;
-    for (const [other, { isUp, crashingSince, timers, tasks }] of this.#actors.entries()) {
+    for (const [other, { crashingSince, storedSince, timers, tasks }] of this.#actors.entries()) {
       const { isTimely, stubMicrosMax } = this.#attempt.rules.actor(other);
-      if (!isUp || !isTimely) continue;
-      for (const { setBy, micros } of timers) this.#constraints.push([setBy, index, -micros]);
-      const waiting = [...tasks.map(({ askedBy }) => askedBy), crashingSince ?? index];
+      if (!this.#ownerOf(other).isUp || !isTimely) continue;
+      for (const { setBy, micros } of storedSince === undefined ? timers : [])
+        this.#constraints.push([setBy, index, -micros]);
+      const waiting = [
+        ...tasks.map(({ askedBy }) => askedBy),
+        crashingSince ?? storedSince ?? index,
+      ];
       for (const since of waiting) this.#constraints.push([since, index, -stubMicrosMax]);
     }
     for (const { sent, last } of this.#links.values()) {
       const { message, sentBy = index } = sent[last + 1] ?? {};
-      if (!message?.link.isTimely || message.link.loses || !this.#actors[message.to]?.isUp)
+      if (!message?.link.isTimely || message.link.loses || !this.#ownerOf(message.to).isUp)
         continue;
       this.#constraints.push([sentBy, index, -message.link.microsMax]);
     }
@@ -129,16 +167,22 @@ export class Schedule {
   }
 
   #play(move: Move, isFirst: boolean): void {
-    const { actor, node, outcome, sends, sample } = move;
-    const own = this.#actors[actor] as Tracked;
+    const { actor, node, creation, outcome, sends, sample } = move;
+    const owner = this.#ownerOf(actor);
+    const isAlone = node !== undefined && outcome === undefined;
+    if (creation && (creation.sample || isAlone)) {
+      this.#add('create', actor, isAlone ? [1] : [], creation.sample);
+    }
     const index = isFirst ? this.#add('first', actor, [], sample) : this.#addAction(move);
-    if (outcome?.local === undefined) return;
-    this.#noteStep(outcome, outcome.local, index);
+    if (node === undefined) return;
+    for (const step of [creation?.result, outcome]) {
+      if (step?.local !== undefined) this.#noteStep(step, step.local, index);
+    }
     for (const message of sends) {
       this.#linkOf(message).sent.push({ message, sentBy: index, isDelivered: false });
     }
-    if (node?.mode !== 'crashing' || own.crashingSince !== undefined) return;
-    own.crashingSince = this.#add('unsent', actor, [outcome.sends.length - sends.length]);
+    if (node.mode !== 'crashing' || owner.crashingSince !== undefined) return;
+    owner.crashingSince = this.#add('unsent', actor, [sendsOf(move).length - sends.length]);
   }
 
   #addAction({ actor, action, sample }: Move): number {
@@ -147,6 +191,7 @@ export class Schedule {
       return this.#add(kind, actor, numbers, sample);
     };
     if (action.kind === 'deliver') return add('deliver', action.message.from, this.#pick(action));
+    if (action.kind === 'request') return add('request', action.id);
     if (action.kind === 'timer') return this.#fire(own.timers, action.at, add('timer', action.at));
     if (action.kind === 'orphan') {
       const at = own.orphans.findLastIndex(({ job }) => job === action.job);
@@ -160,20 +205,33 @@ export class Schedule {
       const { job, number } = own.tasks[action.at] as StubTask;
       const askedBy = add('stub', number);
       if (action.kind === 'settle') return askedBy;
-      own.tasks[action.at] = { job, number: own.taskCount++, askedBy, hasRun: true };
+      own.tasks[action.at] = {
+        job,
+        number: this.#ownerOf(actor).taskCount++,
+        askedBy,
+        hasRun: true,
+      };
       return askedBy;
     }
     const isStart = action.kind === 'start';
     const index = add(isStart ? 'restart' : action.isPermanent ? 'permanentCrash' : 'crash');
-    own.orphans.push(...own.tasks.splice(0).filter(({ hasRun }) => !hasRun));
-    Object.assign(own, { isUp: isStart, crashingSince: undefined });
+    const { roster, specs } = this.#attempt;
+    for (const [other, part] of this.#actors.entries()) {
+      if (other !== actor && roster.ownerOf(other) !== actor) continue;
+      part.orphans.push(...part.tasks.splice(0).filter(({ hasRun }) => !hasRun));
+      // The restart of a family leaves its persistent members stored, and removes the others.
+      if (other !== actor && !specs[other]?.persist)
+        Object.assign(part, { local: undefined, timers: [] });
+      part.storedSince = other !== actor && part.local?.isAbsent === false ? index : undefined;
+    }
+    if (!roster.isMember(actor)) Object.assign(own, { isUp: isStart, crashingSince: undefined });
     if (isStart) this.#restartTimers(actor, action.overdue, index);
     return index;
   }
 
   #restartTimers(actor: number, overdue: readonly number[], index: number): void {
     const own = this.#actors[actor] as Tracked;
-    if (!this.#attempt.specs[actor]?.keepDeadlines) {
+    if (!this.#attempt.specs[actor]?.keepDeadlines && own.local?.expiry === undefined) {
       own.timers = own.timers.map(({ micros }) => ({ setBy: index, micros }));
       return;
     }
@@ -197,13 +255,15 @@ export class Schedule {
 
   #noteStep({ timers, invokes }: Outcome, local: Local, index: number): void {
     const own = this.#actors[local.actor] as Tracked;
+    const owner = this.#ownerOf(local.actor);
     const { tasks } = own;
+    own.local = local;
     own.timers = timers.map(({ was, micros }) => own.timers[was] ?? { setBy: index, micros });
     own.orphans.push(...tasks.filter(({ hasRun }, at) => !hasRun && !invokes.includes(at)));
     own.tasks = invokes.map((was, at) => {
       const task = tasks[was];
       return (
-        task ?? { job: this.#checks.jobOf(local, at), number: own.taskCount++, askedBy: index }
+        task ?? { job: this.#checks.jobOf(local, at), number: owner.taskCount++, askedBy: index }
       );
     });
   }

@@ -1,7 +1,7 @@
 /**
  * Visits the states of one attempt. Level k has the states that need k counted moves, such as
- * timeouts and crashes. Within a level, layer d has those that need d moves in all. The first
- * finding therefore has the fewest counted moves, and then the fewest moves.
+ * requests, timeouts and crashes. Within a level, layer d has those that need d moves in all. The
+ * first finding therefore has the fewest counted moves, and then the fewest moves.
  */
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
@@ -10,6 +10,7 @@ import { HELD_BYTES_MAX } from './budget.js';
 import { CalmRuns } from './calm-runs.js';
 import type { DeadMessages } from './dead-messages.js';
 import type { Histories } from './histories.js';
+import type { Message } from './links.js';
 import type { Move, MoveParts } from './moves.js';
 import type { Node } from './nodes.js';
 import { RowTable } from './row-table.js';
@@ -20,6 +21,9 @@ import { Transitions } from './transitions.js';
 const FIRST_AUDIT_STATES = 256;
 /** The search reports its progress after this many expanded states. */
 const PROGRESS_STATES = 64;
+/** `duplicatesInRecentRuns` looks at this many states, among this share of the newest ones. */
+const RECENT_RUNS = 16;
+const RECENT_SHARE = 0.1;
 
 /** A state that the simulator must confirm. A `condition` names one of `sometimes`. */
 export type Candidate = ({ check: Check } | { condition: string }) & {
@@ -38,8 +42,11 @@ export interface SearchListener {
   onProgress(): void;
 }
 
-/** `guess` means that a reduction has guessed wrongly, so the search must start again. */
-export type SearchEnd = 'finished' | 'stopped' | 'memory' | 'guess';
+/**
+ * After `guess` and `member`, the search must start again: a reduction has guessed wrongly, or the
+ * states need a node for another member.
+ */
+export type SearchEnd = 'finished' | 'stopped' | 'memory' | 'guess' | 'member';
 
 /** The states of one layer: the number of the first, and that after the last. */
 type Layer = readonly [start: number, end: number];
@@ -61,6 +68,8 @@ export class Search {
   readonly #timeIds = new Map<Micros, number>([[0, 0]]);
   readonly #from = emptyState();
   readonly #to = emptyState();
+  /** The time of a move grows with the number of members. */
+  readonly #movePrice: number;
   #auditAt = FIRST_AUDIT_STATES;
   #expanded = 0;
 
@@ -73,12 +82,36 @@ export class Search {
     this.#listener = listener;
     this.#transitions = new Transitions(parts, parts.histories);
     this.#calmRuns = new CalmRuns(parts);
-    this.#row = new Int32Array(parts.attempt.names.length + 3);
+    this.#row = new Int32Array(parts.width + 3);
     this.#states = new RowTable(this.#row.length);
+    this.#movePrice = 1 + (parts.width - parts.attempt.roster.firstMember) / 16;
   }
 
   get states(): number {
     return this.#states.size;
+  }
+
+  /** See `Moves.neededWidth`. */
+  get neededWidth(): number {
+    return this.#transitions.neededWidth;
+  }
+
+  /** Returns the most duplicates of one message that the shortest run to a recent state needs. */
+  duplicatesInRecentRuns(): number {
+    let most = 0;
+    for (let at = 1; at <= RECENT_RUNS && at <= this.states; at++) {
+      const copies = new Map<Message, number>();
+      const add = (it: Message, count: number) => copies.set(it, (copies.get(it) ?? 0) + count);
+      const index = this.states - Math.ceil((at / RECENT_RUNS) * RECENT_SHARE * this.states);
+      for (const { transition, isEcho } of this.#traceTo(index, undefined)) {
+        if (typeof transition === 'number') continue;
+        // An echo can be repeated at no cost, so its messages are like duplicates.
+        for (const message of isEcho ? [] : transition.sends) add(message, -1);
+        if (!isEcho && transition.action.kind === 'deliver') add(transition.action.message, 1);
+      }
+      most = Math.max(most, ...copies.values());
+    }
+    return most;
   }
 
   run(): SearchEnd {
@@ -114,7 +147,7 @@ export class Search {
     for (let index = start; index < end; index++) {
       list.length = 0;
       this.#transitions.list(this.#read(index, this.#from), kind, list);
-      this.#parts.attempt.budget.spend('move', 1 + list.length);
+      this.#parts.attempt.budget.spend('move', (1 + list.length) * this.#movePrice);
       for (const transition of list) {
         this.#visit(this.#transitions.apply(this.#from, transition, this.#to), index, transition);
         if (this.#listener.isStopped) return 'stopped';
@@ -146,6 +179,7 @@ export class Search {
     const { attempt, checks } = this.#parts;
     if (++this.#expanded % PROGRESS_STATES === 0) this.#listener.onProgress();
     if (this.#listener.isStopped) return 'stopped';
+    if (this.neededWidth > this.#parts.width) return 'member';
     const tables = this.#states.bytes + this.#calmRuns.bytes + checks.bytes;
     return attempt.budget.heldBytes + tables > HELD_BYTES_MAX ? 'memory' : undefined;
   }
@@ -154,6 +188,7 @@ export class Search {
     this.#auditAt = Math.max(this.#auditAt, 2 * this.states);
     const isRight = this.#dead?.audit() ?? true;
     if (this.#listener.isStopped) return 'stopped';
+    if (this.neededWidth > this.#parts.width) return 'member';
     return isRight ? undefined : 'guess';
   }
 
@@ -177,7 +212,7 @@ export class Search {
         return transitions.apply(from, it, to) === undefined && this.#rowOf(to).join() === row;
       };
       const transition = wanted === undefined ? last : list.find(leadsOn);
-      transitions.apply(from, transition as Transition, to, trace);
+      if (transition !== undefined) transitions.apply(from, transition, to, trace);
     }
     return trace;
   }

@@ -8,26 +8,44 @@
  * state (`local-steps.ts`), whether it is up, its timers and invokes, and the messages in flight to
  * it (`links.ts`). Equal parts are one object with a number, so a state is a row of integers.
  *
+ * A family has a node without a machine, and so has each member that does not exist. When a move
+ * sends to a member without a node, the search starts again with wider rows (`explore.ts`). It
+ * reports no bound in between, so no finished bound lacks a member.
+ *
  * ## Moves
  *
- * A move (`moves.ts`) is one thing that one actor does: it receives a message, fires a timer, runs
- * a stub, handles a stub's result, crashes or restarts. The move depends only on the actor's node,
- * the memory and the time. It replaces that node, and may add messages to any node. A transition
- * (`transitions.ts`) applies a move or lets time pass, and then runs the checks.
+ * A move (`moves.ts`) is one thing that one actor does: it receives a message or a request, fires a
+ * timer, runs a stub, handles a stub's result, crashes or restarts. The move depends only on the
+ * actor's node, the memory and the time. It replaces that node, and may add messages to any node. A
+ * transition (`transitions.ts`) applies a move or lets time pass, and then runs the checks.
+ *
+ * A request is never in flight. It may be sent at any moment, so a delay would add no run. A stub
+ * has one move for each combination of its `choose` options, so those are not samples.
+ *
+ * A message or a request to an absent member creates it in the same move, as in `Partition`. With
+ * `membersMax`, the transition counts the members, and allows either that move or a refusal. With
+ * `expireAfterMs`, a finished member has one timer, which removes it. A crash does not reset it.
+ *
+ * A crash or a restart is a move of the family, and changes all members (`family-crashes.ts`).
+ * After a restart, each stored member starts in a move of its own. The members' timers and starts
+ * are independent of each other, as in a family with several partitions. That only adds runs.
  *
  * ## Reductions
  *
  * The checks see only the snapshots, the memory, the calls, `isDown` and the time. A reduction
  * loses no violation if each run that it omits shows the checks the same as a run that it keeps.
+ * `within` sees the same as a check, so it ends both runs at the same point.
  * `test/tools/system-sim/exhaustive/comparison.ts` tests that against a search without any of them.
  *
  * 1. A loss is not a move. No check sees the messages in flight, so a message that never arrives
  *    is the same as a lost one. On an ordered link, the arrival of a later message removes it.
  * 2. The search skips a move that changes nothing, and a move with the same result as another one.
- *    The skipped move leads to a state that the search visits anyway.
+ *    The skipped move leads to a state that the search visits anyway. That includes a limited
+ *    request without any effect, because the state before it allows all runs of the state after it.
  * 3. An echo is a move that only adds messages to links of the kind `SET`. The search makes it at
  *    once, and skips the state before it. The new messages block nothing and need not arrive, so
- *    the state after the echo allows every run that the state before it allows.
+ *    the state after the echo allows every run that the state before it allows. A request is an
+ *    echo only if its messages can be lost, because `eventually` must hold without requests.
  * 4. A message on a link with `reorder` is dropped if it does nothing in the receiver's local
  *    state. That is a guess. `dead-messages.ts` tests it against every later local state of the
  *    receiver before the search reports a bound, and starts again if the message was needed.
@@ -48,6 +66,8 @@
  *    other fields cannot change its result.
  * 10. Two memories that differ only in the order of a map or a set count as one. Only an iteration
  *    can see that order, and after the first one the search starts again without this reduction.
+ * 11. A stored member starts with its family if its start has one result, and changes nothing that
+ *    a check or another actor can see. The started member can still wait before any other move.
  *
  * ## Omissions
  *
@@ -58,7 +78,16 @@
  * - With deadlines, time passes only in jumps, and messages take no time. `eventually` is not tried
  *   after a long jump.
  * - A node keeps at most `EQUAL_ORPHANS_MAX` equal abandoned invokes (`budget.ts`).
+ * - The search makes no move from a state that fails `within`.
  * - The budget can end. Only the runs up to the last finished bound then count (`search.ts`).
+ *
+ * ## Assumptions
+ *
+ * The reference states these as a part of the model, so they do not rule out "complete":
+ *
+ * - Each listed request has one sender address. A new one each time would make every system that
+ *   stores its caller infinite.
+ * - The checks get the members of a family in the order of their keys.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Move } from './moves.js';

@@ -1,8 +1,11 @@
 /** Applies moves and jumps of time to a whole state, and runs the checks. See `state.ts`. */
 import type { Micros } from '../../../../actors/ports.js';
 import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import type { Seen } from './check-memo.js';
 import { FAILED } from './check-results.js';
+import { FamilyCrashes } from './family-crashes.js';
 import type { Histories } from './histories.js';
+import type { Outcome } from './local-steps.js';
 import { type Move, type MoveKind, type MoveParts, Moves } from './moves.js';
 import type { Node } from './nodes.js';
 import {
@@ -21,18 +24,25 @@ export class Transitions {
   readonly #parts: MoveParts;
   readonly #histories: Histories;
   readonly #moves: Moves;
+  readonly #familyCrashes: FamilyCrashes;
 
   constructor(parts: MoveParts, histories: Histories) {
     this.#parts = parts;
     this.#histories = histories;
     this.#moves = new Moves(parts);
+    this.#familyCrashes = new FamilyCrashes(parts, this.#moves);
+  }
+
+  /** See `Moves.neededWidth`. */
+  get neededWidth(): number {
+    return this.#moves.neededWidth;
   }
 
   /** Yields each combination of the actors' first steps in which at most one actor is lost. */
   *firstMoves(): Generator<readonly Move[]> {
-    const { attempt } = this.#parts;
+    const { attempt, width } = this.#parts;
     attempt.now = 0;
-    const options = attempt.names.map((_, actor) => this.#moves.first(actor));
+    const options = Array.from({ length: width }, (_, actor) => this.#moves.first(actor));
     function* extend(chosen: readonly Move[]): Generator<readonly Move[]> {
       const next = options[chosen.length];
       if (next === undefined) yield chosen;
@@ -59,14 +69,18 @@ export class Transitions {
 
   /** Appends the transitions of one kind that a state allows. */
   list(state: State, kind: Exclude<MoveKind, 'echo'>, list: Transition[]): void {
-    const { attempt } = this.#parts;
+    const { attempt, checks } = this.#parts;
+    const { roster } = attempt;
     attempt.now = state.now;
+    if (!checks.isWithin(state.nodes, state.memory)) return;
     if (kind === 'free' && this.#mayCheckAgain(state)) list.push(CHECK_AGAIN);
     // Only one actor can crash permanently.
     const lost = state.nodes.findIndex(({ isLost }) => isLost);
     for (const node of state.nodes) {
+      const isFull = node.local.isAbsent && roster.isFull(node.local.actor, state.nodes);
       for (const move of this.#moves.of(node, state.memory)[kind]) {
-        if (lost < 0 || lost === move.actor || !move.node?.isLost) list.push(move);
+        if (isFull ? move.creation : move.isRefusal) continue;
+        if (lost < 0 || lost === roster.ownerOf(move.actor) || !move.node?.isLost) list.push(move);
       }
     }
     if (kind === 'counted' && attempt.model.isTimed) list.push(...this.#jumpsOf(state));
@@ -86,14 +100,32 @@ export class Transitions {
       this.#passTime(transition, to);
       return this.#takeEchoes(undefined, to, trace);
     }
-    const { actor, node, memory = from.memory } = transition;
-    if (node === undefined) return 'exception';
-    to.nodes[actor] = node;
+    const { actor, node, creation, memory = from.memory } = transition;
     to.memory = memory;
+    const failed = creation && this.#checkCreation(creation.result, to);
+    if (failed !== undefined || node === undefined) return failed ?? 'exception';
+    to.nodes[actor] = node;
+    if (actor >= this.#parts.attempt.roster.firstFamily) {
+      this.#familyCrashes.spread(transition, to, trace);
+    }
     if (!this.#perform(transition, to)) return 'linearizable';
     const needsCheck =
       memory !== from.memory || this.#needsCheck(from.nodes[actor] as Node, transition);
     return (needsCheck ? this.#checkInvariant(to) : undefined) ?? this.#takeEchoes(from, to, trace);
+  }
+
+  /** A persistent member stores its first two steps together, so no check sees the first one. */
+  #checkCreation(first: Outcome, state: State): Check | undefined {
+    const { attempt, checks } = this.#parts;
+    if (first.local === undefined) return 'exception';
+    const { actor } = first.local;
+    const isFresh = !attempt.specs[actor]?.persist;
+    state.history = this.#histories.after(state.history, actor, first, { isFresh });
+    if (state.history === FAILED) return 'linearizable';
+    if (!isFresh) return undefined;
+    const seen = (state.nodes as Seen[]).with(actor, { local: first.local, isDown: false });
+    state.memory = checks.run('invariant', seen, state.memory);
+    return state.memory === FAILED ? 'invariant' : undefined;
   }
 
   /** Unless the code reads the clock, only the timers record that time has passed. */
@@ -113,11 +145,15 @@ export class Transitions {
    * step of an actor without `persist`, and after each write of a persistent one.
    */
   #needsCheck({ local }: Node, { action, node, actor }: Move): boolean {
-    const { model, specs } = this.#parts.attempt;
+    const { model, specs, roster } = this.#parts.attempt;
     if (local.view !== node?.local.view) return true;
+    // The restart of a family can remove its members. A refused message causes no step.
+    if (local.isAbsent && action.kind !== 'orphan')
+      return roster.isFamily(actor) && action.kind === 'start';
     if (!model.readsDown && !model.readsClock) return false;
     if (action.kind === 'crash') return false;
-    if (action.kind !== 'deliver' && action.kind !== 'timer') return true;
+    if (action.kind !== 'deliver' && action.kind !== 'request' && action.kind !== 'timer')
+      return true;
     const takesStep = !node.isDown && local.view.snapshot.status === 'active';
     return specs[actor]?.persist ? local !== node.local : takesStep;
   }
@@ -198,11 +234,11 @@ export class Transitions {
   }
 
   /** How much time can pass before a part of the node is later than `faults` allow. */
-  #jumpMaxOf({ local, mode, isDown, timers, invokes, inbox }: Node): Micros {
-    if (isDown) return Infinity;
+  #jumpMaxOf({ local, mode, isDown, isStored, timers, invokes, inbox }: Node): Micros {
+    if (isDown && !isStored) return Infinity;
     if (inbox.some(({ link }) => link.isTimely && !link.loses)) return 0;
     if (!this.#parts.attempt.rules.actor(local.actor).isTimely) return Infinity;
-    if (mode === 'crashing' || invokes.length > 0) return 0;
+    if (mode === 'crashing' || isStored || invokes.length > 0) return 0;
     return Math.min(...timers.map(({ wait }) => wait));
   }
 }

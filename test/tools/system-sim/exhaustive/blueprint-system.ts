@@ -8,7 +8,10 @@ import {
   type Blueprint,
   type BlueprintMemory,
   COUNT_MAX,
+  FAMILY,
   firstMemory,
+  hasFacts,
+  OPTIONS,
   type Rule,
   type SendPlan,
   type StatePlan,
@@ -29,6 +32,7 @@ const CLOCKS = [
 interface Style {
   readonly isInPlace: boolean;
   now(): number;
+  addressOf(name: string): string;
 }
 
 /** The invariant holds in each situation for which `isAllowed` returns true. */
@@ -36,33 +40,70 @@ export function blueprintSystem(
   blueprint: Blueprint,
   isAllowed: (situation: string) => boolean,
 ): SystemDefinition {
-  const { feature } = blueprint;
-  const actors = blueprint.actors.map((plan, at) => {
-    const { name, persist = false, keepDeadlines = false } = plan;
+  const { feature, membersMax, expiry, outside } = blueprint;
+  const [member] = blueprint.actors.filter(({ isMember }) => isMember);
+  const specOf = (plan: ActorPlan, at: number) => {
+    const { persist = false, keepDeadlines = false } = plan;
     const now = feature === 'clock' ? (CLOCKS[at] as () => number) : () => 0;
-    const machine = machineOf(plan, { isInPlace: feature === 'inPlace', now });
-    return [name, { machine, persist, keepDeadlines }];
-  });
+    const machine = machineOf(plan, {
+      isInPlace: feature === 'inPlace',
+      now,
+      addressOf: (name) => addressOf(blueprint, name),
+    });
+    return { machine, persist, keepDeadlines };
+  };
+  const actors = blueprint.actors.flatMap((it, at) =>
+    it.isMember ? [] : [[it.name, specOf(it, at)]],
+  );
   const config: any = {
     actors: Object.fromEntries(actors),
     faults: { ...NONE, ...blueprint.faults },
     memory: firstMemory,
-    stubs: { work },
+    stubs: { work: feature === 'choose' ? chosenWork : work },
+    ...(member && {
+      families: {
+        [FAMILY]: { ...specOf(member, 1), membersMax, expireAfterMs: expiry && expiry * TICK_MS },
+      },
+    }),
+    ...(blueprint.requests && { requests: requestsOf(blueprint) }),
+    ...(outside && { within: checkOf(blueprint, (it) => !hasFacts(it, outside)) }),
     invariant: checkOf(blueprint, isAllowed),
   };
   return defineSystem(config);
 }
 
+function addressOf({ actors }: Blueprint, name: string): string {
+  return actors.some((it) => it.name === name && it.isMember) ? `${FAMILY}#${name}` : name;
+}
+
+/** All members get the requests that name any of them. */
+function requestsOf({ actors, requests = [] }: Blueprint): object {
+  const eventsOf = (names: readonly string[]) => {
+    return requests.flatMap(({ to, type, times }) =>
+      names.includes(to) ? { send: type, times } : [],
+    );
+  };
+  const keys = actors.flatMap(({ name, isMember }) => (isMember ? name : []));
+  const named = actors.flatMap(({ name, isMember }) =>
+    isMember ? [] : [[name, eventsOf([name])]],
+  );
+  return {
+    ...Object.fromEntries(named),
+    ...(keys.length > 0 && { [FAMILY]: { keys, events: eventsOf(keys) } }),
+  };
+}
+
 /** Turns a test of a situation into a check of the system. */
 export function checkOf(blueprint: Blueprint, test: (situation: string) => boolean): SystemCheck {
-  return (snapshots: any, { memory, isDown }: any): boolean => {
+  return (named: any, { memory, isDown, families }: any): boolean => {
+    const snapshots = { ...named, ...Object.fromEntries(families[FAMILY] ?? []) };
     const views = blueprint.actors.map(({ name }) => ({
-      state: Number(snapshots[name].value.slice(1)),
+      state: Number(snapshots[name]?.value.slice(1) ?? -1),
       get count(): number {
         return snapshots[name].context.count;
       },
       get isDown(): boolean {
-        return isDown(name);
+        return isDown(addressOf(blueprint, name));
       },
     }));
     return test(situationOf(blueprint, views, memory));
@@ -75,11 +116,16 @@ function work({ memory, input }: { memory: BlueprintMemory; input?: { count: num
   if (memory.stubRuns > 1) throw new Error('the work was already done');
 }
 
+function chosenWork({ memory, choose }: any): void {
+  memory.input = choose(OPTIONS);
+  if (memory.input % 2 === 0) throw new Error('the work has failed');
+}
+
 function machineOf({ name, firstSends = [], states }: ActorPlan, style: Style): unknown {
   return x.setup({ actors: { work: x.fromPromise(async () => {}) } }).createMachine({
     id: name,
     context: () => ({ count: 0, since: style.now(), calls: 0, isWriting: false }),
-    entry: firstSends.map((it) => sendAction(it)),
+    entry: firstSends.map((it) => sendAction(it, style)),
     initial: 's0',
     states: Object.fromEntries(states.map((plan, at) => [`s${at}`, stateOf(plan, style)])),
   });
@@ -104,10 +150,11 @@ function stateOf(plan: StatePlan, style: Style): unknown {
   };
 }
 
-function transitionOf(rule: Rule, { isInPlace, now }: Style): unknown {
+function transitionOf(rule: Rule, style: Style): unknown {
+  const { isInPlace, now } = style;
   const { target, sends = [], countMin = 0, increments, cancels, delayed } = rule;
   const { luck, needsDay, stamps, operation } = rule;
-  const actions = sends.map((it) => sendAction(it));
+  const actions = sends.map((it) => sendAction(it, style));
   const count = ({ context }: any): number => Math.min(COUNT_MAX, context.count + 1);
   const countInPlace = (args: any): unknown => Object.assign(args.context, { count: count(args) });
   if (increments) actions.push(isInPlace ? countInPlace : x.assign({ count }));
@@ -115,7 +162,7 @@ function transitionOf(rule: Rule, { isInPlace, now }: Style): unknown {
   if (operation) actions.push(operationAction(operation));
   if (cancels || delayed) actions.push(x.cancel(DELAYED_ID));
   if (delayed) {
-    actions.push(sendAction(delayed, { id: DELAYED_ID, delay: delayed.ticks * TICK_MS }));
+    actions.push(sendAction(delayed, style, { id: DELAYED_ID, delay: delayed.ticks * TICK_MS }));
   }
   const guard = ({ context }: any): boolean => {
     if (context.count < countMin || (needsDay && now() - context.since < DAY_MS)) return false;
@@ -139,6 +186,6 @@ function operationAction(operation: Rule['operation']): unknown {
   });
 }
 
-function sendAction({ to, type }: SendPlan, options?: object): unknown {
-  return x.sendTo(to === 'sender' ? sender : peer(to), { type }, options);
+function sendAction({ to, type }: SendPlan, style: Style, options?: object): unknown {
+  return x.sendTo(to === 'sender' ? sender : peer(style.addressOf(to)), { type }, options);
 }

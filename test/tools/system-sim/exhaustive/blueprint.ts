@@ -18,6 +18,10 @@ export type FaultField = (typeof FAULT_FIELDS)[number];
 export const TICK_MS = 100;
 /** The counters of the actors, of their operations and of the stub stop at this value. */
 export const COUNT_MAX = 2;
+/** The name of the only family. */
+export const FAMILY = 'f';
+/** The options of the stub's `choose`. Three samples of a random number would miss one. */
+export const OPTIONS = [0, 1, 2, 3];
 const MESSAGE_TYPES = ['x', 'y', 'z'];
 
 export interface SendPlan {
@@ -61,6 +65,8 @@ export interface StatePlan {
 
 export interface ActorPlan {
   readonly name: string;
+  /** The name is a key of the family. The plans of all members differ only in their names. */
+  readonly isMember?: boolean;
   readonly persist?: boolean;
   readonly keepDeadlines?: boolean;
   readonly firstSends?: readonly SendPlan[];
@@ -69,9 +75,22 @@ export interface ActorPlan {
 
 /**
  * With `inPlace`, the counter changes in place, and the context is the input of each invoke. With
- * `downtime`, only a crash of `b` can lose the messages from `a`. The others are those of `Rule`.
+ * `downtime`, only a crash of `b` can lose the messages from `a`. With `choose`, the stub
+ * chooses its input, and resolves if that is odd. The others are those of `Rule` and `Blueprint`.
  */
-export const FEATURES = ['clock', 'random', 'inPlace', 'calls', 'downtime'] as const;
+export const FEATURES = [
+  'clock',
+  'random',
+  'inPlace',
+  'calls',
+  'downtime',
+  'requests',
+  'members',
+  'expiry',
+  'restarts',
+  'choose',
+  'within',
+] as const;
 export type Feature = (typeof FEATURES)[number];
 
 export interface Blueprint {
@@ -82,6 +101,12 @@ export interface Blueprint {
   readonly readsDown?: boolean;
   /** The invariant notes in its memory whether these facts have ever been true together. */
   readonly noted?: readonly string[];
+  readonly requests?: readonly (SendPlan & { readonly times?: number })[];
+  readonly membersMax?: number;
+  /** The family's `expireAfterMs`, in ticks. */
+  readonly expiry?: number;
+  /** A situation with these facts fails `within`. */
+  readonly outside?: string;
 }
 
 export interface BlueprintMemory {
@@ -96,6 +121,7 @@ export function firstMemory(): BlueprintMemory {
 }
 
 export interface ActorView {
+  /** An absent member has the state -1. */
   readonly state: number;
   readonly count: number;
   readonly isDown: boolean;
@@ -136,7 +162,15 @@ export function generateWith(feature: Feature, seed: number): Blueprint {
   const random = stream(seed, feature);
   const blueprint = generateBlueprint(seed);
   if (feature === 'downtime') return withDowntime(blueprint);
+  if (feature === 'requests') return withRequests(blueprint, random);
+  if (feature === 'members') return withMembers(blueprint, random);
+  if (feature === 'expiry') return withExpiry(withMembers(blueprint, random), random);
+  if (feature === 'restarts') return withMembers(withRestarts(blueprint, random), random);
+  if (feature === 'within') {
+    return { ...blueprint, feature, outside: `${random.pick(['a', 'b'])}=${random.uniform(1, 2)}` };
+  }
   const additions: Record<typeof feature, readonly Rule[]> = {
+    choose: [{}],
     clock: [{}, { stamps: true }, { needsDay: true }, { needsDay: true, stamps: true }],
     random: [{}, { luck: 'low' }, { luck: 'high' }],
     inPlace: [{}, { increments: true }],
@@ -148,7 +182,7 @@ export function generateWith(feature: Feature, seed: number): Blueprint {
   };
   const stateOf = ({ on, after, restored, ...state }: StatePlan): StatePlan => {
     if (state.isFinal) return state;
-    const getsInvoke = feature === 'inPlace' && random.bernoulli(1, 3);
+    const getsInvoke = ['inPlace', 'choose'].includes(feature) && random.bernoulli(1, 3);
     return {
       ...(getsInvoke && { invoke: { onDone: {}, onError: {} } }),
       ...state,
@@ -159,6 +193,60 @@ export function generateWith(feature: Feature, seed: number): Blueprint {
   };
   const actors = blueprint.actors.map((plan) => ({ ...plan, states: plan.states.map(stateOf) }));
   return { ...blueprint, feature, actors };
+}
+
+/** Most first messages give way to requests, so that the requests decide what happens. */
+function withRequests(blueprint: Blueprint, random: Prng): Blueprint {
+  const requests = Array.from({ length: random.uniform(1, 3) }, () => {
+    const times = random.pick([undefined, 1, 1, 2]);
+    const { name } = random.pick(blueprint.actors);
+    return { to: name, type: random.pick(MESSAGE_TYPES), ...(times && { times }) };
+  });
+  const keepsSends = random.bernoulli(1, 3);
+  const actors = blueprint.actors.map((it) => (keepsSends ? it : { ...it, firstSends: [] }));
+  return { ...blueprint, feature: 'requests', actors, requests };
+}
+
+/** All actors but `a` become members, with the machine of `b`. Some systems also get requests. */
+function withMembers(given: Blueprint, random: Prng): Blueprint {
+  const blueprint = random.bernoulli(1, 3) ? withRequests(given, random) : given;
+  const [a, b] = blueprint.actors as [ActorPlan, ActorPlan];
+  const members = blueprint.actors.slice(1).map(({ name }) => ({ ...b, name, isMember: true }));
+  const faults = Object.entries(blueprint.faults).map(([field, allowed]) => {
+    if (typeof allowed === 'boolean') return [field, allowed];
+    return [field, allowed.flatMap((it) => ({ a: 'a', b: FAMILY })[it] ?? [])];
+  });
+  const firstSends = members.map(({ name }) => ({ to: name, type: random.pick(MESSAGE_TYPES) }));
+  return {
+    ...blueprint,
+    feature: 'members',
+    actors: [blueprint.requests ? a : { ...a, firstSends }, ...members],
+    faults: Object.fromEntries(faults),
+    ...(members.length > 1 && random.bernoulli(1, 3) && { membersMax: 1 }),
+  };
+}
+
+/** `b` and `c` crash, and each restart takes them to their next state. `a` only sends to them. */
+function withRestarts({ actors, faults, ...blueprint }: Blueprint, random: Prng): Blueprint {
+  const plan = actors[1] as ActorPlan;
+  const states = plan.states.map((state, at) => {
+    const hasNext = at + 1 < plan.states.length && random.bernoulli(3, 4);
+    return hasNext ? { ...state, restored: { ...state.restored, target: at + 1 } } : state;
+  });
+  const b = { ...plan, persist: true, states };
+  const a = { name: 'a', persist: true, states: [{}] };
+  return { ...blueprint, actors: [a, b, { ...b, name: 'c' }], faults: { ...faults, crash: ['b'] } };
+}
+
+/** Each member gets a final state, which the message `x` reaches from its first state. */
+function withExpiry(blueprint: Blueprint, random: Prng): Blueprint {
+  const actors = blueprint.actors.map((plan) => {
+    const [first, ...others] = plan.states;
+    const on = { ...first?.on, x: { ...first?.on?.['x'], target: others.length } };
+    const states = [{ ...first, on }, ...others.slice(0, -1), { isFinal: true }];
+    return plan.isMember ? { ...plan, states } : plan;
+  });
+  return { ...blueprint, feature: 'expiry', actors, expiry: random.pick([1, 3]) };
 }
 
 /**

@@ -89,11 +89,42 @@ test('exhaustive: without the seeds, an unmet goal fails, and so does a skipped 
   const stdout =
     /^Exhaustive: complete, .*Turned off in 'faults': loss, .*'never' was true in no run/s;
   t.match(await sim('--exhaustive'), { code: 1, stdout });
-  const family = `${IMPORTS} export default defineSystem({ families: { f: { machine: createMachine({}) } } });`;
-  const skipped = simOf(t, family);
-  const line = /0 failures.*\nExhaustive: skipped, because the system has a family \('f'\)\./s;
+  const source = `${IMPORTS} const machine = createMachine({ context: { run() {} } });
+    export default defineSystem({ actors: { a: { machine } } });`;
+  const skipped = simOf(t, source);
+  const line = /0 failures.*\nExhaustive: skipped, because the state of 'a' holds a function/s;
   t.match(await skipped.sim(), { code: 0, stdout: line });
-  t.match(await skipped.sim('--exhaustive'), { code: 2, stderr: /family.*without --exhaustive/ });
+  t.match(await skipped.sim('--exhaustive'), { code: 2, stderr: /function.*without --exhaustive/ });
+});
+
+/** A family of counters, whose member `a b` gets requests. */
+const requested = (fields: string): string => `${IMPORTS}
+  const add = { actions: assign({ n: ({ context }) => context.n + 1 }) };
+  const sizeOf = ({ families }) => families.f.get('a b')?.context.n ?? 0;
+  export default defineSystem({
+    families: { f: { machine: createMachine({ context: { n: 0 }, on: { add } }), persist: true } },
+    requests: { f: { keys: ['a b'], events: ['add'] } },
+    ${fields}
+  });`;
+
+test('exhaustive: the verdict names the requests and the limit of within', async (t) => {
+  const verdictOf = async (fields: string): Promise<string> => {
+    const { stdout } = await simOf(t, requested(fields)).sim('--exhaustive', '--budget', '0.01');
+    return stdout.replace(/\s+/g, ' ');
+  };
+  const bounded =
+    /^Exhaustive: every run within your limit with up to [\d,]+ requests, timeouts or crashes,/;
+  t.match(await verdictOf('within: () => true'), bounded);
+  const finished =
+    /^Exhaustive: finished within your limit, 4 states.* any listed requests, .*up to that limit/;
+  t.match(await verdictOf('within: (_, tools) => sizeOf(tools) < 3'), finished);
+});
+
+test('exhaustive: --path replays the requests to a member', async (t) => {
+  const { sim } = simOf(t, requested("invariant: (_, tools) => sizeOf(tools) < 2 || 'two'"));
+  const [, path = ''] = /--path (\S+)/.exec((await sim('--exhaustive')).stdout) ?? [];
+  t.match(path, /^[\w.,=+]+$/, 'a shell needs no quotes');
+  t.match(await sim('--path', path), { code: 1, stdout: /gets add from application#1.*: two/s });
 });
 
 test('exhaustive: a bounded verdict names its bound, the growing field and the next command', async (t) => {

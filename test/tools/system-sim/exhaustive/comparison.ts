@@ -58,6 +58,15 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
   ) {
     requireSubset('the naive search', naiveSearch(blueprint, reduced.bound).situations, reduced);
   }
+  // Requests count against the bound, so the first bounds must have all runs with that many.
+  for (const boundMax of blueprint.requests ? [1, 2] : []) {
+    const bounded = survey(blueprint, undefined, REDUCED, boundMax);
+    if (bounded.bound !== boundMax || bounded.model.countsDuplicates) continue;
+    requireSubset('the naive search', naiveSearch(blueprint, boundMax).situations, bounded);
+  }
+  if (blueprint.feature === 'choose' && reduced.sampled.length > 0) {
+    disagreements.push('the search calls its choices samples');
+  }
   const forbidden = forbiddenFacts(naive, reduced, seed);
   disagreements.push(...conditionProblems(blueprint, naive, forbidden));
   if (blueprint.feature === 'calls') disagreements.push(...historyProblems(blueprint, naive));
@@ -73,7 +82,12 @@ export function compareSearches(blueprint: Blueprint, seed: number): Comparison 
 }
 
 /** Searches with an invariant that forbids these facts. Without facts, it always holds. */
-function survey(blueprint: Blueprint, facts?: string, reductions = REDUCED): Survey {
+function survey(
+  blueprint: Blueprint,
+  facts?: string,
+  reductions = REDUCED,
+  boundMax = Infinity,
+): Survey {
   const situations = new Set<string>();
   const system = blueprintSystem(blueprint, (situation) => {
     situations.add(situation);
@@ -84,7 +98,10 @@ function survey(blueprint: Blueprint, facts?: string, reductions = REDUCED): Sur
     situations.clear();
     return firstMemory();
   };
-  return { ...explore({ ...system, memory }, { budget: BUDGET, reductions }), situations };
+  return {
+    ...explore({ ...system, memory }, { budget: BUDGET, reductions, boundMax }),
+    situations,
+  };
 }
 
 /** A failure of `eventually` has its own kind of path, which the simulator must also accept. */
@@ -100,11 +117,19 @@ function isComplete({ end, model, unconfirmed }: Exploration): boolean {
 
 function situationsOfSeeds(blueprint: Blueprint, first: number): Set<string> {
   const situations = new Set<string>();
-  const system = blueprintSystem(blueprint, (it) => situations.add(it).size > 0);
+  const { outside } = blueprint;
+  // The seeds ignore `within`, so only their situations up to the first one outside count.
+  let hasLeft = false;
+  const system = blueprintSystem(blueprint, (situation) => {
+    if (!hasLeft) situations.add(situation);
+    hasLeft ||= outside !== undefined && hasFacts(situation, outside);
+    return true;
+  });
   const scenario = searchScenario(system);
   // The simulator's long runs have other seeds than these.
   const seeds = Array.from({ length: SEEDS_PER_SYSTEM }, (_, at) => 1000 * first + at + 1);
   for (const seed of seeds) {
+    hasLeft = false;
     const run = new PreparedRun({ scenario, seed, recorder: undefined, isOpen: false });
     const violation = run.runToViolation();
     if (violation !== undefined) situations.add(`the violation '${violation.invariant}'`);

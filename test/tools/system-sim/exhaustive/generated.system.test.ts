@@ -7,6 +7,7 @@ import { FaultRules } from '../../../../src/tools/system-sim/exhaustive/fault-ru
 import { Histories } from '../../../../src/tools/system-sim/exhaustive/histories.js';
 import { Moves } from '../../../../src/tools/system-sim/exhaustive/moves.js';
 import { Nodes } from '../../../../src/tools/system-sim/exhaustive/nodes.js';
+import { Roster } from '../../../../src/tools/system-sim/exhaustive/roster.js';
 import { JUMP_MICROS } from '../../../../src/tools/system-sim/exhaustive/state.js';
 import { Transitions } from '../../../../src/tools/system-sim/exhaustive/transitions.js';
 import { scaledTest, seedsFrom, test } from '../../../repeats.js';
@@ -158,6 +159,94 @@ const INJECTED_BUGS: Record<string, InjectedBug> = {
         const next = after.call(this, id, ...rest);
         return next === FAILED ? id : next;
       });
+    },
+  },
+  'the limit of a request is ignored': {
+    seed: 6,
+    feature: 'requests',
+    finding: 'the simulator has not confirmed',
+    inject(t) {
+      const { of } = Nodes.prototype;
+      replaceMethod(t, Nodes.prototype, 'of', function (this: Nodes, parts) {
+        return of.call(this, { ...parts, requested: [] });
+      });
+    },
+  },
+  'a request waits until no message is in flight to its receiver': {
+    seed: 1,
+    feature: 'requests',
+    inject(t) {
+      const { of } = Moves.prototype;
+      replaceMethod(t, Moves.prototype, 'of', function (this: Moves, node, memory) {
+        const lists = of.call(this, node, memory);
+        const counted = lists.counted.filter(({ action }) => action.kind !== 'request');
+        return node.inbox.length === 0 ? lists : { ...lists, counted };
+      });
+    },
+  },
+  'the stored members start before any other move, in one order': {
+    seed: 10,
+    feature: 'restarts',
+    inject(t) {
+      const { list } = Transitions.prototype;
+      replaceMethod(
+        t,
+        Transitions.prototype,
+        'list',
+        function (this: Transitions, state, kind, all) {
+          list.call(this, state, kind, all);
+          const first = state.nodes.findIndex(({ isStored }) => isStored);
+          if (first >= 0) all.push(...all.splice(0).filter((it) => Object(it).actor === first));
+        },
+      );
+    },
+  },
+  'membersMax is ignored': {
+    seed: 15,
+    feature: 'members',
+    finding: 'the simulator has not confirmed',
+    inject: (t) => replaceMethod(t, Roster.prototype, 'isFull', () => false),
+  },
+  'a finished member never expires': {
+    seed: 1,
+    feature: 'expiry',
+    inject(t) {
+      const { of } = Moves.prototype;
+      replaceMethod(t, Moves.prototype, 'of', function (this: Moves, node, memory) {
+        const lists = of.call(this, node, memory);
+        return node.local.expiry === undefined ? lists : { ...lists, counted: [] };
+      });
+    },
+  },
+  'choose takes three samples, like a random number': {
+    seed: 1,
+    feature: 'choose',
+    inject(t) {
+      replaceMethod(t, Attempt.prototype, 'pick', function (this: Attempt, count) {
+        return Math.floor((count * this.uint32()) / 2 ** 32);
+      });
+    },
+  },
+  'within is ignored': {
+    seed: 12,
+    feature: 'within',
+    finding: 'only the naive search passes',
+    inject: (t) => replaceMethod(t, CheckResults.prototype, 'isWithin', () => true),
+  },
+  'the invariant does not run outside of within': {
+    seed: 2,
+    feature: 'within',
+    finding: 'only the naive search fails',
+    inject(t) {
+      const { run } = CheckResults.prototype;
+      replaceMethod(
+        t,
+        CheckResults.prototype,
+        'run',
+        function (this: CheckResults, purpose, actors, memory) {
+          return this.isWithin(actors, memory) ? run.call(this, purpose, actors, memory) : memory;
+        },
+      );
     },
   },
   'a condition of sometimes is overlooked': {

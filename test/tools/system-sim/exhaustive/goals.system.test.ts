@@ -4,27 +4,32 @@ import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as suite, type Test } from 'tap';
 import { loadModule } from '../../../../src/runtime/loader/load.js';
-import type { SystemDefinition } from '../../../../src/services/system/define.js';
+import { DEFAULT_FAULTS, type SystemDefinition } from '../../../../src/services/system/define.js';
 import { requireSystem } from '../../../../src/services/system/load.js';
 import { explore } from '../../../../src/tools/system-sim/exhaustive/explore.js';
 import { ROOT } from '../../../docs/documents.js';
 import { isSelected, repeatTest, scaledTest, test } from '../../../repeats.js';
 import { projectWith } from '../../cli/user-project.js';
 import { MISTAKES } from '../mistakes.js';
+import { replayed } from './explored.js';
 
 suite.setTimeout(300_000);
 
 const FIXTURES = 'test/fixtures/systems';
 const TWO_PHASE_COMMIT = 'examples/two-phase-commit.ts';
 const ABD = `${FIXTURES}/abd.js`;
+const MUTEX = `${FIXTURES}/lamport-mutex.js`;
+const CHECKOUT = 'examples/checkout.ts';
+const SHOP = 'docs/guides/actor-applications.md';
 const LEASE = `${FIXTURES}/lease.js`;
 
 type Edit = readonly [from: string | RegExp, to: string];
 
 async function loadSystem(t: Test, file: string, edit?: Edit): Promise<SystemDefinition> {
   const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-  const source = read(file);
-  const name = `system${extname(file)}`;
+  const [, shop] = /```js file=shop.js\n(.*?)```/s.exec(read(file)) ?? [];
+  const source = shop ?? read(file);
+  const name = shop ? 'shop.js' : `system${extname(file)}`;
   const project = projectWith(t, {
     'package.json': '{ "type": "module" }',
     'linearizable.js': read(`${FIXTURES}/linearizable.js`),
@@ -75,6 +80,34 @@ test('goals: the correct lease raises no alarm', async (t) => {
   t.has(result, { end: 'finished', unconfirmed: 0, model: { isTimed: true } });
 });
 
+test('goals: the default budget finishes the checkout, in which both orders pay', async (t) => {
+  const conditions = ['both orders are paid'];
+  const result = explore(await loadSystem(t, CHECKOUT), { conditions });
+  t.has(result, { end: 'finished', unconfirmed: 0, triedRecovery: 'all', reached: conditions });
+});
+
+test("goals: Lamport's mutual exclusion finishes for clocks up to 6", async (t) => {
+  const result = explore(await loadSystem(t, MUTEX), { budget: 5 });
+  t.has(result, { end: 'finished', unconfirmed: 0, hasWithin: true, sampled: [] });
+});
+
+const CHECKOUT_FAILURES = {
+  'each attempt to charge has a new key': /was charged twice/,
+  'the stock ignores the size of an order': /oversold/,
+};
+
+for (const [name, failure] of Object.entries(CHECKOUT_FAILURES)) {
+  test(`goals: the search reports the checkout's loss if ${name}`, async (t) => {
+    const system = await loadSystem(t, CHECKOUT, MISTAKES[CHECKOUT]?.[name]?.edit);
+    t.match(replayed({ ...system, faults: DEFAULT_FAULTS }, explore(system).path ?? ''), failure);
+  });
+}
+
+test("goals: the guide's shop reaches bound 6, once its duplicates count", async (t) => {
+  const shop = await loadSystem(t, SHOP);
+  t.has(explore(shop, { boundMax: 6 }), { end: 'stopped', bound: 6, unconfirmed: 0 });
+});
+
 const SKIPPED_WRITE_BACK = `always: [{
   guard: (it) => hasMajority(it) && it.context.calls.at(-1).op === 'get',
   target: 'idle',
@@ -88,13 +121,16 @@ const ALL_MISTAKES: Record<string, Record<string, { readonly edit: Edit }>> = {
       edit: [/always: (\{ guard: hasMajority, target: 'storing'.*\})/, SKIPPED_WRITE_BACK],
     },
   },
+  [MUTEX]: {
+    'equal times are not ordered': { edit: [' && name < other', ''] },
+  },
   [LEASE]: { 'a client holds its lease for 1,500 ms': { edit: ['{ 500:', '{ 1500:'] } },
 };
-/** The chat has a family, which the search skips. The pool does not finish bound 0. */
+/** The chat invokes a callback, which the search skips. The pool does not finish bound 0. */
 const OUT_OF_REACH = ['examples/chat.ts', `${FIXTURES}/pool.ts`];
 
 for (const [file, mistakes] of Object.entries(ALL_MISTAKES)) {
-  if (OUT_OF_REACH.includes(file) || !isSelected(file, [TWO_PHASE_COMMIT, LEASE])) continue;
+  if (OUT_OF_REACH.includes(file) || !isSelected(file, [TWO_PHASE_COMMIT, LEASE, MUTEX])) continue;
   for (const [name, { edit }] of Object.entries(mistakes)) {
     scaledTest(`goals: the default budget finds a violation if ${name}`, async (t) => {
       t.has(explore(await loadSystem(t, file, edit)), { end: 'violation' });

@@ -333,7 +333,6 @@ test('model: a module with hidden state is skipped, or has no verdict', (t) => {
       { ...one({}), memory: () => [], invariant: (_: any, it: any) => it.memory.push(0) },
       /changes its memory/,
     ],
-    [{ families: { f: actor({}) } }, /has a family/],
     [
       { ...one({ invoke: { id: 'io', src: x.fromCallback(() => {}) } }), stubs: { io() {} } },
       /callback/,

@@ -8,8 +8,10 @@ import {
   type Blueprint,
   type BlueprintMemory,
   COUNT_MAX,
+  FAMILY,
   type FaultField,
   firstMemory,
+  hasFacts,
   type Rule,
   type SendPlan,
   type StatePlan,
@@ -21,18 +23,24 @@ const WORLDS_MAX = 2000;
 const QUEUE_MAX = 4;
 /** After this many ticks, each timer is late, so more time changes nothing but the clock. */
 const DAY_TICKS = 6;
+/** The sender of each request. It ignores the replies. */
+const APPLICATION = 'application';
 
 interface NaiveTimer {
   readonly ticks: number;
   left: number;
   /** A delayed send has a message. A timer of `after` has none. */
   readonly send?: SendPlan;
+  /** The timer removes a finished member. It also runs while the family is down. */
+  readonly isExpiry?: boolean;
 }
 
 interface NaiveActor {
+  /** An absent member has the state -1. */
   state: number;
   count: number;
-  mode: 'up' | 'down' | 'dead';
+  /** A `stored` member has yet to start, after the restart of its family. */
+  mode: 'up' | 'down' | 'dead' | 'stored';
   /** In the order in which they were set. `left` is negative if a timer is late. */
   timers: NaiveTimer[];
   /** A `stored` invoke starts again after the restart. */
@@ -45,8 +53,10 @@ interface NaiveActor {
   isOld: boolean;
   calls: number;
   isWriting: boolean;
-  /** The messages that have yet to leave. A crash loses them. */
-  outbox: SendPlan[];
+  /** The messages that have yet to leave. A crash loses them. `b` has those of all members. */
+  outbox: (SendPlan & { readonly from: string })[];
+  /** The member was created, but its family will crash before the member handles the message. */
+  isCutOff?: boolean;
 }
 
 interface World {
@@ -56,7 +66,9 @@ interface World {
   readonly memory: BlueprintMemory;
   /** What the calls so far imply. With an open write, the register may be set or not. */
   register: 'empty' | 'either' | 'set' | 'contradiction';
-  /** With a bound, the number of crashes and days so far. */
+  /** How often each limited request was sent to each actor. */
+  readonly requested: Record<string, number>;
+  /** With a bound, the number of requests, crashes and days so far. */
   cost: number;
 }
 
@@ -71,19 +83,26 @@ export interface NaiveResult {
   readonly isLinearizable: boolean;
 }
 
-/** With a `bound`, time passes only by days, and a run has at most that many days and crashes. */
+/** With a `bound`, time passes only by days, and a run's `cost` is at most the bound. */
 export function naiveSearch(blueprint: Blueprint, bound?: number): NaiveResult {
-  const rules = new NaiveRules(blueprint, bound);
   const situations = new Set<string>();
+  const look = (world: World): string => {
+    const actors = Object.values(world.actors);
+    const views = actors.map(({ state, count, mode }) => ({ state, count, isDown: mode !== 'up' }));
+    const situation = situationOf(blueprint, views, world.memory);
+    if (world.cost <= (bound ?? 0)) situations.add(situation);
+    return situation;
+  };
+  const rules = new NaiveRules(blueprint, bound, look);
   const worlds = new Set<string>();
   let isExact = true;
   let isLinearizable = true;
   const visit = (world: World): void => {
     if (world.cost > (bound ?? 0)) return;
     isLinearizable &&= world.register !== 'contradiction';
+    const situation = look(world);
+    if (blueprint.outside !== undefined && hasFacts(situation, blueprint.outside)) return;
     const actors = Object.values(world.actors);
-    const views = actors.map(({ state, count, mode }) => ({ state, count, isDown: mode !== 'up' }));
-    situations.add(situationOf(blueprint, views, world.memory));
     const queues = [...Object.values(world.links), ...actors.map(({ outbox }) => outbox)];
     if (worlds.size >= WORLDS_MAX || queues.some((it) => it.length > QUEUE_MAX)) isExact = false;
     else worlds.add(JSON.stringify(world));
@@ -102,11 +121,14 @@ class NaiveRules {
   readonly #blueprint: Blueprint;
   readonly #names: readonly string[];
   readonly #isBounded: boolean;
+  /** Runs the invariant in the middle of a change. */
+  readonly #look: Change;
   /** Whether each rule with `luck` applies in the current change, and how many have asked. */
   #luck: readonly boolean[] = [];
   #luckUsed = 0;
 
-  constructor(blueprint: Blueprint, bound: number | undefined) {
+  constructor(blueprint: Blueprint, bound: number | undefined, look: Change) {
+    this.#look = look;
     this.#isBounded = bound !== undefined;
     this.#blueprint = blueprint;
     this.#names = blueprint.actors.map(({ name }) => name);
@@ -118,10 +140,12 @@ class NaiveRules {
       links: {},
       memory: firstMemory(),
       register: 'empty',
+      requested: {},
       cost: 0,
     };
     for (const from of this.#names) for (const to of this.#names) world.links[from + to] = [];
-    for (const name of this.#names) this.#startAfresh(world, name);
+    for (const name of this.#names) this.#reset(world, name);
+    for (const name of this.#names) if (!this.#planOf(name).isMember) this.#start(world, name);
     return world;
   }
 
@@ -129,6 +153,7 @@ class NaiveRules {
     for (const name of this.#names) {
       yield* this.#actorChanges(world, name);
       yield* this.#crashes(world, name);
+      yield* this.#requests(world, name);
       for (const from of this.#names) yield* this.#linkChanges(world, from, name);
     }
     if (!this.#mayTick(world)) return;
@@ -165,27 +190,56 @@ class NaiveRules {
 
   #allows(field: FaultField, ...names: string[]): boolean {
     const allowed = this.#blueprint.faults[field] ?? false;
-    return typeof allowed === 'boolean' ? allowed : names.some((it) => allowed.includes(it));
+    const owners = names.map((it) => (this.#planOf(it).isMember ? FAMILY : it));
+    return typeof allowed === 'boolean' ? allowed : owners.some((it) => allowed.includes(it));
   }
 
-  /** The messages of an actor to itself are reliable. */
+  /** Returns all members for a member, and otherwise the actor alone. They crash together. */
+  #groupOf(name: string): string[] {
+    if (!this.#planOf(name).isMember) return [name];
+    return this.#names.filter((it) => this.#planOf(it).isMember);
+  }
+
+  #outboxOf(world: World, name: string): NaiveActor['outbox'] {
+    return actorIn(world, this.#groupOf(name)[0] as string).outbox;
+  }
+
+  #mayCrash(name: string): boolean {
+    return this.#allows('crash', name) || this.#allows('permanentCrash', name);
+  }
+
+  /** The messages of a named actor to itself are reliable. */
   #linkAllows(field: FaultField, from: string, to: string): boolean {
-    return from !== to && this.#allows(field, from, to);
+    return (from !== to || this.#planOf(to).isMember === true) && this.#allows(field, from, to);
   }
 
   /** A persistent actor takes further steps while its messages wait for the disk. */
   #mayStep(world: World, name: string): boolean {
-    const { mode, outbox } = actorIn(world, name);
-    return mode === 'up' && (outbox.length === 0 || this.#planOf(name).persist === true);
+    if (this.#groupOf(name).some((it) => actorIn(world, it).isCutOff)) return false;
+    const isSending = this.#outboxOf(world, name).length > 0 && !this.#planOf(name).persist;
+    return actorIn(world, name).mode === 'up' && !isSending;
+  }
+
+  *#requests(world: World, name: string): Generator<Change> {
+    for (const [at, { to, type, times }] of (this.#blueprint.requests ?? []).entries()) {
+      const count = world.requested[at + name] ?? 0;
+      if (!this.#groupOf(name).includes(to) || count === times) continue;
+      if (!this.#mayStep(world, name)) continue;
+      yield (next) => {
+        if (times !== undefined) next.requested[at + name] = count + 1;
+        if (this.#isBounded) next.cost++;
+        this.#receive(next, name, type, APPLICATION);
+      };
+    }
   }
 
   *#linkChanges(world: World, from: string, to: string): Generator<Change> {
-    const isUp = actorIn(world, to).mode === 'up';
+    const isDown = ['down', 'dead'].includes(actorIn(world, to).mode);
     for (const [at, type] of linkIn(world, from, to).entries()) {
       const remove: Change = (next) => linkIn(next, from, to).splice(at, 1);
       const receive: Change = (next) => this.#receive(next, to, type, from);
       const isNext = at === 0 || this.#linkAllows('reorder', from, to);
-      if (this.#linkAllows('loss', from, to) || (isNext && !isUp)) yield remove;
+      if (this.#linkAllows('loss', from, to) || (isNext && isDown)) yield remove;
       if (!isNext || !this.#mayStep(world, to)) continue;
       if (this.#linkAllows('duplicate', from, to)) yield receive;
       yield (next) => {
@@ -199,17 +253,20 @@ class NaiveRules {
     const actor = actorIn(world, name);
     const { invoke } = actor;
     if (actor.outbox.length > 0) {
-      yield (next) => this.#transmit(next, name, actorIn(next, name).outbox.shift() as SendPlan);
+      yield (next) => {
+        const send = actorIn(next, name).outbox.shift() as NaiveActor['outbox'][number];
+        this.#transmit(next, send.from, send);
+      };
     }
     for (const [at, input] of actor.abandoned.entries()) {
       yield (next) => {
         actorIn(next, name).abandoned.splice(at, 1);
-        runStub(next, input);
+        this.#runStub(next, input);
       };
     }
     if (invoke === 'started') {
       yield (next) => {
-        actorIn(next, name).invoke = runStub(next, actor.input);
+        actorIn(next, name).invoke = this.#runStub(next, actor.input);
       };
     }
     if (!this.#mayStep(world, name)) return;
@@ -222,19 +279,23 @@ class NaiveRules {
   }
 
   *#crashes(world: World, name: string): Generator<Change> {
+    const group = this.#groupOf(name);
     const crash = (next: World, mode: 'down' | 'dead'): void => {
-      const actor = actorIn(next, name);
       if (this.#isBounded) next.cost++;
-      const invoke = actor.invoke === 'none' ? 'none' : 'stored';
-      abandonInvoke(actor);
-      Object.assign(actor, { mode, invoke, outbox: [] });
-      const { persist, keepDeadlines } = this.#planOf(name);
-      if (!persist || mode === 'dead') actor.timers = [];
-      if (!keepDeadlines) for (const timer of actor.timers) timer.left = timer.ticks;
+      for (const actor of group.map((it) => actorIn(next, it))) {
+        const invoke = actor.invoke === 'none' ? 'none' : 'stored';
+        abandonInvoke(actor);
+        Object.assign(actor, { mode, invoke, outbox: [], isCutOff: undefined });
+        const { persist, keepDeadlines } = this.#planOf(name);
+        if (!persist || mode === 'dead') actor.timers = [];
+        for (const it of actor.timers) if (!keepDeadlines && !it.isExpiry) it.left = it.ticks;
+      }
     };
     const { mode } = actorIn(world, name);
-    if (mode === 'down') yield (next) => this.#restart(next, name);
-    if (mode !== 'up') return;
+    if (mode === 'stored') yield (next) => this.#restore(next, name);
+    if (name !== group[0]) return;
+    if (mode === 'down') yield (next) => group.map((it) => this.#restart(next, it));
+    if (mode === 'down' || mode === 'dead') return;
     if (this.#allows('crash', name)) yield (next) => crash(next, 'down');
     const hasDead = Object.values(world.actors).some((it) => it.mode === 'dead');
     if (this.#allows('permanentCrash', name) && !hasDead) yield (next) => crash(next, 'dead');
@@ -244,8 +305,9 @@ class NaiveRules {
   #mayTick(world: World): boolean {
     return this.#names.every((name) => {
       const actor = actorIn(world, name);
-      const hasWork = actor.invoke !== 'none' || actor.outbox.length > 0 || dueTimerOf(actor);
-      if (actor.mode === 'up' && hasWork && !this.#allows('delay', name)) return false;
+      const isBusy = actor.outbox.length > 0 || actor.isCutOff || actor.mode === 'stored';
+      const hasWork = actor.mode === 'up' && (actor.invoke !== 'none' || dueTimerOf(actor));
+      if ((isBusy || hasWork) && !this.#allows('delay', name)) return false;
       return this.#names.every((to) => {
         const mayBeLate = this.#allows('delay', name, to) || this.#linkAllows('reorder', name, to);
         return mayBeLate || linkIn(world, name, to).length === 0;
@@ -257,7 +319,8 @@ class NaiveRules {
     for (const name of this.#names) {
       const actor = actorIn(world, name);
       if (!this.#allows('delay', name)) actor.abandoned = [];
-      if (actor.mode !== 'up' && !this.#planOf(name).keepDeadlines) continue;
+      const keepsDeadlines = this.#planOf(name).keepDeadlines || actor.timers[0]?.isExpiry;
+      if (actor.mode !== 'up' && !keepsDeadlines) continue;
       // Only the order of the late timers matters, so their ranks replace their times.
       const late = [...new Set(actor.timers.map(({ left }) => left).filter((it) => it <= 0))];
       for (const timer of actor.timers) {
@@ -267,9 +330,9 @@ class NaiveRules {
     }
   }
 
-  #startAfresh(world: World, name: string): void {
+  #reset(world: World, name: string): void {
     world.actors[name] = {
-      state: 0,
+      state: -1,
       count: 0,
       mode: 'up',
       timers: [],
@@ -281,13 +344,28 @@ class NaiveRules {
       isWriting: false,
       outbox: [],
     };
+  }
+
+  #start(world: World, name: string): void {
     for (const send of this.#planOf(name).firstSends ?? []) this.#send(world, name, send);
     this.#enter(world, name, 0);
   }
 
-  /** The restart event comes first, then the overdue timers, and only then an invoke starts. */
   #restart(world: World, name: string): void {
-    if (!this.#planOf(name).persist) return void this.#startAfresh(world, name);
+    const { persist, keepDeadlines, isMember, states } = this.#planOf(name);
+    if (!persist || actorIn(world, name).state < 0) {
+      this.#reset(world, name);
+      if (!isMember) this.#start(world, name);
+    } else if (
+      isMember &&
+      (keepDeadlines || this.#blueprint.expiry || states.some((it) => it.restored))
+    ) {
+      actorIn(world, name).mode = 'stored';
+    } else this.#restore(world, name);
+  }
+
+  /** The restart event comes first, then the overdue timers, and only then an invoke starts. */
+  #restore(world: World, name: string): void {
     const actor = actorIn(world, name);
     const abandoned = [...actor.abandoned];
     this.#apply(world, name, this.#stateOf(world, name).restored);
@@ -301,13 +379,39 @@ class NaiveRules {
     const timer = dueTimerOf(actor) as NaiveTimer;
     const { send, ticks } = timer;
     actor.timers = actor.timers.filter((it) => it !== timer);
-    if (send === undefined) this.#apply(world, name, this.#stateOf(world, name).after?.[ticks]);
+    if (timer.isExpiry) Object.assign(actor, { state: -1, count: 0 });
+    else if (send === undefined)
+      this.#apply(world, name, this.#stateOf(world, name).after?.[ticks]);
     else if (send.to === name) this.#receive(world, name, send.type, name);
     else this.#send(world, name, send);
   }
 
   #receive(world: World, name: string, type: string, from: string): void {
+    if (actorIn(world, name).state < 0 && !this.#create(world, name)) return;
     this.#apply(world, name, this.#stateOf(world, name).on?.[type], from);
+  }
+
+  /** Returns false if the member does not get to handle the message that creates it. */
+  #create(world: World, name: string): boolean {
+    const present = this.#groupOf(name).filter((it) => actorIn(world, it).state >= 0);
+    if (present.length === this.#blueprint.membersMax) return false;
+    this.#start(world, name);
+    if (this.#planOf(name).persist) return true;
+    this.#look(world);
+    if (this.#outboxOf(world, name).length === 0 || !this.#luck[this.#luckUsed++]) return true;
+    actorIn(world, name).isCutOff = true;
+    return false;
+  }
+
+  #runStub({ memory }: World, input: number): 'onDone' | 'onError' {
+    if (this.#blueprint.feature === 'choose') {
+      const [isOdd, isLarge] = [this.#luck[this.#luckUsed++], this.#luck[this.#luckUsed++]];
+      memory.input = (isOdd ? 1 : 0) + (isLarge ? 2 : 0);
+      return isOdd ? 'onDone' : 'onError';
+    }
+    memory.input = input;
+    memory.stubRuns = Math.min(COUNT_MAX, memory.stubRuns + 1);
+    return memory.stubRuns === 1 ? 'onDone' : 'onError';
   }
 
   #apply(world: World, name: string, rule: Rule | undefined, sender = ''): void {
@@ -332,6 +436,8 @@ class NaiveRules {
     const { isFinal, after = {}, invoke } = this.#stateOf(world, name);
     actor.timers = actor.timers.filter(({ send }) => send !== undefined && !isFinal);
     for (const ticks of Object.keys(after).map(Number)) actor.timers.push({ ticks, left: ticks });
+    const ticks = isFinal && this.#planOf(name).isMember && this.#blueprint.expiry;
+    if (ticks) actor.timers.push({ ticks, left: ticks, isExpiry: true });
     abandonInvoke(actor);
     if (invoke !== undefined) this.#startInvoke(actor);
   }
@@ -342,8 +448,8 @@ class NaiveRules {
   }
 
   #send(world: World, from: string, { to, type }: SendPlan): void {
-    const mayCrash = this.#allows('crash', from) || this.#allows('permanentCrash', from);
-    if (mayCrash) actorIn(world, from).outbox.push({ to, type });
+    if (to === APPLICATION) return;
+    if (this.#mayCrash(from)) this.#outboxOf(world, from).push({ from, to, type });
     else this.#transmit(world, from, { to, type });
   }
 
@@ -386,12 +492,6 @@ function abandonInvoke(actor: NaiveActor): void {
   }
   actor.invoke = 'none';
   actor.input = 0;
-}
-
-function runStub({ memory }: World, input: number): 'onDone' | 'onError' {
-  memory.input = input;
-  memory.stubRuns = Math.min(COUNT_MAX, memory.stubRuns + 1);
-  return memory.stubRuns === 1 ? 'onDone' : 'onError';
 }
 
 /** The register after each event. The other values stay as they are. */

@@ -84,9 +84,9 @@ test('replay: the story names what is late or missing, and changes in place', (t
 });
 
 test('replay: the text of a path keeps every move, and malformed texts are refused', (t) => {
-  const text = 'i0:3.012,m1.0.12+1,t0.1:4.+199.25,u2.1,e0+60000';
+  const text = 'k2=A_0020b,q3.1,s3.0:1.4_12_0,i0:3.012,m1.0.12+1,t0.1:4.+199.25,u2.1,e0+60000';
   t.equal(formatPath(parsePath(text) ?? []), text);
-  for (const bad of ['', 'x0', 'm', 'm1,', 'm1.0+', 't0:1.3', 'm1+99999999999999']) {
+  for (const bad of ['', 'x0', 'm', 'm1,', 'm1.0+', 't0:1._3', 'k1=a b', 'm1+99999999999999']) {
     t.equal(parsePath(bad), undefined, bad);
   }
   t.end();
