@@ -6,7 +6,7 @@ import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address, Input, Micros } from '../../../actors/ports.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { SystemActor } from './define.js';
-import { driverBinding, MachineDriver } from './driver.js';
+import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
 import type { InstanceReport, LogRecord, MachineHost } from './host.js';
 import { type Delivery, MachineInstance, type StepFailure } from './instance.js';
 import { decodeRecord } from './records.js';
@@ -14,11 +14,13 @@ import { decodeRecord } from './records.js';
 /** The log may delete older records after this many bytes. Each such request can cost a sync. */
 const FORGET_BYTES = 256 * 1024;
 
+/** `load` may replace the stored record at each start. */
 export function machineBinding(
   spec: SystemActor,
   hostOf: (context: PortContext) => MachineHost,
+  load = (record: Uint8Array): Uint8Array => record,
 ): ActorBinding {
-  return driverBinding(spec, hostOf, (parts) => new MachineActor(parts));
+  return driverBinding(spec, hostOf, (parts) => new MachineActor(parts, load));
 }
 
 /** The record from which the actor continues. Undefined if it starts afresh. */
@@ -40,11 +42,18 @@ class MachineActor extends MachineDriver {
   #token = 0;
   /** It starts at the limit, so that the records of earlier incarnations are forgotten at once. */
   #bytesSinceForget = FORGET_BYTES;
+  readonly #load: (record: Uint8Array) => Uint8Array;
+
+  constructor(parts: DriverParts, load: (record: Uint8Array) => Uint8Array) {
+    super(parts);
+    this.#load = load;
+  }
 
   start(records: Iterable<Uint8Array>, now: Micros): void {
     this.now = now;
     const record = lastRecordOf(this.spec, records);
-    const failure = this.#instance.start(record && decodeRecord(record, this.spec.machine));
+    const stored = record && decodeRecord(this.#load(record), this.spec.machine);
+    const failure = this.#instance.start(stored);
     if (failure !== undefined) throw failure.error;
     if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
     // A failure of the recovery is an ordinary crash. In the boot, it would refuse the whole start.

@@ -19,6 +19,7 @@ import type { Workflow } from '../durable-sim/workflow.js';
 import { type MachineModule, replicatedScenario } from '../replicated-sim/scenario.js';
 import type { Scenario } from '../sim/index.js';
 import { defaultNodesOf } from '../sim/prepared-run.js';
+import { deployScenario } from '../system-sim/deploy-scenario.js';
 import type { Exploration } from '../system-sim/exhaustive/exploration.js';
 import { explore } from '../system-sim/exhaustive/explore.js';
 import { parsePath } from '../system-sim/exhaustive/path.js';
@@ -107,6 +108,12 @@ async function loadScenario(url: string, path?: string): Promise<Scenario> {
     const exports = Object.fromEntries(MACHINE_EXPORTS.map((name) => [name, fresh.named(name)]));
     return { ...exports, create: stateMachineOf(fresh, file) } as MachineModule;
   });
+}
+
+async function loadDeploy(url: string, from: string): Promise<Scenario> {
+  const old = await loadSystem(pathToFileURL(from).href);
+  const system = requireSystem(await loadModule(url));
+  return deployScenario(system, requireSystem(old.module), { locate, watched, onRejection });
 }
 
 function watched<T>(activity: string, work: () => T): T {
@@ -235,14 +242,14 @@ async function exploreModule(
   }
 }
 
-async function runModuleSeed({ activity, ...task }: SeedTask): Promise<SeedOutcome> {
+async function runModuleSeed({ activity, from, ...task }: SeedTask): Promise<SeedOutcome> {
   const name = task.scenario;
   try {
     const loading = getOrAdd(scenarios, `${task.path} ${name}`, async () => {
       const url = pathToFileURL(name).href;
       // Only a system has an activity. Other kinds of modules have clocks of their own.
       if (activity !== undefined) await loadSystem(url);
-      return loadScenario(url, task.path);
+      return from === undefined ? loadScenario(url, task.path) : loadDeploy(url, from);
     });
     const scenario = { ...(await loading), name };
     const nodes = task.nodes ?? defaultNodesOf(scenario, task.seed);

@@ -65,7 +65,9 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   refuseToOverwriteSource(values, module);
   const { search, scope } = module === undefined ? {} : await checkModule(module, values, signal);
   checkExhaustiveOptions(values, search !== undefined);
-  const isDefaultSearch = search !== undefined && (values.seed ?? values.seeds) === undefined;
+  if (values.from !== undefined) await checkEarlierModule(values.from, search, invocation);
+  const isDefaultSearch =
+    search !== undefined && (values.seed ?? values.seeds ?? values.from) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
   const scenario = module ?? scenarioFor(values);
   const isAllBugs = values.zoo === ALL_BUGS;
@@ -140,7 +142,20 @@ async function checkModule(
   });
 }
 
-/** The default search is the one without `--seed` and `--seeds`. */
+async function checkEarlierModule(
+  from: string,
+  search: SystemSearch | undefined,
+  { values, signal }: SimInvocation,
+): Promise<void> {
+  if (values.exhaustive || (values.budget ?? values.path) !== undefined) {
+    throw usage('--from runs only seeds; omit --exhaustive, --budget and --path');
+  }
+  if (search === undefined || (await checkModule(from, values, signal)).search === undefined) {
+    throw usage("--from needs two modules with defineSystem, as in 'conclave sim NEW --from OLD'");
+  }
+}
+
+/** The default search is the one without `--seed`, `--seeds` and `--from`. */
 type Search = SystemSearch & { readonly isDefault: boolean };
 
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
@@ -177,13 +192,13 @@ class SimRun {
     search?: Search,
   ) {
     this.#search = search;
-    const { nodes, zoo: bug, keep, variant } = values;
+    const { nodes, zoo: bug, keep, variant, from } = values;
     const durationMicros = Math.round(values.durationSeconds * 1_000_000);
-    this.task = { scenario, nodes, durationMicros, bug, keep, variant };
+    this.task = { scenario, nodes, durationMicros, bug, keep, variant, ...(from && { from }) };
     const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
     const hasRequests = search?.hasRequestsField === true;
     const isSystem = search !== undefined;
-    this.#spelling = { isModule: operands.length > 0, isSystem, hasRequests, bugFlag };
+    this.#spelling = { isModule: operands.length > 0, isSystem, hasRequests, bugFlag, from };
     const named = values.scenario === 'swarm' ? undefined : findScenario(values.scenario);
     this.retirement = retirementNotice(named, undefined);
     this.#range = range;
@@ -469,7 +484,9 @@ function refuseToOverwriteSource(values: SimValues, module: string | undefined):
   for (const kind of ['trace', 'history'] as const) {
     const file = values[kind];
     if (file === undefined || !existsSync(file)) continue;
-    const isInput = module !== undefined && existsSync(module) && isSameFile(file, module);
+    const isInput = [module, values.from].some(
+      (it) => it && existsSync(it) && isSameFile(file, it),
+    );
     if (!isInput && !isSourceFile(file)) continue;
     const remedy = `give --${kind} its own file, such as run.jsonl`;
     throw usage(`--${kind} would overwrite the source file '${file}'; ${remedy}`);

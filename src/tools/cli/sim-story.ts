@@ -21,6 +21,8 @@ export interface Spelling {
   readonly isSystem?: boolean;
   readonly hasRequests?: boolean;
   readonly bugFlag: string;
+  /** The value of `--from`. */
+  readonly from?: string | undefined;
 }
 
 export function replayCommand(task: SeedTask, spelling: Spelling): string {
@@ -29,6 +31,7 @@ export function replayCommand(task: SeedTask, spelling: Spelling): string {
   const words = [
     'conclave sim',
     isModule ? quoted(scenario) : `--scenario ${scenario}`,
+    ...(spelling.from === undefined ? [] : [`--from ${quoted(spelling.from)}`]),
     path === undefined ? `--seed ${seed}` : `--path ${path}`,
   ];
   if (nodes !== undefined && !isSystem) words.push(`--nodes ${nodes}`);

@@ -103,6 +103,12 @@ export interface SearchSummary {
   /** Whether no actor has got a message or changed its state, so that nothing was tested. */
   readonly isIdle: boolean;
   readonly uncalledStubs: readonly string[];
+  /** With `--from`: the number of deploys, and the old states that were stored at one or none. */
+  readonly deploys?: {
+    readonly count: number;
+    readonly from: readonly string[];
+    readonly neverFrom: readonly string[];
+  };
   /** Says that the long runs did not end. */
   readonly cutShort: string | undefined;
   /** Says why the checks may have passed without testing anything. */
@@ -131,6 +137,7 @@ export function summaryOf(
     requestsDraft: search.hasRequestsField ? undefined : draftOf(search.receivers, unsent),
     isIdle: !isPartial && !counters[ACTIVE_RUNS],
     uncalledStubs: missing(counters, 'stub'),
+    ...deploysOf(counters),
     cutShort: cut
       ? `Runs were cut short: ${plural(cut, 'long run')} reached the limit of ${limit}.`
       : undefined,
@@ -156,6 +163,11 @@ export function printPassedSearch(
     ({ kind, actors }) => kind + (actors ? ` (${actors.join(', ')})` : ''),
   );
   print('Faults', faults, 'none');
+  const { deploys } = summary;
+  if (deploys !== undefined) {
+    print(`Deployed ${plural(deploys.count, 'time')}, from`, deploys.from, 'no stored state');
+    print('Never deployed from', deploys.neverFrom);
+  }
   print('States never reached', summary.unreached, 'none');
   print('Events sent but never taken', summary.untaken);
   print('Stubs never called', summary.uncalledStubs);
@@ -173,6 +185,14 @@ export function printUntested(summary: SearchSummary, output: Output): void {
     output.print(hanging('', DRAFT_ADVICE, output.columns));
     output.print(requestsDraft.replace(/^/gm, '  '));
   } else if (isIdle) output.print(IDLE_ADVICE);
+}
+
+function deploysOf(counters: Counters): Pick<SearchSummary, 'deploys'> {
+  const count = counters[`${FACTS.deploy}done`];
+  if (count === undefined) return {};
+  const neverFrom = missing(counters, 'deployedFrom');
+  const from = subjectsOf(counters, 'deployedFrom').filter((it) => !neverFrom.includes(it));
+  return { deploys: { count, from, neverFrom } };
 }
 
 function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefined {
@@ -200,6 +220,7 @@ function warningsOf(search: SystemSearch, counters: Counters): string[] {
   return [
     ...(copiedFields.length > 0 ? [copyWarning(copiedFields)] : []),
     ...unhandledRequestWarnings(receivers),
+    ...subjectsOf(counters, 'deployWarning'),
     ...unknown('unknownState', 'state', vocabulary.states),
     ...unknown('unknownTag', 'tag', vocabulary.tags),
     ...unknown('unknownEvent', 'event', vocabulary.events),

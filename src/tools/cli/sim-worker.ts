@@ -36,6 +36,8 @@ export interface SeedTask {
   readonly variant?: number | undefined;
   /** Replays this path of the exhaustive search, instead of the seed's faults. */
   readonly path?: string | undefined;
+  /** The path of the module over which the run deploys that of `scenario`. */
+  readonly from?: string | undefined;
   /** Adds an explanation of a failure, either of the shrunk run or of the run as it is. */
   readonly explain?: 'shrunk' | 'unchanged';
   /** The width of the explanation's story. */

@@ -201,6 +201,11 @@ export class SimDisk {
     return this.#synced.durable;
   }
 
+  /** @internal */
+  get hasUnsynced(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** The sequence number of the next record, counted across restarts. */
   get nextSequence(): number {
     return this.#synced.nextSequence + this.#waiting.length;

@@ -144,6 +144,11 @@ export class Incarnation {
     return this.#deadline;
   }
 
+  /** Whether a message or the report of a sync is waiting for the actor. */
+  get hasInputs(): boolean {
+    return this.#mailbox.length > 0 || this.#syncedUpTo !== undefined;
+  }
+
   get heldCount(): number {
     return this.#actor.heldCount ?? 0;
   }

@@ -60,8 +60,8 @@ export class SimActor implements Receiver, DiskOwner {
   readonly recordings: ActorRecording[] = [];
   readonly #kernel: Kernel;
   readonly #wire: Wire;
-  readonly #binding: ActorBinding | ProgramFactory;
-  readonly #options: SpawnOptions;
+  #binding: ActorBinding | ProgramFactory;
+  #options: SpawnOptions;
   readonly #limits: IncarnationLimits;
   readonly #lateness: Prng;
   #incarnation = 0;
@@ -125,6 +125,15 @@ export class SimActor implements Receiver, DiskOwner {
   }
 
   /**
+   * Whether a crash now would lose no input and no write.
+   *
+   * @internal
+   */
+  get isSettled(): boolean {
+    return this.#current === undefined || (!this.#current.hasInputs && !this.disk.hasUnsynced);
+  }
+
+  /**
    * Starts a new incarnation from the disk. If recovery fails, the incarnation exits as `failed`.
    */
   start(): void {
@@ -151,6 +160,18 @@ export class SimActor implements Receiver, DiskOwner {
     });
     this.#current = current;
     current.start();
+  }
+
+  /**
+   * Starts the dead actor with other code, on the same disk.
+   *
+   * @internal
+   */
+  startWith(binding: ActorBinding, options: SpawnOptions): SimActor {
+    this.#binding = binding;
+    this.#options = options;
+    this.start();
+    return this;
   }
 
   #open(): readonly Uint8Array[] | undefined {

@@ -15,7 +15,9 @@ export class Application {
   readonly #names: SystemNames;
   #requestCount = 0;
 
-  constructor(run: SystemRun) {
+  /** `earlier` is the application before a deploy, whose requests may still get replies. */
+  constructor(run: SystemRun, earlier?: Application) {
+    if (earlier !== undefined) this.#requestCount = earlier.#requestCount;
     this.#run = run;
     this.#names = simulatedNames(run.system);
   }

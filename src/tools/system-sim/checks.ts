@@ -43,17 +43,22 @@ export class Checks {
   readonly #reads = new Map<string, Set<string>>();
   #methods: object | undefined;
 
-  constructor(run: SystemRun, isDown: (name: Address) => boolean) {
+  /** `earlier` has the checks of the module before a deploy. */
+  constructor(run: SystemRun, isDown: (name: Address) => boolean, earlier?: Checks) {
     const { sim, system, coverage } = run;
     this.#run = run;
     this.#isDown = isDown;
-    this.#withGlobals = run.globalsOf(ID_OWNERS.checks, sim.stream('checks'));
+    this.#withGlobals = run.globalsOf(
+      ID_OWNERS.checks,
+      sim.stream(earlier ? 'new checks' : 'checks'),
+    );
     this.#sometimes = new Sometimes(system.sometimes);
     for (const name of Object.keys(system.sometimes ?? {})) coverage.expect('sometimes', name);
     for (const family of Object.keys(system.families ?? {})) this.#members.set(family, new Map());
-    this.memory = firstMemory(system, (create) => {
+    const memory = firstMemory(system, (create) => {
       return run.watched("'memory'", () => this.#withGlobals(create));
     });
+    this.memory = earlier === undefined ? memory : withNewFields(earlier.memory, memory);
     if (this.memory instanceof Promise) coverage.note('unusedCode', "'memory'");
   }
 
@@ -151,4 +156,13 @@ export class Checks {
     }
     return traced as T;
   }
+}
+
+/** The memory continues across a deploy, but the new checks and stubs may need further fields. */
+function withNewFields(memory: unknown, initial: unknown): unknown {
+  if (Object(memory) !== memory) return memory;
+  for (const [field, value] of Object.entries(Object(initial))) {
+    if (!(field in (memory as object))) Reflect.set(memory as object, field, value);
+  }
+  return memory;
 }

@@ -29,6 +29,12 @@ export const FACTS = {
   operation: 'result of: ',
   /** The subject is `ended` or `cut short`. */
   longRun: 'long run: ',
+  /** The only subject is `done`. */
+  deploy: 'deploy: ',
+  /** The subject is a stored state of the old module. */
+  deployedFrom: 'deployed from: ',
+  /** The subject is the text of the warning. */
+  deployWarning: 'deploy warning: ',
   unknownState: 'unknown state: ',
   unknownTag: 'unknown tag: ',
   unknownEvent: 'unknown event: ',

@@ -22,6 +22,10 @@ export function specsOf({ actors, families }: SystemDefinition): Map<string, Sys
   return new Map([...Object.entries(actors), ...Object.entries(families ?? {})]);
 }
 
+export function isFamily({ families = {} }: SystemDefinition, name: string): boolean {
+  return Object.hasOwn(families, name);
+}
+
 export function simulatedNames(system: SystemDefinition): SystemNames {
   return { ...threadNames(system, ''), partitionOf: (family) => family };
 }

@@ -71,9 +71,9 @@ export class AimedFaults implements FaultHooks {
   readonly #sim: Simulation;
   readonly #recovery: Recovery;
   readonly #seed: number;
-  readonly #system: SystemDefinition;
+  #system: SystemDefinition;
   /** The names of the actors and the families. A fault strikes a family as a whole. */
-  readonly #actors: readonly Address[];
+  #actors: readonly Address[];
   /** The rate of each fault that this seed enables, in percent. */
   readonly #percents = new Map<Fault, number>();
   readonly #sources = new Map<string, { readonly random: Prng; readonly ppm: number }>();
@@ -86,6 +86,8 @@ export class AimedFaults implements FaultHooks {
   /** The actors that are about to crash, or are down. */
   readonly #crashing = new Set<Address>();
   #isPartitioned = false;
+  /** A deploy loses the messages with lower ids, on the links that allow losses. */
+  #lostBefore = 0;
 
   constructor(sim: Simulation, system: SystemDefinition, random: Prng, recovery: Recovery) {
     this.#sim = sim;
@@ -107,6 +109,16 @@ export class AimedFaults implements FaultHooks {
   stop(): void {
     this.#percents.clear();
     for (const repair of this.#repairs) repair();
+  }
+
+  /** Continues with the faults that the new module allows. The faults that still last stay. */
+  deploy(system: SystemDefinition): void {
+    this.#system = system;
+    this.#actors = [...specsOf(system).keys()];
+    const isLossy = stream(this.#seed, 'loss.deploy').bernoulli(1, 2);
+    if (isLossy && this.#sim.kernel.choices.allowsGroup('loss.deploy')) {
+      this.#lostBefore = this.#sim.messageCount;
+    }
   }
 
   onStep(actor: Address, step: Observation): void {
@@ -150,12 +162,14 @@ export class AimedFaults implements FaultHooks {
     const report = (outcome: string): void => {
       this.#report('', `${messageText(payload)} from ${ends.from} to ${ends.to} ${outcome}`);
     };
-    const isLost = this.#inject('loss', site, () => {
+    const lose = (): void => {
       report('is lost');
       this.#sim.dropMessage(id);
       arrive();
-    });
-    if (isLost) return;
+    };
+    const isLostInDeploy = id < this.#lostBefore && this.#allows('loss', site.actors);
+    if (isLostInDeploy) lose();
+    if (isLostInDeploy || this.#inject('loss', site, lose)) return;
     this.#inject('stall', site, (random) => {
       if (this.#stalled.has(link)) return;
       report('is delayed, and so are the messages after it');
@@ -255,7 +269,8 @@ export class AimedFaults implements FaultHooks {
       if (fault === 'permanent') return;
       this.#repairLater(random, () => {
         this.#crashing.delete(name);
-        actor.start();
+        // A deploy may have restarted or removed the actor meanwhile.
+        if (!actor.isAlive && this.#actors.includes(name)) actor.start();
       });
     });
   }

@@ -28,7 +28,7 @@ interface UnstoredStep {
 }
 
 export class Linearizability {
-  readonly #run: SystemRun;
+  #run: SystemRun;
   readonly #model: Model;
   readonly #history: CallHistory;
   /** The steps of each persistent actor, from its first unstored `call` or `return` on. */
@@ -43,6 +43,14 @@ export class Linearizability {
     this.#model = model;
     this.#history = new CallHistory(model);
     run.coverage.expect('call', 'finished');
+  }
+
+  /** Continues the history in the run of the module that a deploy has started. */
+  continueIn(run: SystemRun): this {
+    this.#run = run;
+    this.#hasUncheckedReturn = true;
+    run.coverage.expect('call', 'finished');
+    return this;
   }
 
   onStep(actor: Address, step: Observation, { persist = false }): void {

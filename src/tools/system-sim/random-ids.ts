@@ -5,7 +5,7 @@
 import { type Prng, type Seed, stream } from '../../runtime/random/prng.js';
 
 /** The owners of ids other than the actors. No actor's name contains a `#`. */
-export const ID_OWNERS = { stubs: '#stubs', checks: '#checks', load: '#load' };
+export const ID_OWNERS = { stubs: '#stubs', checks: '#checks', load: '#load', migrate: '#migrate' };
 
 export interface RandomIds {
   randomUUID(): string;

@@ -48,7 +48,9 @@ export function calmScenario(system: SystemDefinition): Scenario {
 /** The scenario of the search. Throws `USAGE` if a stub is missing. */
 export function searchScenario(system: SystemDefinition, tools: RunTools = {}): SearchScenario {
   const requests = requestsOf(system);
-  return storyScenario(system, (world) => startSearch(world, { system, requests }, tools));
+  return storyScenario(system, (world) => {
+    return goalOf(startPhase(world, new SystemRun(world.sim, system, tools), requests));
+  });
 }
 
 /** A scenario that injects its own faults, and whose failures have stories. */
@@ -70,7 +72,7 @@ export function storyScenario(
 /** The runs of both scenarios have the simulated system, whose checks the playground shows. */
 export type SystemScenarioRun = ScenarioRun & { readonly simulated: SimulatedSystem };
 
-type Goal = Pick<SystemScenarioRun, 'isDone' | 'counters' | 'simulated'>;
+export type Goal = Pick<SystemScenarioRun, 'isDone' | 'counters' | 'simulated'>;
 
 function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Scenario {
   assertStubs(system);
@@ -94,23 +96,45 @@ function scenarioOf(system: SystemDefinition, start: (world: World) => Goal): Sc
   };
 }
 
-/** The phases are counted in steps, and end early if nothing is left to do, not even a request. */
-function startSearch(
+/** The time for which one module runs in a seed. */
+export interface SearchPhase {
+  readonly run: SystemRun;
+  readonly simulated: SimulatedSystem;
+  readonly workload: Workload | undefined;
+  readonly faults: AimedFaults;
+  readonly recovery: Recovery;
+  /** The faults last until the run has taken this many steps. */
+  readonly faultSteps: number;
+}
+
+/** Starts the actors of `run`. With `earlier`, that is a deploy over the actors of that phase. */
+export function startPhase(
   { sim, random }: World,
-  { system, requests }: { system: SystemDefinition; requests: readonly ListedRequest[] },
-  tools: RunTools,
-): Goal {
+  run: SystemRun,
+  requests: readonly ListedRequest[],
+  earlier?: SearchPhase,
+): SearchPhase {
+  const { system } = run;
+  const phase = { steps: FAULT_STEPS, isLong: Number(sim.kernel.seed) % LONG_FAULTS.everySeeds === 0 };
+  const workload =
+    requests.length > 0 ? new Workload(run, requests, phase, earlier?.workload) : undefined;
+  const recovery = earlier?.recovery ?? new Recovery();
+  const faultSteps = recovery.steps + (workload?.faultSteps ?? random.pick(FAULT_STEPS));
+  recovery.noteExpiries(system);
+  earlier?.faults.deploy(system);
+  const faults = earlier?.faults ?? new AimedFaults(sim, system, random, recovery);
+  const watchStep = workload?.onStep.bind(workload);
+  const simulated = new SimulatedSystem(run, faults, watchStep, earlier?.simulated);
+  return { run, simulated, workload, faults, recovery, faultSteps };
+}
+
+/** The faults are counted in steps, and end early if nothing is left to do, not even a request. */
+export function goalOf(phase: SearchPhase): Goal {
+  const { run, simulated, workload, faults, recovery, faultSteps } = phase;
+  const { sim } = run;
+  const { checks, linearizability } = simulated;
   const seed = Number(sim.kernel.seed);
   const hasLongFaults = seed % LONG_FAULTS.everySeeds === 0;
-  const phase = { steps: FAULT_STEPS, isLong: hasLongFaults };
-  const run = new SystemRun(sim, system, tools);
-  const workload = requests.length > 0 ? new Workload(run, requests, phase) : undefined;
-  const faultSteps = workload?.faultSteps ?? random.pick(FAULT_STEPS);
-  const recovery = new Recovery();
-  recovery.noteExpiries(system);
-  const faults = new AimedFaults(sim, system, random, recovery);
-  const simulated = new SimulatedSystem(run, faults, workload?.onStep.bind(workload));
-  const { checks, linearizability } = simulated;
   const isLongRun = LONG_RUN.seeds.includes(seed % SEARCH_SEEDS);
   const hasFaults = (): boolean => {
     if (recovery.steps < faultSteps) return true;

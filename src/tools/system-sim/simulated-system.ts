@@ -7,7 +7,7 @@ import type { ActorBinding } from '../../runtime/host/binding.js';
 import { Supervisor } from '../../runtime/host/supervision.js';
 import { usage } from '../../runtime/support/errors.js';
 import type { SystemNames } from '../../services/system/addresses.js';
-import type { SystemActor } from '../../services/system/define.js';
+import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import { decodeMemberRecord } from '../../services/system/member-log.js';
@@ -20,7 +20,8 @@ import type { Simulation } from '../sim/simulation.js';
 import { Application } from './application.js';
 import { Checks } from './checks.js';
 import { EPOCH_MS } from './clock.js';
-import { actorOf, hasRestartSteps, laneOf, simulatedNames, specsOf } from './families.js';
+import { DeployLoader } from './deploy-loader.js';
+import { actorOf, hasRestartSteps, isFamily, laneOf, simulatedNames, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';
 import { Linearizability } from './linearizability.js';
 import { narrateLosses } from './story.js';
@@ -43,19 +44,32 @@ export class SimulatedSystem {
   readonly #stubs: Stubs;
   /** The actors and members that have yet to store the steps of their restart. */
   readonly #recovering = new Set<Address>();
+  readonly #deploy: DeployLoader | undefined;
   #hasStarted = false;
+  /** A deploy has started another module. */
+  #isReplaced = false;
   #storedBytes = 0;
 
-  constructor(run: SystemRun, faults?: FaultHooks, watchStep?: StepWatcher) {
+  /** With `earlier`, this is a deploy: it crashes those actors, and continues from their disks. */
+  constructor(
+    run: SystemRun,
+    faults?: FaultHooks,
+    watchStep?: StepWatcher,
+    earlier?: SimulatedSystem,
+  ) {
     const { sim, system } = run;
     this.#run = run;
     this.#sim = sim;
     this.#names = simulatedNames(system);
     this.#faults = faults;
     this.#watchStep = watchStep;
-    this.application = new Application(run);
-    this.checks = new Checks(run, (name) => this.#isDown(name));
-    this.linearizability = system.linearizable && new Linearizability(run, system.linearizable);
+    this.application = new Application(run, earlier?.application);
+    this.checks = new Checks(run, (name) => this.#isDown(name), earlier?.checks);
+    this.linearizability =
+      system.linearizable &&
+      (earlier?.linearizability?.continueIn(run) ?? new Linearizability(run, system.linearizable));
+    if (earlier !== undefined) earlier.#end(system);
+    this.#deploy = earlier && new DeployLoader(run, earlier.#run.system);
     // A stub may change the memory.
     const onRun = (): void => this.#check();
     this.#stubs = new Stubs(run, { memory: this.checks.memory, faults, onRun });
@@ -78,6 +92,17 @@ export class SimulatedSystem {
     this.#check();
   }
 
+  /** Crashes all actors, for the deploy of `next`. */
+  #end(next: SystemDefinition): void {
+    this.#isReplaced = true;
+    const { system } = this.#run;
+    for (const name of specsOf(system).keys()) {
+      this.#sim.kill(name);
+      // On threads, an actor and a family with the same name have different logs.
+      if (isFamily(system, name) !== isFamily(next, name)) this.#sim.disk(name).wipe();
+    }
+  }
+
   /** A family is down while any of its members is. */
   #isDown(name: Address): boolean {
     if (!this.#sim.actor(actorOf(name)).isAlive) return true;
@@ -88,7 +113,7 @@ export class SimulatedSystem {
   #spawn(name: Address, spec: SystemActor): void {
     const { machine, persist } = spec;
     const isFamily = this.#names.families.has(name);
-    const noteLosses = narrateLosses(this.#sim, name, spec);
+    const noteLosses = narrateLosses(this.#sim, name, spec, () => this.#isReplaced);
     const onStep = (instance: Address, step: Observation): void => {
       noteLosses(instance, step);
       this.#watchStep?.(instance, step);
@@ -102,23 +127,18 @@ export class SimulatedSystem {
       this.#faults?.onStep(name, step);
     };
     const hostOf = (context: unknown) => this.#hostOf(spec, context as SimPortContext, onStep);
-    const load = (records: Iterable<Uint8Array>): StoredMembers => {
-      const loader = new StateLoader(spec, {
-        isDeploy: false,
-        unixMs: () => EPOCH_MS + this.#sim.now / 1000,
-      });
-      const members = loadMembers(name, loader, records);
-      if (hasRestartSteps(spec)) for (const it of members.states.keys()) this.#recovering.add(it);
-      return members;
-    };
     const binding: ActorBinding = isFamily
-      ? partitionBinding(spec, hostOf, load)
-      : machineBinding(spec, hostOf);
+      ? partitionBinding(spec, hostOf, (records) => this.#loadMembers(name, spec, records))
+      : machineBinding(spec, hostOf, (record) => this.#loadActor(name, spec, record));
     const observe = (step: Observation): void => (isFamily ? undefined : onStep(name, step));
     // With one input in each turn, each step of a persistent actor has a record of its own.
     const wrapped = this.#faults?.wrap?.(name, binding) ?? binding;
-    const { disk } = this.#sim.spawn(name, wrapped, { observe, turnInputsMax: 1 });
+    const options = { observe, turnInputsMax: 1, mayThrow: !this.#run.isChecked };
+    const { disk } = this.#sim.actorNames().includes(name)
+      ? this.#sim.actor(name).startWith(wrapped, options)
+      : this.#sim.spawn(name, wrapped, options);
     disk.watch((bytes) => {
+      if (this.#isReplaced) return;
       const [instance, record] = isFamily ? decodeMemberRecord(name, bytes) : [name, bytes];
       if (record.length === 0) return this.#noteRemoval(instance);
       this.#storedBytes += record.length;
@@ -130,15 +150,31 @@ export class SimulatedSystem {
     });
   }
 
+  #loadActor(name: Address, spec: SystemActor, record: Uint8Array): Uint8Array {
+    return this.#deploy?.pending.has(name) ? this.#deploy.actor(name, spec, record) : record;
+  }
+
+  #loadMembers(name: Address, spec: SystemActor, records: Iterable<Uint8Array>): StoredMembers {
+    const unixMs = (): number => EPOCH_MS + this.#sim.now / 1000;
+    const members = this.#deploy?.pending.has(name)
+      ? this.#deploy.members(name, spec, records)
+      : loadMembers(name, new StateLoader(spec, { isDeploy: false, unixMs }), records);
+    for (const [member, loaded] of members.states) {
+      if (hasRestartSteps(spec)) this.#recovering.add(member);
+      if (!this.#hasStarted && 'state' in loaded) this.checks.show(member, loaded.state.snapshot);
+    }
+    return members;
+  }
+
   /** `stored` is the state that has just reached a disk, if that is the reason for the check. */
   #check(stored?: { instance: Address; snapshot: AnyMachineSnapshot }): void {
-    if (!this.#hasStarted || this.#sim.violations.length > 0) return;
+    if (!this.#hasStarted || this.#isReplaced || this.#sim.violations.length > 0) return;
     const problem = this.checks.problemOf('invariant');
     if (problem === undefined) {
       this.checks.updateSometimes();
       return;
     }
-    if (stored !== undefined) {
+    if (stored !== undefined && this.#run.isChecked) {
       const text = `has stored ${stateText(stored.snapshot)}, which breaks the invariant`;
       this.#sim.narrate(stored.instance, text);
     }
@@ -161,6 +197,7 @@ export class SimulatedSystem {
       monotonicMs: () => sim.now / 1000,
       unixMs: () => EPOCH_MS + sim.now / 1000,
       isClosing: () => false,
+      onDeployed: this.#deploy && (() => this.#deploy?.pending.delete(context.name)),
       log: (name, ...values) => sim.narrate(name, `logs ${values.map(valueText).join(' ')}`),
       onMicrostep: (event, transitions) => run.coverage.noteEvent(event.type, transitions),
       run: (name, step, event) => {

@@ -88,11 +88,13 @@ export function narrateArrival(sim: Simulation, envelope: Envelope): void {
 /**
  * A step's row lists its changes and messages, which a fault may then undo. This adds rows that say
  * so. It returns a function that must see each step of the actor, or of the family's members.
+ * `isReplaced` says whether a deploy has ended the actor's module.
  */
 export function narrateLosses(
   sim: Simulation,
   name: Address,
   { persist }: SystemActor,
+  isReplaced: () => boolean,
 ): (instance: Address, step: Observation) => void {
   if (sim.kernel.narrator === undefined) return () => {};
   const unsent: string[] = [];
@@ -100,13 +102,13 @@ export function narrateLosses(
     `${messageText(payload)} to ${to}`;
   const lastStates = new Map<Address, string>();
   sim.watchSends((envelope) => {
-    if (envelope.from !== name) return;
+    if (envelope.from !== name || isReplaced()) return;
     if (unsent[0] === textOf({ ...envelope, ...endsOf(envelope) })) unsent.shift();
     if (envelope.to !== APPLICATION) narrateCut(sim, envelope);
   });
   // An invariant runs after each event. This one never fails.
   sim.invariant('losses', (): undefined => {
-    if (unsent.length === 0 || sim.actor(name).isAlive) return;
+    if (unsent.length === 0 || (sim.actor(name).isAlive && !isReplaced())) return;
     sim.narrate(name, `crashed before it could send ${unsent.splice(0).join(', ')}`);
   });
   return (instance, { before, after, effects }) => {

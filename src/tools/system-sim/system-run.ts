@@ -46,8 +46,10 @@ export class SystemRun {
   readonly tools: RunTools;
   /** Whether the user's code has read the time. */
   hasReadClock = false;
+  /** False for the module before a deploy, whose violations are ignored. */
+  isChecked = true;
   /** How often each owner has called `crypto`. A restart does not reset the count. */
-  readonly #idCounts = new Map<string, number>();
+  #idCounts = new Map<string, number>();
 
   constructor(sim: Simulation, system: SystemDefinition, tools: RunTools) {
     this.sim = sim;
@@ -55,6 +57,13 @@ export class SystemRun {
     this.coverage = new Coverage(system);
     this.watched = tools.watched ?? ((_, work) => work());
     this.tools = tools;
+  }
+
+  /** Returns the run of the module that a deploy starts in the same simulation. */
+  next(system: SystemDefinition): SystemRun {
+    const next = new SystemRun(this.sim, system, this.tools);
+    next.#idCounts = this.#idCounts;
+    return next;
   }
 
   /** `owner` is the name of an actor or a family, or one of `ID_OWNERS`. */
@@ -79,7 +88,7 @@ export class SystemRun {
   /** `causes` are the actors or families whose states the violation depends on. Default: all. */
   violate(name: string, problem: string, causes?: readonly Address[]): void {
     const { sim } = this;
-    if (sim.violations.length > 0) return;
+    if (sim.violations.length > 0 || !this.isChecked) return;
     if (causes !== undefined) sim.kernel.narrator?.blame?.(causes);
     // A second run that does not fail must have another hash, even if its messages are the same.
     sim.kernel.hash.foldString(name);

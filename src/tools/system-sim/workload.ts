@@ -19,6 +19,7 @@ import type { ScheduledEvent } from '../sim/kernel.js';
 import type { Simulation } from '../sim/simulation.js';
 import type { Application } from './application.js';
 import { actorOf } from './families.js';
+import { isSameData } from './snapshot-copy.js';
 import type { SystemRun } from './system-run.js';
 import { takes } from './vocabulary.js';
 
@@ -47,6 +48,7 @@ interface Candidate extends ListedRequest {
   readonly source: string;
   readonly percent: number;
   left: number;
+  sent: number;
 }
 
 interface FaultPhase {
@@ -88,21 +90,30 @@ export class Workload {
   #next: ScheduledEvent | undefined;
   #isStopped = false;
 
-  constructor(run: SystemRun, requests: readonly ListedRequest[], phase: FaultPhase) {
+  /** `earlier` is the workload before a deploy. The slots and the limits continue from it. */
+  constructor(run: SystemRun, requests: readonly ListedRequest[], phase: FaultPhase, earlier?: Workload) {
     const { sim } = run;
-    const random = stream(sim.kernel.seed, 'requests');
+    const random = stream(sim.kernel.seed, earlier ? 'new requests' : 'requests');
     this.#run = run;
     this.#sim = sim;
     this.#random = random;
     this.faultSteps = random.pick(phase.steps);
-    this.#slotsMax = random.uniform(1, random.uniform(1, SLOTS_PER_STEP * this.faultSteps));
+    this.#slot = earlier === undefined ? 0 : earlier.#slotsMax;
+    this.#slotsMax =
+      this.#slot + random.uniform(1, random.uniform(1, SLOTS_PER_STEP * this.faultSteps));
     this.#shortGapMicros = random.pick(SHORT_GAPS_MICROS);
     this.#longGapPercent = random.pick(LONG_GAP_PERCENTS.slice(phase.isLong ? -1 : 0));
     this.#waitsForRestarts = random.bernoulli(1, 2);
     this.#candidates = requests.map((request, at) => {
       const percent = random.pick(REQUEST_PERCENTS);
-      return { ...request, source: `request.${at + 1}`, percent, left: request.times };
+      const sent = earlier === undefined ? 0 : earlier.#countOf(request);
+      return { ...request, source: `request.${at + 1}`, percent, left: request.times - sent, sent };
     });
+  }
+
+  /** The number of slots that have passed. */
+  get slot(): number {
+    return this.#slot;
   }
 
   /** Whether the run may still send a request. */
@@ -137,6 +148,7 @@ export class Workload {
       const request = this.#nextRequest();
       if (request === undefined) return;
       request.left--;
+      request.sent++;
       application.request(request);
     });
   }
@@ -144,6 +156,14 @@ export class Workload {
   stop(): void {
     this.#isStopped = true;
     if (this.#next !== undefined) this.#next.run = undefined;
+  }
+
+  /** How often the request has been sent. Its limit holds across a deploy. */
+  #countOf({ address, event }: ListedRequest): number {
+    const same = this.#candidates.find(
+      (it) => it.address === address && isSameData(it.event, event),
+    );
+    return same?.sent ?? 0;
   }
 
   #nextGap(): Micros {

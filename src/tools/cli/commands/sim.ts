@@ -109,6 +109,9 @@ const options = {
     'the moves that the exhaustive search has printed, such as i0,m1.0.0+1',
     (value) => (parsePath(value) === undefined ? undefined : value),
   ),
+  from: text('--from <module>', {
+    text: "search a system's deploy: run this older module first, and switch at a random step",
+  }),
   trace: text('--trace <file>', {
     text: 'write every event of the run as JSON lines; needs a single seed',
   }),
@@ -156,6 +159,7 @@ export const sim = {
     { line: 'sim --seeds 1..1000 --jobs 2', does: 'search for an invariant violation' },
     { line: 'sim --seed 17 --trace run.jsonl', does: 'rerun one seed and save its trace' },
     { line: 'sim ./commit.ts', does: 'search your own actors for bugs' },
+    { line: 'sim ./shop.ts --from ./old-shop.ts', does: 'search a deploy for bugs' },
     { line: 'sim ./bank.js --shrink', does: 'test your state machine, and explain a failure' },
     { line: 'sim --coverage --seeds 1..200', does: 'find code that no scenario reaches' },
     { line: 'sim ./order.js --seeds 1..100', does: 'test your own durable statechart' },

@@ -1,0 +1,80 @@
+/** Predicts what `startSystem` would do with the states of a backup. It writes nothing. */
+import { join, resolve } from 'node:path';
+import type { Address } from '../../../actors/ports.js';
+import { ACTORS } from '../../runtime/storage/directory/actor-path.js';
+import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { refuseMisspelt } from '../../runtime/support/misspelt.js';
+import { unixMs } from '../../runtime/support/timers.js';
+import type { DeployReport } from '../durable/api/queries.js';
+import { memberOf } from './addresses.js';
+import { checkBackup } from './backup-files.js';
+import { loadSystem, urlOf } from './load-file.js';
+import type { Misfit } from './migration.js';
+import type { SystemOptions } from './options.js';
+import { incompatibleError, missingFieldsWarning, StateLoader } from './state-loader.js';
+import { liveRecordsIn, splitRecord } from './stored-records.js';
+import { unusedLogs } from './unused-state.js';
+
+const EXAMPLES_MAX = 10;
+const NOT_LOADED: Misfit = {
+  problem: 'the module has no such persistent actor or family, and would start without it',
+  remedy: "Keep the earlier name, with 'persist: true'",
+};
+
+/**
+ * The argument of `checkDeploy`.
+ *
+ * @example
+ * const options: CheckDeployOptions = { module: './shop.js', backup: './backups/monday' };
+ */
+export interface CheckDeployOptions extends Pick<SystemOptions, 'module'> {
+  /** The directory that `backup` has written. */
+  readonly backup: string;
+}
+
+/**
+ * A `DeployReport` that counts actors and members. In an example, `machine` is the name of the
+ * actor or the family, and `id` is the member's key or the actor's name.
+ *
+ * @example
+ * const isSafe = ({ broken, warnings }: SystemDeployReport) => broken + warnings.length === 0;
+ */
+export interface SystemDeployReport extends DeployReport {
+  /** The start's warnings of context fields that stored states lack. */
+  readonly warnings: readonly string[];
+}
+
+export async function check(options: CheckDeployOptions): Promise<SystemDeployReport> {
+  refuseMisspelt('checkDeploy', options, { module: 0, backup: 0 });
+  const { actors, families = {} } = await loadSystem(urlOf(options.module, 'checkDeploy'));
+  const { backup } = options;
+  if (typeof backup !== 'string' || checkBackup(resolve(backup)) === undefined) {
+    const remedy = 'pass a directory that system.backup() has written, and that has not been started';
+    throw usage(`checkDeploy found no backup in '${backup}'; ${remedy}`);
+  }
+  const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };
+  const loaders = new Map<string, StateLoader>();
+  for (const [name, spec] of Object.entries({ ...actors, ...families })) {
+    if (spec.persist) loaders.set(name, new StateLoader(spec, { isDeploy: true, unixMs }));
+  }
+  for (const [folder, owner] of unusedLogs(backup, [])) {
+    for (const bytes of liveRecordsIn(join(backup, ACTORS, folder), owner).values()) {
+      const [name, record] = splitRecord(owner, bytes);
+      const isSameKind = (name !== owner) === Object.hasOwn(families, owner);
+      const loader = isSameKind ? loaders.get(owner) : undefined;
+      const loaded = loader?.load(name, record, bytes.length - record.length) ?? NOT_LOADED;
+      report.total++;
+      if (!('problem' in loaded)) report.upgraded += Number(loaded.record !== undefined);
+      else if (++report.broken <= EXAMPLES_MAX) report.examples.push(errorOf(owner, name, loaded));
+    }
+  }
+  const warnings = [...loaders].flatMap(([name, { missingFields }]) => {
+    return missingFields.size > 0 ? missingFieldsWarning(name, [...missingFields.keys()]) : [];
+  });
+  return { ...report, warnings };
+}
+
+function errorOf(machine: string, name: Address, misfit: Misfit): ConclaveError {
+  const id = memberOf(name)?.key ?? name;
+  return Object.assign(incompatibleError(`cannot load '${name}'`, misfit), { machine, id });
+}

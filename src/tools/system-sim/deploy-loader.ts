@@ -1,0 +1,90 @@
+/** Loads the states that an earlier module has stored, as `startSystem` does after a deploy. */
+import type { Address } from '../../../actors/ports.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
+import { leavesOf } from '../../runtime/xstate/snapshots.js';
+import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
+import { readRecord } from '../../services/system/records.js';
+import {
+  incompatibleError,
+  missingFieldsWarning,
+  StateLoader,
+} from '../../services/system/state-loader.js';
+import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
+import { EPOCH_MS, type WithGlobals } from './clock.js';
+import { isFamily, specsOf } from './families.js';
+import { ID_OWNERS } from './random-ids.js';
+import type { SystemRun } from './system-run.js';
+
+export class DeployLoader {
+  /** The actors and families whose migrated states are not on disk yet. A restart migrates again. */
+  readonly pending: Set<string>;
+  readonly #run: SystemRun;
+  readonly #withGlobals: WithGlobals;
+  readonly #seen = new Set<string>();
+
+  /** `run` is that of the new module. */
+  constructor(run: SystemRun, earlier: SystemDefinition) {
+    this.#run = run;
+    this.#withGlobals = run.globalsOf(ID_OWNERS.migrate, run.sim.stream('migrate'));
+    const specs = specsOf(run.system);
+    const stored = [...specsOf(earlier)].filter(([, { persist }]) => persist);
+    this.pending = new Set(stored.map(([name]) => name));
+    for (const [name, { machine }] of stored) {
+      const isKept =
+        specs.get(name)?.persist && isFamily(earlier, name) === isFamily(run.system, name);
+      if (!isKept) {
+        this.pending.delete(name);
+        const problem = `the new module does not load the stored state of '${name}'`;
+        run.coverage.note('deployWarning', `${problem}; keep its name, with 'persist: true'`);
+        continue;
+      }
+      for (const { path, type } of nodesOf(machine).values()) {
+        if (type !== 'atomic' && type !== 'final') continue;
+        if (path.length > 0) run.coverage.expect('deployedFrom', `${path.join('.')} (${name})`);
+      }
+    }
+  }
+
+  /** Returns the record from which a named actor continues. One that does not fit ends the run. */
+  actor(name: Address, spec: SystemActor, record: Uint8Array): Uint8Array {
+    const loaded = this.#load(name, spec, (loader) => loader.load(name, record));
+    this.#noteStates(name, [record]);
+    if (!('problem' in loaded)) return loaded.record ?? record;
+    this.#run.violate('deploy', incompatibleError(`cannot load '${name}'`, loaded).message, [name]);
+    return record;
+  }
+
+  members(family: string, spec: SystemActor, records: Iterable<Uint8Array>): StoredMembers {
+    const members = this.#load(family, spec, (loader) => loadMembers(family, loader, records));
+    this.#noteStates(
+      family,
+      Array.from(members.log.records(), ([, record]) => record),
+    );
+    for (const [name, loaded] of members.states) {
+      if (!('problem' in loaded)) continue;
+      const { message } = incompatibleError(`cannot load '${name}'`, loaded);
+      this.#run.violate('deploy', message, [name]);
+    }
+    return members;
+  }
+
+  #load<T>(name: string, spec: SystemActor, load: (loader: StateLoader) => T): T {
+    const run = this.#run;
+    const unixMs = (): number => EPOCH_MS + run.sim.now / 1000;
+    const loader = new StateLoader(spec, { isDeploy: true, unixMs });
+    const result = run.watched(`migrate of '${name}'`, () => this.#withGlobals(() => load(loader)));
+    for (const field of loader.missingFields.keys()) {
+      run.coverage.note('deployWarning', missingFieldsWarning(name, [field]));
+    }
+    return result;
+  }
+
+  /** After a crash, some records may already be those of the new module. */
+  #noteStates(name: string, records: readonly Uint8Array[]): void {
+    if (this.#seen.has(name)) return;
+    this.#seen.add(name);
+    for (const leaf of records.flatMap((it) => leavesOf(readRecord(it).value))) {
+      this.#run.coverage.note('deployedFrom', `${leaf} (${name})`);
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/** `conclave sim NEW --from OLD`, on the edits that `deploys.system.test.ts` makes on threads. */
+import { join } from 'node:path';
+import { t as file, type Test, test } from 'tap';
+import { bookingModule, EDITS, NEW_FIELD } from '../../services/system/booking.js';
+import { conclaveHere } from '../cli/in-process.js';
+import { projectWith } from '../cli/user-project.js';
+
+file.setTimeout(300_000);
+
+const IMPORTS = `import { defineSystem, peer } from 'conclave/system';
+import { assign, createMachine, fromPromise, sendTo } from 'xstate';`;
+
+/** Returns a function that runs the search with further arguments. */
+function deployOf(t: Test, from: string, to: string) {
+  const folder = projectWith(t, { 'old.mjs': IMPORTS + from, 'new.mjs': IMPORTS + to });
+  const words = ['sim', join(folder, 'new.mjs'), '--from', join(folder, 'old.mjs')];
+  return (...more: string[]) => conclaveHere([...words, ...more]);
+}
+
+async function search(t: Test, from: string, to: string) {
+  const { code, stdout } = await deployOf(t, from, to)('--seeds', '1..100', '--json');
+  const { failures, deploys, warnings, shrunk } = JSON.parse(stdout);
+  return { code, failure: failures[0], deploys, warnings, shrunk };
+}
+
+for (const edit of EDITS.filter((it) => it.forward)) {
+  test(`sim --from: it predicts the refusals if you ${edit.name}, and accepts the remedies`, async (t) => {
+    const { forward, back } = edit;
+    const first = bookingModule();
+    const migrating = bookingModule(edit, forward?.remedy);
+    const refused = await search(t, first, bookingModule(edit));
+    t.match(refused, { code: 1, failure: { invariant: 'deploy', detail: forward?.error } });
+    t.ok(refused.shrunk.operations <= 1, 'one request is enough');
+    t.match(await search(t, first, migrating), { code: 0 });
+    if (back === undefined) return;
+    t.match(await search(t, migrating, first), { code: 1, failure: { detail: back.error } });
+    t.match(await search(t, migrating, bookingModule(undefined, back.remedy)), { code: 0 });
+  });
+}
+
+test('sim --from: the edits that start anyway pass, and it lists the stored states', async (t) => {
+  const replacements = {
+    600000: '900000',
+    'euros: 5': 'cents: 500',
+    'states: {': 'states: { x: {},',
+  };
+  const edited = bookingModule({ name: 'several edits', replacements });
+  const { code, deploys } = await search(t, edited, bookingModule());
+  const states = ['open', 'waitlisted', 'held', 'paying', 'booked', 'cancelled'];
+  t.same([code, deploys.count, deploys.neverFrom], [0, 100, ['x (booking)']]);
+  t.same(deploys.from.toSorted(), states.map((it) => `${it} (booking)`).toSorted());
+});
+
+test('sim --from: it finds the NaN of a new field, in a story that replays', async (t) => {
+  const run = deployOf(t, bookingModule(), bookingModule(NEW_FIELD));
+  const { code, stdout, stderr } = await run();
+  const story = /\n\n(.*the new module is deployed.*attempts.*NaN.*)\n\nReplay/s.exec(stdout)?.[1];
+  t.match([code, story, stderr], [1, String, /lack 'attempts'/]);
+  const replay = `${/^Replay: .* --from .*? (--seed .*)/m.exec(stdout)?.[1]}`.split(' ');
+  t.match(await run(...replay), { code: 1, stdout: story });
+  const remedy = bookingModule(NEW_FIELD, 'value, context: { attempts: 0, ...context }', '2');
+  t.same(await search(t, bookingModule(), remedy).then((it) => [it.code, it.warnings]), [0, []]);
+});
+
+/** The sender sends ten numbers, each under the field name of its version. */
+const pipeline = (field: string, more: string) => `
+const source = createMachine({
+  context: { n: 0 }, initial: 'on',
+  states: { off: {}, on: { after: { 2: [{ guard: ({ context }) => context.n === 10, target: 'off' }, {
+    target: 'on', reenter: true,
+    actions: [assign({ n: ({ context }) => context.n + 1 }), sendTo(peer('sink'), { type: 'add', ${field}: 1 })],
+  }] } } },
+});
+const sink = createMachine({
+  context: { sum: 0 },
+  on: { add: { actions: assign({ sum: ({ context, event }) => context.sum + event.${field} }) } },
+});
+const NONE = { loss: false, duplicate: false, reorder: false, delay: false, crash: false };
+const actors = { source: { machine: source, persist: true }, sink: { machine: sink, persist: true } };
+export default defineSystem({ actors, faults: NONE, ${more} });`;
+const ALL_ARRIVE = 'eventually: ({ sink }) => sink.context.sum === 10';
+
+test('sim --from: messages in flight reach the new code, unless faults may lose them', async (t) => {
+  const first = pipeline('euros', '');
+  t.match(await search(t, first, pipeline('euros', ALL_ARRIVE)), {
+    code: 0,
+    deploys: { count: 100 },
+  });
+  const invariant = "invariant: ({ sink }) => sink.context.sum >= 0 || 'an old message'";
+  t.match(await search(t, first, pipeline('cents', invariant)), {
+    failure: { detail: /an old message/ },
+  });
+  const lossy = pipeline('euros', `${ALL_ARRIVE}, faults: { ...NONE, loss: true }`);
+  t.match(await search(t, first, lossy), { failure: { invariant: 'eventually' } });
+});
+
+test("sim --from: the memory continues, and the old module's failures do not count", async (t) => {
+  const first = pipeline(
+    'euros',
+    'memory: () => ({ old: 0 }), invariant: (_, { memory }) => { memory.old++; return false; }',
+  );
+  const second = pipeline(
+    'euros',
+    `memory: () => ({ old: 0, added: 1 }),
+     invariant: (_, { memory }) => memory.old > 0 && memory.added === 1`,
+  );
+  t.match(await search(t, first, second), { code: 0 });
+});
+
+test('sim --from: a named actor migrates once, whatever crashes, and actors may come and go', async (t) => {
+  const wallet = (version: string, name: string, more = '', check = 'true') => `
+    const machine = createMachine({ version: '${version}', context: { n: 1 }, on: { poke: {} } });
+    export default defineSystem({
+      actors: { wallet: { machine, persist: true, ${more} }, ${name}: { machine, persist: true } },
+      requests: { wallet: ['poke'], ${name}: ['poke'] },
+      invariant: ({ wallet }) => ${check},
+    });`;
+  const migrate = 'migrate: ({ value, context }) => ({ value, context: { n: 100 * context.n } })';
+  const second = wallet('2', 'added', migrate, 'wallet.context.n === 100');
+  t.match(await search(t, wallet('1', 'removed'), second), {
+    code: 0,
+    warnings: [/does not load the stored state of 'removed'/],
+  });
+  t.match(await search(t, second, wallet('1', 'added')), { failure: { detail: /version '2'/ } });
+});
+
+test('sim --from: it refuses the options and the modules that do not fit', async (t) => {
+  const run = deployOf(t, bookingModule(), bookingModule());
+  t.match(await run('--exhaustive'), { code: 2, stderr: /--from runs only seeds/ });
+  const machine = 'export default createMachine({});';
+  t.match(await deployOf(t, machine, bookingModule())(), { code: 2, stderr: /two modules with/ });
+});
