@@ -2,14 +2,14 @@
 import { join, resolve } from 'node:path';
 import type { Address } from '../../../actors/ports.js';
 import { ACTORS } from '../../runtime/storage/directory/actor-path.js';
-import { ConclaveError, usage } from '../../runtime/support/errors.js';
+import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
 import { memberOf } from './addresses.js';
 import { checkBackup } from './backup-files.js';
-import { loadSystem, urlOf } from './load-file.js';
 import type { Misfit } from './migration.js';
+import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { SystemOptions } from './options.js';
 import { incompatibleError, missingFieldsWarning, StateLoader } from './state-loader.js';
 import { liveRecordsIn, splitRecord } from './stored-records.js';
@@ -25,7 +25,7 @@ const NOT_LOADED: Misfit = {
  * The argument of `checkDeploy`.
  *
  * @example
- * const options: CheckDeployOptions = { module: './shop.js', backup: './backups/monday' };
+ * const options: CheckDeployOptions = { module: './commit.ts', backup: './backups/monday' };
  */
 export interface CheckDeployOptions extends Pick<SystemOptions, 'module'> {
   /** The directory that `backup` has written. */
@@ -46,10 +46,11 @@ export interface SystemDeployReport extends DeployReport {
 
 export async function check(options: CheckDeployOptions): Promise<SystemDeployReport> {
   refuseMisspelt('checkDeploy', options, { module: 0, backup: 0 });
-  const { actors, families = {} } = await loadSystem(urlOf(options.module, 'checkDeploy'));
+  const url = moduleUrlOf(options.module, 'checkDeploy needs the new module');
+  const { actors, families = {} } = await loadDefinition(url);
   const { backup } = options;
   if (typeof backup !== 'string' || checkBackup(resolve(backup)) === undefined) {
-    const remedy = 'pass a directory that system.backup() has written, and that has not been started';
+    const remedy = 'pass a result of system.backup() on which no system has started';
     throw usage(`checkDeploy found no backup in '${backup}'; ${remedy}`);
   }
   const report = { total: 0, upgraded: 0, broken: 0, examples: [] as ConclaveError[] };

@@ -2,10 +2,12 @@
  * `conclave/system`: ordinary XState machines as actors. One module defines a system, which runs on
  * worker threads, in the simulator and in the playground.
  */
+import type { CheckDeployOptions, SystemDeployReport } from './check-deploy.js';
 import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 
 export type { RejectionReason } from '../../runtime/support/errors.js';
+export type { CheckDeployOptions, SystemDeployReport } from './check-deploy.js';
 export {
   type CallbackTools,
   type CheckTools,
@@ -55,4 +57,17 @@ export async function startSystem<S extends SystemDefinition = SystemDefinition>
   const copy = { ...options };
   const { start } = await import('./start.js');
   return (await start(copy)) as RunningSystem<S>;
+}
+
+/**
+ * Reports how many stored states of a backup the module would change or refuse. It calls `migrate`,
+ * but writes nothing, and runs no action or invoke.
+ *
+ * @example
+ * const { broken } = await checkDeploy({ module: './commit.ts', backup: './backups/last' });
+ */
+export async function checkDeploy(options: CheckDeployOptions): Promise<SystemDeployReport> {
+  const copy = { ...options };
+  const { check } = await import('./check-deploy.js');
+  return check(copy);
 }

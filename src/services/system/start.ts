@@ -5,16 +5,15 @@ import { resolve } from 'node:path';
 import { UNUSED_STATE_EVENT } from '../../runtime/host/control-protocol.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
-import { loadModule } from '../../runtime/loader/load.js';
 import { SLOTS_MAX } from '../../runtime/router/address-id.js';
 import { splitAddress } from '../../runtime/router/server-address.js';
 import { NAMES_MAX_DEFAULT } from '../../runtime/router/thread-directory.js';
 import { abortableStart, signalOf } from '../../runtime/support/aborted.js';
-import { ConclaveError, hasCode, messageOf, usage } from '../../runtime/support/errors.js';
+import { usage } from '../../runtime/support/errors.js';
 import { listOf } from '../../runtime/support/list-of.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { queueMicrotask } from '../../runtime/support/timers.js';
-import { localPath, moduleUrl } from '../../runtime/support/user-module.js';
+import { localPath } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
 import { memberAddress, partitionsOf, threadNames } from './addresses.js';
@@ -24,9 +23,9 @@ import { adoptBackup } from './backup-files.js';
 import type { SystemDefinition } from './define.js';
 import { sharedCounters } from './feed.js';
 import type { HealthMonitor } from './health.js';
-import { requireSystem } from './load.js';
 import { checkStoredState } from './lost-state.js';
 import { EXITED_LOAD } from './mailbox-loads.js';
+import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 import { place } from './placement.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './thread-host.js';
@@ -74,7 +73,7 @@ export function start(options: SystemOptions): Promise<RunningSystem> {
 
 async function open(options: SystemOptions): Promise<RunningSystem> {
   const url = urlOf(options.module);
-  const definition = await load(url);
+  const definition = await loadDefinition(url);
   const placements = place(definition, options);
   let monitor: HealthMonitor | undefined;
   const eventObserver = (event: SystemEvent): void => {
@@ -114,29 +113,12 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
 }
 
 function urlOf(module: SystemOptions['module']): string {
-  const example = "as in { module: new URL('./commit.ts', import.meta.url) }";
-  if (typeof module !== 'string' && !(module instanceof URL)) {
-    throw usage(`startSystem needs the file that each thread loads, ${example}`);
-  }
-  const url = moduleUrl(module);
-  const path = localPath(url);
-  if (path === undefined || !existsSync(path)) {
-    throw usage(`there is no file '${path ?? url}'; give a path or a URL, ${example}`);
-  }
+  const url = moduleUrlOf(module, 'startSystem needs the file that each thread loads');
   const [, program = ''] = process.argv;
-  if (existsSync(program) && realpathSync(program) === realpathSync(path)) {
+  if (existsSync(program) && realpathSync(program) === realpathSync(localPath(url) as string)) {
     throw usage('each thread runs the module, so call startSystem from another file');
   }
   return url;
-}
-
-async function load(url: string): Promise<SystemDefinition> {
-  try {
-    return requireSystem(await loadModule(url));
-  } catch (cause) {
-    const code = hasCode(cause, 'USAGE') ? 'USAGE' : 'APP';
-    throw new ConclaveError(code, `cannot run '${localPath(url)}': ${messageOf(cause)}`, { cause });
-  }
 }
 
 /** The readers of the persistent actors and partitions. */

@@ -16,7 +16,7 @@ import { ID_OWNERS } from './random-ids.js';
 import type { SystemRun } from './system-run.js';
 
 export class DeployLoader {
-  /** The actors and families whose migrated states are not on disk yet. A restart migrates again. */
+  /** The actors and families whose migration is not on disk yet, so that a restart repeats it. */
   readonly pending: Set<string>;
   readonly #run: SystemRun;
   readonly #withGlobals: WithGlobals;

@@ -115,7 +115,10 @@ export function startPhase(
   earlier?: SearchPhase,
 ): SearchPhase {
   const { system } = run;
-  const phase = { steps: FAULT_STEPS, isLong: Number(sim.kernel.seed) % LONG_FAULTS.everySeeds === 0 };
+  const phase = {
+    steps: FAULT_STEPS,
+    isLong: Number(sim.kernel.seed) % LONG_FAULTS.everySeeds === 0,
+  };
   const workload =
     requests.length > 0 ? new Workload(run, requests, phase, earlier?.workload) : undefined;
   const recovery = earlier?.recovery ?? new Recovery();

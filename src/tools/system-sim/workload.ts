@@ -91,7 +91,12 @@ export class Workload {
   #isStopped = false;
 
   /** `earlier` is the workload before a deploy. The slots and the limits continue from it. */
-  constructor(run: SystemRun, requests: readonly ListedRequest[], phase: FaultPhase, earlier?: Workload) {
+  constructor(
+    run: SystemRun,
+    requests: readonly ListedRequest[],
+    phase: FaultPhase,
+    earlier?: Workload,
+  ) {
     const { sim } = run;
     const random = stream(sim.kernel.seed, earlier ? 'new requests' : 'requests');
     this.#run = run;

@@ -1,6 +1,12 @@
 /** Deploys of edited code over stored members, on real threads. */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import type { ListedMember } from '../../../src/services/system/index.js';
+import { checkDeploy, type ListedMember, startSystem } from '../../../src/services/system/index.js';
+import { ROOT } from '../../docs/documents.js';
+import { examplesOf } from '../../docs/examples.js';
+import { projectWith } from '../../tools/cli/user-project.js';
 import { bookingModule, EDITS, MEMBERS, NEW_FIELD } from './booking.js';
 import { FOREVER, starterOf } from './module-project.js';
 
@@ -144,8 +150,67 @@ test('deploys: skipIncompatible keeps the members that do not fit, and refuses t
     length: 1,
     0: { key: 'old' },
   });
+  const dataDir = join(projectWith(t, {}), 'backup');
+  await system.backup(dataDir, FOREVER);
   await system.close();
+  const restored = await start('first', { dataDir });
+  t.equal((await restored.families.many.get('old').getSnapshot(FOREVER)).value, 'old');
+  await restored.close();
   const { families } = await start('first');
   t.match(await families.many.get('old').getSnapshot(FOREVER), { value: 'old', context: { n: 1 } });
   t.equal(await families.many.get('other').getSnapshot(FOREVER), undefined);
+});
+
+test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (t) => {
+  const guide = readFileSync(join(ROOT, 'docs/guides/actor-applications.md'), 'utf8');
+  const files = Object.fromEntries(examplesOf(guide).files);
+  const first = `${files['shop.js']}`;
+  const renamed = first.replace(/\bopen\b/g, 'unpaid');
+  const added = first.replace('items: []', 'items: [], attempts: 0');
+  const second = `import { migrate } from './migrate.js';\n${renamed}`
+    .replace('items: []', 'items: [], attempts: 0')
+    .replace("initial: 'unpaid',", "initial: 'unpaid', version: '2', entry: () => process.exit(3),")
+    .replace('machine: order,', 'machine: order, migrate,');
+  const cwd = projectWith(t, {
+    ...files,
+    'package.json': '{ "type": "module" }',
+    'old-shop.js': first,
+    'shop.js': second,
+    'renamed.js': renamed,
+    'added.js': added,
+    'volatile.js': first.replace('machine: stock, persist: true', 'machine: stock'),
+  });
+  const backup = join(cwd, 'backups/monday');
+  const dataDir = join(cwd, 'data');
+  {
+    await using system = await startSystem({ module: join(cwd, 'old-shop.js'), dataDir });
+    for (let key = 0; key < 12; key++) {
+      await system.families['order']?.get(`${key}`).send({ type: 'add', name: 'tea' }, FOREVER);
+    }
+    await system.backup(backup, FOREVER);
+  }
+  const contents = () =>
+    readdirSync(backup, { recursive: true, withFileTypes: true }).map((it) => {
+      return it.isFile() ? readFileSync(join(it.parentPath, it.name), 'base64') : it.name;
+    });
+  const before = contents();
+  const check = (name: string, path = backup) =>
+    checkDeploy({ module: join(cwd, name), backup: path });
+  const printed = execFileSync(process.execPath, ['check.js'], { cwd, encoding: 'utf8' });
+  t.equal(printed, '12 of 13 change, and 0 do not fit\n');
+  const unchanged = { total: 13, upgraded: 0, broken: 0, examples: [], warnings: [] };
+  t.same(await check('old-shop.js'), unchanged);
+  const refusal = {
+    code: 'INCOMPATIBLE',
+    machine: 'order',
+    id: /^\d+$/,
+    message: /'open' was removed/,
+  };
+  t.match(await check('renamed.js'), { broken: 12, examples: { length: 10, 0: refusal } });
+  t.match(await check('added.js'), { broken: 0, warnings: [/'order' lack 'attempts'/] });
+  t.match(await check('volatile.js'), { broken: 1, examples: [{ machine: 'stock', id: 'stock' }] });
+  t.same(contents(), before);
+  await t.rejects(check('shop.js', dataDir), { code: 'USAGE', message: /found no backup/ });
+  writeFileSync(join(backup, 'actors/extra'), '');
+  await t.rejects(check('shop.js'), { code: 'DATA_CORRUPT' });
 });
