@@ -16,7 +16,6 @@ import { peer } from './peers.js';
 import {
   type ActorRecord,
   type ActorState,
-  decodeRecord,
   encodeRecord,
   hasSameWork,
   readRecord,
@@ -57,6 +56,8 @@ export class StateLoader {
   readonly #options: LoadOptions;
   /** Many records have the same list. */
   readonly #work = new Map<string, DeclaredWork>();
+  /** The stored state values that the machine lacks, as JSON. XState is slow to refuse one. */
+  readonly #removed = new Set<string>();
   #initialFields: readonly string[] | undefined;
 
   constructor(spec: SystemActor, options: LoadOptions) {
@@ -81,7 +82,7 @@ export class StateLoader {
   #load(stored: Stored): LoadedState | Misfit {
     const { machine, migrate } = this.spec;
     const { name, record } = stored;
-    const snapshot = snapshotOf(machine, { ...record, children: {} });
+    const snapshot = this.#snapshotOf(record);
     const isOutdated =
       record.version !== machine.version && (migrate !== undefined || record.isBinding);
     const changed = stateMismatchOf(record, machine, snapshot);
@@ -131,7 +132,7 @@ export class StateLoader {
     { snapshot, invokes }: Migrated,
     version: ActorState['version'],
   ): LoadedState | Misfit {
-    const { machine, keepDeadlines } = this.spec;
+    const { keepDeadlines } = this.spec;
     let timers: ActorState['timers'] = [];
     try {
       // A machine that finishes cancels all its timers, so none of them has fired.
@@ -148,10 +149,22 @@ export class StateLoader {
       const finishedMs = snapshot.status === 'done' ? record.finishedMs : undefined;
       const bytes = encodeRecord({ snapshot, timers, invokes, finishedMs, version }, headerBytes);
       // The decoded copy shares no object with other members, or with the module.
-      return { state: decodeRecord(bytes, machine), record: bytes };
+      const copy = readRecord(bytes);
+      return {
+        state: stateOf(copy, Object.assign(snapshot, { context: copy.context })),
+        record: bytes,
+      };
     } catch (cause) {
       return { problem: messageOf(cause), remedy: 'Change the result of migrate', cause };
     }
+  }
+
+  #snapshotOf(record: ActorRecord): AnyMachineSnapshot | undefined {
+    const removed = this.#removed;
+    if (removed.size > 0 && removed.has(JSON.stringify(record.value))) return undefined;
+    const snapshot = snapshotOf(this.spec.machine, { ...record, children: {} });
+    if (snapshot === undefined) removed.add(JSON.stringify(record.value));
+    return snapshot;
   }
 
   #workOf({ declared }: ActorRecord): DeclaredWork {
