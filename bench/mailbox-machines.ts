@@ -22,6 +22,7 @@ export const MACHINE_LOADS: Readonly<Record<TokenMachine, string>> = {
   flat: 'statechart events',
   nested: 'statechart events, nested states',
   changing: 'statechart events, changing state',
+  ordinary: 'statechart events, enqueueActions and always',
 };
 
 export async function machineThroughput(context: RunContext): Promise<Row[]> {

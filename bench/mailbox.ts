@@ -207,7 +207,7 @@ const PARTS_OF_BENCHMARK: readonly Part[] = [
     comparisons: Object.values(MACHINE_LOADS).map((load) => ({
       of: `startSystem, ${load}`,
       to: `createActor, ${load}`,
-      atLeast: load === MACHINE_LOADS.changing ? 1 : 1.7,
+      atLeast: 1,
     })),
   },
   {

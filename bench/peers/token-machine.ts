@@ -49,12 +49,39 @@ function nested(targets: readonly string[] = []) {
   return createMachine({ context, on: { start, token: lastHop }, initial: 'left', states });
 }
 
+/** The same hop as most users write it, in a state that also has an `always` and a timer. */
+const ordinary = createMachine({
+  context,
+  on: { start },
+  initial: 'passing',
+  states: {
+    passing: {
+      always: { guard: ({ context }) => context.passed < 0, target: 'stopped' },
+      after: { 3600000: 'stopped' },
+      on: {
+        token: [
+          {
+            guard: hop.guard,
+            actions: enqueueActions(({ context, event, enqueue }) => {
+              enqueue.assign({ passed: context.passed + 1 });
+              enqueue({ type: 'pass', params: { type: 'token', hops: (event as Token).hops - 1 } });
+            }),
+          },
+          ...lastHop,
+        ],
+      },
+    },
+    stopped: {},
+  },
+});
+
 export const TOKEN_MACHINES = {
   /** This machine has no states. */
   flat: createMachine({ context, on: { start, token: [hop, ...lastHop] } }),
   nested: nested(),
   /** Each hop changes the state, and every second hop also changes the parent state. */
   changing: nested(['second', '#right', 'second', '#left']),
+  ordinary,
 };
 
 export type TokenMachine = keyof typeof TOKEN_MACHINES;

@@ -4,8 +4,8 @@
  *
  * XState selects the transitions, so it evaluates every guard. It also computes the exits and
  * entries, once, for `state-plans.ts`. This file only runs the resulting list of actions. If that
- * is not enough, XState takes the step with the transitions that it has already selected. No guard
- * or action runs twice.
+ * is not enough, XState takes the step with the transitions that it has already selected. XState
+ * also takes any later microsteps, for `always` and raised events. No guard or action runs twice.
  *
  * `generated.test.ts` and `fast-path.test.ts` in `test/services/system/` check it against XState.
  */
@@ -13,6 +13,7 @@ import type {
   AnyEventObject,
   AnyMachineSnapshot,
   AnyStateMachine,
+  AnyStateNode,
   AnyTransitionDefinition,
 } from 'xstate';
 import { actionsOf } from '../../../actors/unsupported-features.js';
@@ -31,18 +32,18 @@ interface Implementation {
   (args: unknown, params: unknown): void;
   readonly type?: string;
   readonly assignment?: unknown;
-  readonly delay?: unknown;
-  /** Returns the next snapshot, and the parameters for `execute`. */
-  resolve?(...args: unknown[]): readonly [AnyMachineSnapshot, unknown];
+  /** Returns the next snapshot, the parameters for `execute`, and the enqueued actions. */
+  resolve?(...args: unknown[]): readonly [AnyMachineSnapshot, unknown, ListedAction[]?];
   execute?(scope: ActorScope, params: unknown): void;
 }
 
-/** The built-in actions that cannot raise an event, start a child or add further actions. */
-const SIMPLE_ACTIONS = new Set(
-  ['assign', 'sendTo', 'emit', 'log', 'cancel'].map((name) => `xstate.${name}`),
-);
-/** The last argument of `resolve`. Only invokes and a `raise` without a delay need its data. */
-const NO_EXTRAS = {};
+/** What all actions of a microstep share. It is also the last argument of `resolve`. */
+interface Microstep {
+  readonly event: AnyEventObject;
+  readonly scope: ActorScope;
+  /** The events of `raise` without a delay. */
+  readonly internalQueue: AnyEventObject[];
+}
 
 /** Whether a machine may use the fast path, by the machine's `transition` function. */
 const probed = new WeakMap<object, boolean>();
@@ -60,12 +61,10 @@ export function transition(
   return selectAndStep(snapshot, event, scope);
 }
 
-/** XState handles its own events specially, and tries `always` transitions after each event. */
-function isOrdinaryStep(snapshot: AnyMachineSnapshot, { type }: AnyEventObject): boolean {
-  if (snapshot.status !== 'active' || typeof type !== 'string') return false;
-  if (type === '*' || type.startsWith('xstate.')) return false;
-  for (const state of snapshot._nodes) if (state.always !== undefined) return false;
-  return true;
+/** XState handles its own events specially, apart from those of timers. */
+function isOrdinaryStep({ status }: AnyMachineSnapshot, { type }: AnyEventObject): boolean {
+  if (status !== 'active' || typeof type !== 'string' || type === '*') return false;
+  return !type.startsWith('xstate.') || type.startsWith('xstate.after.');
 }
 
 /** A wrapper, a subclass or a replaced `transition` may add behavior to each step. */
@@ -91,11 +90,12 @@ function selectAndStep(
   const [first] = selected;
   const plan = selected.length === 1 && first?.target ? planOf(snapshot, first) : undefined;
   const actions = (plan ? plan.actions : actionsInPlace(selected)) as ListedAction[] | undefined;
-  if (actions === undefined || !actions.every((it) => isSimple(implementationOf(machine, it)))) {
+  if (actions === undefined) {
     return withSelection(machine, selected, () => machine.transition(snapshot, event, scope));
   }
   let next = snapshot;
-  for (const action of actions) next = runAction(action, next, event, scope);
+  const microstep: Microstep = { event, scope, internalQueue: [] };
+  for (const action of actions) next = runAction(action, next, microstep);
   if (plan?.to !== undefined) {
     // The copy is necessary only if no `assign` has made one.
     if (next === snapshot) next = withContext(next, next.context);
@@ -108,7 +108,39 @@ function selectAndStep(
     snapshot: next,
     _transitions: selected,
   });
-  return next;
+  const isStable = microstep.internalQueue.length === 0 && !next._nodes.some(hasAlways);
+  return isStable ? next : settle(next, microstep);
+}
+
+function hasAlways({ always }: AnyStateNode): boolean {
+  return always !== undefined;
+}
+
+/**
+ * Lets XState take the remaining microsteps. It starts with one that selects no transition, or only
+ * one that passes the raised events to its queue. Observers see no transition in either case.
+ */
+function settle(snapshot: AnyMachineSnapshot, microstep: Microstep): AnyMachineSnapshot {
+  const { machine } = snapshot;
+  const { event, scope, internalQueue } = microstep;
+  const selected: AnyTransitionDefinition[] = [];
+  if (internalQueue.length > 0) {
+    const passOn = builtIn((queue) => {
+      for (const raised of internalQueue) queue.push(raised);
+      selected.length = 0;
+      return [];
+    });
+    selected.push({ source: machine.root, actions: [passOn] } as never);
+  }
+  return withSelection(machine, selected, () => machine.transition(snapshot, event, scope));
+}
+
+/** Makes an action that gets XState's queue of raised events, and returns further actions. */
+function builtIn(work: (queue: AnyEventObject[]) => readonly unknown[]): object {
+  const resolve = (...args: unknown[]): unknown[] => {
+    return [args[1], undefined, work((args[5] as Microstep).internalQueue)];
+  };
+  return Object.assign(() => {}, { resolve });
 }
 
 /** Returns the actions of the transitions, or undefined if one of them has a target. */
@@ -119,15 +151,12 @@ function actionsInPlace(
   return selected.length === 1 ? selected[0]?.actions : selected.flatMap((it) => it.actions);
 }
 
-function isSimple(action: Implementation): boolean {
-  if (typeof action !== 'function') return false;
-  if (action.resolve === undefined || SIMPLE_ACTIONS.has(action.type as string)) return true;
-  return action.type === 'xstate.raise' && typeof action.delay === 'number';
-}
-
-function implementationOf(machine: AnyStateMachine, action: ListedAction): Implementation {
+function implementationOf(
+  machine: AnyStateMachine,
+  action: ListedAction,
+): Implementation | undefined {
   if (typeof action === 'function') return action;
-  return machine.implementations.actions[nameOf(action)] as Implementation;
+  return machine.implementations.actions[nameOf(action)] as Implementation | undefined;
 }
 
 function nameOf(action: ListedAction): string {
@@ -138,25 +167,30 @@ function nameOf(action: ListedAction): string {
 function runAction(
   action: ListedAction,
   snapshot: AnyMachineSnapshot,
-  event: AnyEventObject,
-  scope: ActorScope,
+  microstep: Microstep,
 ): AnyMachineSnapshot {
+  const { event, scope } = microstep;
   const { context } = snapshot;
   const found = implementationOf(snapshot.machine, action);
   const info = { context, event, self: scope.self, system: scope.system };
   let params = typeof action === 'object' ? action.params : undefined;
   if (typeof params === 'function') params = params.call(action, { context, event });
   const execute = scope.actionExecutor as (action: Action) => void;
-  if (found.resolve === undefined) {
+  if (found?.resolve === undefined) {
     execute({ type: nameOf(action), info, params, exec: found });
     return snapshot;
   }
   // Without a context, `resolve` throws XState's own error.
   if (found.type === 'xstate.assign' && context)
     return assign(found, params, snapshot, info, scope);
-  const [next, resolved] = found.resolve(scope, snapshot, info, params, found, NO_EXTRAS);
-  const exec = (): void => found.execute?.(scope, resolved);
-  execute({ type: found.type as string, info, params: resolved, exec });
+  const result = found.resolve(scope, snapshot, info, params, found, microstep);
+  const [, resolved, enqueued] = result;
+  let [next] = result;
+  if (found.execute !== undefined) {
+    const exec = (): void => found.execute?.(scope, resolved);
+    execute({ type: found.type as string, info, params: resolved, exec });
+  }
+  if (enqueued) for (const it of enqueued) next = runAction(it, next, microstep);
   return next;
 }
 
@@ -199,7 +233,10 @@ function probe(given: AnyStateMachine): boolean {
     return { notes: log.length };
   };
   const scope = {
-    system: { _sendInspectionEvent: (it: object) => log.push(it) },
+    system: {
+      _sendInspectionEvent: (it: { _transitions?: unknown[] }) =>
+        it._transitions?.length && log.push(it),
+    },
     actionExecutor: (it: Action) => log.push(Object.keys(it), it.type, it.info, it.params),
   } as unknown as ActorScope;
   // The machine's own `assign` has the `resolve` function of its copy of XState.
@@ -209,10 +246,15 @@ function probe(given: AnyStateMachine): boolean {
     .filter((it) => it?.type === 'xstate.assign')
     .slice(0, 1)
     .map((it) => Object.assign(() => {}, it, { assignment: note }));
-  const step = { guard: note, actions: [...assigns, note] };
+  const raises = builtIn((queue) => {
+    queue.push({ type: 'raised' });
+    return [note];
+  });
+  const step = { guard: note, actions: [...assigns, raises, note] };
   const on = { keep: step, leave: { ...step, target: 'b' } };
   const a = { on, exit: note };
-  const b = { on: { keep: step }, tags: 'b', after: { 1: {} } };
+  const always = { guard: (args: object) => !note(args, 'always') };
+  const b = { on: { keep: step, raised: { actions: note } }, always, tags: 'b', after: { 1: {} } };
   const Machine = given.constructor as new (config: object) => AnyStateMachine;
   const machine = new Machine({ initial: 'a', states: { a, b } });
   const logOf = (take: typeof selectAndStep): string => {

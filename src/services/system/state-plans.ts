@@ -85,9 +85,9 @@ function computePlan(snapshot: AnyMachineSnapshot, given: AnyTransitionDefinitio
 }
 
 /** Whether XState does more than run actions when it enters or exits the state. */
-function needsXState({ type, invoke, always, states }: AnyStateNode): boolean {
+function needsXState({ type, invoke, states }: AnyStateNode): boolean {
   if (type === 'final' || type === 'history' || invoke.length > 0) return true;
-  return always !== undefined || Object.values(states).some((it) => it.type === 'history');
+  return Object.values(states).some((it) => it.type === 'history');
 }
 
 function skeletonOf(state: AnyStateNode): object {
