@@ -193,6 +193,7 @@ async function recordFamily(): Promise<void> {
   }
   await basket.remove(REMOVED_KEY);
   await basket.get('a').send({ type: 'reserve' });
+  await system.backup('family-backup');
   const member = await basket.get('a').getSnapshot();
   assert.equal(member?.value, 'reserved', 'a timer has fired: record again');
 }

@@ -358,11 +358,11 @@ for (const release of selected(RECORDED).filter((it) => clusterVersionOf(it) >= 
   });
 }
 
-for (const release of selected(RECORDED).filter((it) =>
-  existsSync(join(root, it, 'family-data')),
-)) {
-  scaledTest(`${release}: a family keeps its members, and their deadlines`, async (t) => {
-    const options = { module: FAMILY_MODULE, dataDir: join(root, release, 'family-data') };
+for (const directory of selected(RECORDED)
+  .flatMap((it) => [`${it}/family-data`, `${it}/family-backup`])
+  .filter((it) => existsSync(join(root, it)))) {
+  scaledTest(`${directory}: a family keeps its members, and their deadlines`, async (t) => {
+    const options = { module: FAMILY_MODULE, dataDir: join(root, directory) };
     await using system = await startSystem<typeof family>(options);
     const { basket } = system.families;
     const keys = (await basket.list()).map(({ key }) => key);
