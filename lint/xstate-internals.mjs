@@ -29,7 +29,6 @@ src/services/durable/xstate/stored-delays.ts
 src/services/durable/xstate/upgrade.ts
 src/services/system/fast-path.ts
 src/services/system/machine-overrides.ts
-src/services/system/partition.ts
 src/services/system/state-plans.ts
 src/services/system/stepper.ts
 src/services/system/supported.ts

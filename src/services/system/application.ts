@@ -46,7 +46,8 @@ export function applicationOf(opened: HostedSystem): Application {
       const { family = '' } = memberOf(String(name)) ?? {};
       if (names.families.has(family)) {
         const message = `cannot ${method} one member; pass the name of its family, '${family}'`;
-        throw new ConclaveError('NO_SUCH_ACTOR', message);
+        const retry = method === 'restart' ? ", or call the member's retry()" : '';
+        throw new ConclaveError('NO_SUCH_ACTOR', message + retry);
       }
       const placed = names.families.has(name) ? partitionsOf(name) : [name];
       if (method === 'restart' && dataDir !== undefined && names.families.has(name)) {

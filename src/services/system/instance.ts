@@ -5,7 +5,7 @@
  * - The step of a message is undone. An actor without `persist` starts afresh instead.
  * - Any other failure stops the instance, and its driver has it restarted.
  */
-import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateNode } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
@@ -88,6 +88,8 @@ export class MachineInstance {
   record: Uint8Array | undefined;
   /** See `ActorState.finishedMs`. */
   finishedMs: number | undefined;
+  /** Only for a member: the counts of `StateCounts` that include it. */
+  countedIn: readonly (AnyStateNode | 'failed')[] | undefined;
   readonly #driver: InstanceDriver;
   #stage: Stage = STOPPED;
   /** The last snapshot before a crash, until the instance runs again. */

@@ -62,15 +62,16 @@ export function selectMembers(
   let found: MemberStatus[] = [];
   /** At least `limit` members have a key up to this one. */
   let last: string | undefined;
-  for (const member of members.values()) {
+  for (const [name, member] of members) {
+    // The key comes first, because reading a member's snapshot takes several cache misses.
+    const key = name.includes('%') ? keyOf(name) : name.slice(name.indexOf('#') + 1);
+    if ((after !== undefined && key <= after) || (last !== undefined && key > last)) continue;
     const status = statusOf(member);
     const snapshot = member.lastSnapshot;
     if (filter?.status !== undefined && status !== filter.status) continue;
     // As in `count`, a failed member is in no state, unless the caller asks for failed members.
     const isInNoState = status === 'failed' && filter?.status === undefined;
     if (state !== undefined && (isInNoState || !snapshot?.matches(state))) continue;
-    const key = keyOf(member.name);
-    if ((after !== undefined && key <= after) || (last !== undefined && key > last)) continue;
     found.push(filter === undefined ? { key, status } : { key, status, state: snapshot?.value });
     if (found.length <= 2 * limit) continue;
     found = firstMembers(found, limit);

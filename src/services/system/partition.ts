@@ -3,11 +3,10 @@
  * supervisor, the partition is a single actor. It supervises its members itself.
  */
 
-import { type AnyStateNode, createMachine, initialTransition } from 'xstate';
+import { createMachine, initialTransition } from 'xstate';
 import type { StepListener } from '../../../actors/define-actor.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../actors/ports.js';
-import { pathOf } from '../../runtime/chart-model/paths.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
@@ -32,6 +31,7 @@ import type { Misfit } from './migration.js';
 import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
 import { withSender } from './peers.js';
 import { decodeRecord } from './records.js';
+import { StateCounts } from './state-counts.js';
 import { incompatibleError, type LoadedState } from './state-loader.js';
 import { DELAY_MICROS_MAX } from './stepper.js';
 import type { StoredMembers } from './stored-members.js';
@@ -64,6 +64,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   declare readonly spec: SystemFamily;
   readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
   readonly #members = new Map<Address, MachineInstance>();
+  readonly #counts = new StateCounts();
   readonly #timers = (this.host.memberTimers ??
     new MemberTimers()) as MemberTimers<MachineInstance>;
   readonly #pacer = new Pacer(this);
@@ -139,22 +140,11 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   }
 
   count(): MemberCounts {
-    const counts = new Map<AnyStateNode, number>();
-    let failed = 0;
-    for (const member of this.#members.values()) {
-      if (member.stage.name === 'failed') {
-        failed++;
-        continue;
-      }
-      for (const state of member.lastSnapshot?._nodes ?? []) {
-        counts.set(state, (counts.get(state) ?? 0) + 1);
-      }
-    }
-    const states = Object.fromEntries([...counts].map(([{ path }, it]) => [pathOf(path), it]));
-    return { total: this.#members.size, failed, states };
+    return this.#counts.read(this.#members.size);
   }
 
   observe(member: MachineInstance, ...step: Parameters<StepListener>): void {
+    this.#counts.update(member);
     this.host.observe?.(member.name, ...step);
     const micros = this.#microsToExpiry(member);
     if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
@@ -189,6 +179,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     if (backoffMs !== undefined) {
       this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
       member.stop({ name: 'backoff', error });
+      this.#counts.update(member);
       this.setTimer(member, RESTART, Math.round(backoffMs * 1000));
       return;
     }
@@ -196,6 +187,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const advice = 'Fix the cause and call retry() on the member, or remove it';
     const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
     member.stop({ name: 'failed', error: failure });
+    this.#counts.update(member);
     this.outbox.whenStored(() => this.host.publishFailure(name, failure));
   }
 
@@ -280,6 +272,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
       return;
     }
     member.stop({ name: 'stored', state: loaded.state });
+    this.#counts.update(member);
     this.#stored.add(member);
     if (loaded.record === undefined) return;
     member.record = loaded.record;
@@ -424,6 +417,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     this.#timers.cancel(member, RESTART);
     this.#timers.cancel(member, EXPIRY);
     this.#members.delete(name);
+    this.#counts.update(member);
     this.#stored.delete(member);
     this.#supervisors.delete(member);
     this.host.removeMember();

@@ -1,6 +1,9 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
+import { isDeepStrictEqual } from 'node:util';
 import { test } from 'tap';
 import * as xstate from 'xstate';
+import { stream } from '../../../src/runtime/random/prng.js';
+import { NO_MEMBERS } from '../../../src/runtime/trace/samples.js';
 import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
 import type { ActorQueries } from '../../../src/services/system/host.js';
 import { defineSystem, keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
@@ -463,4 +466,49 @@ test('family: between a capture and its release, steps go on but nothing leaves'
   const copies = Array.from({ [Symbol.iterator]: () => records }, (parts) => Buffer.concat(parts));
   const restored = familyOf(copies);
   t.same([list(restored), read(restored, 'a').context.list], [['a active', 'b active'], ['1']]);
+});
+
+test('family: the counts agree with the list after any steps, crashes and restarts', async (t) => {
+  const random = stream(136, 'counts');
+  for (const persist of [false, true]) {
+    const more = { persist, expireAfterMs: 5000 };
+    let host = familyOf([], more);
+    const seen = new Set<string>();
+    const mismatches: number[] = [];
+    for (let round = 0; round < 1500; round++) {
+      const key = `${random.below(6)}`;
+      const type = random.pick([
+        'add',
+        'wait',
+        'break',
+        'finish',
+        'remove',
+        'retry',
+        'time',
+        'time',
+      ]);
+      if (type === 'retry') host.queries.retry?.(memberAddress('me', key), () => {});
+      else if (type !== 'time') host.receive(type === 'remove' ? remove(key) : call(key, { type }));
+      else
+        for (const _ of Array(8))
+          Object.assign(host, { now: host.now + 300_000 })
+            .turn()
+            .settle();
+      if (round % 200 === 0) host = familyOf(host.settle().records, more);
+      const listed: Record<string, number> = { failed: 0 };
+      const filter = { state: undefined, status: undefined, limit: Infinity, after: undefined };
+      host.queries.list((members) => {
+        for (const { status, state } of members) {
+          const name = status === 'failed' ? status : String(state);
+          listed[name] = (listed[name] ?? 0) + 1;
+          seen.add(name);
+        }
+      }, filter);
+      const { failed, states } = host.settle().queries.count?.() ?? NO_MEMBERS;
+      const { '': _root, ...counted } = states;
+      if (!isDeepStrictEqual({ failed, ...counted }, listed)) mismatches.push(round);
+    }
+    t.same(mismatches, []);
+    t.ok(seen.has('finished') && seen.has('failed') === persist, [...seen].join());
+  }
 });
