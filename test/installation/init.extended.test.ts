@@ -1,7 +1,15 @@
 /** Creates projects with `conclave init` from each form of installation, and uses them. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
@@ -89,7 +97,7 @@ test('its system runs as a second entry point of a bundler', NO_TIMEOUT, async (
 test('its search passes, and finds the bug that a comment suggests', NO_TIMEOUT, async (t) => {
   const output = await run(shop, 'npm', 'run', 'search');
   t.match(output, / 0 failures/);
-  t.notMatch(output, /never|Nothing was tested/);
+  t.match(output, /States never reached: none/);
   const path = join(shop, 'src/shop.ts');
   const source = readFileSync(path, 'utf8');
   const [add] = /add: \{ actions.*/.exec(source) ?? [];
@@ -99,18 +107,23 @@ test('its search passes, and finds the bug that a comment suggests', NO_TIMEOUT,
 });
 
 test('its playground and the installed examples start', NO_TIMEOUT, async (t) => {
-  await serving(['npm', 'run', 'play', '--', '--http-port', '0'], async (page) => {
+  await serving(['npm', 'run', 'play', '--', '--port', '0', '--no-open'], async (page) => {
     t.match(await (await fetch(page)).text(), /<!doctype html>/i);
   });
   const example = 'node_modules/conclave/examples/two-phase-commit.ts';
-  t.match(await run(shop, 'npx', 'conclave', 'run', example, '--no-http'), /committed/);
-  t.match(await run(shop, 'npx', 'conclave', 'sim', example, '--seed', '1'), /passed|0 failures/);
+  const briefly = ['--no-http', '--duration', '1'];
+  t.match(await run(shop, 'npx', 'conclave', 'run', example, ...briefly), /coordinator/);
+  t.match(await run(shop, 'npx', 'conclave', 'sim', example, '--seed', '1'), / 0 failures/);
 });
 
 test('testSystem works with the fake timers and mocks of each runner', NO_TIMEOUT, async (t) => {
   await run(shop, 'npm', ...INSTALL, '--ignore-scripts', ...RUNNERS);
   cpSync(join(ROOT, 'test/fixtures/runners'), join(shop, 'runners'), { recursive: true });
-  const commands = ['node runners/node.mjs', 'npx vitest run runners', 'node runners/tap.mjs'];
+  const commands = [
+    'node runners/node.mjs',
+    'npx vitest run runners --pool=threads',
+    'node runners/tap.mjs',
+  ];
   for (const command of commands) {
     // The fake timers are installed after the import of Conclave, or before it.
     for (const order of ['IMPORT=first', 'IMPORT=last']) {

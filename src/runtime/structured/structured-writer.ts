@@ -56,8 +56,11 @@ const KEPT_CLASSES = new Set([
  */
 export function builtInClassOf(value: object): string | undefined {
   const kind = kindOf(value);
+  const prototype = Object.getPrototypeOf(value);
+  // The fake timers of test runners replace `Date` with a subclass that has its own `now`.
+  if (kind === 'Date' && Object.hasOwn(prototype?.constructor ?? {}, 'now')) return kind;
   const { constructor: owner } = value;
-  if (owner?.prototype !== Object.getPrototypeOf(value)) return undefined;
+  if (owner?.prototype !== prototype) return undefined;
   const name = owner.name === 'Buffer' ? 'Uint8Array' : owner.name;
   return name === kind && KEPT_CLASSES.has(kind) ? kind : undefined;
 }

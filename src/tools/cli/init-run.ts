@@ -97,6 +97,8 @@ function manifestOf(folder: string, tarball: string, own: Manifest): object {
       '@types/node': own.devDependencies['@types/node'],
       typescript: own.devDependencies['typescript'],
     },
+    // tsx needs esbuild, which works without its install script.
+    allowScripts: { esbuild: false },
   };
 }
 

@@ -38,16 +38,21 @@ export function simulatedGlobals({ elapsedMs, random, nextId }: Sources): WithGl
     const { now } = monotonic;
     const { stackTraceLimit } = Error;
     const realIds = replaceIds(ids);
-    monotonic.now = elapsedMs;
+    replaceNow(elapsedMs);
     Error.stackTraceLimit = STACK_FRAMES;
     try {
       return withDate(run);
     } finally {
       replaceIds(realIds);
-      monotonic.now = now;
+      replaceNow(now);
       Error.stackTraceLimit = stackTraceLimit;
     }
   };
+}
+
+/** The fake clock of tap makes the method read-only. */
+function replaceNow(value: () => number): void {
+  if (!Reflect.set(monotonic, 'now', value)) Object.defineProperty(monotonic, 'now', { value });
 }
 
 /** Returns the methods that `crypto` had before. */

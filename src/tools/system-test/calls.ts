@@ -38,16 +38,17 @@ export class Calls {
       const call = (...given: unknown[]): unknown => {
         if (method === 'get') return this.tracked(value(...given));
         if (method === 'subscribe' || method === 'health') return value(...given);
-        const answer = IMMEDIATE.includes(method)
-          ? value(...given)
-          : new Promise<void>((resolve) => this.#scheduler.whenSettled(resolve)).then(() =>
-              value(...given),
-            );
+        const begin = () => value(...given);
+        const answer = IMMEDIATE.includes(method) ? begin() : this.#settled().then(begin);
         return this.#track(answer, method, target);
       };
       return [method, call];
     });
     return Object.fromEntries(entries);
+  }
+
+  #settled(): Promise<void> {
+    return new Promise((resolve) => this.#scheduler.whenSettled(resolve));
   }
 
   /** The call settles only after the actors have finished all work that it has caused. */

@@ -1,4 +1,5 @@
 /** `conclave/testing`: runs a system on the test's own thread, in virtual time. */
+import '../../runtime/host/refuse-bundling.js';
 import { usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
@@ -64,9 +65,7 @@ export function testSystem<S extends SystemDefinition>(
   options: TestSystemOptions = {},
 ): TestSystem<S> {
   if (!isSystem(definition)) {
-    throw usage(
-      "testSystem needs the result of defineSystem, as from: import shop from './shop.js'",
-    );
+    throw usage('testSystem needs the result of defineSystem; import the module, and pass that');
   }
   refuseMisspelt('testSystem', options, OPTIONS);
   checkThreadOptions(options);

@@ -20,7 +20,7 @@ interface Row {
   text(): string;
 }
 
-/** The simulator's stubs report their misuse to `violate`. */
+/** It is a `SystemRun`, so that the simulator's checks and stubs can run with it. */
 export class Monitor extends SystemRun {
   readonly checks: Checks;
   /** The actors and families that are not running. */
@@ -87,6 +87,7 @@ export class Monitor extends SystemRun {
     if (at >= 0) this.#failures.splice(at, 1);
   }
 
+  /** The stubs report their misuse here. */
   override violate(_: string, problem: string): void {
     this.fail('USAGE', problem);
   }

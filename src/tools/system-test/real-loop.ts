@@ -10,7 +10,8 @@ export function afterTurn(): Promise<void> {
     if (!isFake(setImmediate)) setImmediate(resolve);
     // The fakes of `node:test` have no mark, but no test runner fakes a message port.
     const { port1, port2 } = new MessageChannel();
-    port1.once('close', resolve).start();
+    port1.once('message', resolve);
+    port2.postMessage(undefined);
     port2.close();
   });
 }

@@ -79,7 +79,12 @@ export class TestHost implements SystemHost {
 
   /** Throws `ACTOR_FAILED` if the first step of an actor throws. */
   start(): void {
-    for (const slot of this.#slots.values()) this.#bootForCaller(slot);
+    try {
+      for (const slot of this.#slots.values()) this.#bootForCaller(slot);
+    } catch (error) {
+      this.#stopAll();
+      throw error;
+    }
     this.monitor.isChecking = true;
     this.monitor.check();
   }
@@ -122,7 +127,7 @@ export class TestHost implements SystemHost {
   }
 
   async close(): Promise<void> {
-    for (const slot of this.#slots.values()) this.#stop(slot);
+    this.#stopAll();
     this.#endpoint.close();
   }
 
@@ -220,6 +225,10 @@ export class TestHost implements SystemHost {
   #stopEndlessWork(): void {
     const problem = 'the actors keep working while no time passes, so all of them were killed';
     this.monitor.fail('LIMIT', `${problem}; end the cycle, or give it a delay with 'after'`);
+    this.#stopAll();
+  }
+
+  #stopAll(): void {
     for (const slot of this.#slots.values()) this.#stop(slot);
   }
 }

@@ -25,7 +25,7 @@ export function withStubs(system: SystemDefinition, stubs: object): SystemDefini
       const known = names.size > 0 ? `use one of ${listOf([...new Set(invokes.map(nameOf))])}` : '';
       throw usage(`the stub '${name}' matches no invoke; ${known || 'the system has none'}`);
     }
-    // A stub for an id takes precedence, but the module's must not hide one of the test.
+    // A stub for an id precedes one for a logic, so the module's stub would hide the test's.
     for (const { id, src } of invokes) if (src === name && !(id in stubs)) all[id] &&= stub;
   }
   return { ...system, stubs: all };

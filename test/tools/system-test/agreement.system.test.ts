@@ -174,6 +174,14 @@ agree('list, count, inspect and timers', async (t, { actors, families, kill, rej
   t.equal((await actors.line.inspect(FOREVER)).snapshot, undefined);
 });
 
+agree('a finished member expires', async (t, { families: { ticket }, within }) => {
+  await ticket.get('a').send({ type: 'use' }, FOREVER);
+  await ticket.get('b').send({ type: 'look' }, FOREVER);
+  await within(TIMER_MS, Promise.resolve());
+  await until(async () => (await ticket.get('a').getSnapshot(FOREVER)) === undefined);
+  t.same(await ticket.list(FOREVER), [{ key: 'b', status: 'active' }]);
+});
+
 agree('health', async (t, { actors: { stock }, health, kill, restart, rejects, within }) => {
   const healthy = { status: 'running', waiting: 0, dropped: 0, exceptions: 0 };
   t.match(health(), { isRunning: true, actors: { stock: healthy }, families: { order: healthy } });

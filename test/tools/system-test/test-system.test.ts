@@ -226,3 +226,15 @@ test('testSystem: systems repeat exactly, and change nothing outside', async (t)
     [Date, Math.random, crypto.randomUUID, performance.now].every((it, at) => it === before[at]),
   );
 });
+
+test("testSystem: a fake clock's dates are plain data, unlike other subclasses", async (t) => {
+  class ZonedDate extends Date {}
+  class FakeDate extends Date {
+    static override now = () => 0;
+  }
+  const keep = assign(({ event }) => ({ at: event['at'] }));
+  const { a, read } = single(createMachine({ context: {}, on: { set: { actions: keep } } }));
+  await a.send({ type: 'set', at: new FakeDate(7) });
+  t.same(await read(), { at: new Date(7) });
+  await t.rejects(a.send({ type: 'set', at: new ZonedDate(7) }), /an instance of ZonedDate/);
+});
