@@ -46,7 +46,7 @@ const START_TIMER = 'start';
 /** The timer that ends a member's backoff. The names of a machine's timers contain `#`. */
 const RESTART = 'restart';
 /** The timer that removes a finished member. */
-const EXPIRY = 'expiry';
+export const EXPIRY = 'expiry';
 
 /** The actor loop sees a machine without states, which has this tag. */
 export const FAMILY_TAG = 'conclave.family';

@@ -86,16 +86,20 @@ export async function layoutOverview(
  * Returns the layout that can be drawn largest in a window. Each frame is shaped on its own, so
  * nested frames often give a tall drawing unless the layout aims for a wider one.
  */
-export function layoutForWindow(overview: Overview, window: Size): OverviewLayout {
+export function layoutForWindow(
+  overview: Overview,
+  window: Size,
+  options: OverviewLayoutOptions = {},
+): OverviewLayout {
   const size = { width: WINDOW_WIDTH, height: (WINDOW_WIDTH * window.height) / window.width };
   const scaleOf = ({ width, height }: Size): number =>
     Math.min(window.width / width, window.height / height);
   // A grid leaves large gaps between parallel regions.
   const regions = overview.states.filter((it) => it.isRegion && !it.isCollapsed);
-  let best = layoutWith(overview, { size }, regions.length > 1 ? 1 : undefined);
+  let best = layoutWith(overview, { ...options, size }, regions.length > 1 ? 1 : undefined);
   for (const stretch of overview.states.length > STRETCHED_STATES_MAX ? [] : STRETCHES) {
     if (scaleOf(best) >= 1) break;
-    const other = layoutWith(overview, { size }, stretch);
+    const other = layoutWith(overview, { ...options, size }, stretch);
     if (scaleOf(other) > STRETCH_GAIN_MIN * scaleOf(best)) best = other;
   }
   return best;

@@ -95,6 +95,7 @@ export function storyReport(
     from: shrunk?.from,
     ...story.violation,
     story: story.lines,
+    sentences: story.sentences,
     ...(path === undefined ? { seed, variant, keep } : { seed: null, path }),
     replay: replayCommand(task, spelling),
     link: linkTo(explanation, output),

@@ -1,13 +1,22 @@
 /** The entry point for `inspectModule` in `conclave run`. */
 import { loadModule } from '../../runtime/loader/load.js';
 import { requireSystem } from '../../services/system/load.js';
+import { requestsOf } from '../../services/system/requests.js';
+import { type Example, examplesOf } from '../viz/live/system-requests.js';
 
 export interface ModuleNames {
   readonly actors: readonly string[];
   readonly families: readonly string[];
 }
 
-export async function inspect(url: string): Promise<ModuleNames> {
-  const { actors, families = {} } = requireSystem(await loadModule(url));
-  return { actors: Object.keys(actors), families: Object.keys(families) };
+export interface ModuleFacts extends ModuleNames {
+  /** The visualizer's dialog suggests these events. Only the user sends them. */
+  readonly examples: readonly Example[];
+}
+
+export async function inspect(url: string): Promise<ModuleFacts> {
+  const system = requireSystem(await loadModule(url));
+  const { actors, families = {} } = system;
+  const examples = examplesOf(requestsOf(system));
+  return { actors: Object.keys(actors), families: Object.keys(families), examples };
 }

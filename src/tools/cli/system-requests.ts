@@ -1,29 +1,65 @@
 /** Answers the visualizer's requests to the system that `conclave run` has started. */
 import { readableCopy } from '../../runtime/trace/readable-copy.js';
-import type { RunningSystem } from '../../services/system/options.js';
+import { memberAddress } from '../../services/system/addresses.js';
+import type { ActorInspection } from '../../services/system/inspection.js';
+import type { FamilyRef, RunningSystem } from '../../services/system/options.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
-import { eventOf } from '../viz/live/system-requests.js';
+import {
+  type Example,
+  eventOf,
+  type InstanceState,
+  KEYS_PER_PAGE,
+  type KeyPage,
+} from '../viz/live/system-requests.js';
+
+/** The browser gets only the earliest timers of an actor. */
+const TIMERS_MAX = 50;
 
 /** `running` is undefined until the actors have started. Resolves with the text for the browser. */
 export async function answerRequest(
   running: RunningSystem | undefined,
+  examples: readonly Example[],
   request: ScenarioRequest,
 ): Promise<string> {
+  if (request.type === 'requests') return JSON.stringify(examples);
   if (running === undefined) throw new RangeError('the actors are still starting; try again');
   const name = String(request['actor']);
   const own = <Ref>(all: Readonly<Record<string, Ref>>): Ref | undefined =>
     Object.hasOwn(all, name) ? all[name] : undefined;
-  const target = own(running.actors) ?? own(running.families)?.get(String(request['key']));
+  const family = own(running.families);
+  if (request.type === 'members') {
+    if (family === undefined) throw new RangeError(`there is no family '${name}'`);
+    return JSON.stringify(await pageOf(family, request));
+  }
+  const target = own(running.actors) ?? family?.get(String(request['key']));
   if (target === undefined) throw new RangeError(`there is no actor or family '${name}'`);
   if (request.type === 'member') {
-    const state = await target.getSnapshot();
-    return JSON.stringify(
-      state ? { value: state.value, context: readableCopy(state.context) } : null,
-    );
+    const inspection = await target.inspect();
+    return JSON.stringify(inspection ? stateOf(inspection) : null);
   }
   if (request.type !== 'send')
     throw new RangeError(`'${request.type}' works only in the playground`);
   const event = eventOf(request);
   await target.send(event);
   return `${target.name} has received “${event.type}”.`;
+}
+
+function stateOf({ snapshot, timers, error, isRunning }: ActorInspection): InstanceState {
+  const pending = isRunning ? timers.slice(0, TIMERS_MAX) : [];
+  return {
+    value: snapshot?.value,
+    context: readableCopy(snapshot?.context),
+    timers: pending.map(({ event, remainingMs }) => ({ event: event.type, remainingMs })),
+    exception: error?.message,
+  };
+}
+
+async function pageOf(family: FamilyRef, { state, after }: ScenarioRequest): Promise<KeyPage> {
+  const members = await family.list({
+    ...(state === undefined ? { status: 'failed' } : { state: String(state) || undefined }),
+    cursor: after === undefined ? undefined : memberAddress(family.name, String(after)),
+    limit: KEYS_PER_PAGE + 1,
+  });
+  const keys = members.slice(0, KEYS_PER_PAGE).map(({ key }) => key);
+  return { keys, hasMore: members.length > KEYS_PER_PAGE };
 }

@@ -20,7 +20,7 @@ import { atFirstFree, portsFrom } from './demo/ports.js';
 import { plural } from './quantities.js';
 import { openBrowser } from './serve-page.js';
 import { SystemLog } from './system-log.js';
-import type { ModuleNames } from './system-module.js';
+import type { ModuleFacts } from './system-module.js';
 import { answerRequest } from './system-requests.js';
 
 /** A signal is the normal way to stop the command, even before the actors have started. */
@@ -40,7 +40,7 @@ async function loadAndRun(invocation: RunInvocation): Promise<ExitCode> {
   if (!values.http && (values.open || values.httpPort !== undefined)) {
     throw usage('--no-http cannot be combined with --open or --http-port; remove one of them');
   }
-  const names = await inspectModule<ModuleNames>(pathToFileURL(file).href, {
+  const names = await inspectModule<ModuleFacts>(pathToFileURL(file).href, {
     inspector: new URL('./system-module.js', import.meta.url),
     prefix: `cannot run '${file}'`,
     code: () => 'APP',
@@ -78,7 +78,7 @@ interface Launch {
   readonly file: string;
   readonly dataDir: string;
   readonly page: LivePage | undefined;
-  readonly names: ModuleNames;
+  readonly names: ModuleFacts;
 }
 
 async function runActors(
@@ -130,7 +130,7 @@ async function runActors(
         system,
         lives: livesOf(system),
         systemActors,
-        askSystem: (request) => answerRequest(running, request),
+        askSystem: (request) => answerRequest(running, names.examples, request),
       }),
   });
   if (open && page !== undefined) openBrowser(page.address);

@@ -28,6 +28,8 @@ export interface Explanation {
   readonly headline: string;
   /** The story, followed by the rule of the paper. */
   readonly lines: readonly string[];
+  /** The same for a narrow screen; see `Story`. */
+  readonly sentences: readonly string[];
 }
 
 /** After a failure, the search tries at most this many more seeds, for this many failures. */
@@ -104,7 +106,8 @@ export function explain(
   if (story === undefined) return undefined;
   const { violation } = story;
   const lines = [...story.lines, ...notes.flatMap((it) => fitted(it, 0, lineChars))];
-  return { run, violation, headline: headlineOf(violation), lines };
+  const sentences = [...story.sentences, ...notes];
+  return { run, violation, headline: headlineOf(violation), lines, sentences };
 }
 
 /** Returns every step of a run, with all of its output. */

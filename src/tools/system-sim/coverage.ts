@@ -66,6 +66,20 @@ export function isCode(result: unknown): boolean {
   return typeof result === 'function' || tag === 'Generator' || tag === 'AsyncGenerator';
 }
 
+/** Yields each state that a run can reach, with its subject for `FACTS.state` and its actors. */
+export function* namedStates(
+  system: SystemDefinition,
+): Generator<{ name: string; state: AnyStateNode; actors: readonly string[] }> {
+  const specs = [...specsOf(system)];
+  for (const machine of new Set(specs.map(([, it]) => it.machine))) {
+    const actors = specs.filter(([, it]) => it.machine === machine).map(([name]) => name);
+    for (const state of nodesOf(machine).values()) {
+      if (state.type === 'history' || state.parent === undefined) continue;
+      yield { name: `${state.path.join('.')} (${actors.join(', ')})`, state, actors };
+    }
+  }
+}
+
 export class Coverage {
   readonly #system: SystemDefinition;
   readonly #counters: Record<string, number> = {};
@@ -147,14 +161,8 @@ export class Coverage {
 
   counters(): Counters {
     const counters = { ...this.#counters };
-    const actors = [...specsOf(this.#system)];
-    for (const machine of new Set(actors.map(([, it]) => it.machine))) {
-      const names = actors.filter(([, it]) => it.machine === machine).map(([name]) => name);
-      for (const state of nodesOf(machine).values()) {
-        if (state.type === 'history' || state.parent === undefined) continue;
-        const name = `${state.path.join('.')} (${names.join(', ')})`;
-        counters[FACTS.state + name] = Number(this.#states.has(state));
-      }
+    for (const { name, state } of namedStates(this.#system)) {
+      counters[FACTS.state + name] = Number(this.#states.has(state));
     }
     for (const [type, isTaken] of this.#events) {
       const isUsers = !type.startsWith('xstate.') && type !== RESTORED;

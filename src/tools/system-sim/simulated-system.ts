@@ -11,7 +11,7 @@ import type { SystemActor, SystemDefinition } from '../../services/system/define
 import type { PartitionHost } from '../../services/system/host.js';
 import { machineBinding } from '../../services/system/machine-actor.js';
 import { decodeMemberRecord } from '../../services/system/member-log.js';
-import { partitionBinding } from '../../services/system/partition.js';
+import { EXPIRY, partitionBinding } from '../../services/system/partition.js';
 import { decodeRecord } from '../../services/system/records.js';
 import { StateLoader } from '../../services/system/state-loader.js';
 import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
@@ -223,6 +223,7 @@ export class SimulatedSystem {
       // The checks read the steps and the disk instead.
       publish: (name, state) => {
         if (state === undefined) sim.narrate(name, 'is removed');
+        if (state === undefined) sim.kernel.record(name, { type: 'timerFired', timer: EXPIRY });
         if (state === undefined && !spec.persist) this.#noteRemoval(name);
         if (this.#recovering.delete(name)) this.#check();
       },

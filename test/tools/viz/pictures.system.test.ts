@@ -53,6 +53,12 @@ test('a killed worker’s task runs again, and the totals stay right', inChromiu
   t.equal(await page.locator('.picture .wrong').count(), 0);
 });
 
+test('the shard migration starts a move by itself', inChromium, async (t) => {
+  const page = await open(t, 'Shard migration');
+  await advanceUntil(page, 'shard 0 in group 1', 'offered');
+  await page.locator('#now', { hasText: /shard 0 is moving to group 2/i }).waitFor();
+});
+
 test('a write to a moving shard is served, waits, and is redirected', inChromium, async (t) => {
   const page = await open(t, 'Shard migration');
   await shows(page, 'shard 0 in 1', 'ann teabob rice');

@@ -17,8 +17,9 @@ export function project(t: Test, source: string) {
 }
 
 /** Opens the command's page once its output matches. `stop` interrupts the command. */
-export async function serve(t: Test, line: string, ready: RegExp, source: string) {
+export async function serve(t: Test, line: string, ready: RegExp, source: string, env = {}) {
   const options = project(t, source);
+  Object.assign(options.env, env);
   let interrupt = (): void => {};
   let announce = (_text: string): void => {};
   const printed = new Promise<string>((resolve) => {
@@ -37,10 +38,10 @@ export async function serve(t: Test, line: string, ready: RegExp, source: string
     ended.then((it) => Promise.reject(new Error(it.stderr))),
   ]);
   const page = await openPage(t, await openBrowser(t), /http:\S+/.exec(text)?.[0]);
-  const stop = async (): Promise<void> => {
+  const stop = async (code = 0): Promise<void> => {
     await page.close();
     interrupt();
-    t.equal((await ended).code, 0);
+    t.equal((await ended).code, code);
     const left = readdirSync(options.env.TMPDIR).filter((it) =>
       /^conclave-(run|play|sim)/.test(it),
     );

@@ -4,49 +4,29 @@ import { type AnyStateMachine, assign, createMachine, sendTo, setup } from 'xsta
 import { formatTrace, readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { defineSystem } from '../../../src/services/system/define.js';
 import { member, peer, sender } from '../../../src/services/system/peers.js';
-import { overviewOf } from '../../../src/tools/charts/overview.js';
 import { recordRun } from '../../../src/tools/sim/story/recorded-run.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
-import { eventOf, type SystemRequest } from '../../../src/tools/viz/live/system-requests.js';
-import { machineScene } from '../../../src/tools/viz/model/chart-scene.js';
+import { eventOf } from '../../../src/tools/viz/live/system-requests.js';
 import { USER_SYSTEM } from '../../../src/tools/viz/model/describer.js';
-import { lastTaken } from '../../../src/tools/viz/model/last-taken.js';
 import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { nextMessage } from '../../../src/tools/viz/model/message-choice.js';
 import type { Playback } from '../../../src/tools/viz/model/playback.js';
 import { Player } from '../../../src/tools/viz/model/player.js';
 import { repeatableRun, rerun } from '../../../src/tools/viz/model/rerun.js';
 import { loadSystem, SYSTEM } from '../../../src/tools/viz/model/scenarios.js';
+import {
+  ask,
+  play,
+  SECOND,
+  type System,
+  sceneOf,
+  send,
+  stateOf,
+  takenBy,
+} from './played-system.js';
 
 // Own process: `loadSystem` cannot be undone.
 
-type System = ReturnType<typeof defineSystem>;
-const SECOND = 1_000_000;
-
-function play(system: System): Player {
-  loadSystem('app.ts', system);
-  return new Player({ scenario: SYSTEM.calm, seed: '1', isCalm: true });
-}
-
-function ask(player: Player, request: SystemRequest): void {
-  player.act({ type: 'ask', request });
-  player.advance(SECOND / 10);
-}
-
-const send = (player: Player, actor: string, event: string, fields = '', key = ''): void =>
-  ask(player, { type: 'send', actor, key, event, fields });
-
-const sceneOf = (player: Playback, actor: string) =>
-  machineScene(player, { type: 'actor', actor, isSelected: true });
-
-function takenBy(player: Playback, actor: string) {
-  const { chart, changes } = sceneOf(player, actor);
-  const { arrows, text } = lastTaken(overviewOf(JSON.parse(chart?.text ?? '')), changes);
-  return { arrows: arrows.map(({ phrase }) => phrase), text };
-}
-
-const stateOf = ({ recording, position }: Playback, actor: string) =>
-  recording.stateOf(actor, position);
 const checksOf = ({ recording, position }: Playback) =>
   recording.checks.at(position)?.map(({ name, status }) => `${name} ${status}`);
 

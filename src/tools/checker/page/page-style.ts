@@ -10,7 +10,7 @@ export const PAGE_STYLE = `
   --write: #4d3610; --write-edge: #eab04d; --remove: #362a58; --remove-edge: #b49cf0;
   --bad: #5c1a1c; --bad-edge: #ff7b74; --good: #5cd08a; --order: #5fd093; --focus: #8ab4ff; } }
 * { box-sizing: border-box; }
-[hidden][hidden] { display: none; }
+[hidden] { display: none !important; }
 body { margin: 0; background: var(--page); color: var(--ink);
   font: 14px/1.45 system-ui, sans-serif; }
 header, main, footer { padding: 0 20px; max-width: 1800px; margin: 0 auto; }

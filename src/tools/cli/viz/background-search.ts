@@ -14,6 +14,7 @@ import { onAbort } from '../../../runtime/support/aborted.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { SystemSearch } from '../../viz/model/build-status.js';
 import type { Output } from '../output.js';
+import { plural } from '../quantities.js';
 import { DRAFT_ADVICE } from '../sim-requests.js';
 import { IDLE_ADVICE, NOTHING_TESTED, type SearchSummary } from '../sim-system.js';
 
@@ -32,6 +33,7 @@ interface SimReport extends Partial<SearchSummary> {
     readonly variant?: number;
     readonly detail: string;
     readonly story: readonly string[];
+    readonly sentences: readonly string[];
     readonly link: string;
     readonly replay: string;
   };
@@ -90,13 +92,14 @@ async function runSim(file: string, signal: AbortSignal): Promise<SimReport> {
 }
 
 function resultOf(report: SimReport): SystemSearch {
-  const { error, lastSeed, failures, unmet = [], warnings = [], shrunk } = report;
+  const { error, lastSeed, failures, unmet = [], warnings = [], unreached = [], shrunk } = report;
   if (shrunk !== undefined) {
-    const { seed, keep, variant, detail, story, replay } = shrunk;
+    const { seed, keep, variant, detail, story, sentences, replay } = shrunk;
     return {
       type: 'failed',
       text: detail,
       story: [...story, '', `Replay: ${replay}`],
+      sentences: [...sentences, `Replay: ${replay}`],
       run: { seed, keep, variant },
     };
   }
@@ -109,15 +112,16 @@ function resultOf(report: SimReport): SystemSearch {
   const sentences = [
     list('The search has failed', unmet),
     report.isIdle ? NOTHING_TESTED : `No violation in ${lastSeed.toLocaleString('en-US')} runs.`,
+    unreached.length > 0 &&
+      `Never reached: ${plural(unreached.length, 'state')}, dotted in the charts.`,
     list('Events handled but never sent', report.unsent),
     draft ? `${DRAFT_ADVICE} ${draft}` : report.isIdle && IDLE_ADVICE,
     list('Warning', warnings),
-    list('Never reached', report.unreached),
     list('Events never taken', report.untaken),
     list('Stubs never called', report.uncalledStubs),
     report.cutShort,
     report.caveat,
   ];
   const type = unmet.length === 0 && !report.isIdle ? 'passed' : 'stopped';
-  return { type, text: sentences.filter(Boolean).join(' ') };
+  return { type, text: sentences.filter(Boolean).join(' '), unreached };
 }

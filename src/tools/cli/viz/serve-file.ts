@@ -16,8 +16,11 @@ import {
   FAILURE_PAGE,
   type OwnCodeData,
   STATUS_PATH,
+  VARIABLES_FILE,
+  type Variables,
 } from '../../viz/model/build-status.js';
 import { SYSTEM } from '../../viz/model/scenarios.js';
+import type { Bundle } from '../../viz/play/bundle.js';
 import type { ExitCode } from '../command.js';
 import type { PlaygroundInvocation } from '../commands/playground.js';
 import { compileRaft, requireRaftFile } from '../lab/compile-raft.js';
@@ -31,6 +34,7 @@ import { servePage } from '../serve-page.js';
 import { BackgroundSearch } from './background-search.js';
 
 const HTML = 'text/html; charset=utf-8';
+const JSON_TYPE = 'application/json';
 const SYSTEM_IMPORT = /^(?!\s*(\/[/*]|\*)).*(from|require\(|import\()\s*['"]conclave\/system['"]/m;
 
 export async function serveFile(
@@ -69,12 +73,17 @@ export async function serveFile(
       output.warn(error.text);
     }
     const version = String(builds);
-    const body = pageWithCode({ name: basename(resolve(file)), ...code, version });
+    const { variables = {}, ...embedded } = code ?? {};
+    const body = pageWithCode({ name: basename(resolve(file)), ...embedded, version });
+    contents.set(`/${token}/${VARIABLES_FILE}`, {
+      type: JSON_TYPE,
+      body: JSON.stringify(variables),
+    });
     contents.set(`/${token}/`, { type: HTML, body });
     const publish = (result?: BuildStatus['search'], recording?: Buffer): void => {
       if (recording) contents.set(`/${token}/${FAILURE_PAGE}`, { type: HTML, body: recording });
       const body = JSON.stringify({ version, error, search: result });
-      contents.set(`/${token}${STATUS_PATH}`, { type: 'application/json', body });
+      contents.set(`/${token}${STATUS_PATH}`, { type: JSON_TYPE, body });
     };
     publish(code?.system && error && { type: 'stopped', text: 'The search waits for the fix.' });
     if (code?.system && error === undefined) search.start(publish);
@@ -96,7 +105,7 @@ export async function serveFile(
   return 0;
 }
 
-type Compiled = Pick<OwnCodeData, 'code' | 'system'>;
+type Compiled = Pick<OwnCodeData, 'code' | 'system'> & { readonly variables?: Variables };
 
 async function compile(
   file: string,
@@ -109,13 +118,25 @@ async function compile(
   // A system that has lost its import is a draft of that system, and not a Raft.
   if (!previous?.system && !importsSystem(file)) return { code: await compileRaft(file) };
   // A real load reports a mistake with its line, and survives an endless loop.
-  await inspectModule(pathToFileURL(file).href, {
+  const read = await inspectModule<Variables>(pathToFileURL(file).href, {
     inspector: new URL('./system-inspector.js', import.meta.url),
     prefix: `cannot load ${file}`,
     code: () => 'INPUT',
     signal,
   });
-  return { system: await bundleModule(file, { hasStandIns: true, skipsWatch: true, signal }) };
+  const system = await bundleModule(file, { hasStandIns: true, skipsWatch: true, signal });
+  return { system, variables: namedIn(system, read) };
+}
+
+/**
+ * Keeps the variables that the project's own files name. Node.js and packages read others, and
+ * `{ ...process.env }` reads all of them.
+ */
+function namedIn(bundle: Bundle, read: Variables): Variables {
+  const words = new Set(bundle.flatMap(({ isOwn, code }) => (isOwn && code.match(/\w+/g)) || []));
+  // Shells set this variable, and code uses the same name for an unused parameter.
+  words.delete('_');
+  return Object.fromEntries(Object.entries(read).filter(([name]) => words.has(name)));
 }
 
 /** Reads the text, because a Raft must not run outside its sandbox, and a draft may not load. */

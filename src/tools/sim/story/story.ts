@@ -47,6 +47,8 @@ const NO_FINAL_STEP = -1;
 
 export interface Story {
   readonly lines: readonly string[];
+  /** The same story without the diagram and without line breaks, for a narrow screen. */
+  readonly sentences: readonly string[];
   /** The number of rows in the diagram, which does not depend on the width of the lines. */
   readonly rows: number;
   readonly violation: Violation;
@@ -314,7 +316,11 @@ class StoryRecorder implements Recorder, Narrator {
     const countMin = essential === 0 ? 0 : essential + (this.#style.contextRows ?? CONTEXT_ROWS);
     let count = Math.max(linesMax, countMin);
     while (count > countMin && draw(count, LINE_CHARS).length > linesMax) count--;
-    return { lines: draw(count, lineChars), rows: Math.min(count, ranked.length) };
+    const shown = new Set(ranked.slice(0, count));
+    const steps = relevant.flatMap((it) =>
+      shown.has(it) ? `${millis(it.atMicros)}: ${it.text}` : [],
+    );
+    return { lines: draw(count, lineChars), sentences: [...steps, ...end], rows: shown.size };
   }
 
   #relevantRows(problem: string): readonly Row[] {

@@ -3,18 +3,85 @@
  * may come from a link or a socket, so each receiver validates them.
  */
 import type { AnyEventObject } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { depthOf } from '../../../runtime/trace/json-depth.js';
+import { readableCopy } from '../../../runtime/trace/readable-copy.js';
+import type { StateValue } from '../../../runtime/trace/record.js';
 import { assertEvent } from '../../../services/system/messages.js';
+import type { ListedRequest } from '../../../services/system/requests.js';
 
 export type SystemRequest =
   /** `fields` is JSON text. `key` selects the member if the actor is a family. */
   | { type: 'send'; actor: string; key: string; event: string; fields: string }
-  /** Only on threads. The answer is the member's `value` and `context` as JSON, or `null`. */
+  /** Only on threads, like the next two. The answer is an `InstanceState` as JSON, or `null`. */
   | { type: 'member'; actor: string; key: string }
-  /** Only in the playground, like `duplicate`. Fires the actor's next timer. */
+  /** The answer is a `KeyPage`. */
+  | ({ type: 'members' } & MemberQuery)
+  /** The answer lists each `Example`. */
+  | { type: 'requests' }
+  /** Only in the playground, like the next two. Sends the event of `requests` with this type. */
+  | { type: 'request'; actor: string; key: string; event: string }
+  /** Fires the actor's next timer. */
   | { type: 'timeout'; actor: string }
   | { type: 'duplicate'; message: number };
+
+export interface PendingTimer {
+  /** The type of the event that the timer delivers. */
+  readonly event: string;
+  /** 0 if the timer is overdue. */
+  readonly remainingMs: number;
+}
+
+/** The state of one actor or member. */
+export interface InstanceState {
+  /** Undefined if a crash has lost the state. */
+  readonly value: StateValue | undefined;
+  /** A result of `readableCopy`. */
+  readonly context: unknown;
+  readonly timers: readonly PendingTimer[];
+  /** The exception that has stopped it. */
+  readonly exception?: string | undefined;
+}
+
+export type MemberQuery = {
+  /** The name of the family. */
+  readonly actor: string;
+  /** The path of a state. Without it, the query lists the failed members. */
+  readonly state?: string;
+  /** The last key of the previous page. */
+  readonly after?: string;
+};
+
+export interface KeyPage {
+  readonly keys: readonly string[];
+  readonly hasMore: boolean;
+}
+
+export const KEYS_PER_PAGE = 20;
+
+/** One event of a system's `requests`. */
+export interface Example {
+  readonly actor: string;
+  /** Empty unless the actor is a family. */
+  readonly keys: readonly string[];
+  /** The type of the event. */
+  readonly event: string;
+  /** The other fields, as JSON data. */
+  readonly fields: object;
+}
+
+export function examplesOf(requests: readonly ListedRequest[]): Example[] {
+  const examples = new Map<string, Example & { keys: string[] }>();
+  for (const { name: actor, key, event: whole } of requests) {
+    const { type: event, ...rest } = whole;
+    const fields = Object(readableCopy(rest));
+    const id = JSON.stringify([actor, event, fields]);
+    const { keys } = getOrAdd(examples, id, () => ({ actor, keys: [], event, fields }));
+    if (key !== undefined && !keys.includes(key)) keys.push(key);
+  }
+  return [...examples.values()];
+}
 
 /** Even if each character needs an escape, the request stays below `MESSAGE_BYTES_MAX`. */
 const FIELDS_CHARS_MAX = 8_000;

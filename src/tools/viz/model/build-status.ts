@@ -14,17 +14,29 @@ export interface BuildStatus {
 }
 
 export type SystemSearch =
-  | { readonly type: 'passed' | 'stopped'; readonly text: string }
+  | {
+      readonly type: 'passed' | 'stopped';
+      readonly text: string;
+      /** The states that no run has reached, as `conclave sim` names them. */
+      readonly unreached?: readonly string[];
+    }
   | {
       readonly type: 'failed';
       readonly text: string;
       readonly story: readonly string[];
+      readonly sentences: readonly string[];
       readonly run: Pick<RunOptions, 'seed' | 'keep' | 'variant'>;
     };
 
 export const STATUS_PATH = '/build-status';
 /** The recording of the failure that the search of a user's system has found. */
 export const FAILURE_PAGE = 'failure.html';
+
+/** The `Variables` of a user's system. They are not in the page, which the user may save. */
+export const VARIABLES_FILE = 'variables.json';
+
+/** The environment variables that a module reads while it starts. An unset one is null. */
+export type Variables = Readonly<Record<string, string | null>>;
 
 /** The reloader dispatches this event on the window, so that the visualizer saves its run. */
 export const BEFORE_RELOAD = 'conclave-reload';

@@ -4,13 +4,15 @@ import type { Address } from '../../../../actors/ports.js';
 import { ANONYMOUS_ID } from '../../../runtime/chart-model/extract.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
+import type { ChartSource } from './chart-events.js';
 import { builtInChart, chartColourOf, chartOfActor } from './chart-source.js';
 import { stateText } from './describe.js';
 import { groupPrefix, groupsOf, groupTitle, isReplicaOfStore, shortName } from './groups.js';
+import { ignoredText } from './ignored-events.js';
 import { copyName } from './moves.js';
 import { isRaftValue, raftNodeOf, roleOf } from './raft-node.js';
 import { coordinatorAt, type Moment } from './reach.js';
-import type { ChartSource, Recording } from './recording.js';
+import type { Recording } from './recording.js';
 import type { Move } from './step-moves.js';
 import { numberText } from './system-text.js';
 import { shortTaskName, tasksOf } from './tasks.js';
@@ -54,6 +56,8 @@ export interface Change extends Move {
   readonly step: number | undefined;
   /** True if the chart must not show a guard that it has only inferred. */
   readonly isExact: boolean;
+  /** Says why the event took no transition, if it took none. */
+  readonly ignored?: string | undefined;
 }
 
 /** The number of changes per instance that are searched for one that the drawing shows. */
@@ -188,7 +192,9 @@ function changesOf(
       // The start of an actor counts only if it took eventless transitions.
       if ((move.from === null && !move.taken) || move.to === null || left-- === 0) break;
       const step = recording.isSimulated ? recording.stepOf(at) : undefined;
-      changes.push({ ...move, label: move.member ?? label, position: at, step, isExact });
+      const event = recording.events[at - 1];
+      const ignored = event && ignoredText(recording, event);
+      changes.push({ ...move, label: move.member ?? label, position: at, step, isExact, ignored });
       if (move.from === null) break;
     }
   }

@@ -5,9 +5,10 @@ import type { Address } from '../../../../actors/ports.js';
 import { CHARTS } from '../../../../machines/charts.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import { isOwnSnapshot } from '../../labs/own/own-state.js';
+import type { ChartSource } from './chart-events.js';
 import { isRaftValue } from './raft-node.js';
 import type { Moment } from './reach.js';
-import type { ChartSource, Recording } from './recording.js';
+import type { Recording } from './recording.js';
 import { isCoordinator, isWorker } from './tasks.js';
 
 const BUILT_IN: ReadonlyMap<string, ChartSource> = new Map(

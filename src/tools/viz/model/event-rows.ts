@@ -12,6 +12,7 @@ import { WEIGHT } from '../../sim/story/diagram.js';
 import type { EventGroup } from './describe.js';
 import type { Flight } from './flights.js';
 import { shortName } from './groups.js';
+import { ignoredText } from './ignored-events.js';
 import { familyOf, ROUTINE, textOf } from './message-text.js';
 import type { Moment } from './reach.js';
 import type { Recording } from './recording.js';
@@ -115,9 +116,10 @@ function isWanted(recording: Recording, event: TraceEvent, at: number, filter: R
   const { groups, actor, words } = filter;
   const group = groupIn(recording, event);
   if (group === undefined || !groups.has(group) || isLostAtOnce(recording, event, at)) return false;
+  const isTraffic = event.type === 'send' || event.type === 'deliver';
+  const flight = isTraffic ? recording.flights.find(event.message, at + 1) : undefined;
   // The row of the step that handles the message covers its delivery.
-  if (event.type === 'deliver' && recording.flights.find(event.message, at + 1)?.isOwn)
-    return false;
+  if (flight?.isInternal || (event.type === 'deliver' && flight?.isOwn)) return false;
   if (actor !== undefined && recording.describer.actorOf(event.actor) !== actor) return false;
   if (words.length === 0) return true;
   const kind = 'kind' in event ? event.kind : '';
@@ -139,7 +141,7 @@ function sentenceOf(recording: Recording, event: TraceEvent, at: number): string
 
 function read(recording: Recording, event: TraceEvent, at: number): string {
   if (event.type !== 'send' && event.type !== 'deliver' && event.type !== 'drop') {
-    const { text = recording.describer.eventText(event), from } =
+    const { text = ignoredText(recording, event) ?? recording.describer.eventText(event), from } =
       recording.ownSteps.of(event) ?? {};
     return from === undefined ? text : text.replace(/^gets/, `gets from ${from}:`);
   }

@@ -40,6 +40,8 @@ export interface Flight {
   isLedger?: boolean;
   /** True for a message of a user's Raft. Its payload is JSON, and has its own type. */
   isOwn?: boolean;
+  /** True for a reply that the runtime of a user's system sends by itself. No view shows it. */
+  isInternal?: boolean;
   /** For an event of a user's system, the number of its type, from 1. It selects the colour. */
   eventType?: number;
 }

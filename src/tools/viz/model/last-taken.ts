@@ -6,7 +6,7 @@ import type { Overview, OverviewTransition } from '../../charts/overview.js';
 import { activePaths, arrowsTaken } from '../../charts/taken.js';
 import { eventName } from '../../system-sim/words.js';
 import type { Change } from './chart-scene.js';
-import { statesText } from './system-text.js';
+import { changeText } from './system-text.js';
 
 type Arrows = Overview['arrows'];
 
@@ -60,6 +60,7 @@ function pathText({ states }: Overview, arrows: Arrows): string {
 /** Shows the transitions that a user's actor has reported. */
 function reportedStep(overview: Overview, change: Change): LastTaken {
   const { label, taken } = change;
+  if (change.ignored !== undefined) return { arrows: [], text: `${label} ${change.ignored}` };
   if (taken === undefined) return unreportedStep(overview, change);
   const listed = [overview, ...overview.states].flatMap(({ events = [] }) => events);
   const drawn = [...overview.arrows.flatMap((it) => it.transitions), ...listed];
@@ -76,7 +77,7 @@ function reportedStep(overview: Overview, change: Change): LastTaken {
     }
   }
   const reasons = transitions.flatMap(({ phrase }) => phrase || []);
-  const path = pathText(overview, arrows) || changeText(change);
+  const path = pathText(overview, arrows) || statesChanged(change);
   const text = path
     ? stepText(label, path, reasons)
     : `${label} handles ${reasons.join(', then ')}`;
@@ -89,13 +90,12 @@ function unreportedStep(overview: Overview, change: Change): LastTaken {
   const inferred = event === undefined ? [] : arrowsTaken(overview, { ...change, event });
   const isGuarded = inferred.some(({ transition }) => transition.guard !== undefined);
   const arrows = isGuarded ? [] : inferred.map(({ arrow }) => arrow);
-  return { arrows, text: stepText(label, changeText(change), event ? [eventName(event)] : []) };
+  return { arrows, text: stepText(label, statesChanged(change), event ? [eventName(event)] : []) };
 }
 
 /** Returns an empty text if the states are the same. */
-function changeText({ from, to }: Change): string {
-  const [before, after] = [from ?? to, to].map((it) => statesText(it ?? {}));
-  return before === after ? '' : `${before} → ${after}`;
+function statesChanged({ from, to }: Change): string {
+  return from === null || to === null ? '' : changeText(from, to);
 }
 
 interface Hop {

@@ -5,7 +5,11 @@
  */
 
 import type { Address, Micros } from '../../../../actors/ports.js';
-import type { TraceEvent, TraceHeader } from '../../../runtime/trace/record.js';
+import {
+  TRACE_VERSIONS,
+  type TraceEvent,
+  type TraceHeader,
+} from '../../../runtime/trace/record.js';
 import { isSystemActor } from '../../../runtime/trace/samples.js';
 import type { Histories, HistoryOperation, SimAction } from '../../sim/index.js';
 import { OperationLog } from '../live/operation-log.js';
@@ -79,6 +83,7 @@ export class LivePlayer extends Playback {
     this.#options = options;
     this.#isFollowing = options.line !== undefined;
     this.recording.flights.isComplete = options.header.scenario !== null;
+    this.recording.reportsTransitions = options.header.version >= TRACE_VERSIONS.threads;
     const { systemActors } = options.header.options;
     if (!Array.isArray(systemActors)) return;
     this.recording.describer = USER_SYSTEM;
@@ -209,7 +214,7 @@ export class LivePlayer extends Playback {
     const since = time - this.#shownMicros;
     const all = recording.flights.between(since, time, position).filter((flight) => {
       const { sentAt, arrivesAt = sentAt } = flight;
-      return sentAt >= since || arrivesAt >= time;
+      return !flight.isInternal && (sentAt >= since || arrivesAt >= time);
     });
     // Sample by message number, so that the same messages stay visible from frame to frame.
     let share = 1;

@@ -4,6 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
+import { memberOf } from '../../../services/system/addresses.js';
 import type { ActorState } from './actor-state.js';
 import { Track } from './track.js';
 
@@ -16,23 +17,28 @@ export interface MemberState {
 type Noted = MemberState & { readonly incarnation: number };
 
 export class Members {
-  readonly #tracks = new Map<Address, Track<Noted>>();
+  readonly #tracks = new Map<Address, Track<Noted | undefined>>();
 
-  /** Records a member's new state, and returns the new counts of its family. */
-  note(member: Address, position: number, state: MemberState, family: ActorState): MemberCounts {
+  /** Records a member's new state, or its removal. Returns the new counts of its family. */
+  note(
+    member: Address,
+    position: number,
+    state: MemberState | undefined,
+    family: ActorState,
+  ): MemberCounts {
     const before = this.at(member, position, family);
-    const { value, context } = state;
+    const { incarnation } = family;
     const track = getOrAdd(this.#tracks, member, () => new Track());
-    track.set(position, { value, context, incarnation: family.incarnation });
+    track.set(position, state && { value: state.value, context: state.context, incarnation });
     const counts = family.members ?? NO_MEMBERS;
-    if (before?.value === value) return counts;
+    if (before?.value === state?.value) return counts;
     const states = new Map(Object.entries(counts.states));
-    const count = (of: StateValue, change: number): void => {
-      for (const path of ['', ...activePaths(of)])
+    const count = (of: MemberState | undefined, change: number): void => {
+      for (const path of of === undefined ? [] : ['', ...activePaths(of.value)])
         states.set(path, (states.get(path) ?? 0) + change);
     };
-    if (before !== undefined) count(before.value, -1);
-    count(value, 1);
+    count(before, -1);
+    count(state, 1);
     return { ...counts, total: states.get('') ?? 0, states: Object.fromEntries(states) };
   }
 
@@ -40,6 +46,15 @@ export class Members {
   at(member: Address, position: number, family: ActorState): MemberState | undefined {
     const state = this.#tracks.get(member)?.at(position);
     return state?.incarnation === family.incarnation ? state : undefined;
+  }
+
+  /** Yields the key and the state of each member that the family has at the position. */
+  *of(name: Address, position: number, family: ActorState): Generator<[string, MemberState]> {
+    for (const address of this.#tracks.keys()) {
+      const member = memberOf(address);
+      const state = member?.family === name && this.at(address, position, family);
+      if (state) yield [member.key, state];
+    }
   }
 
   drop(count: number): void {

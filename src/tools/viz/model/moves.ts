@@ -18,8 +18,9 @@ export class Moves {
 
   /** Records a transition of an actor or a task. */
   noteStep(name: string, position: number, move: Move): void {
-    const { from, to, isReentered, taken } = move;
-    if (isReentered || taken || !isSameValue(from, to)) this.#trackOf(name).append(position, move);
+    const { from, to, isReentered, isIgnored, taken } = move;
+    const isShown = isReentered || isIgnored || taken || !isSameValue(from, to);
+    if (isShown) this.#trackOf(name).append(position, move);
   }
 
   /** Records an actor's snapshot. On threads, the steps that led to it may have been dropped. */

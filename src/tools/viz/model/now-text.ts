@@ -4,6 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { NO_GROUP } from '../../../../machines/shards/configuration.js';
 import { hasCrashed } from './actor-state.js';
 import { groupsOf, groupTitle, shortName } from './groups.js';
+import { ignoredText } from './ignored-events.js';
 import { addedBy, totalOf } from './ledger-text.js';
 import { faultOf } from './picture-text.js';
 import { type RaftNode, showsLog } from './raft-node.js';
@@ -66,6 +67,8 @@ function lastStepText({ recording, position }: Moment): string | undefined {
   for (let at = position - 1; at >= 0; at--) {
     const event = recording.events[at];
     if (event?.type !== 'transition') continue;
+    const ignored = ignoredText(recording, event);
+    if (ignored !== undefined) return `${event.actor} ${ignored}`;
     return `${event.actor} ${event.from === null ? '' : 'handles '}${transitionText(event)}`;
   }
   return undefined;

@@ -16,27 +16,43 @@ export class Pacing {
   /** Playback time that has passed, but is too short to advance the run by a microsecond. */
   #spareMs = 0;
 
-  /** The clock stops while the run has nothing left to do. */
-  advance(player: Playback, passedMs: number, isLate: () => boolean): void {
+  /** True after an event by hand. Playback then stops before each wait that it would shorten. */
+  stopsAtWaits = false;
+
+  /** The clock stops while the run has nothing left to do. Returns false if it stops at a wait. */
+  advance(player: Playback, passedMs: number, isLate: () => boolean): boolean {
     let leftMs = passedMs + this.#spareMs;
     this.#spareMs = 0;
     for (let next = player.nextAt; next !== undefined && !isLate(); next = player.nextAt) {
       const { time, position } = player;
+      if (this.stopsAtWaits && next > time && isAtLongWait(player)) return false;
       const rate = microsPerMs(player, next);
       const micros = Math.min(next - time, Math.floor(leftMs * rate));
       player.advance(micros, isLate);
       leftMs -= micros / rate;
       if (time + micros < next) this.#spareMs = leftMs;
-      if (player.time < next || (micros === 0 && player.position === position)) return;
+      if (player.time < next || (micros === 0 && player.position === position)) return true;
     }
     if (player.nextAt === undefined) player.toEnd();
+    return true;
   }
 }
 
-function microsPerMs({ recording, position, time }: Playback, next: number): number {
-  const latencies = recording.flights
+/** Whether no message is in flight, and playback would shorten the time until the next event. */
+export function isAtLongWait(player: Playback): boolean {
+  const { recording, position, nextAt = 0 } = player;
+  return nextAt - recording.timeOf(position) > WAIT_MS * 1000 && latenciesOf(player).length === 0;
+}
+
+function latenciesOf({ recording, position, time }: Playback): number[] {
+  return recording.flights
     .inFlightAt(position, time, FLIGHTS_MAX)
     .flatMap(({ sentAt, arrivesAt = 0 }) => (arrivesAt > time ? arrivesAt - sentAt : []));
+}
+
+function microsPerMs(player: Playback, next: number): number {
+  const { recording, position } = player;
+  const latencies = latenciesOf(player);
   if (latencies.length > 0) return Math.min(...latencies) / FLIGHT_MS;
   const wait = Math.max(1, next - recording.timeOf(position));
   return wait / (wait < SHORT_WAIT.micros ? SHORT_WAIT.ms : WAIT_MS);

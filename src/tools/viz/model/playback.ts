@@ -126,7 +126,8 @@ export abstract class Playback {
 
   /** Returns the messages to draw in flight, newest first. */
   flightsShown(limit: number): readonly Flight[] {
-    return this.recording.flights.inFlightAt(this.#position, this.#time, limit);
+    const flights = this.recording.flights.inFlightAt(this.#position, this.#time, limit);
+    return flights.filter(({ isInternal }) => !isInternal);
   }
 
   /** Returns the fraction of its path that a message has travelled on screen, from 0 to 1. */

@@ -15,13 +15,14 @@ import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
-import { FAMILY_TAG } from '../../../services/system/partition.js';
+import { EXPIRY, FAMILY_TAG } from '../../../services/system/partition.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { ShardMove } from '../../sim/kernel.js';
 import type { Picture } from '../../sim/pictures.js';
 import type { DataRow } from '../../sim/scenario.js';
 import { type ActorState, NOT_STARTED } from './actor-state.js';
+import { type ChartSource, hasFinished } from './chart-events.js';
 import { violationText } from './describe.js';
 import { type ActorDescriber, BUILT_IN } from './describer.js';
 import { Entries } from './entries.js';
@@ -32,19 +33,20 @@ import { ledgerLabel } from './ledger-text.js';
 import { type LinkView, simulatedLinkFaults } from './links.js';
 import { type MarkKind, Marks } from './marks.js';
 import { type MemberState, Members } from './members.js';
-import { Moves } from './moves.js';
+import { isSameValue, Moves } from './moves.js';
 import { OwnSteps } from './own-steps.js';
 import { isProbeTraffic } from './probes.js';
 import { type Role, raftNodeOf, roleOf } from './raft-node.js';
 import { SampleOrder } from './sample-order.js';
 import { countWhile } from './search.js';
 import { type ServerEvent, Servers } from './servers.js';
-import { actorMove, taskMoves } from './step-moves.js';
+import { actorMove, type Move, taskMoves } from './step-moves.js';
 import { StepScale } from './step-scale.js';
 import type { CheckState } from './system-controls.js';
-import { eventTypeOf } from './system-text.js';
+import { eventTypeOf, isAcknowledgement } from './system-text.js';
 import { isCoordinator, isWorker } from './tasks.js';
 import { ThreadShards } from './thread-shards.js';
+import { Timers } from './timers.js';
 import { Track } from './track.js';
 
 type Transition = Extract<TraceEvent, { type: 'transition' }>;
@@ -66,8 +68,13 @@ export class Recording implements Recorder {
   readonly moves = new Moves();
   readonly ownSteps = new OwnSteps();
   readonly members = new Members();
+  readonly timers = new Timers();
   /** The checks of a user's system. Only the playground runs them. */
   readonly checks = new Track<readonly CheckState[]>();
+  /** The steps of a user's actors whose events took no transition. */
+  readonly ignored = new WeakSet<TraceEvent>();
+  /** False for a trace that does not say which transitions a step took. */
+  reportsTransitions = true;
   describer: ActorDescriber = BUILT_IN;
   /** Filled only if the describer's timeline is in steps. */
   readonly stepScale = new StepScale();
@@ -327,9 +334,10 @@ export class Recording implements Recorder {
 
   /** The data that is indexed by position. */
   get #histories(): readonly Pick<Track<unknown>, 'drop' | 'truncate'>[] {
-    const { flights, marks, moves, members } = this;
+    const { flights, marks, moves, members, timers } = this;
     const untraced = [this.#links, this.#shards, this.#data, this.#pictures, this.checks];
-    return [flights, marks, moves, members, this.stepScale, ...untraced, ...this.#tracks.values()];
+    const tracks = [members, timers, ...this.#tracks.values()];
+    return [flights, marks, moves, this.stepScale, ...untraced, ...tracks];
   }
 
   #isBuiltIn(actor: Address): boolean {
@@ -344,6 +352,7 @@ export class Recording implements Recorder {
     if (this.#sim !== undefined) flight.payload = this.#leaving;
     else if (flight.payload !== undefined) this.#learn(flight.kind, flight.from, flight.payload);
     if (!this.#isBuiltIn(flight.from)) {
+      if (isAcknowledgement(flight)) flight.isInternal = true;
       const types = this.#eventTypes;
       flight.eventType = getOrAdd(types, eventTypeOf(flight), () => types.size + 1);
       return;
@@ -417,6 +426,7 @@ export class Recording implements Recorder {
         break;
       case 'fault':
         if (this.#sim !== undefined) this.flights.noteFault(event, position);
+        this.#noteClock(event, position);
         if (this.#sim === undefined && this.#faultLinks.note(event.fault, actor, event.detail)) {
           this.#links.set(position, this.#faultLinks.views([...this.actors, ...this.endpoints]));
         }
@@ -435,15 +445,38 @@ export class Recording implements Recorder {
     const { actor: member } = event;
     const family = this.describer.actorOf(member);
     const step = this.#sim && this.#step;
-    const note = (state: MemberState): void => {
+    const note = (state: MemberState | undefined): void => {
       const before = this.stateOf(family, position);
       const members = this.members.note(member, position, state, before);
       if (members !== before.members) this.#set(family, position, { members });
     };
     if (event.type === 'state') note(event);
+    if (event.type === 'timerFired' && event.timer === EXPIRY) {
+      // The removal is reported once it is on disk. By then, the key may have a new member.
+      const { value } = this.members.at(member, position, this.stateOf(family, position)) ?? {};
+      if (hasFinished(this.chartOf(family), value)) note(undefined);
+    }
     if (event.type !== 'transition') return;
-    this.moves.noteStep(family, position, { ...(step ? actorMove(event, step) : event), member });
+    this.#noteMove(event, position, { ...(step ? actorMove(event, step) : event), member });
     if (step) note(step.after as MemberState);
+  }
+
+  #noteMove(event: Transition, position: number, move: Move): void {
+    const actor = this.describer.actorOf(event.actor);
+    const isReported = this.reportsTransitions && !this.#isBuiltIn(actor);
+    const isIgnored = isReported && move.taken === undefined && isSameValue(move.from, move.to);
+    if (isIgnored) this.ignored.add(event);
+    this.moves.noteStep(actor, position, isIgnored ? { ...move, isIgnored } : move);
+    if (isReported && this.#sim !== undefined) {
+      const clock = this.#sim.actor(actor).clock.now();
+      this.timers.noteStep(event.actor, position, this.#step as Observation, clock);
+    }
+  }
+
+  /** "time out" moves the clock of a user's actor or family, even if no step of its own follows. */
+  #noteClock({ actor, at }: TraceEvent, position: number): void {
+    if (this.#sim === undefined || this.#isBuiltIn(actor) || !this.#tracks.has(actor)) return;
+    this.#set(actor, position, { clockAheadMicros: this.#sim.actor(actor).clock.now() - at });
   }
 
   /** `conclave run` reports a crash a second time, with its file and line. That report stays. */
@@ -488,7 +521,7 @@ export class Recording implements Recorder {
     const clock = sim.actor(actor).clock.now();
     this.ownSteps.recorded(event);
     const step = this.#step as Observation;
-    this.moves.noteStep(actor, position, actorMove(event, step));
+    this.#noteMove(event, position, actorMove(event, step));
     if (this.#isJobCoordinator(actor)) {
       for (const [task, move] of taskMoves(step)) this.moves.noteStep(task, position, move);
     }
@@ -524,7 +557,7 @@ export class Recording implements Recorder {
     const state = this.#tracks.get(actor)?.last;
     // Ignore a late event from an incarnation that has already exited.
     if (state !== undefined && state.status === 'down' && from !== null) return;
-    this.moves.noteStep(actor, position, event);
+    this.#noteMove(event, position, event);
     // A built-in actor's role must agree with its context, so both change with the next sample.
     const change = this.#isBuiltIn(actor) ? {} : { value: to };
     const isNew = from === null || state === undefined;
@@ -627,12 +660,4 @@ export class Recording implements Recorder {
 
 function isFamily(snapshot: unknown): boolean {
   return (snapshot as Partial<AnyMachineSnapshot>).tags?.has?.(FAMILY_TAG) === true;
-}
-
-/** Identifies a chart. Two sources of the same chart are the same object. */
-export interface ChartSource {
-  /** The id of the machine. */
-  readonly id: string;
-  /** The `ChartModel` as JSON text. Undefined for the built-in chart with this id. */
-  readonly text: string | undefined;
 }

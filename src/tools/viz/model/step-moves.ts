@@ -26,6 +26,8 @@ export interface Move {
   readonly reason?: string;
   /** The exact transitions. Without them, the chart infers the arrows from the states. */
   readonly taken?: readonly TakenTransitions[];
+  /** True if the event of a user's actor took no transition. */
+  readonly isIgnored?: boolean;
   /** In the history of a family, the address of the member that has moved. */
   readonly member?: string;
 }

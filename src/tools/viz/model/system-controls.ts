@@ -1,9 +1,11 @@
 /** Lets the playground act on a simulated system, and read the state of its checks. */
+import type { AnyEventObject } from 'xstate';
 import type { Envelope } from '../../../../actors/ports.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { APPLICATION, memberAddress, outgoing } from '../../../services/system/addresses.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
 import { encodeMessage } from '../../../services/system/messages.js';
+import { requestsOf } from '../../../services/system/requests.js';
 import type { Scenario, ScenarioRequest, ScenarioRun } from '../../sim/scenario.js';
 import type { Endpoint, Simulation } from '../../sim/simulation.js';
 import { simulatedNames } from '../../system-sim/families.js';
@@ -82,7 +84,7 @@ class SimulatedRequests {
   }
 
   perform(request: ScenarioRequest): void {
-    if (request.type === 'send') this.#send(request);
+    if (request.type === 'send' || request.type === 'request') this.#send(request);
     else if (request.type === 'timeout') this.#fireTimer(String(request['actor']));
     else if (request.type === 'duplicate') this.#duplicate(Number(request['message']));
     else throw new RangeError(`a simulated system does not support '${request.type}'`);
@@ -97,7 +99,7 @@ class SimulatedRequests {
       message = outgoing(
         names,
         { from: APPLICATION, to },
-        encodeMessage('event', eventOf(request)),
+        encodeMessage('event', request.type === 'send' ? eventOf(request) : this.#listed(request)),
       );
     } catch (cause) {
       throw new RangeError(messageOf(cause), { cause });
@@ -106,12 +108,22 @@ class SimulatedRequests {
     this.#application.send(message);
   }
 
+  /** The event itself is not in the request, because JSON may not be able to hold its fields. */
+  #listed({ actor, event: type }: ScenarioRequest): AnyEventObject {
+    const found = requestsOf(this.#system).find(
+      (it) => it.name === actor && it.event.type === type,
+    );
+    if (found === undefined) throw new RangeError(`'requests' has no '${type}' for ${actor}`);
+    return found.event;
+  }
+
   #fireTimer(name: string): void {
     const actor = this.#sim.actor(name);
     const micros = actor.nextTimerMicros;
     if (micros === undefined) throw new RangeError(`${name} has no pending timer.`);
-    this.#sim.kernel.record(name, { type: 'fault', fault: 'skips to its next timer' });
     actor.jumpClock(micros);
+    // The recording reads the actor's clock at this event.
+    this.#sim.kernel.record(name, { type: 'fault', fault: 'skips to its next timer' });
   }
 
   #duplicate(message: number): void {

@@ -5,11 +5,13 @@ import type { Address } from '../../../../actors/ports.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
+import { leavesOf } from '../../../runtime/xstate/snapshots.js';
 import { decodeMessage, labelOf } from '../../../services/system/messages.js';
 import { eventName, eventText, stateText, valueText } from '../../system-sim/words.js';
 import type { ActorState } from './actor-state.js';
 import type { Flight } from './flights.js';
 
+type Transition = Extract<TraceEvent, { type: 'transition' }>;
 type Field = readonly [name: string, value: string];
 
 export function statesText(value: StateValue): string {
@@ -26,7 +28,11 @@ export function statusText({
   if (status === 'down' && incarnation > 0) return hasStopped ? 'stopped' : 'down';
   if (value === null) return 'starting';
   if (members === undefined) return (status === 'paused' ? 'paused in ' : '') + statesText(value);
-  const count = `${numberText(members.total)} ${members.total === 1 ? 'member' : 'members'}`;
+  const total = `${numberText(members.total)} ${members.total === 1 ? 'member' : 'members'}`;
+  const count =
+    members.failed === 0
+      ? total
+      : `${numberText(members.failed)} of ${numberText(members.total)} failed`;
   return status === 'paused' ? `paused with ${count}` : count;
 }
 
@@ -42,11 +48,22 @@ export function memberFieldsOf({ states, failed }: MemberCounts): Field[] {
     .map(([path, it]) => [path, numberText(it)]);
 }
 
-export function transitionText(step: Extract<TraceEvent, { type: 'transition' }>): string {
-  const to = statesText(step.to);
-  if (step.from === null) return `starts in ${to}`;
-  const from = statesText(step.from);
-  return `${eventName(step.event)}: ${from === to ? `stays in ${to}` : `${from} → ${to}`}`;
+/** Names only the parallel regions that have changed. Empty if the states are the same. */
+export function changeText(from: StateValue, to: StateValue): string {
+  const [left, entered] = [changedLeaves(to, from), changedLeaves(from, to)];
+  return entered.length === 0 ? '' : `${left.join(' + ')} → ${entered.join(' + ')}`;
+}
+
+/** The active leaf states of `to` that `from` does not have. */
+export function changedLeaves(from: StateValue, to: StateValue): string[] {
+  const before = leavesOf(from);
+  return leavesOf(to).filter((it) => !before.includes(it));
+}
+
+export function transitionText({ event, from, to }: Transition): string {
+  if (from === null) return `starts in ${statesText(to)}`;
+  const same = leavesOf(to).length > 1 ? 'stays in its states' : `stays in ${statesText(to)}`;
+  return `${eventName(event)}: ${changeText(from, to) || same}`;
 }
 
 /** Lists the fields of a context or an event, from the result of `readableCopy`. */
@@ -58,6 +75,11 @@ export function fieldsOf(copy: unknown): Field[] {
 /** A busy system records some messages without their payload, and a large one only in part. */
 export function eventTypeOf({ payload }: Flight): string {
   return (payload && labelOf(payload)) ?? 'message';
+}
+
+/** True for the reply with which an actor acknowledges a `send`. No machine sends or gets it. */
+export function isAcknowledgement({ payload, rpc }: Flight): boolean {
+  return rpc === 'reply' && payload !== undefined && decodeMessage(payload)?.kind === 'handled';
 }
 
 export function eventFieldsOf({ payload }: Flight): Field[] {

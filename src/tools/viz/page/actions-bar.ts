@@ -405,4 +405,5 @@ export function timeOut(app: App, actor: string): void {
   else app.act(presentationOf(app).timeoutOf(actor));
   // A paced run shows the timer's step at once, even during a pause.
   if (app.simulated?.isPaced) app.simulated.advance(0);
+  if (app.stopsAtWaits) app.playUntilWait();
 }

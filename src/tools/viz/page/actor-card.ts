@@ -1,53 +1,46 @@
 /** Draws an actor or a family of a user's system as a card with its name and its state. */
 
-import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
-import type { StateValue } from '../../../runtime/trace/record.js';
 import type { Size } from '../../charts/geometry.js';
 import type { ActorState } from '../model/actor-state.js';
 import { chartColourOf } from '../model/chart-source.js';
+import { LeafNames } from '../model/leaf-names.js';
 import type { Recording } from '../model/recording.js';
 import { abbreviateAmong, statusText } from '../model/system-text.js';
 import type { App } from './app.js';
+import { cardWidthMax } from './card-layout.js';
 import type { Place } from './cluster-layout.js';
 import { termColour } from './colours.js';
 import { asButton, s, set, setText } from './dom.js';
 import { textWidth } from './text-width.js';
 
-const HEIGHT = 36;
+/** A card is taller by `line` if its longest state needs a second line. */
+const HEIGHT = { min: 36, line: 12 };
 /** A longer name or state is cut. */
 const WIDTH = { min: 72, max: 200, padding: 14 };
 const STATE_PIXELS = 11;
+const LEAF_CHARS_MIN = 4;
 
 /** Returns the size at which a card holds any name and any state, so that it never changes. */
-export function cardSizeOf(recording: Recording): Size {
+export function cardSizeOf(recording: Recording, pane: Size): Size {
   const { actors, endpoints, length } = recording;
-  const charts = new Set(actors.flatMap((it) => recording.chartOf(it)?.text ?? []));
-  const states = [...charts].flatMap(stateKeysOf);
+  const charts = new Set(actors.map((it) => recording.chartOf(it)));
+  const states = [...charts].map((it) => new LeafNames(it).longest.join(' + '));
   if (actors.some((it) => recording.stateOf(it, length).members)) states.push('10,000 members');
-  const widths = [
-    ...[...actors, ...endpoints].map((it) => textWidth(it)),
-    ...states.map((it) => textWidth(it, STATE_PIXELS)),
-  ];
-  const width = Math.ceil(Math.max(...widths) + WIDTH.padding);
-  return { width: Math.min(WIDTH.max, Math.max(WIDTH.min, width)), height: HEIGHT };
-}
-
-function stateKeysOf(chart: string): string[] {
-  try {
-    return statesOf((JSON.parse(chart) as ChartModel).root)
-      .slice(1)
-      .map(({ key }) => key);
-  } catch {
-    // A trace file may have a malformed chart, which the chart pane reports.
-    return [];
-  }
+  const stateWidth = Math.max(0, ...states.map((it) => textWidth(it, STATE_PIXELS)));
+  const nameWidths = [...actors, ...endpoints].map((it) => textWidth(it));
+  const wanted = Math.ceil(Math.max(stateWidth, ...nameWidths) + WIDTH.padding);
+  const width = Math.min(WIDTH.max, cardWidthMax(pane), Math.max(WIDTH.min, wanted));
+  const isWrapped = stateWidth > width - WIDTH.padding / 2;
+  return { width, height: HEIGHT.min + (isWrapped ? HEIGHT.line : 0) };
 }
 
 export class ActorCard {
   readonly element: SVGGElement;
   readonly #actor: string;
   readonly #textWidth: number;
-  readonly #state = s('text', { y: 12, class: 'term' });
+  readonly #names: LeafNames;
+  /** One or two lines for the state. */
+  readonly #lines: readonly SVGElement[];
   readonly #title = s('title');
   #status = '';
 
@@ -55,6 +48,10 @@ export class ActorCard {
     const size = card as Size;
     this.#actor = actor;
     this.#textWidth = size.width - WIDTH.padding / 2;
+    this.#names = new LeafNames(app.player.recording.chartOf(actor));
+    const top = (HEIGHT.min - size.height) / 2;
+    const lines = size.height > HEIGHT.min ? [12, 12 + HEIGHT.line] : [12];
+    this.#lines = lines.map((y) => s('text', { y: top + y, class: 'term' }));
     const frame = (name: string, margin: number): SVGElement => {
       const [width, height] = [size.width + 2 * margin, size.height + 2 * margin];
       const corner = { x: -width / 2, y: -height / 2, rx: 9 + margin };
@@ -72,8 +69,8 @@ export class ActorCard {
       this.#title,
       frame('halo', 3),
       frame('disk', 0),
-      s('text', { y: -3, class: 'name' }, this.#fit(actor, 12, app.player.recording.actors)),
-      this.#state,
+      s('text', { y: top - 3, class: 'name' }, this.#fit(actor, 12, app.player.recording.actors)),
+      ...this.#lines,
       s(
         'g',
         { class: 'alarm', transform: corner },
@@ -89,7 +86,7 @@ export class ActorCard {
     const marks = [
       isSelected && 'selected',
       broken?.nodes.includes(actor) && 'broken',
-      state.exception && 'threw',
+      (state.exception || state.members?.failed) && 'threw',
     ];
     set(this.element, 'class', ['node card', state.status, ...marks.filter(Boolean)].join(' '));
     set(this.element, 'aria-pressed', String(isSelected));
@@ -103,11 +100,30 @@ export class ActorCard {
     const status = state.status === 'paused' ? 'paused' : statusText(state);
     if (status === this.#status) return;
     this.#status = status;
-    // Without space for the paths of the active states, their own keys say most.
-    const fits = textWidth(status, STATE_PIXELS) <= this.#textWidth;
-    const text =
-      fits || state.members || !state.value ? status : leafKeysOf(state.value).join(' + ');
-    setText(this.#state, this.#fit(text, STATE_PIXELS));
+    const hasLeaves = state.value !== null && !state.members && state.status !== 'paused';
+    const leaves = hasLeaves && !this.#fits(status) ? this.#names.of(state.value) : [];
+    const lines = leaves.length > 0 ? this.#linesOf(leaves) : [this.#fit(status, STATE_PIXELS)];
+    for (const [at, line] of this.#lines.entries()) setText(line, lines[at] ?? '');
+  }
+
+  /** Cuts each name by itself, so that every parallel region stays visible. */
+  #linesOf(leaves: readonly string[]): string[] {
+    const isOneLine = this.#lines.length === 1 || this.#fits(leaves.join(' + '));
+    const half = Math.ceil(leaves.length / 2);
+    const rows = isOneLine ? [leaves] : [leaves.slice(0, half), leaves.slice(half)];
+    const { all } = this.#names;
+    return rows.map((row, at) => {
+      const start = at > 0 && row.length > 0 ? '+ ' : '';
+      const cut = (length: number) =>
+        start + row.map((it) => abbreviateAmong(it, length, all)).join(' + ');
+      let length = Math.max(0, ...row.map((it) => it.length));
+      while (length > LEAF_CHARS_MIN && !this.#fits(cut(length))) length--;
+      return this.#fit(cut(length), STATE_PIXELS);
+    });
+  }
+
+  #fits(state: string): boolean {
+    return textWidth(state, STATE_PIXELS) <= this.#textWidth;
   }
 
   #fit(text: string, pixels: number, others: readonly string[] = []): string {
@@ -116,12 +132,4 @@ export class ActorCard {
     while (length > 2 && textWidth(cut(length), pixels) > this.#textWidth) length--;
     return cut(length);
   }
-}
-
-function leafKeysOf(value: StateValue): string[] {
-  if (typeof value === 'string') return [value];
-  return Object.entries(value).flatMap(([key, child]) => {
-    const keys = leafKeysOf(child);
-    return keys.length > 0 ? keys : [key];
-  });
 }

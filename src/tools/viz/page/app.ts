@@ -6,6 +6,7 @@
 import { messageOf } from '../../../runtime/support/errors.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Picture } from '../../sim/pictures.js';
+import type { MemberQuery } from '../live/system-requests.js';
 import type { Flight } from '../model/flights.js';
 import { groupPrefix, isJobActor } from '../model/groups.js';
 import type { MarkKind } from '../model/marks.js';
@@ -13,6 +14,7 @@ import { Pacing, stepVisibly } from '../model/pacing.js';
 import type { Playback } from '../model/playback.js';
 import { Player, type Setup } from '../model/player.js';
 import type { Chosen } from '../model/shared-moment.js';
+import { readerOf, type SystemReader } from '../model/system-reader.js';
 import { checkHistories, type Verdict } from '../model/verdict.js';
 import { type Broken, brokenAt } from '../model/violation.js';
 import { type Level, LevelPlayer } from '../stories/level.js';
@@ -69,6 +71,14 @@ export class App {
   liveChoice: { readonly tab: LiveTab; readonly group: string } = FIRST_CHOICE;
   /** The result of the linearizability check, once the user has requested one. */
   verdict: Verdict | undefined;
+  /** The states of a user's machines that the playground's search has never reached. */
+  unreached: readonly { readonly path: string; readonly actors: readonly string[] }[] = [];
+  /** The key of each family's selected member. It outlasts the selection of the family. */
+  readonly memberKeys = new Map<string, string>();
+  /** The members that a family's chart lists. */
+  memberQuery: MemberQuery | undefined;
+  /** Undefined unless the run has the states of single members. */
+  reader: SystemReader | undefined;
   isPlaying = false;
   speed = SPEEDS.usual;
   readonly #views: View[] = [];
@@ -90,6 +100,7 @@ export class App {
 
   constructor(player: Playback, status: HTMLElement) {
     this.player = player;
+    this.reader = readerOf(player, () => this.changed());
     this.#status = status;
     // Messages go above the playback controls, whose height depends on the window's width.
     const transport = byId('transport');
@@ -139,12 +150,16 @@ export class App {
     // A notice is about the previous run.
     this.#status.classList.remove('shown');
     this.player = player;
+    this.reader = readerOf(player, () => this.changed());
+    this.memberKeys.clear();
+    this.memberQuery = undefined;
     this.story = story;
     this.#before = undefined;
     this.selection = { type: 'none' };
     this.liveChoice = FIRST_CHOICE;
     this.verdict = undefined;
     this.isPlaying = false;
+    this.#pacing.stopsAtWaits = false;
     for (const view of this.#views) view.reset?.(this);
     this.changed();
   }
@@ -181,6 +196,13 @@ export class App {
     this.changed();
   }
 
+  /** Selects the family, and its member with this key or none. */
+  selectMember(family: string, key: string | undefined): void {
+    if (key === undefined) this.memberKeys.delete(family);
+    else this.memberKeys.set(family, key);
+    this.select({ type: 'actor', actor: family });
+  }
+
   showLive(tab: LiveTab, group = this.liveChoice.group): void {
     this.liveChoice = { tab, group };
     this.select({ type: 'none' });
@@ -192,8 +214,20 @@ export class App {
     if (isPlaying) this.attempt(() => story?.play());
     if (story !== undefined && story.at !== part) this.setSpeed(story.speed);
     this.isPlaying = isPlaying;
+    this.#pacing.stopsAtWaits = false;
     this.#lastFrameMs = 0;
     this.changed();
+  }
+
+  /** Plays the messages that follow an event by hand, and pauses before the first long wait. */
+  playUntilWait(): void {
+    this.play(true);
+    this.#pacing.stopsAtWaits = true;
+  }
+
+  /** True from an event by hand until the user plays, pauses or seeks. */
+  get stopsAtWaits(): boolean {
+    return this.#pacing.stopsAtWaits;
   }
 
   /** Pauses playback at the given time. */
@@ -358,7 +392,8 @@ export class App {
     player.speed = this.speed;
     this.attempt(() => {
       if (this.story?.isScripted) this.onStoryProgress(this.story.advance(micros, isLate));
-      else if (player.isPaced) this.#pacing.advance(player, passedMs * this.speed, isLate);
+      else if (player.isPaced)
+        this.isPlaying = this.#pacing.advance(player, passedMs * this.speed, isLate);
       else player.advance(micros, isLate);
     });
     this.#isDirty = true;

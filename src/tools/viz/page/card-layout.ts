@@ -13,7 +13,7 @@ const MIDDLE = 56;
 
 /** `wanted` is the size that shows every name and state in full. */
 export function layoutCards(names: readonly string[], wanted: Size, pane: Size): ClusterLayout {
-  const card = { ...wanted, width: Math.min(wanted.width, (pane.width - MIDDLE) / 2 - MARGIN) };
+  const card = { ...wanted, width: Math.min(wanted.width, cardWidthMax(pane)) };
   const span = {
     width: pane.width - card.width - 2 * MARGIN,
     height: pane.height - card.height - 2 * MARGIN,
@@ -44,6 +44,10 @@ export function layoutCards(names: readonly string[], wanted: Size, pane: Size):
     return [names[at] as string, place];
   });
   return { width: pane.width, height, places: new Map(places), islands: [] };
+}
+
+export function cardWidthMax(pane: Size): number {
+  return (pane.width - MIDDLE) / 2 - MARGIN;
 }
 
 export function rectAround({ x, y }: Point, { width, height }: Size): Rect {

@@ -22,9 +22,14 @@ export interface Details {
 export function detailsOfState({ overview, code }: Drawing, path: string): Details {
   const root = { ...overview, key: overview.name };
   const state = overview.states.find((it) => it.path === path) ?? root;
+  // A click on an arrow may send its event, so the state has the arrow's description too.
+  const own = overview.arrows.flatMap((it) => (it.from === path ? it.transitions : []));
+  const described = [...own, ...(state.events ?? [])].filter(
+    (it) => !it.line.startsWith(it.phrase),
+  );
   const lines = state.details.map((text) => ({
     text,
-    note: '',
+    note: described.find(({ line }) => line === text)?.phrase ?? '',
     source: code.ofDetail(path, text),
   }));
   return { title: state.key, description: state.description, lines, source: code.ofState(path) };

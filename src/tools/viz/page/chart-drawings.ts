@@ -34,6 +34,8 @@ export interface Chart {
   /** The wide and the narrow default overview, if the build has drawn them. */
   readonly prebuilt?: HTMLCollection | undefined;
   readonly layoutOptions?: (isNarrow: boolean) => OverviewLayoutOptions;
+  /** In a wide pane, tries several shapes to find the one that fills the `size` of the options. */
+  readonly isLarge?: boolean;
   /** If present, the overview is laid out to fill this size. */
   readonly pane?: Size | undefined;
 }
@@ -92,7 +94,9 @@ export async function drawingOf(chart: Chart, detail: Detail, isNarrow: boolean)
     // A layout blocks the thread, so let the browser paint first.
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
     const options = { size: isNarrow ? NARROW : WIDE, ...layoutOptions?.(isNarrow) };
-    const layout = () => (pane ? layoutForWindow(overview, pane) : layoutToFit(overview, options));
+    const window = pane ?? (chart.isLarge && !isNarrow ? options.size : undefined);
+    const layout = () =>
+      window ? layoutForWindow(overview, window, options) : layoutToFit(overview, options);
     text = detail.isFull
       ? drawFullView(await layoutChart(model), true)
       : overviewSvg(await layout(), { embedded: true });

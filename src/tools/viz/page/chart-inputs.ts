@@ -1,8 +1,10 @@
 /** Prepares the chart of a run for drawing: its model, and the space that its badges need. */
 
 import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
+import type { ChartSource } from '../model/chart-events.js';
+import { statesOfChart } from '../model/chart-events.js';
 import { countLabel } from '../model/chart-scene.js';
-import type { ChartSource, Recording } from '../model/recording.js';
+import type { Recording } from '../model/recording.js';
 import { badgeAreaFor, layoutOptionsOf } from './badge-layout.js';
 import type { Chart } from './chart-drawings.js';
 
@@ -11,8 +13,17 @@ const UNFOLDED_STATES_MAX = 4;
 
 const WIDEST_COUNT = 100_000;
 
+/** The count includes the root. */
+const SMALL_CHART_STATES_MAX = 8;
+
+/** Whether the chart of a user's machine needs more space than the usual pane has. */
+export function isLargeChart(source: ChartSource | undefined): boolean {
+  return statesOfChart(source).length > SMALL_CHART_STATES_MAX;
+}
+
 /** Reserves space for as many badges as the machine has actors, and aims at the frame's size. */
-export function machineChartOf({ text }: ChartSource, recording: Recording, frame: Element): Chart {
+export function machineChartOf(source: ChartSource, recording: Recording, frame: Element): Chart {
+  const { text } = source;
   const names = recording.actors.filter((name) => recording.chartOf(name)?.text === text);
   const labels = names.map((name) => {
     const isFamily = recording.stateOf(name, recording.length).members !== undefined;
@@ -29,7 +40,7 @@ export function machineChartOf({ text }: ChartSource, recording: Recording, fram
     badges,
     foldEvents,
   });
-  return { model, layoutOptions };
+  return { model, layoutOptions, isLarge: isLargeChart(source) };
 }
 
 /** Uses the chart's template, if `build/chart-templates.mjs` has made one. */

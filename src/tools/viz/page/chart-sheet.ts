@@ -4,15 +4,23 @@ import { statesOf } from '../../../runtime/chart-model/model.js';
 import { messageOf } from '../../../runtime/support/errors.js';
 import { hasCrashed } from '../model/actor-state.js';
 import { Attempts } from '../model/attempts.js';
-import { pathsOf, type Scene, type Subject } from '../model/chart-scene.js';
+import type { ChartSource } from '../model/chart-events.js';
+import { type Instance, pathsOf, type Scene, type Subject } from '../model/chart-scene.js';
 import { type LastTaken, lastTaken } from '../model/last-taken.js';
-import type { ChartSource } from '../model/recording.js';
 import { isCoordinator } from '../model/tasks.js';
 import type { App } from './app.js';
 import { placeBadges } from './badges.js';
 import type { Label } from './chart-drawings.js';
 import { ChartViewer } from './chart-viewer.js';
 import { button, h, setText } from './dom.js';
+import {
+  changesShown,
+  drawMachineMarks,
+  isOffered,
+  type MachineMarks,
+  machineMarksOf,
+  pressArrow,
+} from './machine-marks.js';
 import { MemberLookup } from './member-lookup.js';
 import { presentationOf } from './presentation.js';
 
@@ -60,7 +68,6 @@ export class ChartSheet {
       viewer.tools,
       viewer.element,
     );
-    viewer.element.addEventListener('click', ({ target }) => this.#selectBadge(target as Element));
   }
 
   get isCropped(): boolean {
@@ -91,7 +98,6 @@ export class ChartSheet {
     const { recording, position } = this.#app.player;
     const families = actors.filter((it) => recording.stateOf(it, position).members);
     this.#lookup.draw(
-      this.#app,
       families.find((it) => 'actor' in subject && it === subject.actor) ?? families[0],
     );
     const badges = actors.length;
@@ -101,11 +107,12 @@ export class ChartSheet {
       .filter(({ name, value }) => value === null && hasCrashed(recording.stateOf(name, position)))
       .map(({ label }) => label);
     setText(this.#down, down.length === 0 ? '' : `down: ${down.join(', ')}`);
-    const key = JSON.stringify([title, instances, changes[0]]);
+    const marks = machineMarksOf(this.#app, scene);
+    const key = JSON.stringify([title, instances, changes[0], marks]);
     if (key === this.#drawn) return;
     this.#drawn = key;
     setText(this.#title, title);
-    this.#mark(scene);
+    this.#mark(scene, marks);
     if (chart === undefined) {
       const isRunning = instances.some(({ value }) => value !== null);
       this.#viewer.showMessage(isRunning ? NO_CHART : '');
@@ -152,25 +159,28 @@ export class ChartSheet {
     }
   }
 
-  #mark({ instances, changes }: Scene): void {
+  #mark({ instances, changes, actors }: Scene, marks: MachineMarks): void {
     const selected = instances.filter(({ isSelected }) => isSelected);
     const shown = selected.length > 0 ? selected : instances;
     let taken: LastTaken | undefined;
     this.#viewer.mark({
-      active: [...new Set(shown.flatMap(pathsOf))].filter(Boolean),
-      decorate: ({ svg, overview }) => {
-        placeBadges(svg, instances);
-        taken = lastTaken(overview, changes);
+      active: marks.member?.active ?? [...new Set(shown.flatMap(pathsOf))].filter(Boolean),
+      showsAllActive: actors !== undefined,
+      decorate: (drawing) => {
+        placeBadges(drawing.svg, instances, (badge) => this.#selectBadge(badge));
+        drawMachineMarks(drawing, marks);
+        taken = lastTaken(drawing.overview, changesShown(marks, changes));
         setText(this.#last, taken.text);
         this.#last.title = taken.text;
       },
       isTaken: (label) => taken !== undefined && isTaken(label, taken),
+      statusOf: (label) => (isOffered(marks, label) ? 'enabled' : undefined),
+      press: (label) => pressArrow(this.#app, marks, label),
     });
   }
 
-  #selectBadge(target: Element): void {
-    const name = target.closest<SVGElement>('.badge')?.dataset['name'];
-    if (name === undefined) return;
+  #selectBadge({ name, path }: Instance): void {
+    if (path !== undefined) this.#lookup.list(name, path);
     if (this.#subject?.type === 'task') this.#app.select({ type: 'task', task: name });
     if (this.#subject?.type === 'actor') this.#app.select({ type: 'actor', actor: name });
   }

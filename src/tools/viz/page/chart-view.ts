@@ -94,9 +94,12 @@ export class ChartView implements View {
     const groups = actorsByChart(recording);
     if (this.#choices.dataset['groups'] !== groups.join('|')) {
       this.#choices.dataset['groups'] = groups.join('|');
-      const choices = groups.map((actors) => {
+      const titles = groups.map((actors) => machineTitle(recording, actors));
+      const choices = groups.map((actors, at) => {
+        const title = titles[at] as string;
+        const isShared = titles.indexOf(title) !== titles.lastIndexOf(title);
         const choose = () => app.select({ type: 'actor', actor: actors[0] as string });
-        return button(machineTitle(recording, actors), choose);
+        return button(isShared ? `${title} (${actors[0]})` : title, choose);
       });
       this.#choices.replaceChildren(...choices);
     }

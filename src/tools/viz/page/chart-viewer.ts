@@ -27,10 +27,12 @@ const NARROW = { width: 570, ratio: 1.5 } as const;
 export interface Marks {
   /** The paths of the active states and their ancestors. */
   readonly active: readonly string[];
+  /** Zooms out if that is necessary to keep all active states in view. */
+  readonly showsAllActive?: boolean;
   /** Adds the caller's own elements to the drawing. Runs before the other callbacks. */
   readonly decorate?: (drawing: Drawing) => void;
   readonly isTaken?: (label: Label) => boolean;
-  /** Activating a label that has a status calls `press`, instead of showing its details. */
+  /** Activating a label that has a status calls `press`. With Shift, it shows its details. */
   readonly statusOf?: (label: Label) => 'enabled' | 'blocked' | undefined;
   readonly press?: (label: Label) => void;
   readonly selectState?: (path: string) => void;
@@ -108,7 +110,7 @@ export class ChartViewer {
   constructor({ fillsWindow = false } = {}) {
     this.#fillsWindow = fillsWindow;
     const sheet = this.#viewport.element;
-    sheet.addEventListener('click', ({ target }) => this.#activate(target as Element));
+    sheet.addEventListener('click', (event) => this.#activate(event));
     sheet.addEventListener('keydown', (event) => this.#handleKey(event));
     this.element.addEventListener('keydown', ({ key }) => {
       if (key === 'Escape') this.#card.hide();
@@ -119,6 +121,8 @@ export class ChartViewer {
     });
     new ResizeObserver(() => {
       if (this.#measureNarrow() !== this.#isNarrow && !this.#detail.isFull) void this.#change({});
+      else if (this.#marks.showsAllActive && this.#isFollowing)
+        this.#revealInnermost(this.#marks.active);
     }).observe(this.element);
   }
 
@@ -249,7 +253,15 @@ export class ChartViewer {
   #revealInnermost(paths: readonly string[]): void {
     const drawn = paths.filter((it) => this.#drawing?.states.has(it));
     const path = drawn.find((outer) => !drawn.some((it) => isInside(it, outer)));
-    if (path !== undefined) this.#viewport.reveal(this.#drawing?.states.get(path));
+    if (path === undefined) return;
+    if (this.#marks.showsAllActive) this.#viewport.revealAll(this.#activeLeaves());
+    this.#viewport.reveal(this.#drawing?.states.get(path));
+  }
+
+  #activeLeaves(): SVGElement[] {
+    const drawn = this.#marks.active.filter((it) => this.#drawing?.states.has(it));
+    const leaves = drawn.filter((outer) => !drawn.some((it) => isInside(it, outer)));
+    return leaves.flatMap((it) => this.#drawing?.states.get(it) ?? []);
   }
 
   /** Shows a match with its details, and opens the states that hide it. */
@@ -276,13 +288,15 @@ export class ChartViewer {
     if (isPress || action !== undefined) event.preventDefault();
     action?.();
     if (!isPress) return;
-    this.#activate(target);
+    this.#activate(event);
     this.#card.focus();
   }
 
-  #activate(target: Element): void {
+  #activate({ target, shiftKey }: MouseEvent | KeyboardEvent): void {
     this.#card.hide();
-    const part = target.closest<SVGElement>('[data-from], .event, [data-fold], [data-state]');
+    const part = (target as Element).closest<SVGElement>(
+      '[data-from], .event, [data-fold], [data-state]',
+    );
     if (part === null) return;
     const { fold, state } = part.dataset;
     const label = this.#labelOf(part);
@@ -290,7 +304,7 @@ export class ChartViewer {
       const others = this.#detail.unfold.filter((it) => it !== fold);
       const unfold = this.#detail.unfold.includes(fold) ? others : [...others, fold];
       void this.#changeAt(fold, { unfold });
-    } else if (label && this.#marks.statusOf?.(label)) this.#marks.press?.(label);
+    } else if (label && !shiftKey && this.#marks.statusOf?.(label)) this.#marks.press?.(label);
     else this.#inspect(part);
     if (state !== undefined) this.#marks.selectState?.(state);
   }

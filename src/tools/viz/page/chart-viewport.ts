@@ -2,7 +2,7 @@
  * Pans and zooms a drawing. Panning is native scrolling, so the wheel, one finger and the arrow
  * keys need no code, and a swipe over a chart that fits still scrolls the page.
  */
-import type { Point } from '../../charts/geometry.js';
+import { boundsOf, type Point, type Rect } from '../../charts/geometry.js';
 import { h } from './dom.js';
 
 export const ZOOM_STEP = 1.3;
@@ -34,6 +34,8 @@ export class ChartViewport {
   fits = true;
   #zoom: Camera['zoom'] = 'auto';
   #scale = 1;
+  /** The largest scale at which the parts of the last `revealAll` fit together. */
+  #autoScaleMax = Infinity;
 
   constructor() {
     this.#listenToMouse();
@@ -61,7 +63,8 @@ export class ChartViewport {
     // The parent includes the details card. Opening the card must not enlarge the drawing.
     const frameHeight = (this.element.parentElement as HTMLElement).clientHeight;
     this.fits = Math.min(pane.width / width, frameHeight / height) >= AUTO_SCALE.min;
-    const auto = this.fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
+    const readable = this.fits ? Math.max(whole, AUTO_SCALE.min) : AUTO_SCALE.overflowing;
+    const auto = Math.min(readable, Math.max(whole, this.#autoScaleMax));
     const window =
       exact >= WINDOW_SCALE.min ? Math.min(exact, WINDOW_SCALE.max) : AUTO_SCALE.overflowing;
     this.#scale =
@@ -86,9 +89,28 @@ export class ChartViewport {
 
   /** Pans to a part that is not wholly visible. Unlike `scrollIntoView`, never moves the page. */
   reveal(part: Element | undefined): void {
-    if (part === undefined) return;
+    if (part !== undefined) this.#panTo(part.getBoundingClientRect());
+  }
+
+  /** Like `reveal`. Unless the user has zoomed, this zooms out until the parts fit together. */
+  revealAll(parts: readonly Element[]): void {
+    const bounds = (): Rect => boundsOf(parts.map((it) => it.getBoundingClientRect()));
+    if (parts.length === 0 || this.element.clientWidth === 0) return;
+    this.#autoScaleMax = Infinity;
+    this.rescale();
+    const { width, height } = bounds();
+    const { clientWidth, clientHeight } = this.element;
+    const factor = Math.min(
+      (clientWidth - 2 * MARGIN) / width,
+      (clientHeight - 2 * MARGIN) / height,
+    );
+    if (factor < 1 && this.#zoom === 'auto') this.#autoScaleMax = this.#scale * factor;
+    this.rescale();
+    this.#panTo(bounds());
+  }
+
+  #panTo({ x, y, width, height }: Rect): void {
     const pane = this.element.getBoundingClientRect();
-    const { x, y, width, height } = part.getBoundingClientRect();
     this.element.scrollBy(
       distanceToReveal(x - pane.x, width, this.element.clientWidth),
       distanceToReveal(y - pane.y, height, this.element.clientHeight),

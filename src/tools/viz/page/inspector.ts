@@ -1,15 +1,20 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
 
+import { memberAddress } from '../../../services/system/addresses.js';
 import type { OwnState } from '../../labs/own/own-state.js';
 import { brief } from '../../labs/own/plain-data.js';
+import { eventName } from '../../system-sim/words.js';
+import type { InstanceState } from '../live/system-requests.js';
 import type { Flight } from '../model/flights.js';
 import { textOf } from '../model/message-text.js';
 import { type RaftNode, raftNodeOf } from '../model/raft-node.js';
-import { memberFieldsOf } from '../model/system-text.js';
+import { memberFieldsOf, statesText } from '../model/system-text.js';
+import { remainingText } from '../model/timers.js';
 import { countText, timeText } from '../model/words.js';
 import type { App, View } from './app.js';
 import { chosenActor } from './chart-subject.js';
-import { button, factRow, h } from './dom.js';
+import { button, factRow, h, setText } from './dom.js';
+import { instanceOf } from './machine-marks.js';
 import { presentationOf } from './presentation.js';
 
 /** The label for each replication mode of a follower. The normal mode has none. */
@@ -23,6 +28,9 @@ type Fact = readonly [string, string];
 
 export class Inspector implements View {
   readonly #element = h('div', { class: 'inspector' });
+  readonly #facts = h('div');
+  readonly #context = h('pre', { tabindex: 0 });
+  readonly #details = h('details', {}, h('summary', {}, 'full machine context'), this.#context);
   #drawn = '';
 
   constructor(parent: HTMLElement) {
@@ -77,6 +85,12 @@ export class Inspector implements View {
     const { recording, position } = app.player;
     const state = recording.stateOf(actor, position);
     const node = raftNodeOf(state.snapshot);
+    const instance = instanceOf(app, actor);
+    const key = instance && state.members && app.memberKeys.get(actor);
+    if (instance !== undefined && key !== undefined) {
+      this.#drawFacts(memberAddress(actor, key), memberFacts(instance), instance.context, true);
+      return;
+    }
     const context = (state.snapshot as { context?: unknown } | undefined)?.context;
     const { contextData, opensContext } = presentationOf(app);
     const states = state.value === null ? '' : recording.describer.stateText(state.value);
@@ -84,26 +98,43 @@ export class Inspector implements View {
       ['status', state.status],
       ['started', countText(state.incarnation, 'time')],
       ...(state.members ? memberFieldsOf(state.members) : [['state', states] as const]),
+      ...timerFacts(instance),
       ...(state.exception ? [['last exception', state.exception] as const] : []),
       ...(node === undefined ? [] : node.own ? ownFacts(node.own, context) : raftFacts(node)),
     ] as const satisfies readonly Fact[];
-    const shown = context && contextData(context, recording);
-    const text = shown === undefined ? '' : JSON.stringify(shown, replacer, 2);
-    const key = `actor ${actor} ${JSON.stringify(facts)} ${text.length} ${text}`;
-    if (key === this.#drawn) return;
-    this.#drawn = key;
-    const isOpen = this.#element.querySelector('details')?.open ?? opensContext;
-    this.#element.replaceChildren(
-      h('h3', {}, actor),
-      table(facts),
-      h(
-        'details',
-        { open: isOpen, hidden: node?.own !== undefined || state.members !== undefined },
-        h('summary', {}, 'full machine context'),
-        h('pre', { tabindex: 0 }, text),
-      ),
-    );
+    const hasContext = node?.own === undefined && state.members === undefined;
+    const shown = hasContext ? context && contextData(context, recording) : undefined;
+    this.#drawFacts(actor, facts, shown, opensContext);
   }
+
+  /** The context keeps its element, so that it stays scrolled while a timer counts down. */
+  #drawFacts(name: string, facts: readonly Fact[], context: unknown, opensContext: boolean): void {
+    const details = this.#details;
+    if (!details.isConnected) {
+      details.open = opensContext;
+      this.#element.replaceChildren(this.#facts, details);
+    }
+    details.hidden = context === undefined;
+    setText(this.#context, JSON.stringify(context, replacer, 2) ?? '');
+    const key = `actor ${name} ${JSON.stringify(facts)}`;
+    if (key !== this.#drawn) this.#facts.replaceChildren(h('h3', {}, name), table(facts));
+    this.#drawn = key;
+  }
+}
+
+function memberFacts(member: InstanceState): Fact[] {
+  const { value, exception } = member;
+  return [
+    ['state', value === undefined ? 'lost' : statesText(value)],
+    ...timerFacts(member),
+    ...(exception === undefined ? [] : [['exception', exception] as const]),
+  ];
+}
+
+function timerFacts(instance: InstanceState | undefined): Fact[] {
+  return (instance?.timers ?? []).map(({ event, remainingMs }) => {
+    return ['timer', `${eventName(event)}: ${remainingText(remainingMs)}`];
+  });
 }
 
 /** A user's Raft shows its own variables, which are already abbreviated as text. */

@@ -4,6 +4,7 @@
  */
 
 import { messageOf } from '../../../runtime/support/errors.js';
+import type { SystemSearch } from '../model/build-status.js';
 import { emptyPlayer } from '../model/live-player.js';
 import { initialSetup, Player } from '../model/player.js';
 import { isOwnScenario } from '../model/scenarios.js';
@@ -45,7 +46,7 @@ import { ShardsView } from './shards-view.js';
 import { SpaceTimeView } from './space-time-view.js';
 import { StatsView } from './stats-view.js';
 import { StoryView } from './story-view.js';
-import { installSystem, systemReport } from './system-page.js';
+import { installSystem, searchListener } from './system-page.js';
 import { SystemView } from './system-view.js';
 import { installTabs } from './tabs.js';
 import { installTheme } from './theme.js';
@@ -188,8 +189,8 @@ async function openPage(): Promise<void> {
   });
   const durableToken = /^#durable=([0-9a-f]{32})$/.exec(location.hash)?.[1];
   const isServer = 'server' in document.body.dataset;
-  let bar: SearchBar | undefined;
-  const own = installOwnCode(({ search }) => search && bar?.draw(systemReport(search)));
+  let onSearch: ((search: SystemSearch) => void) | undefined;
+  const own = installOwnCode(({ search }) => search && onSearch?.(search));
   const problem = own?.system && (await installSystem(own.name, own.system));
   if (durableToken !== undefined) new DurableView(durableToken);
   else if (isServer && !LOADS_EVENTS.test(location.hash)) showPlaceholder(NO_TOKEN);
@@ -199,8 +200,11 @@ async function openPage(): Promise<void> {
     const isWatched = own?.version !== undefined || document.getElementById('reloader') !== null;
     const app = start(isWatched ? savedRun() : undefined);
     // The built-in Raft needs no search until the user edits it.
-    if (isWatched && (own !== undefined || wasEdited())) bar = new SearchBar(app);
+    const bar = isWatched && (own !== undefined || wasEdited()) ? new SearchBar(app) : undefined;
     if (bar !== undefined && own?.system === undefined) searchRaft(bar, own?.code);
+    else if (bar !== undefined) {
+      onSearch = searchListener(app, bar);
+    }
     // Expose the app for the browser console and for tests.
     Object.assign(window, { conclave: app });
   }

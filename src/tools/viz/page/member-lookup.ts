@@ -1,71 +1,146 @@
-/** The field in a family's chart that looks up one member, and shows its state and its context. */
-import { KEY_LENGTH_MAX, memberAddress } from '../../../services/system/addresses.js';
-import { LivePlayer } from '../model/live-player.js';
-import type { MemberState } from '../model/members.js';
-import { contextData, fieldsOf, statesText } from '../model/system-text.js';
+/** The part of a family's chart that selects one member, and lists the members in a state. */
+import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
+import { KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
+import type { InstanceState, MemberQuery } from '../live/system-requests.js';
+import type { SystemReader } from '../model/system-reader.js';
+import { abbreviate, fieldsOf, numberText, statesText } from '../model/system-text.js';
 import type { App } from './app.js';
-import { fieldElement, h, set } from './dom.js';
-import { askSystem } from './system-actions.js';
+import { button, fieldElement, h, set, setText } from './dom.js';
 
-/** A running system is asked again at this interval. */
-const POLL_MS = 1_000;
+const KEY_CHARS_SHOWN = 32;
+const LISTED_KEYS_MAX = 6;
 
 export class MemberLookup {
+  readonly #app: App;
   readonly #input = h('input', {
     type: 'search',
     maxlength: KEY_LENGTH_MAX,
     autocapitalize: 'off',
   });
+  readonly #failed = button('', () => this.list(this.#family, undefined), { class: 'failed' });
+  /** The keys of the system's `requests`. */
+  readonly #listed = h('span', { class: 'choices' });
   readonly #result = h('output');
-  readonly element = h('p', { class: 'member-lookup', hidden: true }, this.#input, this.#result);
-  #drawn = '';
-  /** The latest question to a running system. Its answer replaces the result when it arrives. */
-  #asked = { member: '', atMs: 0 };
+  readonly #heading = h('b');
+  readonly #keys = h('span', { class: 'keys' });
+  readonly #pages = h('span', { class: 'pages' });
+  readonly #list = h(
+    'p',
+    { class: 'member-list', role: 'group', 'aria-label': 'Members', hidden: true },
+    this.#heading,
+    this.#keys,
+    this.#pages,
+    button('×', () => this.#show(undefined), { 'aria-label': 'Close the list of members' }),
+  );
+  readonly element = h(
+    'div',
+    { hidden: true },
+    h('p', { class: 'member-lookup' }, this.#input, this.#listed, this.#failed, this.#result),
+    this.#list,
+  );
+  #family = '';
+  #drawn = { result: '', keys: '', listed: '' };
 
   constructor(app: App) {
-    this.#input.addEventListener('input', () => app.changed());
+    this.#app = app;
+    this.#input.addEventListener('input', () => {
+      app.selectMember(this.#family, this.#input.value.slice(0, KEY_LENGTH_MAX) || undefined);
+    });
+  }
+
+  /** Lists the members in the state with this path, or without a path the failed members. */
+  list(actor: string, state: string | undefined): void {
+    this.#app.select({ type: 'actor', actor });
+    this.#show({ actor, ...(state !== undefined && { state }) });
   }
 
   /** `family` is undefined if the chart has none. */
-  draw({ player }: App, family: string | undefined): void {
-    const { recording, position } = player;
-    const line = player instanceof LivePlayer ? player.line : undefined;
-    // A trace of threads has no members, so only `conclave run` can answer for them.
-    const isKnown = line?.takesEvents ?? player.header.scenario !== null;
-    this.element.hidden = family === undefined || !isKnown;
-    if (family === undefined || !isKnown) return;
+  draw(family: string | undefined): void {
+    const { reader, memberKeys, memberQuery, player } = this.#app;
+    this.element.hidden = family === undefined || reader === undefined;
+    if (family === undefined || reader === undefined) return;
+    this.#family = family;
     for (const it of ['placeholder', 'aria-label'])
-      set(this.#input, it, `look up a key of ${family}`);
-    const key = this.#input.value;
-    const member = memberAddress(family, key.slice(0, KEY_LENGTH_MAX));
-    if (key === '') {
-      this.#asked = { member: '', atMs: 0 };
-      this.#show('');
-    } else if (line === undefined) {
-      const found = recording.members.at(member, position, recording.stateOf(family, position));
-      this.#show(found && { ...found, context: contextData(found.context, recording) });
-    } else if (member !== this.#asked.member || performance.now() > this.#asked.atMs + POLL_MS) {
-      // The next question waits for this answer, which a paused family gives late.
-      const asked = { member, atMs: Infinity };
-      this.#asked = asked;
-      void line
-        .request(askSystem({ type: 'member', actor: family, key }))
-        .then(({ isError, text }) => {
-          asked.atMs = performance.now();
-          if (asked === this.#asked) this.#show(isError ? text : (JSON.parse(text) ?? undefined));
-        });
+      set(this.#input, it, `select a key of ${family}`);
+    const key = memberKeys.get(family);
+    if (this.#input.value !== (key ?? '')) this.#input.value = key ?? '';
+    this.#drawMember(key === undefined ? '' : reader.read(family, key));
+    const counts = player.recording.stateOf(family, player.position).members ?? NO_MEMBERS;
+    this.#failed.hidden = counts.failed === 0;
+    setText(this.#failed, `${numberText(counts.failed)} failed`);
+    const query = memberQuery?.actor === family ? memberQuery : undefined;
+    this.#list.hidden = query === undefined;
+    if (query !== undefined) this.#drawList(reader, query, counts);
+    this.#drawListedKeys(reader, family);
+    for (const it of this.element.querySelectorAll<HTMLElement>('[data-key]')) {
+      set(it, 'aria-pressed', String(it.dataset['key'] === key));
     }
   }
 
-  #show(result: MemberState | string | undefined = 'no member has this key'): void {
-    const key = JSON.stringify(result);
-    if (key === this.#drawn) return;
-    this.#drawn = key;
-    if (typeof result === 'string') this.#result.replaceChildren(result);
-    else
+  #drawListedKeys(reader: SystemReader, family: string): void {
+    const { keys = [] } = reader.examples().find(({ actor }) => actor === family) ?? {};
+    const drawn = JSON.stringify([family, keys]);
+    if (drawn === this.#drawn.listed) return;
+    this.#drawn.listed = drawn;
+    this.#listed.replaceChildren(
+      ...keys.slice(0, LISTED_KEYS_MAX).map((it) => this.#keyButton(it)),
+    );
+  }
+
+  #keyButton(key: string): HTMLElement {
+    const select = () => this.#app.selectMember(this.#family, key);
+    return button(abbreviate(key, KEY_CHARS_SHOWN) || '""', select, {
+      'data-key': key,
+      title: key,
+    });
+  }
+
+  #show(query: MemberQuery | undefined): void {
+    this.#app.memberQuery = query;
+    this.#app.changed();
+  }
+
+  #drawMember(member: InstanceState | string): void {
+    const shown = typeof member === 'string' ? member : { ...member, timers: [] };
+    const result = JSON.stringify(shown);
+    if (result === this.#drawn.result) return;
+    this.#drawn.result = result;
+    if (typeof member === 'string') this.#result.replaceChildren(member);
+    else {
+      const { value, context, exception } = member;
       this.#result.replaceChildren(
-        h('b', {}, statesText(result.value)),
-        ...fieldsOf(result.context).map(fieldElement),
+        h('b', {}, value === undefined ? '' : statesText(value)),
+        exception === undefined ? '' : h('span', { class: 'failed' }, `failed: ${exception}`),
+        ...fieldsOf(context).map(fieldElement),
       );
+    }
+  }
+
+  #drawList(reader: SystemReader, query: MemberQuery, { failed, states }: MemberCounts): void {
+    const { actor, state } = query;
+    const count = numberText(state === undefined ? failed : (states[state] ?? 0));
+    setText(
+      this.#heading,
+      state === undefined ? `${count} failed` : `${count} in ${state || actor}`,
+    );
+    const page = reader.list(query);
+    const drawn = JSON.stringify([query, page]);
+    if (drawn === this.#drawn.keys) return;
+    this.#drawn.keys = drawn;
+    if (typeof page === 'string') {
+      this.#keys.replaceChildren(page);
+      this.#pages.replaceChildren();
+      return;
+    }
+    const { after, ...firstPage } = query;
+    const pageButton = (label: string, next: MemberQuery) => button(label, () => this.#show(next));
+    const last = page.keys.at(-1) as string;
+    const hasFocus = [this.#keys, this.#pages].some((it) => it.contains(document.activeElement));
+    this.#keys.replaceChildren(...page.keys.map((it) => this.#keyButton(it)));
+    this.#pages.replaceChildren(
+      after === undefined ? '' : pageButton('‹ first', firstPage),
+      page.hasMore ? pageButton('next ›', { ...query, after: last }) : '',
+    );
+    if (hasFocus) this.#keys.querySelector('button')?.focus();
   }
 }

@@ -1,6 +1,7 @@
 /** Shows the sentence below the cluster that says what is happening, or that a server is gone. */
 
 import { type ConnectionState, LivePlayer } from '../model/live-player.js';
+import { isAtLongWait } from '../model/pacing.js';
 import { loadText } from '../model/traffic.js';
 import type { App, View } from './app.js';
 import { h, setText } from './dom.js';
@@ -13,7 +14,12 @@ const OUTAGES: Readonly<Partial<Record<ConnectionState, string>>> = {
   'not responding': 'The server is not responding. This view shows the past.',
 };
 
-const IDLE = 'No actor has anything left to do. Press Replay or step back, and inject a fault.';
+const IDLE = 'No actor has anything left to do. Click a marked arrow, or press Replay.';
+
+/** Returns the end of a sentence if playback has stopped at a wait, and otherwise nothing. */
+export function waitHint({ player, stopsAtWaits }: App): string {
+  return stopsAtWaits && isAtLongWait(player) ? '. Play skips to the next timer.' : '';
+}
 
 export function nowView(cluster: HTMLElement): View {
   const paragraph = h('p', { id: 'now' });
@@ -32,8 +38,10 @@ export function nowView(cluster: HTMLElement): View {
       const isStuck = player.recording.checks
         .at(player.position)
         ?.some((it) => it.status === 'stuck');
-      if (isIdle && !isStuck) setText(paragraph, IDLE);
-      else setText(paragraph, outage ?? nowText(player, workload, actorsShown(app)));
+      const text = outage ?? nowText(player, workload, actorsShown(app));
+      // After an event by hand, the user wants to read its result.
+      if (app.stopsAtWaits) setText(paragraph, text + waitHint(app));
+      else setText(paragraph, isIdle && !isStuck ? IDLE : text);
     },
   };
 }

@@ -6,11 +6,12 @@
 import type { Address } from '../../../../actors/ports.js';
 import type { Size } from '../../charts/geometry.js';
 import type { SimAction } from '../../sim/index.js';
+import type { ChartSource } from '../model/chart-events.js';
 import { machineScene, type Subject, sceneOf } from '../model/chart-scene.js';
 import { type ActorDescriber, BUILT_IN, USER_SYSTEM } from '../model/describer.js';
 import { nowText, systemNowText } from '../model/now-text.js';
 import type { Playback } from '../model/playback.js';
-import type { ChartSource, Recording } from '../model/recording.js';
+import type { Recording } from '../model/recording.js';
 import { contextData, statusText } from '../model/system-text.js';
 import { whyNode } from '../model/why-node.js';
 import { ActorCard, cardSizeOf } from './actor-card.js';
@@ -99,7 +100,11 @@ const SYSTEM: Presentation = {
   speed: 1,
   Figure: ActorCard,
   layout: (recording, size) => {
-    return layoutCards([...recording.actors, ...recording.endpoints], cardSizeOf(recording), size);
+    return layoutCards(
+      [...recording.actors, ...recording.endpoints],
+      cardSizeOf(recording, size),
+      size,
+    );
   },
   linksInUse: ({ recording, position }) => {
     const flights = [...recording.flights.sentBefore(position, RECENT_MESSAGES)];

@@ -24,6 +24,7 @@ export interface SavedRun {
   /** True if a lab test or a run with random faults had ended. The reload shows its new outcome. */
   readonly isFinished: boolean;
   readonly isPlaying: boolean;
+  readonly stopsAtWaits: boolean;
   readonly speed: number;
 }
 
@@ -47,6 +48,7 @@ export function saveRunBeforeReload(app: App): void {
       moment: momentOf(app),
       isFinished: player.isOver && (player.test !== undefined || setup.isCalm !== true),
       isPlaying,
+      stopsAtWaits: app.stopsAtWaits,
       speed,
     };
     const saved = cutShort?.session === session ? cutShort.saved : current;
@@ -85,7 +87,8 @@ export function resume(app: App, saved: SavedRun): void {
   } else if (runsToEnd || remaining === undefined) restoreMoment(app, end);
   else {
     restoreMoment(app, atSameTime(player, saved.moment));
-    app.play(saved.isPlaying);
+    if (saved.stopsAtWaits) app.playUntilWait();
+    else app.play(saved.isPlaying);
   }
   sessionStorage.removeItem(KEY);
   const skipped = refused === 0 ? '' : ` Actions that are no longer possible: ${refused}.`;

@@ -24,9 +24,13 @@ interface OfferedFailure {
   readonly reason: string;
   /** The story. */
   readonly lines: readonly string[];
+  /** The story for a phone; see `Story`. */
+  readonly sentences: readonly string[];
   readonly setup: Setup;
-  /** Returns the address of a recording if the browser cannot repeat the failure. */
-  readonly recording?: () => string | undefined;
+  /** The address of a recording, if the browser cannot repeat the failure. */
+  readonly recording?: string;
+  /** Replaces the usual text of the button that shows the failure. */
+  readonly label?: string;
 }
 
 const REPORT_MS = 250;
@@ -47,17 +51,23 @@ export function serveSearch(): void {
 export class SearchBar {
   readonly #passed = h('span', { class: 'passed' }, 'Searching for bugs …');
   readonly #found = h('span', { class: 'found', role: 'status' });
+  /** The result has one line, so that it takes no space from the charts. This shows all of it. */
+  readonly #more = button('more', () => this.#toggleResult(), {
+    'aria-expanded': 'false',
+    hidden: true,
+  });
+  readonly #show: HTMLElement;
   readonly #offers: HTMLElement;
   readonly #element: HTMLElement;
   #failure: OfferedFailure | undefined;
 
   constructor(app: App) {
+    const show = () => this.#failure && openFailure(app, this.#failure);
+    this.#show = button('Show the failure', show, { class: 'primary' });
     this.#offers = h(
       'span',
       { class: 'offers', hidden: true },
-      button('Show the failure', () => this.#failure && openFailure(app, this.#failure), {
-        class: 'primary',
-      }),
+      this.#show,
       button('Read its story', () => this.#failure && showStory(this.#failure)),
     );
     const attributes = {
@@ -66,18 +76,32 @@ export class SearchBar {
       'aria-label': 'Search for bugs',
       'data-state': 'searching',
     };
-    this.#element = h('section', attributes, this.#passed, this.#found, this.#offers);
+    this.#element = h('section', attributes, this.#passed, this.#more, this.#found, this.#offers);
     byId('panes').before(this.#element);
+    new ResizeObserver(() => this.#offerMore()).observe(this.#passed);
   }
 
   draw({ state, text, failure }: SearchReport): void {
     set(this.#element, 'data-state', state);
     setText(this.#passed, text);
+    this.#offerMore();
     this.#failure = failure ?? this.#failure;
     if (failure === undefined) return;
     this.#offers.hidden = false;
     setText(this.#found, `${failure.verdict} ${failure.reason}`);
     set(this.#found, 'title', failure.reason);
+    if (failure.label !== undefined) setText(this.#show, failure.label);
+  }
+
+  #offerMore(): void {
+    const { scrollHeight, clientHeight } = this.#passed;
+    this.#more.hidden = scrollHeight <= clientHeight && this.#more.ariaExpanded === 'false';
+  }
+
+  #toggleResult(): void {
+    const isExpanded = this.#passed.classList.toggle('expanded');
+    this.#more.ariaExpanded = String(isExpanded);
+    setText(this.#more, isExpanded ? 'less' : 'more');
   }
 }
 
@@ -108,13 +132,13 @@ function raftReport(
   const text = runs === 0 ? '' : `Lab ${labs}: ${count}${isDone ? '.' : ' so far …'}`;
   if (failure === undefined) return { state, text };
   const { invariant, detail } = failure.violation;
-  const { headline, lines, run, scenario } = failure;
+  const { headline, lines, sentences, run, scenario } = failure;
   const full = invariant === LAB_CHECK ? detail : `${headline}: ${detail}`;
   // The built-in Raft's picture has other servers than the detail, so a rule's name replaces it.
   const isNamed = code === undefined && paperRuleOf(invariant) !== undefined;
   const reason = sentence(`in a separate test run: ${isNamed ? headline : full}`);
   const setup = { ...run, scenario, isCalm: true };
-  return { state, text, failure: { verdict: verdictOf(failure), reason, lines, setup } };
+  return { state, text, failure: { verdict: verdictOf(failure), reason, lines, sentences, setup } };
 }
 
 function verdictOf({ lab, test, violation, isStricter }: FoundFailure): string {
@@ -126,9 +150,8 @@ function verdictOf({ lab, test, violation, isStricter }: FoundFailure): string {
 }
 
 function openFailure(app: App, { setup, recording }: OfferedFailure): void {
-  const address = recording?.();
-  if (address !== undefined) {
-    window.open(address);
+  if (recording !== undefined) {
+    window.open(recording);
     return;
   }
   const hash = `${toHash({ setup, driven: undefined })}&show=violation`;
@@ -150,6 +173,7 @@ function showStory(failure: OfferedFailure): void {
     },
     h('h2', {}, failure.verdict),
     h('pre', { tabindex: 0 }, failure.lines.join('\n')),
+    h('ul', { tabindex: 0 }, ...failure.sentences.map((it) => h('li', {}, it))),
     dialogButtons(button('Close', () => dialog.close(), { class: 'primary' })),
   );
   document.body.append(dialog);

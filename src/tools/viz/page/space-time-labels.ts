@@ -3,15 +3,19 @@
 import type { Flight } from '../model/flights.js';
 import { isSameValue } from '../model/moves.js';
 import type { Playback } from '../model/playback.js';
-import { eventTypeOf, statusText } from '../model/system-text.js';
+import { changedLeaves, eventTypeOf, statusText } from '../model/system-text.js';
 import type { LoadInterval } from '../model/throughput.js';
 import { rateText } from '../model/traffic.js';
 import { timeText } from '../model/words.js';
 import type { Ends, Pen } from './canvas.js';
 import { paletteVariable } from './colours.js';
+import { textWidth } from './text-width.js';
 import { GUTTER, type TimeAxis } from './time-axis.js';
 
 const TICK_PIXELS = 100;
+const LABEL_PIXELS = 11;
+/** The space that a state's name leaves free in its part of the line. */
+const LABEL_GAP = 6;
 /** Many steps of a busy actor change no state, so the search for the last change needs a limit. */
 const MOVES_SEARCHED_MAX = 2_000;
 
@@ -32,7 +36,7 @@ export function drawStepTimes(pen: Pen, axis: TimeAxis, player: Playback, bottom
   }
 }
 
-/** Writes each state on the actor's line. If two names overlap, the later one is shown. */
+/** Marks each change of state on the actor's line. A name is cut to fit before the next change. */
 export function drawStates(
   pen: Pen,
   axis: TimeAxis,
@@ -42,6 +46,7 @@ export function drawStates(
 ): void {
   const { recording, position } = player;
   const last = Math.min(position, recording.positionAt(axis.right));
+  let end = pen.context.canvas.clientWidth;
   let left = MOVES_SEARCHED_MAX;
   for (const [place, { from, to, member }] of recording.moves.before(actor, last)) {
     if (left-- === 0) return;
@@ -50,9 +55,22 @@ export function drawStates(
     // The number of a family's members changes between its restarts.
     if (state.members !== undefined && state.status !== 'down') continue;
     const x = Math.max(GUTTER, axis.x(recording.timeOf(place)));
-    pen.label(statusText(state), state.status === 'down' ? '--bad' : '--ink', x + 4, y);
+    // Without space for all active states, the keys of those that have changed say most.
+    const keys = to === null ? [] : changedLeaves(from ?? {}, to).map((it) => it.split('.').at(-1));
+    const text = fitted(statusText(state), keys.join(' + '), end - x - LABEL_GAP);
+    if (x > GUTTER) pen.line('--ink', 1, x, y - 5, x, y + 5);
+    if (text !== '') pen.label(text, state.status === 'down' ? '--bad' : '--ink', x + 4, y);
+    end = x;
     if (x === GUTTER) return;
   }
+}
+
+/** Returns the whole text if it fits, and otherwise as much of the short one as fits. */
+function fitted(whole: string, short: string, pixels: number): string {
+  const fits = (text: string): boolean => textWidth(text, LABEL_PIXELS) <= pixels;
+  let text = fits(whole) ? whole : short || whole;
+  while (text !== '' && !fits(text)) text = text.length > 2 ? `${text.slice(0, -2)}…` : '';
+  return text;
 }
 
 /** Uses the first free place between two actors' lines, starting at the receiver. */

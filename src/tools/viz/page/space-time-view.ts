@@ -9,6 +9,7 @@ import { type Flight, isLost, isLostAtOnce, isRare, progressAt } from '../model/
 import { groupPrefix, groupsOf, groupTitle } from '../model/groups.js';
 import { familyOf, ROUTINE } from '../model/message-text.js';
 import { rowLabels } from '../model/row-labels.js';
+import { statusText } from '../model/system-text.js';
 import { loadSince } from '../model/throughput.js';
 import { whyMessage } from '../model/why-message.js';
 import { timeText } from '../model/words.js';
@@ -257,7 +258,7 @@ export class SpaceTimeView implements View {
     if (shared !== undefined) for (const name of clients) rows.set(name, shared);
     const all = flights.flatMap((flight): Arrow | [] => {
       const [from, to] = [flight.from, flight.to].map((name) => rows.get(name));
-      return from === undefined || to === undefined
+      return from === undefined || to === undefined || flight.isInternal
         ? []
         : { flight, family: familyOf(flight), from, to };
     });
@@ -362,8 +363,7 @@ export class SpaceTimeView implements View {
       return;
     }
     if (event.offsetX < GUTTER) {
-      const row = Math.floor((event.offsetY / (this.#size.height - AXIS)) * this.#rows.length);
-      const actor = this.#rows[row];
+      const actor = this.#rowAt(event.offsetY);
       if (actor !== undefined && app.player.recording.actors.includes(actor)) {
         app.select({ type: 'actor', actor });
       }
@@ -386,8 +386,17 @@ export class SpaceTimeView implements View {
     const operation = this.#operations.at(x, y);
     if (operation !== undefined) return operationText(operation);
     const flight = this.#arrowAt(app, x, y)?.flight;
-    if (flight === undefined) return undefined;
-    return whyMessage(app.player, flight);
+    if (flight !== undefined) return whyMessage(app.player, flight);
+    // The label of a short state is cut.
+    const { recording, time, position } = app.player;
+    const [actor = '', at] = [this.#rowAt(y), this.#axis.timeAt(x)];
+    const isState = x >= GUTTER && at <= time && recording.actors.includes(actor);
+    if (!isState || recording.describer.timeline !== 'steps') return undefined;
+    return statusText(recording.stateOf(actor, Math.min(position, recording.positionAt(at))));
+  }
+
+  #rowAt(y: number): string | undefined {
+    return this.#rows[Math.floor((y / (this.#size.height - AXIS)) * this.#rows.length)];
   }
 
   #arrowAt(app: App, x: number, y: number): Arrow | undefined {

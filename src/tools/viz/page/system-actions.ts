@@ -1,15 +1,15 @@
-/** Sends the user's requests to a system of `defineSystem`, and has the dialog for an event. */
-import { type ChartModel, statesOf } from '../../../runtime/chart-model/model.js';
-import { messageOf } from '../../../runtime/support/errors.js';
-import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
-import { RESTORED } from '../../../services/system/messages.js';
+/** Sends the user's requests to a system of `defineSystem`. */
+
 import type { SimAction } from '../../sim/index.js';
-import { eventOf, type SystemRequest } from '../live/system-requests.js';
+import type { SystemRequest } from '../live/system-requests.js';
+import { hasFinished, matchesEvent } from '../model/chart-events.js';
 import { LivePlayer } from '../model/live-player.js';
 import { isSystemScenario } from '../model/scenarios.js';
 import { actionButton } from './action-button.js';
 import type { App } from './app.js';
-import { button, dialogButtons, h, setText } from './dom.js';
+import { showSendDialog } from './send-dialog.js';
+
+type EventRequest = Extract<SystemRequest, { type: 'send' | 'request' }>;
 
 export function askSystem(request: SystemRequest): SimAction {
   return { type: 'ask', request };
@@ -20,74 +20,44 @@ export function isSimulatedSystem({ simulated }: App): boolean {
 }
 
 /** Only the playground and `conclave run` accept events. */
-export function sendButton(app: App, actor: string): HTMLElement[] {
+export function takesEvents(app: App): boolean {
   const isLive = app.player instanceof LivePlayer && app.player.line?.takesEvents === true;
-  if (!isLive && !isSimulatedSystem(app)) return [];
-  return [actionButton('send event', undefined, () => app.attempt(() => showDialog(app, actor)))];
+  return isLive || isSimulatedSystem(app);
 }
 
-/** Lists the events that any state handles. Without a chart, the user must write the type. */
-function eventTypesOf(chart: string | undefined): string[] {
-  if (chart === undefined) return ['*'];
-  const transitions = statesOf((JSON.parse(chart) as ChartModel).root).flatMap(
-    (it) => it.transitions,
+export function sendButton(app: App, actor: string): HTMLElement[] {
+  const open = () => showSendDialog(app, { actors: [actor], send: (it) => send(app, it) });
+  return takesEvents(app) ? [actionButton('send event', undefined, () => app.attempt(open))] : [];
+}
+
+/**
+ * Handles a click on an arrow, whose source is active in these actors. The playground sends at once
+ * if the receiver is clear, and `requests` has exactly one event for the arrow.
+ */
+export function sendFromArrow(app: App, actors: readonly string[], types: readonly string[]): void {
+  const [actor = '', ...others] = actors;
+  const listed = (app.reader?.examples() ?? []).filter((it) => it.actor === actor);
+  const [example, second] = listed.filter(({ event }) =>
+    types.some((it) => matchesEvent(it, event)),
   );
-  const types = transitions.flatMap(({ event }) => event ?? []);
-  return [...new Set(types)].filter((it) => !it.startsWith('xstate.') && it !== RESTORED);
+  const { keys = [] } = example ?? {};
+  const key = app.memberKeys.get(actor) ?? (keys.length > 1 ? undefined : (keys[0] ?? ''));
+  if (example && !second && others.length === 0 && key !== undefined && isSimulatedSystem(app)) {
+    send(app, { type: 'request', actor, key, event: example.event });
+  } else showSendDialog(app, { actors, type: types[0], send: (it) => send(app, it) });
 }
 
-function showDialog(app: App, actor: string): void {
+function send(app: App, request: EventRequest): void {
+  const { actor, key } = request;
   const { recording, position } = app.player;
-  const types = eventTypesOf(recording.chartOf(actor)?.text);
-  if (types.length === 0) throw new RangeError(`${actor} handles no events from outside.`);
-  const isFamily = recording.stateOf(actor, position).members !== undefined;
-  const type = h('select', {}, ...types.map((it) => h('option', { value: it }, it)));
-  const key = h('input', { required: true, maxlength: KEY_LENGTH_MAX, autocapitalize: 'off' });
-  const fields = h('textarea', { rows: 4, placeholder: '{"amount": 5}', spellcheck: 'false' });
-  const problem = h('p', { class: 'problem', role: 'alert' });
-  const onsubmit = (event: Event): void => {
-    event.preventDefault();
-    const request = {
-      type: 'send',
-      actor,
-      key: key.value,
-      event: type.value,
-      fields: fields.value,
-    } as const;
-    try {
-      eventOf(request);
-    } catch (error) {
-      setText(problem, messageOf(error));
-      return;
-    }
-    dialog.close();
-    app.act(askSystem(request));
-    // Otherwise the event would stay in flight, or a live view would stay in the past.
-    if (app.simulated === undefined) app.toEnd();
-    else app.play(true);
-  };
-  const field = (name: string, control: HTMLElement) =>
-    h('label', { class: 'field' }, name, control);
-  const form = h(
-    'form',
-    { onsubmit },
-    h('h2', {}, `Send an event to ${actor}`),
-    h('p', { class: 'about' }, `Its sender is “${APPLICATION}”, which discards any reply.`),
-    isFamily && field('Key of the member', key),
-    field('Type', type),
-    field('Fields as JSON', fields),
-    problem,
-    dialogButtons(
-      button('Cancel', () => dialog.close()),
-      h('button', { class: 'primary' }, 'Send'),
-    ),
-  );
-  const attributes = {
-    class: 'send-event',
-    'aria-label': 'Send an event',
-    onclose: () => dialog.remove(),
-  };
-  const dialog: HTMLDialogElement = h('dialog', attributes, form);
-  document.body.append(dialog);
-  dialog.showModal();
+  const { value, members } = recording.stateOf(actor, position);
+  // Such an actor takes no step, so nothing else would tell the user.
+  if (members === undefined && hasFinished(recording.chartOf(actor), value)) {
+    app.notify(`${actor} is in a final state, so it ignores all events.`);
+  }
+  if (members !== undefined) app.selectMember(actor, key);
+  app.act(askSystem(request));
+  // Otherwise the event would stay in flight, or a live view would stay in the past.
+  if (app.simulated === undefined) app.toEnd();
+  else app.playUntilWait();
 }

@@ -1,79 +1,85 @@
 /** Runs the user's system that `conclave playground` has embedded, and shows its search. */
 
+import { pathOf } from '../../../runtime/chart-model/paths.js';
 import { messageOf } from '../../../runtime/support/errors.js';
-import * as define from '../../../services/system/define.js';
-import * as peers from '../../../services/system/peers.js';
-import * as checker from '../../checker/public.js';
+import { isSystem } from '../../../services/system/define.js';
 import { PreparedRun } from '../../sim/prepared-run.js';
 import { loadSimulated } from '../../system-sim/clock.js';
-import { FAILURE_PAGE, type SystemSearch } from '../model/build-status.js';
+import { namedStates } from '../../system-sim/coverage.js';
+import {
+  FAILURE_PAGE,
+  type SystemSearch,
+  VARIABLES_FILE,
+  type Variables,
+} from '../model/build-status.js';
 import type { Setup } from '../model/player.js';
-import { loadSystem, SYSTEM, scenarioOf } from '../model/scenarios.js';
-import { type Bundle, type BundledFile, runBundle } from '../play/bundle.js';
-import { standInUses } from '../play/stand-in.js';
-import { StandInHost } from '../play/stand-in-host.js';
+import { loadedSystem, loadSystem, SYSTEM, scenarioOf } from '../model/scenarios.js';
+import { type Bundle, runBundle } from '../play/bundle.js';
+import type { App } from './app.js';
 import { byId, h, setText } from './dom.js';
-import type { SearchReport } from './search-bar.js';
+import type { SearchBar, SearchReport } from './search-bar.js';
+import { SystemHost } from './system-host.js';
 
-const PACKAGE = 'conclave/system';
-const NODE_CRYPTO = /^(node:)?crypto$/;
 const CHECK_MS = 250;
 
-class SystemHost extends StandInHost {
-  override provide(id: string): object | undefined {
-    if (id === 'conclave/checker') return { ...checker };
-    if (id !== PACKAGE) return super.provide(id);
-    return { ...define, ...peers };
-  }
-
-  /** The browser has a part of `node:crypto`, so only the rest is a stand-in. */
-  override replace(importer: BundledFile, id: string, error: unknown, exports: unknown): object {
-    const standIn = super.replace(importer, id, error, exports);
-    if (!NODE_CRYPTO.test(id)) return standIn;
-    const module: object = new Proxy(standIn, {
-      get: (_, key) => Reflect.get(Object.hasOwn(known, key) ? known : standIn, key),
-    });
-    const known = {
-      default: module,
-      webcrypto: crypto,
-      randomUUID: () => crypto.randomUUID(),
-      getRandomValues: (array: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(array),
-    };
-    return module;
-  }
-}
+/** A page has at most one system of a user. */
+let host: SystemHost | undefined;
 
 /** Returns the problem if the module does not run in a browser. The server has loaded it before. */
 export async function installSystem(name: string, bundle: Bundle): Promise<string | undefined> {
-  const host = new SystemHost(bundle[0], { xstate: {}, globals: {} });
+  const own = new SystemHost(bundle, await fetchVariables());
+  host = own;
   try {
-    const exports = Object(await loadSimulated(() => runBundle(bundle, host)));
-    const found = [exports, exports.default, ...Object.values(exports)].find(define.isSystem);
+    const exports = Object(await loadSimulated(() => runBundle(bundle, own)));
+    const found = [exports, exports.default, ...Object.values(exports)].find(isSystem);
     if (found === undefined) throw new Error('it exports no system');
     loadSystem(name, found);
     return undefined;
   } catch (error) {
-    return `${name} does not load in the browser: ${messageOf(error)}. ${standInText(host)}`;
+    return `${name} does not load in the browser: ${messageOf(error)}. ${own.standInText}`;
   } finally {
-    host.isLoading = false;
-    warnOfStandIns(host);
+    own.isLoading = false;
+    showWarning(own);
   }
 }
 
-function standInText({ replaced }: SystemHost): string {
-  const names = [...replaced.keys()].join(', ');
-  return names && `Stand-ins that do nothing replace ${names}.`;
+/** A saved page has no server. It runs without the variables, and warns of each one. */
+function fetchVariables(): Promise<Variables> {
+  return fetch(VARIABLES_FILE)
+    .then((response) => response.json())
+    .catch(() => ({}));
 }
 
-/** Stubs replace the invokes, so most modules never use their stand-ins, and get no warning. */
-function warnOfStandIns(host: SystemHost): void {
-  const warning = h('p', { id: 'stand-ins', class: 'search-bar', hidden: true });
+function showWarning(own: SystemHost): void {
+  const warning = h('p', { id: 'stand-ins', class: 'search-bar' });
+  const update = (): void => {
+    setText(warning, own.warning);
+    warning.hidden = own.warning === '';
+  };
   byId('panes').before(warning);
-  setInterval(() => {
-    warning.hidden = standInUses.first === undefined || host.replaced.size === 0;
-    const effect = 'The code has used a stand-in, so a run here may differ from one in Node.js.';
-    setText(warning, `${standInText(host)} ${effect}`);
-  }, CHECK_MS);
+  update();
+  setInterval(update, CHECK_MS);
+}
+
+/** Returns the function for the search's result, which each poll of the server repeats. */
+export function searchListener(app: App, bar: SearchBar): (search: SystemSearch) => void {
+  let shown = '';
+  return (search) => {
+    const key = JSON.stringify(search);
+    if (key !== shown) showSearch(app, bar, search);
+    shown = key;
+  };
+}
+
+/** Shows the result in the bar, and its unreached states in the charts. */
+function showSearch(app: App, bar: SearchBar, search: SystemSearch): void {
+  bar.draw(reportOf(search));
+  const system = loadedSystem()?.definition;
+  if (search.type === 'failed' || system === undefined) return;
+  const unreached = new Set(search.unreached);
+  const states = [...namedStates(system)].filter(({ name }) => unreached.has(name));
+  app.unreached = states.map(({ state, actors }) => ({ path: pathOf(state.path), actors }));
+  app.changed();
 }
 
 /** A failure may depend on an import that a stand-in has replaced, such as `node:assert`. */
@@ -85,16 +91,20 @@ function reproduces(setup: Setup, detail: string): boolean {
   return violation !== undefined && detail.startsWith(violation.detail);
 }
 
-export function systemReport(search: SystemSearch): SearchReport {
+function reportOf(search: SystemSearch): SearchReport {
   const { type, text } = search;
   if (type !== 'failed') return { state: type === 'passed' ? 'done' : 'stopped', text };
   const setup = { ...search.run, scenario: SYSTEM.search, isCalm: false };
+  const isRepeated = reproduces(setup, text);
   const failure = {
     verdict: 'The search found a failure:',
     reason: text,
     lines: search.story,
+    sentences: search.sentences,
     setup,
-    recording: () => (reproduces(setup, text) ? undefined : FAILURE_PAGE),
+    ...(!isRepeated && { recording: FAILURE_PAGE }),
+    // The run in this page has other settings, so the button must not promise to show it here.
+    ...(!isRepeated && host?.missingVariables.size && { label: 'Open its recording' }),
   };
   return { state: 'done', text: '', failure };
 }

@@ -9,12 +9,15 @@ import {
   statusText,
 } from '../model/system-text.js';
 import type { App, View } from './app.js';
+import { isLargeChart } from './chart-inputs.js';
 import { termColour } from './colours.js';
 import { button, byId, fieldElement, h, set } from './dom.js';
 import { presentationOf } from './presentation.js';
 
 /** With more actors, the cluster takes the whole height of the window. */
 const FEW_ACTORS_MAX = 5;
+/** If so few actors have a large chart, the chart takes the whole height of the window. */
+const STACKED_ACTORS_MAX = 4;
 const NAME_CHARS_MAX = 16;
 
 export class SystemView implements View {
@@ -43,7 +46,13 @@ export class SystemView implements View {
 
   draw(app: App): void {
     const { bodyClass, dataLabel } = presentationOf(app);
-    const { length } = app.player.recording.actors;
+    const { recording } = app.player;
+    const { length } = recording.actors;
+    // The chart of a family shares its pane with the lists of members.
+    const isLarge = (actor: string) =>
+      isLargeChart(recording.chartOf(actor)) || recording.stateOf(actor, recording.length).members;
+    const isTall = length <= STACKED_ACTORS_MAX && recording.actors.some(isLarge);
+    document.body.classList.toggle('large-chart', isTall);
     document.body.classList.toggle('many-actors', length > FEW_ACTORS_MAX);
     set(byId('cluster'), 'style', `--actors: ${length}`);
     if (bodyClass === this.#bodyClass) return;

@@ -3,6 +3,8 @@
  * a tab starts a scenario without random faults. For a live system or a trace, a tab shows one part
  * of that system, and the tabs that the system lacks are hidden.
  */
+
+import type { ScenarioRequest } from '../../sim/scenario.js';
 import { DEFAULT_SETUP, initialSetup, type Setup } from '../model/player.js';
 import { loadedRaft } from '../model/scenarios.js';
 import { toHash } from '../model/share.js';
@@ -22,6 +24,8 @@ interface Topic {
   readonly skipMicros: number;
   /** The keys and values that are put at the start. */
   readonly data?: Readonly<Record<string, string>>;
+  /** A request that is pending when playback starts, so that the page has something to show. */
+  readonly opening?: ScenarioRequest;
 }
 
 /** Enough time for a new client to find the leader and finish a put. */
@@ -61,6 +65,7 @@ const TOPICS: readonly Topic[] = [
     setup: exampleStore(3),
     speed: SPEEDS.usual,
     skipMicros: STORE_START_MICROS,
+    opening: { type: 'move', shards: [0], gid: 2 },
   },
 ];
 
@@ -102,7 +107,7 @@ export class TopicsView implements View {
   }
 }
 
-function choose(app: App, { setup, skipMicros, data, liveTab }: Topic): void {
+function choose(app: App, { setup, skipMicros, data, opening, liveTab }: Topic): void {
   byId('tab-chart').click();
   if (app.simulated === undefined) {
     if (liveTab !== undefined) app.showLive(liveTab);
@@ -115,8 +120,10 @@ function choose(app: App, { setup, skipMicros, data, liveTab }: Topic): void {
     player.act({ type: 'ask', request: { type: 'put', key, value } });
     player.advance(PUT_MICROS);
   }
+  if (opening !== undefined) player.act({ type: 'ask', request: opening });
   // Reset the views again, so that they do not announce the replies to the opening requests.
   if (skipMicros > 0) app.show(player);
-  history.replaceState(null, '', `#${toHash({ setup, driven: data && player.session.driven })}`);
+  const driven = (data ?? opening) && player.session.driven;
+  history.replaceState(null, '', `#${toHash({ setup, driven })}`);
   app.play(!matchMedia('(prefers-reduced-motion: reduce)').matches);
 }

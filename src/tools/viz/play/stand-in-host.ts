@@ -67,19 +67,7 @@ export class StandInHost implements BundleHost {
   }
 
   globalsOf(file: BundledFile): object {
-    // The real variables are left out, because a secret could become part of a stand-in's name.
-    // Reading a variable counts as the use of a stand-in.
-    const env = new Proxy(this.#env, {
-      get: (known, name) => {
-        const value = Reflect.get(known, name);
-        // Most packages read NODE_ENV, but only to choose their checks and messages.
-        if (typeof name === 'symbol' || (name in known && !file.isOwn)) return value;
-        if (file.isOwn) this.note(name, `environment variable, ${value ?? 'left unset'}`, file);
-        return used(`process.env.${name}`, value ?? (this.#isReversed ? 'true' : undefined));
-      },
-      has: (known, name) => used('process.env', name in known || this.#isReversed),
-      ownKeys: (known) => used('process.env', Reflect.ownKeys(known)),
-    });
+    const env = this.environmentOf(file);
     const meta = { env, url: 'file:///module.js', main: false, vitest: false };
     const process = file.isOwn ? { env } : { env, argv: [], versions: {} };
     const read = (name: string | symbol): unknown => {
@@ -107,6 +95,23 @@ export class StandInHost implements BundleHost {
     // A forgotten import from XState is a mistake, and must throw.
     const isDeclared = (name: string | symbol) => !(name in this.#xstate) || name in globalThis;
     return new Proxy(this.#globals, { get, has: (_, name) => isDeclared(name) });
+  }
+
+  /** Returns the file's `process.env`. */
+  protected environmentOf(file: BundledFile): object {
+    // The real variables are left out, because a secret could become part of a stand-in's name.
+    // Reading a variable counts as the use of a stand-in.
+    return new Proxy(this.#env, {
+      get: (known, name) => {
+        const value = Reflect.get(known, name);
+        // Most packages read NODE_ENV, but only to choose their checks and messages.
+        if (typeof name === 'symbol' || (name in known && !file.isOwn)) return value;
+        if (file.isOwn) this.note(name, `environment variable, ${value ?? 'left unset'}`, file);
+        return used(`process.env.${name}`, value ?? (this.#isReversed ? 'true' : undefined));
+      },
+      has: (known, name) => used('process.env', name in known || this.#isReversed),
+      ownKeys: (known) => used('process.env', Reflect.ownKeys(known)),
+    });
   }
 
   /** Keeps the constants that the module has exported before it threw. */

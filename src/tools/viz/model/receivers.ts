@@ -1,0 +1,58 @@
+/** Finds the arrows of a chart whose events an actor or a member can take. */
+import type { StateModel } from '../../../runtime/chart-model/model.js';
+import { activePaths } from '../../../runtime/chart-model/paths.js';
+import type { OverviewArrow, OverviewTransition } from '../../charts/overview.js';
+import { hasFinished, isSendable, statesOfChart } from './chart-events.js';
+import type { Moment } from './reach.js';
+import { NO_MEMBER, type SystemReader } from './system-reader.js';
+
+export interface Receiver {
+  readonly actor: string;
+  /** The states whose transitions an event can take, including the root. */
+  readonly listening: readonly string[];
+}
+
+/** `key` is the selected member of a family. Without it, the receiver stands for all members. */
+export function receiverOf(
+  { recording, position }: Moment,
+  reader: SystemReader,
+  actor: string,
+  key: string | undefined,
+): Receiver {
+  const { value, members } = recording.stateOf(actor, position);
+  const chart = recording.chartOf(actor);
+  const [root] = statesOfChart(chart);
+  const inState = (state: unknown): Receiver => {
+    return { actor, listening: hasFinished(chart, state) ? [] : ['', ...activePaths(state)] };
+  };
+  if (root === undefined || value === null) return { actor, listening: [] };
+  if (members === undefined) return inState(value);
+  const member = key === undefined ? undefined : reader.read(actor, key);
+  // The first event creates a member, which then handles that event in its initial states.
+  if (member === NO_MEMBER || members.total === 0) return { actor, listening: initialPaths(root) };
+  if (member === undefined) {
+    return { actor, listening: Object.keys(members.states).filter((it) => members.states[it]) };
+  }
+  const isDown = typeof member === 'string' || member.exception !== undefined;
+  return isDown ? { actor, listening: [] } : inState(member.value);
+}
+
+/** Returns the event types that a label of the chart offers. An event in a state has no arrows. */
+export function sendableTypes(
+  { listening }: Receiver,
+  label: {
+    readonly arrows: readonly OverviewArrow[];
+    readonly transitions: readonly OverviewTransition[];
+  },
+): string[] {
+  // A parent's transition may have an arrow from each child, or one from the parent's border.
+  const starts = label.arrows.map(({ from, inheritedFrom }) => inheritedFrom ?? from);
+  if (starts.length > 0 && !starts.some((it) => listening.includes(it))) return [];
+  const own = label.transitions.filter((it) => listening.includes(it.source));
+  return [...new Set(own.map(({ event }) => event).filter(isSendable))];
+}
+
+function initialPaths({ path, type, initial, states }: StateModel): string[] {
+  const children = states.filter(({ key }) => type === 'parallel' || key === initial);
+  return [path, ...children.flatMap(initialPaths)];
+}

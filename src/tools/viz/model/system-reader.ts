@@ -1,0 +1,147 @@
+/**
+ * Reads single actors and members of a user's system, and lists the members of a family. A
+ * recording answers for the moment shown. A running system answers for the present, with a delay.
+ */
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import { activePaths } from '../../../runtime/chart-model/paths.js';
+import { memberAddress } from '../../../services/system/addresses.js';
+import { requestsOf } from '../../../services/system/requests.js';
+import {
+  type Example,
+  examplesOf,
+  type InstanceState,
+  KEYS_PER_PAGE,
+  type KeyPage,
+  type MemberQuery,
+  type SystemRequest,
+} from '../live/system-requests.js';
+import { USER_SYSTEM } from './describer.js';
+import { type LiveConnection, LivePlayer } from './live-player.js';
+import type { Playback } from './playback.js';
+import { loadedSystem } from './scenarios.js';
+import { contextData } from './system-text.js';
+
+export const NO_MEMBER = 'no member has this key';
+
+/** A string says why there is no result. It is empty while the first answer is pending. */
+export interface SystemReader {
+  /** `key` selects the member if the actor is a family. */
+  read(actor: string, key?: string): InstanceState | string;
+  list(query: MemberQuery): KeyPage | string;
+  /** The system's `requests`. */
+  examples(): readonly Example[];
+}
+
+/** A trace of threads has no members, so only `conclave run` can answer for them. */
+export function readerOf(player: Playback, onAnswer: () => void): SystemReader | undefined {
+  const line = player instanceof LivePlayer ? player.line : undefined;
+  if (line?.takesEvents) return new LiveReader(player, line, onAnswer);
+  const isSimulation = line === undefined && player.header.scenario !== null;
+  const isSystem = player.recording.describer === USER_SYSTEM;
+  return isSimulation && isSystem ? new RecordingReader(player) : undefined;
+}
+
+class RecordingReader implements SystemReader {
+  readonly #player: Playback;
+  #examples: readonly Example[] | undefined;
+
+  constructor(player: Playback) {
+    this.#player = player;
+  }
+
+  read(actor: string, key?: string): InstanceState | string {
+    const { recording, position, time } = this.#player;
+    const owner = recording.stateOf(actor, position);
+    if (owner.value === null) return `${actor} is down`;
+    const address = key === undefined ? actor : memberAddress(actor, key);
+    const own = { value: owner.value, context: Object(owner.snapshot).context };
+    const state = key === undefined ? own : recording.members.at(address, position, owner);
+    if (state === undefined) return NO_MEMBER;
+    const timers = recording.timers.at(address, position, time, owner);
+    return { value: state.value, context: contextData(state.context, recording), timers };
+  }
+
+  /** An exception ends a simulation, so no member of a recording has failed. */
+  list({ actor, state, after }: MemberQuery): KeyPage {
+    const { recording, position } = this.#player;
+    const keys: string[] = [];
+    const family = recording.stateOf(actor, position);
+    for (const [key, { value }] of recording.members.of(actor, position, family)) {
+      const isIn = state === '' || activePaths(value).some((it) => it === state);
+      if (isIn && (after === undefined || key > after)) keys.push(key);
+    }
+    return { keys: keys.sort().slice(0, KEYS_PER_PAGE), hasMore: keys.length > KEYS_PER_PAGE };
+  }
+
+  examples(): readonly Example[] {
+    this.#examples ??= examplesOf(requestsOf(loadedSystem()?.definition ?? {}));
+    return this.#examples;
+  }
+}
+
+/** How long an answer of a running system is used. A list visits every member of its family. */
+const FRESH_MS = { member: 400, members: 1_500, requests: Infinity } as const;
+/** Beyond this many, all answers are dropped. Each typed letter of a key adds one. */
+const ANSWERS_MAX = 200;
+
+type Question = Extract<SystemRequest, { type: keyof typeof FRESH_MS }>;
+
+interface Answer {
+  value: unknown;
+  /** Infinity while the question is pending, because a paused actor answers late. */
+  staleAtMs: number;
+  receivedAtMs: number;
+}
+
+class LiveReader implements SystemReader {
+  readonly #player: Playback;
+  readonly #line: LiveConnection;
+  readonly #onAnswer: () => void;
+  readonly #answers = new Map<string, Answer>();
+
+  constructor(player: Playback, line: LiveConnection, onAnswer: () => void) {
+    this.#player = player;
+    this.#line = line;
+    this.#onAnswer = onAnswer;
+  }
+
+  read(actor: string, key = ''): InstanceState | string {
+    const { value, receivedAtMs } = this.#ask({ type: 'member', actor, key });
+    const state = (value ?? NO_MEMBER) as InstanceState | string;
+    if (typeof state === 'string') return state;
+    // The timers of the present would not match the chart of an earlier moment.
+    if (!this.#player.isAtEnd) return { ...state, timers: [] };
+    const passedMs = this.#now() - receivedAtMs;
+    const timers = state.timers.map((it) => ({ ...it, remainingMs: it.remainingMs - passedMs }));
+    return { ...state, timers };
+  }
+
+  list(query: MemberQuery): KeyPage | string {
+    return this.#ask({ type: 'members', ...query }).value as KeyPage | string;
+  }
+
+  examples(): readonly Example[] {
+    const { value } = this.#ask({ type: 'requests' });
+    return Array.isArray(value) ? value : [];
+  }
+
+  #now(): number {
+    return this.#player.endTime / 1000;
+  }
+
+  /** Returns the latest answer at once, and repeats the question if that answer is stale. */
+  #ask(request: Question): Answer {
+    if (this.#answers.size > ANSWERS_MAX) this.#answers.clear();
+    const unanswered = (): Answer => ({ value: '', staleAtMs: -Infinity, receivedAtMs: 0 });
+    const answer = getOrAdd(this.#answers, JSON.stringify(request), unanswered);
+    if (this.#now() < answer.staleAtMs) return answer;
+    answer.staleAtMs = Infinity;
+    void this.#line.request({ type: 'ask', request }).then(({ isError, text }) => {
+      answer.value = isError ? text : JSON.parse(text);
+      answer.receivedAtMs = this.#now();
+      answer.staleAtMs = this.#now() + FRESH_MS[isError ? 'members' : request.type];
+      this.#onAnswer();
+    });
+    return answer;
+  }
+}

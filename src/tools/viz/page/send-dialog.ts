@@ -1,0 +1,143 @@
+/** The dialog in which the user writes an event for an actor or a member. */
+import { messageOf } from '../../../runtime/support/errors.js';
+import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
+import { type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
+import { isSendable, matchesEvent, statesOfChart } from '../model/chart-events.js';
+import { abbreviate } from '../model/system-text.js';
+import type { App } from './app.js';
+import { button, dialogButtons, h, setText } from './dom.js';
+
+const EXAMPLE_CHARS_SHOWN = 40;
+/** The key for the first member of a family that lists none in `requests`. */
+const FIRST_KEY = '1';
+
+interface DialogOptions {
+  /** The possible receivers. They have the same machine. */
+  readonly actors: readonly string[];
+  readonly type?: string | undefined;
+  readonly send: (request: Extract<SystemRequest, { type: 'send' }>) => void;
+}
+
+/** Throws a RangeError if the machine handles no event that a user can send. */
+export function showSendDialog(app: App, options: DialogOptions): void {
+  const dialog: HTMLDialogElement = h(
+    'dialog',
+    { class: 'send-event', 'aria-label': 'Send an event', onclose: () => dialog.remove() },
+    new SendForm(app, options, () => dialog.close()).element,
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+class SendForm {
+  readonly element: HTMLElement;
+  readonly #app: App;
+  readonly #heading = h('h2');
+  readonly #receivers = h('span', { class: 'choices' });
+  readonly #key = h('input', { required: true, maxlength: KEY_LENGTH_MAX, autocapitalize: 'off' });
+  readonly #keys = h('span', { class: 'choices' });
+  readonly #keyField = h('div', {}, field('Key of the member', this.#key), this.#keys);
+  readonly #type = h('select', { onchange: () => this.#showType() });
+  readonly #description = h('p', { class: 'about' });
+  readonly #fields = h('textarea', { rows: 4, placeholder: '{"amount": 5}', spellcheck: 'false' });
+  readonly #examples = h('span', { class: 'choices' });
+  readonly #problem = h('p', { class: 'problem', role: 'alert' });
+  #actor: string;
+  /** The text that the form itself has put into the fields. Any other text is the user's. */
+  #suggested = '';
+
+  constructor(app: App, { actors, type, send }: DialogOptions, close: () => void) {
+    this.#app = app;
+    this.#actor = actors[0] ?? '';
+    const types = this.#types;
+    if (types.length === 0) throw new RangeError(`${this.#actor} handles no events from outside.`);
+    this.#type.append(...types.map((it) => h('option', { value: it, selected: it === type }, it)));
+    if (actors.length > 1) {
+      this.#receivers.append(...actors.map((it) => button(it, () => this.#showActor(it))));
+    }
+    const onsubmit = (submit: Event): void => {
+      submit.preventDefault();
+      const [key, event, fields] = [this.#key.value, this.#type.value, this.#fields.value];
+      const request = { type: 'send', actor: this.#actor, key, event, fields } as const;
+      try {
+        eventOf(request);
+      } catch (error) {
+        setText(this.#problem, messageOf(error));
+        return;
+      }
+      close();
+      send(request);
+    };
+    this.element = h(
+      'form',
+      { onsubmit },
+      this.#heading,
+      h('p', { class: 'about' }, `Its sender is “${APPLICATION}”, which discards any reply.`),
+      this.#receivers,
+      this.#keyField,
+      field('Type', this.#type),
+      this.#description,
+      field('Fields as JSON', this.#fields),
+      this.#examples,
+      this.#problem,
+      dialogButtons(button('Cancel', close), h('button', { class: 'primary' }, 'Send')),
+    );
+    this.#showActor(this.#actor);
+  }
+
+  get #transitions() {
+    const chart = this.#app.player.recording.chartOf(this.#actor);
+    return statesOfChart(chart).flatMap((it) => it.transitions);
+  }
+
+  /** The events that any state handles. Without a chart, the user must write the type. */
+  get #types(): string[] {
+    if (this.#app.player.recording.chartOf(this.#actor) === undefined) return ['*'];
+    return [...new Set(this.#transitions.map(({ event }) => event).filter(isSendable))];
+  }
+
+  get #listed(): Example[] {
+    return (this.#app.reader?.examples() ?? []).filter((it) => it.actor === this.#actor);
+  }
+
+  #showActor(actor: string): void {
+    const { player, memberKeys } = this.#app;
+    const { members } = player.recording.stateOf(actor, player.position);
+    this.#actor = actor;
+    setText(this.#heading, `Send an event to ${actor}`);
+    for (const it of this.#receivers.children) it.ariaPressed = String(it.textContent === actor);
+    const keys = this.#listed[0]?.keys ?? [];
+    const suggested = keys[0] ?? (members?.total === 0 ? FIRST_KEY : '');
+    this.#keyField.hidden = this.#key.disabled = members === undefined;
+    this.#key.value = memberKeys.get(actor) ?? suggested;
+    const choose = (key: string) => () => Object.assign(this.#key, { value: key });
+    this.#keys.replaceChildren(
+      ...(keys.length > 1 ? keys.map((it) => button(it, choose(it))) : []),
+    );
+    this.#showType();
+  }
+
+  #showType(): void {
+    const type = this.#type.value;
+    const own = this.#transitions.filter(({ event }) => event === type);
+    setText(this.#description, [...new Set(own.flatMap((it) => it.description ?? []))].join('; '));
+    // A wildcard needs the exact type among the fields.
+    const texts = this.#listed
+      .filter(({ event }) => matchesEvent(type, event))
+      .map(({ event, fields }) =>
+        JSON.stringify({ ...(event !== type && { type: event }), ...fields }),
+      );
+    const suggest = (text = '{}'): void => {
+      this.#suggested = this.#fields.value = text === '{}' ? '' : text;
+    };
+    if (this.#fields.value === this.#suggested) suggest(texts[0]);
+    const choices = texts.map((it) =>
+      button(abbreviate(it, EXAMPLE_CHARS_SHOWN), () => suggest(it)),
+    );
+    this.#examples.replaceChildren(...(choices.length > 1 ? choices : []));
+  }
+}
+
+function field(name: string, control: HTMLElement): HTMLElement {
+  return h('label', { class: 'field' }, name, control);
+}
