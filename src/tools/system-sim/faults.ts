@@ -23,6 +23,7 @@ import type { FaultHooks } from './fault-hooks.js';
 import type { Recovery } from './recovery.js';
 import { narrateArrival } from './story.js';
 import { eventName, messageText } from './words.js';
+import type { Workload } from './workload.js';
 
 /** Each fault, with the field of `SystemFaults` that allows it, and its rates in percent. */
 const FAULTS = {
@@ -65,11 +66,20 @@ export function allowsFault(
 interface Site {
   readonly actors: readonly Address[];
   readonly type: string;
+  /** Set for the step of a request, whose faults must not depend on the number of earlier ones. */
+  readonly slot?: number | undefined;
+}
+
+interface FaultParts {
+  readonly random: Prng;
+  readonly recovery: Recovery;
+  readonly workload: Workload | undefined;
 }
 
 export class AimedFaults implements FaultHooks {
   readonly #sim: Simulation;
   readonly #recovery: Recovery;
+  #workload: Workload | undefined;
   readonly #seed: number;
   #system: SystemDefinition;
   /** The names of the actors and the families. A fault strikes a family as a whole. */
@@ -89,7 +99,9 @@ export class AimedFaults implements FaultHooks {
   /** A deploy loses the messages with lower ids, on the links that allow losses. */
   #lostBefore = 0;
 
-  constructor(sim: Simulation, system: SystemDefinition, random: Prng, recovery: Recovery) {
+  constructor(sim: Simulation, system: SystemDefinition, parts: FaultParts) {
+    const { random, recovery, workload } = parts;
+    this.#workload = workload;
     this.#sim = sim;
     this.#recovery = recovery;
     this.#system = system;
@@ -112,7 +124,8 @@ export class AimedFaults implements FaultHooks {
   }
 
   /** Continues with the faults that the new module allows. The faults that still last stay. */
-  deploy(system: SystemDefinition): void {
+  deploy(system: SystemDefinition, workload: Workload | undefined): void {
+    this.#workload = workload;
     this.#system = system;
     this.#actors = [...specsOf(system).keys()];
     const isLossy = stream(this.#seed, 'loss.deploy').bernoulli(1, 2);
@@ -123,13 +136,16 @@ export class AimedFaults implements FaultHooks {
 
   onStep(actor: Address, step: Observation): void {
     this.#recovery.noteStep(step);
+    const slot = this.#workload?.slotOf(step);
+    // The shrinker could not remove an ignored request that has triggered or ended a fault.
+    if (slot !== undefined && !step.effects.some(({ type }) => type === 'microstep')) return;
     for (const late of this.#late) {
       if (late.to !== actor || --late.steps > 0) continue;
       this.#late.delete(late);
       this.#sim.after(0, late.end);
     }
     if (this.#percents.size === 0) return;
-    const site = { actors: [actor], type: eventName(step.event.type) };
+    const site = { actors: [actor], type: eventName(step.event.type), slot };
     this.#inject('permanent', site, (random) => this.#crash(actor, step, random, 'permanent'));
     this.#inject('crash', site, (random) => this.#crash(actor, step, random, 'crash'));
     this.#inject('pause', site, (random) => this.#pause(actor, random));
@@ -189,18 +205,20 @@ export class AimedFaults implements FaultHooks {
   }
 
   /** Decides whether the fault strikes now. If so, calls `strike` and returns true. */
-  #inject(fault: Fault, { actors, type }: Site, strike: (random: Prng) => void): boolean {
+  #inject(fault: Fault, site: Site, strike: (random: Prng) => void): boolean {
+    const { actors, type, slot } = site;
     const percent = this.#percents.get(fault);
     if (!percent || !this.#allows(fault, actors)) return false;
     const { choices } = this.#sim.kernel;
-    const source = `${fault}.${actors.join('.')}.${type}`;
-    const { random, ppm } = getOrAdd(this.#sources, source, () => {
+    const source = `${fault}.${actors.join('.')}.${slot === undefined ? '' : 'request.'}${type}`;
+    const { random: shared, ppm } = getOrAdd(this.#sources, source, () => {
       const emphasis = stream(this.#seed, `${fault} ${type}`).pick(EMPHASES);
       return { random: stream(this.#seed, source), ppm: 10_000 * percent * emphasis };
     });
+    const random = slot === undefined ? shared : stream(this.#seed, `${source} ${slot}`);
     if (!random.bernoulli(ppm)) return false;
     const ownSeed = random.uint32();
-    if (!choices.allowsGroup(source.replace(/[^\w.-]/g, '-'))) return false;
+    if (!choices.allows('group', source.replace(/[^\w.-]/g, '-'), '', '', slot)) return false;
     strike(stream(ownSeed, 'fault'));
     return true;
   }

@@ -124,8 +124,8 @@ export function startPhase(
   const recovery = earlier?.recovery ?? new Recovery();
   const faultSteps = recovery.steps + (workload?.faultSteps ?? random.pick(FAULT_STEPS));
   recovery.noteExpiries(system);
-  earlier?.faults.deploy(system);
-  const faults = earlier?.faults ?? new AimedFaults(sim, system, random, recovery);
+  earlier?.faults.deploy(system, workload);
+  const faults = earlier?.faults ?? new AimedFaults(sim, system, { random, recovery, workload });
   const watchStep = workload?.onStep.bind(workload);
   const simulated = new SimulatedSystem(run, faults, watchStep, earlier?.simulated);
   return { run, simulated, workload, faults, recovery, faultSteps };

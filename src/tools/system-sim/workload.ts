@@ -13,6 +13,8 @@ import type { Observation } from '../../../actors/actor.js';
 import type { Address, Micros } from '../../../actors/ports.js';
 import { type Prng, stream } from '../../runtime/random/prng.js';
 import { handledTypesOf } from '../../runtime/xstate/snapshots.js';
+import { APPLICATION } from '../../services/system/addresses.js';
+import { senderIfAny } from '../../services/system/peers.js';
 import type { ListedRequest } from '../../services/system/requests.js';
 import { DELAY_MICROS_MAX, type Effect } from '../../services/system/stepper.js';
 import type { ScheduledEvent } from '../sim/kernel.js';
@@ -142,6 +144,11 @@ export class Workload {
       if (effect.type !== 'setTimer' || effect.micros > HORIZON_MICROS) continue;
       this.#deadlines.set(`${instance} ${effect.timer.event.type}`, sim.now + effect.micros);
     }
+  }
+
+  /** Returns the current slot if a request has caused the step. */
+  slotOf({ event }: Observation): number | undefined {
+    return actorOf(senderIfAny(event) ?? '') === APPLICATION ? this.#slot : undefined;
   }
 
   /** Call this after each event. It schedules the next slot, unless one is pending. */

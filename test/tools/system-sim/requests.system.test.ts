@@ -3,7 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Test, test } from 'tap';
-import { keyOf, peer, sender } from '../../../src/services/system/index.js';
+import { defineSystem, keyOf, peer, sender } from '../../../src/services/system/index.js';
+import { type Choice, formatKeep } from '../../../src/tools/sim/choices.js';
+import { type Simulation, simulate } from '../../../src/tools/sim/index.js';
+import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';
 import { conclaveHere } from '../cli/in-process.js';
@@ -57,6 +60,30 @@ test('requests: a story has only the requests that matter, and their replies', a
     t.match(text, /^.* ms app\w* bank .* \d+ \+-+>\*/, 'the application has a column');
   }
   t.same(search({ ...config, invariant: undefined }, { seeds: 5 }).untaken, [], 'a reply is taken');
+});
+
+test('requests: removing one leaves the faults of the others in place', async (t) => {
+  const on = { add: { actions: count('n') }, never: { guard: () => false } };
+  const actors = { a: actorOf({ context: { n: 0 }, on }, { persist: true }) };
+  const scenario = searchScenario(defineSystem({ actors, requests: { a: ['add', 'never'] } }));
+  const choicesOf = (seed: number, keep?: string): Choice[] => {
+    const choices: Choice[] = [];
+    const watch = ({ kernel }: Simulation): void => {
+      kernel.choices.watcher = (choice) => choices.push(choice);
+    };
+    simulate({ scenario, seed, keep, watch });
+    return choices;
+  };
+  let compared = 0;
+  for (let seed = 1; seed <= 60; seed++) {
+    const choices = choicesOf(seed);
+    const fault = choices.find(({ kind }) => kind === 'group');
+    if (!fault?.source.includes('request')) continue;
+    const keep = formatKeep([{ ...fault, source: 'request.1' }, fault]);
+    t.equal(formatKeep(choicesOf(seed, keep)), keep);
+    compared++;
+  }
+  t.ok(compared >= 10);
 });
 
 test('requests: a crash after a reply is not reported as the loss of that reply', async (t) => {

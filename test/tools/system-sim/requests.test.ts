@@ -30,7 +30,8 @@ test('requests: no fault loses or duplicates one, and each has its own sender', 
 });
 
 test('requests: none goes to an actor that is down', async (t) => {
-  const system = defineSystem({ actors: { a: actorOf({}) }, requests: { a: ['ping'] } });
+  const a = actorOf({ on: { ping: { actions: () => {} } } });
+  const system = defineSystem({ actors: { a }, requests: { a: ['ping'] } });
   const types = new Set<string>();
   for (let seed = 1; seed <= 40; seed++) {
     const { trace } = simulate({ scenario: searchScenario(system), seed, isTraced: true });
