@@ -77,9 +77,9 @@ module.exports = {
     },
     {
       name: 'no-unresolvable',
-      comment: 'What the programs of test/libraries import has a lock file of its own.',
+      comment: 'These programs run in projects that install their own packages.',
       severity: 'error',
-      from: { pathNot: '^test/libraries/.*[.]mjs$' },
+      from: { pathNot: '^test/(libraries|fixtures/runners)/.*[.]mjs$' },
       to: { couldNotResolve: true },
     },
   ],

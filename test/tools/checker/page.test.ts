@@ -109,7 +109,7 @@ test('history page: linearized operations are not dimmed, and failures are menti
   document.getElementById('dim').onchange?.({});
   t.notOk(isDimmed(), 'the checkbox takes effect at once');
   const page = pageOf([put('c1', '1', [0, 10])]);
-  t.match(page, '[hidden][hidden] { display: none; }');
+  t.match(page, '[hidden] { display: none !important; }');
   for (const words of ['dim the rest', 'no order explains it</span>', 'failing point ·']) {
     const line = page.split('\n').find((it) => it.includes(words)) ?? '';
     t.match(line, / hidden>[^\n]*/, `${words}: hidden`);
