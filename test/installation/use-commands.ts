@@ -22,6 +22,7 @@ const OFFLINE = [
   'check history.jsonl --html history.html',
   'viz --export viz.html',
   'charts raft',
+  'init project',
 ];
 /** These commands are slow, and need no output of the others. */
 const TOOLS = [
