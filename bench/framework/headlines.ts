@@ -143,19 +143,50 @@ function shortfallOf(row: ReportedRow, report: BenchmarkReport): string | undefi
 }
 
 /** The report has a row of the paper only for plain Raft in the paper's setup. */
+function threadHeadlinesOf(row: ReportedRow, report: BenchmarkReport): Unlabelled[] {
+  if (row.headline === undefined) return [];
+  const { title, setup } = row.headline;
+  const paper = rowOf(report, `paper, ${row.name}`);
+  const rivals = paper ? [rivalOf(paper, [], 'Raft paper')] : [];
+  const ours = quantity('Conclave', row, row.unit);
+  const shortfall = shortfallOf(row, report);
+  return [{ title, setup, ours, rivals, details: rangeOf(row), shortfall, isOnThreads: true }];
+}
+
 function threadHeadlines(
   report: BenchmarkReport,
   reports: readonly BenchmarkReport[],
 ): Unlabelled[] {
   return report.rows.flatMap((row) => {
-    if (row.headline === undefined) return [];
-    const { title, setup, substituteFor } = row.headline;
-    if (substituteFor !== undefined && hasElectionTime(substituteFor, reports)) return [];
-    const paper = rowOf(report, `paper, ${row.name}`);
-    const rivals = paper ? [rivalOf(paper, [], 'Raft paper')] : [];
-    const ours = quantity('Conclave', row, row.unit);
-    const shortfall = shortfallOf(row, report);
-    return { title, setup, ours, rivals, details: rangeOf(row), shortfall, isOnThreads: true };
+    const signal = row.headline?.substituteFor;
+    const isReplaced = signal !== undefined && hasElectionTime(signal, reports);
+    return isReplaced ? [] : threadHeadlinesOf(row, report);
+  });
+}
+
+/** The title of each time on threads, by the signal that it resembles, and how its setup differs. */
+const THREAD_TIMES: Readonly<Record<string, readonly [title: string | undefined, why: string]>> = {
+  SIGKILL: [
+    'A thread is killed',
+    'all replicas are in one process, which notices at once that a thread has ended',
+  ],
+  SIGSTOP: [
+    'A thread freezes',
+    'the leader of a one-process server holds a read lease, so the others wait for their timeout',
+  ],
+  none: [undefined, "this is the Raft paper's experiment, without Conclave's failure detector"],
+};
+
+/** Returns all election times on threads if the failover trials have their own, or else none. */
+export function otherElectionTimes(reports: readonly BenchmarkReport[]): Headline[] {
+  const report = reports.find(({ name }) => name === 'election');
+  if (!report || !Object.keys(FAULTS).every((it) => hasElectionTime(it, reports))) return [];
+  return report.rows.flatMap((row) => {
+    const [title, why] = THREAD_TIMES[row.headline?.substituteFor ?? 'none'] ?? [];
+    return threadHeadlinesOf(row, report).map((it) => {
+      const setup = `Unlike above, ${why}. Setup: ${withLimits(it.setup, report)}`;
+      return { ...it, title: title ?? it.title, benchmark: report.name, setup };
+    });
   });
 }
 

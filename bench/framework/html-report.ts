@@ -7,6 +7,7 @@ import {
   figureTable,
   type Headline,
   headlinesOf,
+  otherElectionTimes,
   type Quantity,
   THREADS_TITLE,
 } from './headlines.js';
@@ -16,7 +17,7 @@ import type { BenchmarkReport, ReportedPlot } from './runner.js';
 import { PLOT_STYLE, svgPlot } from './svg-plot.js';
 import { spansOf, type Table, tablesOf } from './table.js';
 import { detailTables, factsOf } from './text-report.js';
-import { type Span, TIMELINE_TITLE, typicalTrial } from './timeline.js';
+import { labelOf, type Span, TIMELINE_TITLE, typicalTrial } from './timeline.js';
 
 const STYLE = `
 :root { color-scheme: light dark; --page: #f6f7f9; --warning: #9a4a00; }
@@ -49,7 +50,7 @@ header p, section p, .conditions, footer { font-size: 0.8rem; }
 .timeline { align-content: center; display: grid; gap: 0.3rem; grid-column: span 2; }
 .timeline div { display: flex; align-items: center; gap: 0.5rem; font-size: 0.8rem; }
 .timeline b { box-sizing: border-box; padding: 0.2rem 0.5rem; border-radius: 2px; flex: none;
-  min-width: min-content; color: var(--paper); background: var(--c0); }
+  min-width: max-content; color: var(--paper); background: var(--c0); }
 .pair { display: flex; flex-wrap: wrap; column-gap: 2.5rem; margin-bottom: 1.5rem; }
 .pair > div { flex: 1 1 30rem; min-width: 0; } .pair p { font-size: 0.88rem; }
 pre { margin: 0 0 0.8rem; padding: 0.5rem 0.7rem; overflow-x: auto; font-size: 0.8rem;
@@ -136,9 +137,10 @@ function card({ title, setup, ours, rivals, details, shortfall }: Headline): str
 
 function timeline(spans: readonly Span[]): string {
   const longestMs = Math.max(...spans.map(({ ms }) => ms));
-  const bars = spans.map(({ title, ms, end }) => {
+  const bars = spans.map((span) => {
+    const { ms, end } = span;
     const width = `calc((100% - 7rem) * ${(ms / longestMs).toFixed(2)})`;
-    return `<div>kill<b style="width:${width}">${title}</b>${end}</div>`;
+    return `<div>kill<b style="width:${width}">${labelOf(span)}</b>${end}</div>`;
   });
   const caption = tag('p', "Conclave's kill that is closest to both medians, drawn to scale.");
   const picture = [tag('h2', TIMELINE_TITLE), ...bars, caption].join('');
@@ -164,6 +166,10 @@ function section(report: BenchmarkReport): string {
     ...detailTables(report).map(table),
     '</details></section>',
   ].join('');
+}
+
+function mainPlotsOf({ plots }: BenchmarkReport): ReportedPlot[] {
+  return plots.filter(({ isDetail }) => !isDetail);
 }
 
 function lossSection(reports: readonly BenchmarkReport[]): string {
@@ -198,8 +204,11 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
   const time = date && `${date.slice(0, 16).replace('T', ' ')} UTC`;
   const origin = [time, machineLine(machine), commit && `commit ${commit}`].filter(Boolean);
   const rank = ({ name }: BenchmarkReport) => LEADING.indexOf(name) + 1 || LEADING.length + 1;
-  const reports = [...benchmarks].sort((a, b) => rank(a) - rank(b));
-  const plots = reports.flatMap((report) => report.plots.filter(({ isDetail }) => !isDetail));
+  const others = otherElectionTimes(benchmarks);
+  // With those, all results of the election benchmark stand under their heading.
+  const apart = benchmarks.filter(({ name }) => name === others[0]?.benchmark);
+  const reports = benchmarks.filter((it) => !apart.includes(it)).sort((a, b) => rank(a) - rank(b));
+  const plots = reports.flatMap(mainPlotsOf);
   const headlines = headlinesOf(benchmarks);
   const isMixed = new Set(headlines.map(({ isOnThreads }) => isOnThreads)).size > 1;
   const hasElections = benchmarks.some(({ name }) => name === 'election' || name === 'failover');
@@ -214,8 +223,10 @@ export function htmlReport(document: BenchmarkDocument, electionView?: string): 
     cardRow(headlines, 'failover'),
     `<p class="conditions">${escapeXml(definitionsOf(headlines).join(' '))}</p>`,
     charts(plots.filter(({ name }) => HEADLINE_PLOTS.includes(name))),
-    isMixed ? tag('h2', THREADS_TITLE) : '',
-    cardRow(headlines, 'election'),
+    isMixed ? tag('h2', others.length > 0 ? 'Other election times' : THREADS_TITLE) : '',
+    cardRow(others.length > 0 ? others : headlines, 'election'),
+    charts(apart.flatMap(mainPlotsOf)),
+    ...apart.map(section),
     electionView !== undefined && hasElections ? explorerParagraph(electionView) : '',
     `<div class="pair">${lossSection(benchmarks)}${headlines.length > 0 ? QUESTIONS : ''}</div>`,
     charts(plots.filter(({ name }) => !HEADLINE_PLOTS.includes(name))),

@@ -40,6 +40,8 @@ const PHRASES: readonly (readonly [rowName: RegExp, phrase: string])[] = [
 
 export interface Loss extends Figure {
   readonly rivals: readonly [Rival];
+  /** The title without its statistic. */
+  readonly subject: string;
 }
 
 /** The same measurement of Conclave and of a rival. */
@@ -100,9 +102,9 @@ function lossOf(pair: Pair, { name, rows }: BenchmarkReport): Loss {
   const text = Number.isFinite(factor) ? `${formatFactor(factor)}× ${word}` : 'more';
   const rating = rival.rating ?? { verdict: 'too few trials', text };
   const statistic = statisticOf(ours);
-  const subject = subjectOf(ours, name) + (/^(p\d|worst)/.test(statistic) ? `, ${statistic}` : '');
-  const title = subject.replace(/^./, (first) => first.toUpperCase());
-  return { title, ours: own, rivals: [{ ...rival, rating }] };
+  const subject = subjectOf(ours, name).replace(/^./, (first) => first.toUpperCase());
+  const title = subject + (/^(p\d|worst)/.test(statistic) ? `, ${statistic}` : '');
+  return { title, subject, ours: own, rivals: [{ ...rival, rating }] };
 }
 
 /**
@@ -122,9 +124,12 @@ function lossesIn(report: BenchmarkReport): Loss[] {
   return lines.flatMap((line) => lostPairs(line, report)).map((pair) => lossOf(pair, report));
 }
 
+export function sizeOf({ ours, rivals: [rival] }: Loss): number {
+  return Math.abs(Math.log(ours.value / rival.value));
+}
+
 /** Returns all losses. Those to one system are sorted by size, so a cut list keeps the largest. */
 export function lossesOf(reports: readonly BenchmarkReport[]): Loss[] {
-  const sizeOf = ({ ours, rivals: [rival] }: Loss) => Math.abs(Math.log(ours.value / rival.value));
   const byRival = groupBy(reports.flatMap(lossesIn), ({ rivals }) => rivals[0].label);
   return byRival.flatMap((losses) => losses.sort((a, b) => sizeOf(b) - sizeOf(a)));
 }

@@ -11,7 +11,7 @@ export interface Span {
 
 export const TIMELINE_TITLE = 'A typical trial';
 /** The width of a line of the text picture, without its bar. */
-const TEXT_COLUMNS = 50;
+const TEXT_COLUMNS = 60;
 const BAR_COLUMNS_MAX = 30;
 
 /** Returns Conclave's kill that is closest to both medians, or no spans without such trials. */
@@ -33,14 +33,19 @@ export function typicalTrial(reports: readonly BenchmarkReport[]): Span[] {
   ];
 }
 
-/** Draws a line per span, such as `kill ━━━━━━ first write (failover)`. */
+export function labelOf({ title, ms }: Span): string {
+  return `${title}, ${Math.round(ms).toLocaleString('en-US')} ms`;
+}
+
+/** Draws a line per span, such as `kill ━━━━━━ first write (failover, 47 ms)`. */
 export function timelineLines(spans: readonly Span[], columns: number): string[] {
   const longestMs = Math.max(...spans.map(({ ms }) => ms));
   const barColumns = Math.min(BAR_COLUMNS_MAX, columns - TEXT_COLUMNS);
   if (barColumns <= 0) return [];
-  return spans.map(({ title, ms, end }, at) => {
+  return spans.map((span, at) => {
+    const { ms, end } = span;
     const bar = '━'.repeat(Math.ceil((barColumns * ms) / longestMs));
     const heading = at === 0 ? `${TIMELINE_TITLE}:` : '';
-    return `${heading.padEnd(TIMELINE_TITLE.length + 3)}kill ${bar} ${end} (${title})`;
+    return `${heading.padEnd(TIMELINE_TITLE.length + 3)}kill ${bar} ${end} (${labelOf(span)})`;
   });
 }

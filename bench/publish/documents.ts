@@ -12,11 +12,10 @@ import {
   listOf,
   setupsOf,
 } from '../framework/headlines.js';
-import { lossesOf } from '../framework/losses.js';
+import { lossesOf, sizeOf } from '../framework/losses.js';
 import { machineLine } from '../framework/machine.js';
 import type { BenchmarkReport, ReportedPlot } from '../framework/runner.js';
-import { type Table, tablesOf } from '../framework/table.js';
-import { timelineLines, typicalTrial } from '../framework/timeline.js';
+import { groupBy, type Table, tablesOf } from '../framework/table.js';
 import { formatPublished, publishable } from './publishable.js';
 import { OVERVIEW, STEPS } from './steps.js';
 
@@ -83,8 +82,8 @@ function warningOf(results: Results, steps: readonly string[]): string {
   return flaws.length > 0 ? `**Preliminary results, from ${flaws.join(' on ')}.** ` : '';
 }
 
-/** Returns a step's command, followed by its results if there are any. */
-function stepPassage(results: Results, step: string): string {
+/** Returns a step's command and its results. It omits the notes that the page has `printed`. */
+function stepPassage(results: Results, step: string, printed: Set<string>): string {
   const command = results.get(step)?.command ?? STEPS.find(({ name }) => name === step)?.full;
   const line = `    npm start -- bench ${command}`;
   const reports = reportsOf(results, step);
@@ -98,7 +97,8 @@ function stepPassage(results: Results, step: string): string {
   }
   const charts = chartsOfStep(results, step);
   const captions = new Set(charts.flatMap(([, { caption }]) => caption ?? []));
-  const notes = report.notes.filter((note) => !ADVICE.test(note));
+  const notes = report.notes.filter((note) => !ADVICE.test(note) && !printed.has(note));
+  for (const note of notes) printed.add(note);
   return [
     line,
     // Each cell has its own spread, so the tables need no column for it.
@@ -131,14 +131,19 @@ function provenance(results: Results): string {
   return wrap([...sentences, load].join(' '));
 }
 
-/** Lists the losses in all published tables. */
+/** Lists the losses in all published tables. Each case has its largest loss to each product. */
 function losses(results: Results): string {
   const all = STEPS.filter(({ name }) => name !== OVERVIEW).flatMap(({ name, setting }) =>
     lossesOf(reportsOf(results, name)).map((loss) => {
       return setting === undefined ? loss : { ...loss, title: `${loss.title}, ${setting}` };
     }),
   );
-  return all.length === 0 ? NO_RESULTS : markdownTable(figureTable(all));
+  const cases = groupBy(
+    all,
+    ({ subject, rivals }) => subject + rivals[0].label.replace('tuned ', ''),
+  );
+  const largest = cases.map((it) => it.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a)));
+  return all.length === 0 ? NO_RESULTS : markdownTable(figureTable(largest));
 }
 
 /**
@@ -146,10 +151,8 @@ function losses(results: Results): string {
  * shows only the headlines of the overview, so these come from the steps whose tables it shows.
  */
 const FURTHER_ROWS = [
-  ['store', "Writes, 50 of the store's own clients¹", 'put, 50 connections'],
-  ['regions', 'Writes, 50 clients, 20 ms round trip²', 'SET, 50 clients, pipeline 1'],
-  ['regions', 'Reads, 50 clients, 20 ms round trip²', 'GET, 50 clients, pipeline 1'],
-  ['cluster', 'Idle memory³', 'idle, memory'],
+  ['regions', 'Writes, 50 clients, 20 ms round trip¹', 'SET, 50 clients, pipeline 1'],
+  ['cluster', 'Idle memory²', 'idle, memory'],
 ] as const;
 
 /** Returns the README's table, and the commands that it comes from. */
@@ -166,16 +169,17 @@ function summary(results: Results): string {
     `${warning}Medians of \`npm run bench -- --runs ${reports[0]?.runs}\`: three servers and ` +
       `their clients share ${machine.cores} cores.`,
     'Writes have 256 bytes, and are synced to disk. The tuned etcd has short election timeouts.',
-    `¹ From ${link('`bench store`', 'the-stores-own-client')}. ` +
-      `² From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +
-      `³ From ${link('`bench throughput`', 'three-servers-compared-with-etcd')}.`,
+    `¹ From ${link('`bench throughput --latency 10ms`', 'servers-at-a-distance')}. ` +
+      `² From ${link('`bench throughput`', 'three-servers-compared-with-etcd')}.`,
     `See ${link('all losses', 'where-conclave-loses')}, the ${link('settings', 'overview')} and ` +
       `the ${link('method', 'method')}.`,
   ];
-  const table = markdownTable(figureTable([...headlinesOf(reports), ...further]));
-  const picture = timelineLines(typicalTrial(reports), 100);
-  const block = picture.length > 0 ? [['```text', ...picture, '```'].join('\n')] : [];
-  return [table, ...block, conditions.join('\n')].join('\n\n');
+  // A failover adds little to its election time, unless Conclave does not win it.
+  const headlines = headlinesOf(reports).filter(({ title, rivals }) => {
+    return !title.startsWith('Failover') || rivals.some((it) => it.rating?.verdict !== 'faster');
+  });
+  const table = markdownTable(figureTable([...headlines, ...further]));
+  return [table, conditions.join('\n')].join('\n\n');
 }
 
 const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
@@ -186,10 +190,11 @@ const PASSAGES: Readonly<Record<string, (results: Results) => string>> = {
 
 /** Replaces every marked passage of a document. A marker names a step, or one of `PASSAGES`. */
 export function withResults(markdown: string, results: Results): string {
+  const printed = new Set<string>();
   return markdown.replace(
     /(<!-- results: (\S+) -->\n).*?(<!-- end -->)/gs,
     (_, open, name, end) => {
-      return `${open}\n${PASSAGES[name]?.(results) ?? stepPassage(results, name)}\n\n${end}`;
+      return `${open}\n${PASSAGES[name]?.(results) ?? stepPassage(results, name, printed)}\n\n${end}`;
     },
   );
 }

@@ -220,6 +220,16 @@ test('bench report: only plain Raft stands beside the paper, without a verdict',
   t.notMatch(htmlReport({ machine: MACHINE, versions: {}, benchmarks }), /× (faster|slower)/);
 });
 
+test('bench report: the other election times stand together, each with its setup', async (t) => {
+  const page = htmlReport({ machine: MACHINE, versions: {}, benchmarks: overviewWith() });
+  const [top = '', others = '', rest = ''] = page.split(
+    /<h2>(?:Other election times|Where Conclave loses)/,
+  );
+  t.match(top, /A typical trial.*election time, \d+ ms.*failover, \d+ ms/);
+  t.equal(others.match(/class="card".*?Unlike above, /g)?.length, 3);
+  t.notMatch(top + rest, /thread killed|thread frozen|paper setup/);
+});
+
 test('bench report: a shortfall appears only on its own card', async (t) => {
   const row = (title: string, trials: number): Row => {
     const headline = { title, setup: 'threads', trialsMin: 30 };
@@ -256,8 +266,8 @@ test('bench summary: the picture shows one real trial to scale, and clamps nothi
     const text = summaryText([await reportOfRuns([rows], { name: 'failover' })], 80);
     return (text.match(/━+/g) ?? []).map(({ length }) => length);
   };
-  t.same(await pictureOf([10, 50, 60], [160, 150, 20]), [10, 30]);
-  t.same(await pictureOf([30], [20]), [30, 20]);
+  t.same(await pictureOf([10, 50, 60], [160, 150, 20]), [7, 20]);
+  t.same(await pictureOf([30], [20]), [20, 14]);
   t.same(await pictureOf([50], [20, 150]), [], 'these samples do not pair up');
 });
 

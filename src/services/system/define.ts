@@ -61,7 +61,7 @@ export interface SystemFamily<M extends AnyStateMachine = AnyStateMachine> exten
  * const faults: SystemFaults = { duplicate: false, crash: ['a', 'b'] };
  */
 export interface SystemFaults {
-  /** Single messages are lost, and partitions separate the actors for a while. */
+  /** Single messages are lost, and network partitions separate the actors for a while. */
   readonly loss?: boolean | readonly string[];
   /** A message arrives twice. With `reorder`, the copy may arrive much later. */
   readonly duplicate?: boolean | readonly string[];

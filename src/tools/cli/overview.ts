@@ -125,11 +125,9 @@ export function mainUses(): string {
 /** Returns what to try after the demo. Only a clone has the npm scripts. */
 export function nextSteps(from: 'clone' | 'package'): string {
   const serve = 'run a Redis-compatible server';
-  const keep = "watch this demo's threads live in a browser";
   const run = 'run your own actors; the README shows how';
   if (from === 'package') {
     return commandList([
-      ['conclave demo --keep', keep],
       ['conclave playground', USES.playground],
       ['conclave run FILE', run],
       ['conclave bench --overview', USES['bench --overview']],
@@ -137,7 +135,6 @@ export function nextSteps(from: 'clone' | 'package'): string {
     ]);
   }
   return commandList([
-    ['npm start -- demo --keep', keep],
     ['npm run playground', 'watch Raft in a browser; edit it, and see it break'],
     ['npm start -- run FILE', run],
     ['npm run lab 3A', "run the course's tests of leader election"],

@@ -70,7 +70,10 @@ function isFamily(state: unknown): boolean {
 function narrateCut(sim: Simulation, envelope: Envelope): boolean {
   if (sim.network.isUp(envelope.from, envelope.to)) return false;
   const { from, to } = endsOf(envelope);
-  sim.narrate('', `the partition drops ${messageText(envelope.payload)} from ${from} to ${to}`);
+  sim.narrate(
+    '',
+    `the network partition drops ${messageText(envelope.payload)} from ${from} to ${to}`,
+  );
   return true;
 }
 

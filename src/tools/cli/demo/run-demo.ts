@@ -81,6 +81,10 @@ function suggestNextSteps(output: Output): void {
   // The package does not contain the built tests.
   const from = existsSync(new URL('../../../../test/', import.meta.url)) ? 'clone' : 'package';
   output.narrate(`\n${output.colours.bold('Try next:')}\n${output.pasteable(nextSteps(from))}`);
+  const { bold, green } = output.colours;
+  const command = from === 'clone' ? 'npm start -- --keep' : 'conclave demo --keep';
+  output.narrate(`\n${bold('Watch this demo live in a browser, and kill a leader yourself:')}`);
+  output.narrate(`\n  ${bold(green(output.pasteable(command)))}\n`);
 }
 
 /** Starts the live visualizer. */
