@@ -164,7 +164,7 @@ function threadHeadlines(
   });
 }
 
-/** The title of each time on threads, by the signal that it resembles, and how its setup differs. */
+/** The title of each time on threads, and how its setup differs, by the signal that it mimics. */
 const THREAD_TIMES: Readonly<Record<string, readonly [title: string | undefined, why: string]>> = {
   SIGKILL: [
     'A thread is killed',

@@ -194,7 +194,8 @@ export function withResults(markdown: string, results: Results): string {
   return markdown.replace(
     /(<!-- results: (\S+) -->\n).*?(<!-- end -->)/gs,
     (_, open, name, end) => {
-      return `${open}\n${PASSAGES[name]?.(results) ?? stepPassage(results, name, printed)}\n\n${end}`;
+      const passage = PASSAGES[name]?.(results) ?? stepPassage(results, name, printed);
+      return `${open}\n${passage}\n\n${end}`;
     },
   );
 }
