@@ -124,7 +124,7 @@ test("sim: a duplicated take breaks the guide's invariant, and nothing else does
   const { files } = examplesOf(GUIDE);
   const checked = SHOP.replace(/\}\);\n$/, `${files.get('shop-invariant.js')}});`);
   const story = `${/```text story=shop.js\n(.*?)```/s.exec(GUIDE)?.[1]}`;
-  t.match(await conclaveHere(['sim', fileWith(t, checked), '--no-exhaustive']), {
+  t.match(await conclaveHere(['sim', fileWith(t, checked)]), {
     code: 1,
     stdout: story,
   });
