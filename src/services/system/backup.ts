@@ -26,7 +26,7 @@ import type { CallOptions, SystemBackup } from './options.js';
 import { CALL_OPTIONS, timeoutOf } from './references.js';
 import type { SnapshotReader } from './snapshot-reader.js';
 import { liveRecordsIn } from './stored-records.js';
-import { unusedLogs } from './unused-state.js';
+import { expectedUnusedLogs } from './unused-state.js';
 
 const ATTEMPTS = 8;
 /** The first attempt waits this long for the last capture. Each further one doubles the time. */
@@ -195,7 +195,7 @@ class Attempt {
   /** This is synchronous, so no actor can restart and change its files meanwhile. */
   #readStored(): void {
     const { readers } = this.#source;
-    const folders = unusedLogs(this.#dataDir, readers.keys());
+    const folders = expectedUnusedLogs(this.#dataDir, [...readers.keys()]);
     for (const [name, reader] of readers) {
       if (reader.isDown) folders.set(this.#folderOf(name), ownerOf(name));
       else this.#running.set(name, reader);

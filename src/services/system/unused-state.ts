@@ -1,9 +1,14 @@
 /** Finds stored state that no actor or family of the module will load, as after a rename. */
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
+import { areDeleted } from '../../runtime/storage/directory/actor-log-check.js';
 import { ACTORS, directoryNameOf } from '../../runtime/storage/directory/actor-path.js';
 import { firstRecordIn } from '../../runtime/storage/directory/replica-check.js';
+import { ACTOR_SUFFIX } from '../../runtime/storage/disk/actor-log-files.js';
+import { unlessAbsent } from '../../runtime/storage/disk/disk-log-identity.js';
+import { LOG_IDS } from '../../runtime/storage/disk/log-identity-file.js';
 import { ownerOf } from './addresses.js';
 import { MEMBER_RECORD } from './member-log.js';
 import { isActorRecord } from './records.js';
@@ -20,7 +25,7 @@ export function unusedLogs(dataDir: string, used: Iterable<Address>): Map<string
     // A journal has a dot in its name, which an actor's directory would escape.
     if (known.has(directory) || directory.includes('.')) return [];
     try {
-      const name = decodeURIComponent(directory.replace(/%$/, ''));
+      const name = nameOf(directory);
       const record = firstRecordIn(join(dataDir, ACTORS, directory));
       if (record === undefined) return [];
       const isMember = record[0] === MEMBER_RECORD && ownerOf(name) !== name;
@@ -31,4 +36,30 @@ export function unusedLogs(dataDir: string, used: Iterable<Address>): Map<string
     }
   });
   return new Map(logs);
+}
+
+/**
+ * Like `unusedLogs`, but includes the logs that are corrupt or have lost files. A backup without
+ * such a log would start with a part of the state, which the data directory itself refuses.
+ */
+export function expectedUnusedLogs(dataDir: string, used: readonly Address[]): Map<string, string> {
+  const logs = unusedLogs(dataDir, used);
+  const known = new Set(used.map(directoryNameOf));
+  const byOwner = new Map<string, string[]>();
+  for (const file of unlessAbsent(() => readdirSync(join(dataDir, LOG_IDS))) ?? []) {
+    const folder = basename(file, ACTOR_SUFFIX);
+    if (folder === file || known.has(folder)) continue;
+    // The hash in a long name may cut an escape in two.
+    const owner = folder.includes('~') ? folder : ownerOf(nameOf(folder));
+    getOrAdd(byOwner, owner, () => []).push(folder);
+  }
+  for (const [owner, folders] of byOwner) {
+    if (areDeleted(folders.map((it) => join(dataDir, ACTORS, it)))) continue;
+    for (const folder of folders) logs.set(folder, owner);
+  }
+  return logs;
+}
+
+function nameOf(folder: string): Address {
+  return decodeURIComponent(folder.replace(/%$/, ''));
 }

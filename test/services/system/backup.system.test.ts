@@ -156,6 +156,31 @@ test('backup: it has the actors that are down, have failed, or are not in the mo
   for (const path of paths) t.equal(await depositsIn(path), 11, path);
 });
 
+test('backup: it does not omit unused state that is corrupt or incomplete', async (t) => {
+  const start = starterOf(t, MODULES);
+  const folder = t.testdir();
+  const system = await start('bank', { dataDir: join(folder, 'live') });
+  for (const key of 'abcdefgh') await system.families.account.get(key).send(deposit, FOREVER);
+  await system.close();
+  const remove = (path: string) => rmSync(path, { recursive: true });
+  const partitions = [1, 2, 3, 4].map((it) => `account%20partition%20${it}`);
+  const cases: [code: string | undefined, entries: string[], change: (path: string) => void][] = [
+    ['DATA_MISSING', partitions.slice(0, 1), remove],
+    ['DATA_CORRUPT', ['vault/00000001.log'], (path) => writeFileSync(path, 'x', { flag: 'r+' })],
+    // The operator has deleted these on purpose.
+    [undefined, ['vault', ...partitions], remove],
+  ];
+  for (const [at, [code, entries, change]] of cases.entries()) {
+    const dataDir = join(folder, `${at}`);
+    cpSync(join(folder, 'live'), dataDir, { recursive: true });
+    for (const entry of entries) change(join(dataDir, 'actors', entry));
+    const renamed = await start('renamed', { dataDir });
+    const result = await renamed.backup(`${dataDir}-backup`, FOREVER).catch((it: Error) => it);
+    t.equal(result.code, code, result.message);
+    await renamed.close();
+  }
+});
+
 test('backup: a restored directory keeps working, and a damaged backup is refused', async (t) => {
   const { start, system, depositsIn, folder } = await smallBank(t);
   const whole = join(folder, 'whole');
