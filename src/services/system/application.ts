@@ -54,6 +54,7 @@ export function applicationOf(opened: HostedSystem): Application {
         forgetIfDeleted(dataDir, placed);
       }
       await Promise.all(placed.map((it) => system[method](it, options)));
+      if (method === 'kill') monitor.restartsCancelled(placed);
     };
   };
   let closing: Promise<void> | undefined;
@@ -118,6 +119,7 @@ async function stop(
   const backupsEnded = opened.backups?.close();
   if (drainMs > 0) await system.drain(drainMs);
   await system.close();
+  opened.monitor.restartsCancelled(placements.keys());
   await backupsEnded;
   for (const { reader } of placements.values()) {
     await reader.drained;

@@ -95,6 +95,14 @@ export class HealthMonitor {
     }
   }
 
+  /** Called after `kill` and `close`. They cancel a pending restart, which causes no event. */
+  restartsCancelled(names: Iterable<Address>): void {
+    for (const name of names) {
+      const account = this.#accounts.get(name);
+      if (account?.status === 'restarting') account.status = 'stopped';
+    }
+  }
+
   health(families: ReadonlySet<string>): SystemHealth {
     const byOwner = new Map<string, ActorHealth>();
     for (const account of this.#accounts.values()) {

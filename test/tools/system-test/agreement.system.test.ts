@@ -197,6 +197,20 @@ agree('health', async (t, { actors: { stock }, health, kill, restart, rejects, w
   t.match(health(), { isRunning: true, actors: { stock: { ...counts, status: 'running' } } });
 });
 
+for (const command of ['kill', 'close'] as const) {
+  agree(
+    `${command} ends the wait for a restart`,
+    async (t, { actors: { stock }, health, kill, close, within }) => {
+      await stock.send({ type: 'break' }, FOREVER);
+      await within(TIMER_MS, Promise.resolve());
+      await until(async () => health().actors.stock.status === 'restarting');
+      await (command === 'kill' ? kill('stock') : close().catch(() => {}));
+      t.equal(health().actors.stock.status, 'stopped');
+    },
+    { throws: true, supervision: { backoffMs: 3_600_000, windowMs: 3_600_000 } },
+  );
+}
+
 agree('close', async (_, { actors, families, close, restart, rejects }) => {
   const order = families.order.get('a');
   const pending = [
