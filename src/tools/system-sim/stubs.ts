@@ -39,6 +39,8 @@ export interface StubStart {
   readonly invoke: Invoke;
   readonly listener: InvokeListener;
   readonly random: Prng;
+  /** Receives the exception of a callback's cleanup. */
+  onCleanupError?(error: unknown): void;
 }
 
 export type StubRun = StubStart & { readonly stub: StubCall };
@@ -128,7 +130,9 @@ export class Stubs {
       if (isStopped) return;
       isStopped = true;
       for (const cancel of timers) cancel();
-      if (typeof cleanup === 'function') this.#call(call, cleanup as () => void);
+      if (typeof cleanup !== 'function') return;
+      const outcome = this.#call(call, cleanup as () => void);
+      if ('error' in outcome) call.onCleanupError?.(outcome.error);
     };
     const end = (outcome: Outcome): void => {
       if (!isStopped) listener.settle(outcome);

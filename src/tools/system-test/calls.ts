@@ -1,4 +1,5 @@
 /** Decides when each call of a test settles, and passes the system's failures to those calls. */
+import type { Address } from '../../../actors/ports.js';
 import { ConclaveError } from '../../runtime/support/errors.js';
 import type { Monitor } from './monitor.js';
 import { afterTurn } from './real-loop.js';
@@ -14,7 +15,8 @@ const IMMEDIATE = [...SENDING, 'waitFor'];
 
 interface Call {
   readonly method: string;
-  readonly target: string;
+  /** The actor, member or family. Undefined for a call on the system. */
+  readonly target: Address | undefined;
   reject(error: unknown): void;
 }
 
@@ -23,6 +25,8 @@ export class Calls {
   readonly #monitor: Monitor;
   /** In the order of their start. */
   readonly #pending = new Set<Call>();
+  /** Each function begins a call that waits for the actors to finish. */
+  readonly #deferred = new Set<() => void>();
   #isWatching = false;
 
   constructor(scheduler: Scheduler, monitor: Monitor) {
@@ -32,14 +36,14 @@ export class Calls {
 
   /** Returns a copy of a reference or a system in which each asynchronous method is tracked. */
   tracked<T extends object>(methods: T): T {
-    const target = 'name' in methods ? `'${methods.name}'` : 'the system';
+    const target = 'name' in methods ? String(methods.name) : undefined;
     const entries = Object.entries(methods).map(([method, value]) => {
       if (typeof value !== 'function') return [method, value];
       const call = (...given: unknown[]): unknown => {
         if (method === 'get') return this.tracked(value(...given));
         if (method === 'subscribe' || method === 'health') return value(...given);
         const begin = () => value(...given);
-        const answer = IMMEDIATE.includes(method) ? begin() : this.#settled().then(begin);
+        const answer = IMMEDIATE.includes(method) ? begin() : this.#defer(method, begin);
         return this.#track(answer, method, target);
       };
       return [method, call];
@@ -47,12 +51,27 @@ export class Calls {
     return Object.fromEntries(entries);
   }
 
-  #settled(): Promise<void> {
-    return new Promise((resolve) => this.#scheduler.whenSettled(resolve));
+  /** Call this before `close`, which must refuse only the calls that the test makes after it. */
+  beginDeferred(): void {
+    for (const begin of this.#deferred) begin();
+  }
+
+  #defer(method: string, begin: () => unknown): Promise<unknown> {
+    return new Promise((resolve) => {
+      const start = (): void => {
+        if (this.#deferred.delete(start)) resolve(begin());
+      };
+      // No timer fires during `close`, so an `advance` that has not begun must reject.
+      if (method === 'advance') this.#scheduler.whenSettled(() => resolve(begin()));
+      else {
+        this.#deferred.add(start);
+        this.#scheduler.whenSettled(start);
+      }
+    });
   }
 
   /** The call settles only after the actors have finished all work that it has caused. */
-  #track(answer: Promise<unknown>, method: string, target: string): Promise<unknown> {
+  #track(answer: Promise<unknown>, method: string, target: Call['target']): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const call = { method, target, reject };
       const settle = (): void => {
@@ -63,7 +82,8 @@ export class Calls {
       };
       this.#pending.add(call);
       answer.then(settle, (error) => {
-        this.#monitor.received(Object(error).cause);
+        // The test never sees this error if the call has already rejected with another one.
+        if (this.#pending.has(call)) this.#monitor.received(target, Object(error).cause);
         settle();
       });
       if (!this.#isWatching) void this.#expireUnanswered();
@@ -86,7 +106,8 @@ export class Calls {
     this.#isWatching = false;
     this.#reportFailure();
     for (const { method, target, reject } of this.#pending) {
-      const problem = `${method}() of ${target} has no answer, and time does not pass by itself`;
+      const name = target === undefined ? 'the system' : `'${target}'`;
+      const problem = `${method}() of ${name} has no answer, and time does not pass by itself`;
       const remedy = 'if the answer needs a timer, call advance(ms) before you await this call';
       const reason = SENDING.includes(method) && { reason: 'unanswered' };
       reject(Object.assign(new ConclaveError('TIMEOUT', `${problem}; ${remedy}`), reason));

@@ -1,6 +1,8 @@
 /** A synchronous stand-in for the channel of `feed.ts`, between a reader and its actor. */
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
+import { copyData } from '../../../actors/copy-data.js';
+import type { Report } from '../../services/system/feed.js';
 import type { SnapshotReader } from '../../services/system/snapshot-reader.js';
 
 /** `onError` receives the exceptions of the reader's listeners. Returns a function that closes. */
@@ -16,7 +18,8 @@ export function connect(
   const request = (message: unknown) => early?.push(message) ?? far.emit('message', message);
   const report = (message: unknown): void => {
     try {
-      near.emit('message', message);
+      // A list has the members' own state values. All other reports have encoded states.
+      near.emit('message', (message as Report).type === 'list' ? copyData(message) : message);
     } catch (error) {
       onError(error);
     }

@@ -73,6 +73,7 @@ export function testSystem<S extends SystemDefinition>(
   const host = new TestHost(withStubs(definition, stubs), hostOptions);
   const { scheduler, monitor } = host;
   const { references, calls: application } = applicationOf(host.hosted);
+  const calls = new Calls(scheduler, monitor);
   host.start();
 
   const advance = async (ms: number): Promise<void> => {
@@ -83,11 +84,11 @@ export function testSystem<S extends SystemDefinition>(
     await scheduler.advance(Math.round(ms * 1000));
   };
   const close = async (given?: CloseOptions): Promise<void> => {
+    calls.beginDeferred();
     await application.close(given ?? {});
     await scheduler.run();
     if (monitor.firstFailure !== undefined) throw monitor.firstFailure;
   };
-  const calls = new Calls(scheduler, monitor);
   const trackedAll = (all: Readonly<Record<string, object>>): object => {
     return Object.fromEntries(Object.entries(all).map(([name, it]) => [name, calls.tracked(it)]));
   };

@@ -31,6 +31,8 @@ export class Monitor extends SystemRun {
   isChecking = false;
   /** The failures that no call has reported yet, oldest first. */
   readonly #failures: ConclaveError[] = [];
+  /** For the failure of a step, the actor or the member that has thrown. */
+  readonly #throwers = new WeakMap<ConclaveError, Address>();
   #first: ConclaveError | undefined;
   readonly #rows: Row[] = [];
   #rowCount = 0;
@@ -77,13 +79,21 @@ export class Monitor extends SystemRun {
   /** `event` is undefined if the start of the actor has thrown. */
   threw(name: Address, event: AnyEventObject | undefined, cause: unknown): void {
     this.note(name, () => `${event === undefined ? 'starts' : causeText(event)}: throws`);
-    this.fail('APP', `'${name}' threw, and no caller got the error: ${messageOf(cause)}`, cause);
+    const problem = `'${name}' threw, and no caller got the error: ${messageOf(cause)}`;
+    this.#throwers.set(this.fail('APP', problem, cause), name);
   }
 
-  /** Withdraws the failure for an exception, because a call rejects with a copy as its cause. */
-  received(copy: unknown): void {
+  /**
+   * Withdraws the failure for an exception, because a call to `target` rejects with a copy as its
+   * cause. Other actors and members may have thrown the same message.
+   */
+  received(target: Address | undefined, copy: unknown): void {
     if (!(copy instanceof Error)) return;
-    const at = this.#failures.findIndex(({ cause }) => cause && messageOf(cause) === copy.message);
+    const at = this.#failures.findIndex((failure) => {
+      const thrower = this.#throwers.get(failure);
+      const isOfTarget = thrower !== undefined && (target === undefined || thrower === target);
+      return isOfTarget && messageOf(failure.cause) === copy.message;
+    });
     if (at >= 0) this.#failures.splice(at, 1);
   }
 
@@ -92,7 +102,7 @@ export class Monitor extends SystemRun {
     this.fail('USAGE', problem);
   }
 
-  fail(code: ErrorCode, problem: string, cause?: unknown): void {
+  fail(code: ErrorCode, problem: string, cause?: unknown): ConclaveError {
     const omitted = this.#rowCount - this.#rows.length;
     const width = String(this.#rows.at(-1)?.ms).length;
     const lines = [
@@ -101,6 +111,8 @@ export class Monitor extends SystemRun {
       ...this.#rows.map((it) => `  ${String(it.ms).padStart(width)} ms  ${it.name} ${it.text()}`),
     ];
     const options = cause === undefined ? {} : { cause };
-    this.#failures.push(new ConclaveError(code, lines.join('\n'), options));
+    const failure = new ConclaveError(code, lines.join('\n'), options);
+    this.#failures.push(failure);
+    return failure;
   }
 }

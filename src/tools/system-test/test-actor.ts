@@ -169,7 +169,13 @@ export class TestActor {
         }
       },
       invoke: (name, invoke, listener) => {
-        return stubs.start({ name, spec, context: timers, invoke, listener, random });
+        const onCleanupError = (error: unknown): void => {
+          const problem = `the cleanup of '${invoke.id}' threw`;
+          host.reportException(name, problem, error);
+          monitor.fail('APP', `${problem} in '${name}': ${messageOf(error)}`, error);
+        };
+        const start = { name, spec, context: timers, invoke, listener, random, onCleanupError };
+        return stubs.start(start);
       },
       observe: (name, before, event, after, effects) => {
         this.#stepped(name, { before, event, after, effects });

@@ -5,6 +5,7 @@ import { listOf } from '../../runtime/support/list-of.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { Outcome, RunningInvoke } from '../../services/system/host.js';
 import { invokesOf } from '../../services/system/supported.js';
+import { firstMemory } from '../system-sim/checks.js';
 import { specsOf } from '../system-sim/families.js';
 import { ID_OWNERS } from '../system-sim/random-ids.js';
 import { stubNameOf } from '../system-sim/stub-call.js';
@@ -28,7 +29,9 @@ export function withStubs(system: SystemDefinition, stubs: object): SystemDefini
     // A stub for an id precedes one for a logic, so the module's stub would hide the test's.
     for (const { id, src } of invokes) if (src === name && !(id in stubs)) all[id] &&= stub;
   }
-  return { ...system, stubs: all };
+  // `memory` may return an object of the module. Only the original definition can reset that.
+  const memory = (): unknown => firstMemory(system, (create) => create());
+  return { ...system, stubs: all, memory };
 }
 
 function nameOf({ id, src }: { id: string; src: unknown }): string {

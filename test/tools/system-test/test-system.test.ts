@@ -1,7 +1,16 @@
 /** The behavior that only `testSystem` has: virtual time, stubs, and failures that end a test. */
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
-import { type AnyStateMachine, assign, createMachine, fromPromise, sendTo, setup } from 'xstate';
+import {
+  type AnyStateMachine,
+  assign,
+  createMachine,
+  fromCallback,
+  fromPromise,
+  sendTo,
+  setup,
+} from 'xstate';
+import { threadNames } from '../../../src/services/system/addresses.js';
 import {
   defineSystem,
   peer,
@@ -201,6 +210,66 @@ test('testSystem: each exception that no caller receives fails the test', async 
   }
   await t.rejects(single(machine, {}, { onSnapshot: fail }).read(), /onSnapshot or onEmit threw/);
   t.throws(() => single(createMachine({ entry: fail })), { code: 'ACTOR_FAILED' });
+});
+
+test('testSystem: only a pending call to the same member receives its exception', async (t) => {
+  const machine = createMachine({ after: { 10: { actions: () => JSON.parse('{') } } });
+  const definition = defineSystem({ families: { bomb: { machine } } });
+  const options = { supervision: { restartsMax: 0 } };
+
+  const late = testSystem(definition, options);
+  await late.families.bomb.get('a').send(tea);
+  await t.rejects(
+    late.families.bomb.get('a').waitFor(() => false),
+    { code: 'TIMEOUT' },
+  );
+  await t.rejects(late.advance(10), { code: 'APP' });
+
+  // The timers of one partition fire in the same turn.
+  const { partitionOf } = threadNames(definition, '');
+  const other = [...'bcdefgh'].find((it) => partitionOf('bomb', it) === partitionOf('bomb', 'a'));
+  const { families, advance } = testSystem(definition, options);
+  for (const key of ['a', String(other)]) await families.bomb.get(key).send(tea);
+  const waits = [1, 2].map(() =>
+    families.bomb
+      .get('a')
+      .waitFor(() => false)
+      .catch((it) => it.code),
+  );
+  await t.rejects(advance(10), { code: 'APP', message: `'bomb#${other}' threw` });
+  t.same(await Promise.all(waits), ['ACTOR_FAILED', 'ACTOR_FAILED']);
+});
+
+test("testSystem: the exception of a callback's cleanup fails the test", async (t) => {
+  const machine = createMachine({
+    initial: 'open',
+    states: {
+      open: { invoke: { id: 'wire', src: fromCallback(() => {}) }, on: { pay: 'paid' } },
+      paid: {},
+    },
+  });
+  const { a, health } = single(machine, { stubs: { wire: () => () => JSON.parse('{') } });
+  await t.rejects(a.send(pay), { code: 'APP', message: /the cleanup of 'wire' threw in 'a'/ });
+  t.equal(health().actors['a']?.exceptions, 1);
+});
+
+test("testSystem: each system resets a memory that is one of the module's objects", async (t) => {
+  const bank = { charges: 0 };
+  const machine = createMachine({ invoke: { id: 'charge', src: fromPromise(async () => {}) } });
+  const stubs = { charge: () => bank.charges++ };
+  const definition = defineSystem({ actors: { a: { machine } }, memory: () => bank, stubs });
+  for (const _ of [1, 2]) {
+    await testSystem(definition).close();
+    t.equal(bank.charges, 1);
+  }
+});
+
+test('testSystem: a list has copies of the states', async (t) => {
+  const machine = createMachine({ type: 'parallel', states: { left: {}, right: {} } });
+  const { pair } = testSystem(defineSystem({ families: { pair: { machine } } })).families;
+  await pair.get('a').send(tea);
+  for (const { state } of await pair.list({ limit: 1 })) Object.assign(state, { left: 'changed' });
+  t.same((await pair.get('a').getSnapshot())?.value, { left: {}, right: {} });
 });
 
 test('testSystem: an endless exchange of messages is an error', async (t) => {
