@@ -109,6 +109,21 @@ test('fast path: a failing step has the same error, after the same calls', async
   t.same(interpreted, types, 'only the wrapper has used the interpreter');
 });
 
+test('fast path: it runs enqueued actions, and the steps of timers', async (t) => {
+  const calls: unknown[] = [];
+  const actions = x.enqueueActions(({ enqueue }) => {
+    enqueue.assign({ isCounted: true });
+    enqueue(({ context }) => calls.push(context));
+  });
+  const a = { on: { count: { actions } }, after: { later: { target: 'b', actions } } };
+  const config = { id: 'm', context: {}, initial: 'a', states: { a, b: {} } };
+  const machine = x.createMachine(config as never, { delays: { later: 5 } });
+  const interpreted = watchInterpreter(machine);
+  const types = ['count', 'xstate.after.later.m.a'];
+  compare(machine, types, calls);
+  t.same(interpreted, types, 'only the wrapper has used the interpreter');
+});
+
 test('fast path: a history state with a bad default works once it has a history', async () => {
   for (const h of [{ type: 'history' }, { type: 'history', target: 'gone' }] as const) {
     const inside = { initial: 'h', on: { out: 'outside' }, states: { h, a: {}, b: {} } };
