@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,6 +29,8 @@ import {
 import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
 import type family from '../runtime/storage/released-family.js';
 import { FAMILY_MODULE, KEYS, REMOVED_KEY } from '../runtime/storage/released-family.js';
+import type migrated from '../runtime/storage/released-migrated.js';
+import { FINISHED_KEY, MIGRATED_MODULE } from '../runtime/storage/released-migrated.js';
 import type recorded from '../runtime/storage/released-system.js';
 import { RECORDING, SYSTEM_MODULE, VALUES } from '../runtime/storage/released-system.js';
 import { WireClient } from '../services/redis/wire-client.js';
@@ -198,6 +200,17 @@ async function recordFamily(): Promise<void> {
   assert.equal(member?.value, 'reserved', 'a timer has fired: record again');
 }
 
+/** Leaves members with records of both versions, and one that waits for its expiry. */
+async function recordMigration(): Promise<void> {
+  cpSync('family-data', 'migrated-data', { recursive: true });
+  const options = { module: MIGRATED_MODULE, dataDir: 'migrated-data' };
+  await using system = await startSystem<typeof migrated>(options);
+  const member = system.families.basket.get(FINISHED_KEY);
+  await member.send({ type: 'pay' });
+  await system.backup('migrated-backup');
+  assert.equal((await member.getSnapshot())?.value, 'paid', 'it has expired: record again');
+}
+
 const release = packageVersion();
 if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
   console.error(`${release} is not a new release: set the version in package.json first.`);
@@ -220,6 +233,7 @@ try {
   await recordSharedHandlers();
   await recordActors();
   await recordFamily();
+  await recordMigration();
   packReleased(root, `released-${release}`);
   writeFileSync(apiFixture(release), formatApi(currentApi()));
   console.log(`Recorded the data and the API of ${release} in test/fixtures.`);

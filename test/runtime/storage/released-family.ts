@@ -7,7 +7,7 @@ export const KEYS = [...'abcdefgh', 'é %@#\n'];
 /** The log has records of this member, and then its removal. */
 export const REMOVED_KEY = 'removed';
 /** Outlasts the recording. A timer that started again would also outlast the test's first read. */
-const DEADLINE_MS = 5000;
+export const DEADLINE_MS = 5000;
 
 const basket = setup({
   types: { context: {} as { items: string[] } },

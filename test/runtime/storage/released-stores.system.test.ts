@@ -39,6 +39,8 @@ import {
 import { RECORDED, unpackReleased } from './released-data.js';
 import type family from './released-family.js';
 import { FAMILY_MODULE, KEYS } from './released-family.js';
+import type migrated from './released-migrated.js';
+import { FINISHED_KEY, MIGRATED_MODULE } from './released-migrated.js';
 import type recorded from './released-system.js';
 import { SYSTEM_MODULE, VALUES } from './released-system.js';
 
@@ -373,6 +375,21 @@ for (const directory of selected(RECORDED)
         [member?.value, member?.context.items],
         [key === 'a' ? 'expired' : 'open', ['first', key]],
       );
+    }
+  });
+}
+
+for (const directory of selected(RECORDED)
+  .flatMap((it) => [`${it}/migrated-data`, `${it}/migrated-backup`])
+  .filter((it) => existsSync(join(root, it)))) {
+  scaledTest(`${directory}: members keep their version and their finishing time`, async (t) => {
+    const options = { module: MIGRATED_MODULE, dataDir: join(root, directory) };
+    await using system = await startSystem<typeof migrated>(options);
+    const { basket } = system.families;
+    t.equal(await basket.get(FINISHED_KEY).getSnapshot(), undefined);
+    for (const key of KEYS.filter((it) => it !== FINISHED_KEY)) {
+      const member = await basket.get(key).getSnapshot();
+      t.same([member?.value, member?.context.items], ['filling', ['first', key, 'migrated']]);
     }
   });
 }
