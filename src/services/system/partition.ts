@@ -146,7 +146,7 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
   observe(member: MachineInstance, ...step: Parameters<StepListener>): void {
     this.#counts.update(member);
     this.host.observe?.(member.name, ...step);
-    const micros = this.#microsToExpiry(member);
+    const micros = member.stage.stepper ? this.#microsToExpiry(member.finishedMs) : Infinity;
     if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
       this.setTimer(member, EXPIRY, micros);
     }
@@ -346,10 +346,10 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     else member.fireTimer(timer);
   }
 
-  /** Infinity unless the member is running, has finished, and will expire. */
-  #microsToExpiry({ finishedMs, stage }: MachineInstance): Micros {
+  /** Infinity unless the member has finished, and will expire. */
+  #microsToExpiry(finishedMs: number | undefined): Micros {
     const { expireAfterMs } = this.spec;
-    if (finishedMs === undefined || expireAfterMs === undefined || !stage.stepper) return Infinity;
+    if (finishedMs === undefined || expireAfterMs === undefined) return Infinity;
     // A clock that was set back must not make the wait longer than the option.
     return Math.ceil(1000 * (expireAfterMs - Math.max(0, this.host.unixMs() - finishedMs)));
   }
@@ -359,12 +359,16 @@ class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
     const { record, stage } = member;
     const stored =
       stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
+    // A start publishes the snapshot, so a reader would see an expired member once more.
+    if (this.#microsToExpiry(stored?.finishedMs) <= 0) {
+      this.#remove(member.name);
+      return;
+    }
     this.#stored.delete(member);
     this.#timers.cancel(member, RESTART);
     const failure = member.start(stored);
     if (failure === undefined) member.recover();
     else this.crashed(member, failure);
-    if (this.#microsToExpiry(member) <= 0) this.#remove(member.name);
   }
 
   /** Returns undefined if the message cannot create its member. */

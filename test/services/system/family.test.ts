@@ -446,7 +446,8 @@ test('family: the time of an expiry survives restarts, and begins with the optio
       runTimers(host);
       t.same([host.now / 1000, list(host)], [waitMs, []]);
     }
-    t.same(list(startAt(records, 6000)), []);
+    const expired = startAt(records, 6000);
+    t.same([list(expired), expired.published], [[], [undefined]]);
     const late = familyOf(records, more, { startMs: 6000 });
     late.actor.turn([add('a', 'new')]);
     t.same(read(late, 'a').context.list, ['new']);
