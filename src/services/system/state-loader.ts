@@ -11,7 +11,13 @@ import { activeStatesOf, snapshotOf } from '../../runtime/xstate/snapshots.js';
 import { memberOf } from './addresses.js';
 import { DeclaredWork } from './declared-work.js';
 import type { SystemActor } from './define.js';
-import { type Migrated, type Misfit, migrated, versionText } from './migration.js';
+import {
+  type Migrated,
+  type Misfit,
+  migrated,
+  type SystemMigrate,
+  versionText,
+} from './migration.js';
 import { peer } from './peers.js';
 import {
   type ActorRecord,
@@ -24,7 +30,7 @@ import {
   versionOf,
   workMismatchOf,
 } from './records.js';
-import { ambiguousStateOf, editedTimers } from './timer-edits.js';
+import { ambiguousStateOf, editedTimers, isOfAfter } from './timer-edits.js';
 
 const NO_WORK = new DeclaredWork('');
 
@@ -81,7 +87,7 @@ export class StateLoader {
 
   #load(stored: Stored): LoadedState | Misfit {
     const { machine, migrate } = this.spec;
-    const { name, record } = stored;
+    const { record } = stored;
     const snapshot = this.#snapshotOf(record);
     const isOutdated =
       record.version !== machine.version && (migrate !== undefined || record.isBinding);
@@ -105,10 +111,16 @@ export class StateLoader {
       const { problem } = misfit ?? otherVersion(record);
       return { problem, remedy: 'A restart does not migrate, so call startSystem again' };
     }
-    const id = memberOf(name)?.key ?? name;
-    const work = this.#workOf(record);
-    const result = migrated({ machine, migrate, record, work, id, problem: misfit?.problem });
-    return 'problem' in result ? result : this.#rewritten(stored, result, versionOf(this.spec));
+    return this.#migrate(stored, migrate, misfit?.problem);
+  }
+
+  #migrate(stored: Stored, migrate: SystemMigrate, problem?: string): LoadedState | Misfit {
+    const { machine } = this.spec;
+    const record = withSeparateData(stored.record);
+    const id = memberOf(stored.name)?.key ?? stored.name;
+    const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
+    if ('problem' in result) return result;
+    return this.#rewritten({ ...stored, record }, result, versionOf(this.spec));
   }
 
   /** Returns undefined if `editedTimers` can adapt the record to the snapshot's states. */
@@ -195,6 +207,16 @@ export function missingFieldsWarning(name: string, fields: readonly string[]): s
     "undefined. Give the machine a new 'version', and add " +
     `migrate: ({ value, context }) => ({ value, context: { ${added}, ...context } })`
   );
+}
+
+/**
+ * The context may share an object with an invoke's input or a delayed event. If `migrate` converts
+ * the context in place, it must not convert those as well.
+ */
+function withSeparateData(record: ActorRecord): ActorRecord {
+  const invokes = record.invokes.map((it) => copyData(it));
+  const timers = record.timers.map((it) => (isOfAfter(it) ? it : copyData(it)));
+  return { ...record, invokes, timers };
 }
 
 /** `result` is the source text of the fields that `migrate` should return. */

@@ -85,7 +85,7 @@ function timerOf(state: AnyStateNode, key: string, timers: readonly Timer[]): Ti
 }
 
 /** The other timers are those of a delayed `raise` or `sendTo`. They belong to no state. */
-function isOfAfter({ id, event }: Timer): boolean {
+export function isOfAfter({ id, event }: Timer): boolean {
   return id === event.type && id.startsWith(AFTER_EVENT);
 }
 

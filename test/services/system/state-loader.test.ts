@@ -208,6 +208,24 @@ test('migrate: members share nothing with its result', async (t) => {
   t.not(load(edited, recordOf(specOf(only({})))).state.snapshot.context.items, items);
 });
 
+test('migrate: a change to the context in place reaches no input and no delayed event', async (t) => {
+  const orderOf = ({ context }: Any) => context.order;
+  const invoke = ['p', 'q'].map((id) => ({ id, src: 'pay', input: orderOf }));
+  const entry = raise((args) => ({ type: 'later', order: orderOf(args) }), { delay: 5 });
+  const config = (version: string) =>
+    only({ invoke, entry }, { version, context: { order: { amount: 5 } } });
+  const migrate = ({ value, context, inputs }: Any) => {
+    context.order.amount *= 100;
+    inputs.p.amount *= 100;
+    return { value, context, inputs: { p: inputs.p } };
+  };
+  t.match(load(specOf(config('2'), { migrate }), recordOf(specOf(config('1')))).state, {
+    snapshot: { context: { order: { amount: 500 } } },
+    invokes: [{ input: { amount: 500 } }, { input: { amount: 5 } }],
+    timers: [{ event: { order: { amount: 5 } } }],
+  });
+});
+
 test('versions: a state keeps its version until a migration, which binds it', async (t) => {
   const of = (version?: string, more = {}) => specOf(only({}, { version }), more);
   const restarted = (spec: Any, record: Any) =>
