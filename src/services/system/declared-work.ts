@@ -34,10 +34,21 @@ export class DeclaredWork {
   }
 
   /** The keys in the state's `after`, including those whose timers have fired. */
-  delaysOf({ id }: AnyStateNode): string[] {
+  delaysOf({ id }: Pick<AnyStateNode, 'id'>): string[] {
     const end = ` in ${id}`;
     const own = this.#entries.filter((it) => it.startsWith(AFTER) && it.endsWith(end));
     return own.map((it) => it.slice(AFTER.length, -end.length));
+  }
+
+  /** Returns the list with its delays moved to other states. `ids` maps old ids to new ones. */
+  withDelaysMoved(ids: ReadonlyMap<string, string>): string {
+    const moved = new Map<string, string>();
+    for (const [id, newId] of ids) {
+      for (const key of this.delaysOf({ id })) {
+        moved.set(`${AFTER}${key} in ${id}`, `${AFTER}${key} in ${newId}`);
+      }
+    }
+    return this.#entries.map((it) => moved.get(it) ?? it).join(', ');
   }
 
   /** Whether an invoke had this id and this logic. It may have ended. */

@@ -9,6 +9,7 @@ import type { Address } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { activeStatesOf, snapshotOf } from '../../runtime/xstate/snapshots.js';
 import { memberOf } from './addresses.js';
+import { type ChangedIds, changedIdsOf, withPresentIds } from './changed-ids.js';
 import { DeclaredWork } from './declared-work.js';
 import type { SystemActor } from './define.js';
 import {
@@ -64,6 +65,8 @@ export class StateLoader {
   readonly #work = new Map<string, DeclaredWork>();
   /** The stored state values that the machine lacks, as JSON. XState is slow to refuse one. */
   readonly #removed = new Set<string>();
+  /** By the id of the machine that has written a record. */
+  readonly #changedIds = new Map<string, ChangedIds>();
   #initialFields: readonly string[] | undefined;
 
   constructor(spec: SystemActor, options: LoadOptions) {
@@ -116,7 +119,9 @@ export class StateLoader {
 
   #migrate(stored: Stored, migrate: SystemMigrate, problem?: string): LoadedState | Misfit {
     const { machine } = this.spec;
-    const record = withSeparateData(stored.record);
+    const { record: old } = stored;
+    const ids = getOrAdd(this.#changedIds, old.machine, () => changedIdsOf(machine, old.machine));
+    const record = withSeparateData(withPresentIds(old, this.#workOf(old), ids));
     const id = memberOf(stored.name)?.key ?? stored.name;
     const result = migrated({ machine, migrate, record, work: this.#workOf(record), id, problem });
     if ('problem' in result) return result;

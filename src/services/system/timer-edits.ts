@@ -75,7 +75,7 @@ function changesOf(state: AnyStateNode, { work, timers }: StoredTimers): KeyChan
   return { keys, added, removed, isAmbiguous };
 }
 
-function eventTypeOf({ id }: AnyStateNode, key: string): string {
+export function eventTypeOf({ id }: Pick<AnyStateNode, 'id'>, key: string): string {
   return `${AFTER_EVENT}${key}.${id}`;
 }
 

@@ -226,6 +226,29 @@ test('migrate: a change to the context in place reaches no input and no delayed 
   });
 });
 
+test('migrate: timers and histories survive a new id of the machine, or a first id of a state', async (t) => {
+  const config = (ids: Record<string, object> = {}) => {
+    const states = { x: { on: { go: 'y' } }, y: { ...ids['y'] }, h: { type: 'history' } };
+    const a = { initial: 'x', states, on: { leave: 'b' } };
+    const b = { ...after(10, 100), ...ids['b'] };
+    return { initial: 'a', states: { a, b }, ...after(900), ...ids['root'] };
+  };
+  const record = recordOf(specOf(config()), { events: ['go', 'leave'], fired: [10] });
+  const edits = [
+    [{ root: { id: 'n' } }, { 'n.a.h': 'n.a.y' }],
+    [{ y: { id: 'y' }, b: { id: 'b' } }, { 'm.a.h': 'y' }],
+  ] as const;
+  for (const [ids, history] of edits) {
+    const edited = specOf(config(ids), accept);
+    const loaded = load(edited, record);
+    t.strictSame(dueTimes(loaded), { 900: 900, 100: 100 }, 'the fired timer stays fired');
+    const stored = Object.entries<Any>(loaded.state.snapshot.historyValue);
+    t.strictSame(Object.fromEntries(stored.map(([id, [state]]) => [id, state.id])), history);
+    for (const { event } of loaded.state.timers) t.ok(loaded.state.snapshot.can(event));
+    t.equal(load(edited, loaded.record).record, undefined, 'the result fits as it is');
+  }
+});
+
 test('versions: a state keeps its version until a migration, which binds it', async (t) => {
   const of = (version?: string, more = {}) => specOf(only({}, { version }), more);
   const restarted = (spec: Any, record: Any) =>
