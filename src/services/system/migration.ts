@@ -116,9 +116,18 @@ function snapshotAfter(
   const data = { value, context, history, order: [], children: {} };
   const snapshot = snapshotOf(machine, data);
   if (!snapshot || activeStatesOf(snapshot).some((it) => it.type === 'history')) return undefined;
+  if (hasExclusiveStates(machine.root, value)) return undefined;
   return Object.assign(snapshot, {
     output: snapshot.status === 'done' ? record.output : undefined,
   });
+}
+
+/** Whether the value names two children of a state that is not parallel. XState accepts that. */
+function hasExclusiveStates({ type, states }: AnyStateNode, value: StateValue = {}): boolean {
+  if (typeof value === 'string') return false;
+  const keys = Object.keys(value);
+  if (type !== 'parallel' && keys.length > 1) return true;
+  return keys.some((key) => hasExclusiveStates(states[key] as AnyStateNode, value[key]));
 }
 
 /** A migration takes no step, so the actor would stay in a state that it should leave at once. */

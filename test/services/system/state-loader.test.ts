@@ -164,7 +164,9 @@ test('migrate: an unusable result refuses the state', async (t) => {
   const to = (value: unknown, context = {}) => problemOf(() => ({ value, context }));
   t.match(to('b'), /unguarded 'always' of the state 'b'/);
   t.match(to('n.end'), /completes the state 'n'/);
-  for (const value of ['a', 'n.h', { n: 'y' }]) t.match(to(value), /the machine cannot be in/);
+  for (const value of ['a', 'n.h', { n: 'y' }, { n: 'x', b: {} }, { n: { x: {}, end: {} } }]) {
+    t.match(to(value), /the machine cannot be in/);
+  }
   t.match(to('n', { f() {} }), /must be plain data/);
   t.equal(to('n'), undefined);
   for (const migrate of [() => {}, () => ({ value: 'n' }), () => Promise.reject(new Error('x'))]) {
