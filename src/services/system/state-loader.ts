@@ -132,10 +132,7 @@ export class StateLoader {
   #misfitOfWork(record: ActorRecord, snapshot: AnyMachineSnapshot): Misfit | undefined {
     const work = this.#workOf(record);
     if (!work.differsOnlyInDelays(snapshot)) {
-      const invokes = activeStatesOf(snapshot).flatMap((it) => it.invoke);
-      const ids = invokes.filter((it) => !work.hasInvoke(it)).map(({ id }) => `'${id}'`);
-      const ended = ids.length > 0 ? `, ended: [${ids.join(', ')}]` : '';
-      return needsMigrate(workMismatchOf(record, snapshot), `value, context${ended}`);
+      return invokeMisfit(record, work, snapshot);
     }
     const state = ambiguousStateOf(snapshot, { work, timers: record.timers });
     if (state === undefined) return undefined;
@@ -224,9 +221,29 @@ function withSeparateData(record: ActorRecord): ActorRecord {
   return { ...record, invokes, timers };
 }
 
-/** `result` is the source text of the fields that `migrate` should return. */
-function needsMigrate(problem: string, result: string): Misfit {
-  const example = `migrate: ({ value, context }) => ({ ${result} })`;
+/** If a new invoke replaces a pending one, `ended` would leave the actor waiting forever. */
+function invokeMisfit(
+  record: ActorRecord,
+  work: DeclaredWork,
+  snapshot: AnyMachineSnapshot,
+): Misfit {
+  const problem = workMismatchOf(record, snapshot);
+  const declared = activeStatesOf(snapshot).flatMap((it) => it.invoke);
+  const added = declared.filter((it) => !work.hasInvoke(it)).map(({ id }) => `'${id}'`);
+  if (added.length === 0) return needsMigrate(problem, 'value, context');
+  const removed = record.invokes.filter(({ id, src }) => {
+    return !declared.some((it) => it.id === id && it.src === src);
+  });
+  if (removed.length === 0)
+    return needsMigrate(problem, `value, context, ended: [${added.join(', ')}]`);
+  const source = removed.length === 1 && added.length === 1 ? removed[0]?.id : 'OLD_ID';
+  const inputs = added.map((id) => `${id}: inputs['${source}']`).join(', ');
+  return needsMigrate(problem, `value, context, inputs: { ${inputs} }`, 'value, context, inputs');
+}
+
+/** `result` and `given` are the source text of the fields that `migrate` returns and reads. */
+function needsMigrate(problem: string, result: string, given = 'value, context'): Misfit {
+  const example = `migrate: ({ ${given} }) => ({ ${result} })`;
   return { problem, remedy: `Run the earlier code, or add this next to 'machine':\n  ${example}` };
 }
 

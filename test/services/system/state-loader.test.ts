@@ -1,4 +1,5 @@
 /** The rules by which a stored state continues under edited code. */
+import { runInThisContext } from 'node:vm';
 import { test } from 'tap';
 import { assign, createMachine, fromPromise, raise } from 'xstate';
 import { keyOf } from '../../../src/services/system/peers.js';
@@ -150,6 +151,16 @@ test('migrate: only its explicit input starts an invoke', async (t) => {
     t.same(inputsAfter(record, mail, { inputs }), ['new']);
     t.same(inputsAfter(record, mail, { inputs, ended: ['p'] }), []);
   }
+});
+
+test('migrate: the suggested one continues a pending invoke that has another name', async (t) => {
+  const record = recordOf(specOf(only({ invoke: { id: 'p', src: 'pay', input: 5 } })));
+  const config = only({ invoke: { id: 'q', src: 'pay' } });
+  const [, source] = load(specOf(config), record).remedy.split('migrate: ');
+  const migrate = runInThisContext(source);
+  t.same(load(specOf(config, { migrate }), record).state.invokes, [
+    { id: 'q', src: 'pay', input: 5 },
+  ]);
 });
 
 test('migrate: an unusable result refuses the state', async (t) => {
