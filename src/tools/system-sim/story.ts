@@ -4,7 +4,7 @@ import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { APPLICATION, isReplyAddress } from '../../services/system/addresses.js';
-import type { SystemActor } from '../../services/system/define.js';
+import type { SystemFamily } from '../../services/system/define.js';
 import { CREATION } from '../../services/system/instance.js';
 import { FAMILY_TAG } from '../../services/system/partition.js';
 import { senderIfAny } from '../../services/system/peers.js';
@@ -96,7 +96,7 @@ export function narrateArrival(sim: Simulation, envelope: Envelope): void {
 export function narrateLosses(
   sim: Simulation,
   name: Address,
-  { persist }: SystemActor,
+  { persist, expireAfterMs }: SystemFamily,
   isReplaced: () => boolean,
 ): (instance: Address, step: Observation) => void {
   if (sim.kernel.narrator === undefined) return () => {};
@@ -104,6 +104,8 @@ export function narrateLosses(
   const textOf = ({ payload, to }: Pick<Envelope, 'payload' | 'to'>): string =>
     `${messageText(payload)} to ${to}`;
   const lastStates = new Map<Address, string>();
+  /** The members that have finished, and that `expireAfterMs` may have removed since. */
+  const expiring = new Set<Address>();
   sim.watchSends((envelope) => {
     if (envelope.from !== name || isReplaced()) return;
     if (unsent[0] === textOf({ ...envelope, ...endsOf(envelope) })) unsent.shift();
@@ -114,7 +116,9 @@ export function narrateLosses(
     if (unsent.length === 0 || (sim.actor(name).isAlive && !isReplaced())) return;
     sim.narrate(name, `crashed before it could send ${unsent.splice(0).join(', ')}`);
   });
-  return (instance, { before, after, effects }) => {
+  return (instance, { before, event, after, effects }) => {
+    if (expiring.delete(instance) && event === CREATION) lastStates.delete(instance);
+    if (expireAfterMs !== undefined && Object(after).status === 'done') expiring.add(instance);
     const state = stateText(after as AnyMachineSnapshot);
     if (persist && before === undefined && state !== (lastStates.get(instance) ?? state)) {
       sim.narrate(instance, 'had crashed before its last step was on disk');

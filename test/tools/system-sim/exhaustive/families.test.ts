@@ -94,6 +94,7 @@ test('families: a finished member expires, and a late duplicate creates it afres
     t.match(explored(shop({})), COMPLETE);
     t.match(explored(expiring), FAILED);
     t.match(storyFound(expiring), /f#A is removed.*go from a to f#A is duplicated/);
+    t.notMatch(storyFound(expiring), /crashed/, 'a removal is not a lost step');
     const eventually = (_: unknown, { families }: any) => families.f.size === 0;
     const empties = { ...expiring, eventually, faults: { crash: ['f'] } };
     t.match(explored(empties), { ...COMPLETE, eventually: 'all' });
