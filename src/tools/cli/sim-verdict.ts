@@ -22,6 +22,7 @@ const SAMPLED = {
   stub: "the stubs' random choices",
   check: "the checks' random numbers",
   id: 'one value for each call of crypto',
+  order: "the order in which a check iterates over a family's members",
 };
 
 const SAMPLED_AT_LOAD: Record<LoadInput, string> = {

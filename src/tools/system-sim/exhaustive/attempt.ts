@@ -53,8 +53,11 @@ export interface Sampled<T> {
   readonly sample: Sample | undefined;
 }
 
-/** The code that has used a random number, or `id` for any call of `crypto`. */
-export type SampledKind = 'machine' | 'stub' | 'check' | 'id';
+/**
+ * The code that has used a random number, `id` for any call of `crypto`, or `order` for a check
+ * that has not run in each order of a family's members.
+ */
+export type SampledKind = 'machine' | 'stub' | 'check' | 'id' | 'order';
 
 /** Selects the next ids, as in `SystemRun`: their owner, and the number of its earlier calls. */
 interface NextIds {
@@ -86,6 +89,8 @@ export class Attempt {
   readonly sampled = new Set<SampledKind>();
   /** Whether a state has lost an abandoned invoke to `EQUAL_ORPHANS_MAX`. */
   hasLimitedOrphans = false;
+  /** Whether any state has passed `within`. */
+  hasPassedWithin = false;
   /** The model of the next attempt. Once it is set, the results of this attempt are void. */
   nextModel: Model | undefined;
   /** The time that the user's code sees. */

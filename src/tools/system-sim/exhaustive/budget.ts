@@ -32,6 +32,12 @@ export const EQUAL_ORPHANS_MAX = 2;
 /** Each state has a column for each member, so the search stops at this many keys. */
 export const MEMBER_COLUMNS_MAX = 500;
 
+/**
+ * A check runs in each order of the members if they have at most `countMax` orders, until those
+ * runs have used `shareMax` of the budget. Otherwise it runs in one order, which is a sample.
+ */
+export const MEMBER_ORDERS = { countMax: 120, shareMax: 0.2 };
+
 export class Budget {
   /** The estimated size of the objects that the current attempt holds. */
   heldBytes = 0;

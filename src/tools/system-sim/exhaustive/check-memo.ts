@@ -10,6 +10,7 @@ import { StableCopies } from '../snapshot-copy.js';
 import type { Attempt } from './attempt.js';
 import { Interned } from './fingerprint.js';
 import type { Local } from './local-steps.js';
+import type { MemberOrder } from './member-order.js';
 import { RowTable } from './row-table.js';
 
 /** The visible part of a member that does not exist. */
@@ -61,15 +62,18 @@ export class CheckMemo {
     return snapshots;
   }
 
-  /** The `families` of the check. A state does not know the order in which its members came. */
-  familiesOf(actors: readonly Seen[]): Record<string, Map<string, AnyMachineSnapshot>> {
+  /** The `families` of the check. In order 0, the members are sorted by key. */
+  familiesOf(
+    actors: readonly Seen[],
+    order: MemberOrder,
+  ): Record<string, Map<string, AnyMachineSnapshot>> {
     const { roster, names } = this.#attempt;
     const families = names.slice(roster.firstFamily, roster.firstMember).map((name, at) => {
       const members = actors.flatMap(({ local }) => {
         if (local.isAbsent || roster.ownerOf(local.actor) !== roster.firstFamily + at) return [];
         return [[keyOf(names[local.actor] as string), this.#snapshotOf(local)] as const];
       });
-      return [name, new Map(members.sort(([a], [b]) => (a < b ? -1 : 1)))];
+      return [name, order.watch(new Map(members.sort(([a], [b]) => (a < b ? -1 : 1))))];
     });
     return Object.fromEntries(families);
   }

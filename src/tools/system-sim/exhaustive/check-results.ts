@@ -15,9 +15,11 @@ import { actorOf } from '../families.js';
 import { ID_OWNERS } from '../random-ids.js';
 import { outcomeOf, StubCall } from '../stub-call.js';
 import type { Attempt, Sampled } from './attempt.js';
+import { MEMBER_ORDERS } from './budget.js';
 import { CheckMemo, type Seen } from './check-memo.js';
 import { Interned, UnsupportedModule } from './fingerprint.js';
 import type { Local, StubResult } from './local-steps.js';
+import { MemberOrder, watchedIterators } from './member-order.js';
 
 /** The result of a check that has failed. Any other result is the number of a memory. */
 export const FAILED = -1;
@@ -63,6 +65,8 @@ export class CheckResults {
   readonly hits: string[] = [];
   /** Whether `eventually` or a stub has read the memory. */
   recoveryUsesMemory = false;
+  /** A check that has passed in one order of the members, and failed in another. */
+  orderDependent: string | undefined;
   readonly #attempt: Attempt;
   readonly #jobs = new Interned<Job>();
   readonly #results = new Interned<StubResult>();
@@ -71,7 +75,9 @@ export class CheckResults {
   #memory: Memory | undefined;
   #copy: unknown;
   /** Replaces the methods of a map or a set that reveal its order. */
-  readonly #iterators: PropertyDescriptorMap = {};
+  readonly #iterators: PropertyDescriptorMap;
+  /** The share of the budget that the further orders of members have used. */
+  #ordersShare = 0;
 
   constructor(attempt: Attempt, wanted: readonly string[]) {
     this.#attempt = attempt;
@@ -81,17 +87,9 @@ export class CheckResults {
     );
     const memo = (): CheckMemo => new CheckMemo(attempt);
     this.#memos = { invariant: memo(), upkeep: memo(), eventually: memo(), within: memo() };
-    const onIteration = ({ size }: Set<unknown>): void => {
+    this.#iterators = watchedIterators(({ size }) => {
       if (size > 1 && this.#memory !== undefined) attempt.need({ readsOrder: true });
-    };
-    for (const name of ['entries', 'keys', 'values', 'forEach', Symbol.iterator]) {
-      this.#iterators[name] = {
-        value(this: Set<unknown>, ...args: unknown[]): unknown {
-          onIteration(this);
-          return Object.getPrototypeOf(this)[name].apply(this, args);
-        },
-      };
-    }
+    });
     this.#idOf(copyData(firstMemory(system, (create) => attempt.check("'memory'", create))), 0);
   }
 
@@ -106,7 +104,6 @@ export class CheckResults {
     if (known !== undefined) return known;
     const name = purpose === 'upkeep' ? 'invariant' : purpose;
     const result = this.#evaluate(name, { memo, actors }, memory);
-    if (purpose === 'eventually') this.recoveryUsesMemory ||= this.#copy !== undefined;
     if (purpose === 'invariant' && result !== FAILED)
       this.#lookForConditions({ memo, actors }, result);
     memo.set(actors, memory, result);
@@ -182,15 +179,42 @@ export class CheckResults {
   #evaluate(name: 'invariant' | 'eventually', subject: Subject, memory: number): number {
     const check = this.#attempt.system[name];
     if (check === undefined) return memory;
-    const once = (before: number): number => {
-      const problem = runCheck(name, () => this.#call(name, check, subject, before));
+    const once = (before: number, order?: MemberOrder): number => {
+      const problem = runCheck(name, () => this.#call(name, check, subject, before, order));
+      if (name === 'eventually') this.recoveryUsesMemory ||= this.#copy !== undefined;
       return problem === undefined ? this.#memoryAfterCall() : FAILED;
     };
-    const after = once(memory);
+    const after = this.#inEachOrder(name, (order) => once(memory, order));
     // The simulator also runs the invariant after the steps that change nothing.
     const isRepeatable = name !== 'invariant' || after === memory || after === FAILED;
     if (isRepeatable || once(after) === after) return after;
     throw new UnsupportedModule('the invariant changes its memory even if no actor has changed');
+  }
+
+  /** Returns `FAILED` if the check fails in any order. The replay then has the real order. */
+  #inEachOrder(name: string, run: (order: MemberOrder) => number): number {
+    const { budget, sampled } = this.#attempt;
+    const first = new MemberOrder(0);
+    const result = run(first);
+    for (let number = 1, { count } = first; number < count; number++) {
+      if (count > MEMBER_ORDERS.countMax || this.#ordersShare > MEMBER_ORDERS.shareMax) {
+        sampled.add('order');
+        break;
+      }
+      const { share } = budget;
+      const order = new MemberOrder(number);
+      const other = run(order);
+      this.#ordersShare += budget.share - share;
+      count = Math.max(count, order.count);
+      if (other === result) continue;
+      if (other === FAILED || result === FAILED) {
+        this.orderDependent = name;
+        return FAILED;
+      }
+      // The orders leave different memories, and the search continues with only one of them.
+      sampled.add('order');
+    }
+    return result;
   }
 
   #lookForConditions(subject: Subject, memory: number): void {
@@ -205,7 +229,13 @@ export class CheckResults {
     }
   }
 
-  #call(name: string, check: SystemCheck, subject: Subject, memory: number): unknown {
+  #call(
+    name: string,
+    check: SystemCheck,
+    subject: Subject,
+    memory: number,
+    order = new MemberOrder(0),
+  ): unknown {
     const attempt = this.#attempt;
     const { memo, actors } = subject;
     const snapshots = memo.snapshotsOf(actors);
@@ -218,7 +248,7 @@ export class CheckResults {
         return it.isDown && (names[at] === address || actorOf(names[at] as string) === address);
       });
     };
-    const tools = this.#toolsWith(memory, { isDown, families: memo.familiesOf(actors) });
+    const tools = this.#toolsWith(memory, { isDown, families: memo.familiesOf(actors, order) });
     const result = attempt.check(`the check '${name}'`, () => check(snapshots, tools));
     if (result instanceof Promise) result.catch(() => {});
     return result;

@@ -142,10 +142,19 @@ class Explorer implements SearchListener {
     const end = this.#visitStates();
     if (result.end !== 'stopped') return undefined;
     if (attempt.nextModel !== undefined) return attempt.nextModel;
+    if (end === 'finished') this.#assertPassedWithin();
     result.end = end;
     if (end === 'finished') result.states = result.visited;
     else result.growing = this.#growingFields();
     return undefined;
+  }
+
+  /** A search that has ended in its first state must not say that the checks hold. */
+  #assertPassedWithin(): void {
+    const { hasWithin, visited } = this.result;
+    if (!hasWithin || visited === 0 || this.#attempt.hasPassedWithin) return;
+    const remedy = 'make it pass there, also for members that do not exist yet';
+    throw new UnsupportedModule(`'within' fails in the first state; ${remedy}`);
   }
 
   /**
@@ -253,7 +262,11 @@ class Explorer implements SearchListener {
       // Without deadlines, the search has made a run that `faults` forbid.
       attempt.need({ isTimed: true });
     } else if ('condition' in candidate) this.#noteCondition(candidate.condition, counters);
-    else if (check === 'eventually' && violation === undefined) this.#noteRecovery();
+    else if (this.#checks.orderDependent !== undefined) {
+      // Another run may reach the same state, with its members in an order that fails the check.
+      const problem = `'${this.#checks.orderDependent}' depends on the order of a family's members`;
+      throw new UnsupportedModule(`${problem}; sort them in the check, such as by key`);
+    } else if (check === 'eventually' && violation === undefined) this.#noteRecovery();
     else if (path?.some(({ sample }) => sample) && !attempt.model.saltsRandom) {
       // The finding may rely on two equal random numbers, which the replay avoids.
       attempt.need({ saltsRandom: true });

@@ -78,6 +78,8 @@
  * - With deadlines, time passes only in jumps, and messages take no time. `eventually` is not tried
  *   after a long jump.
  * - A node keeps at most `EQUAL_ORPHANS_MAX` equal abandoned invokes (`budget.ts`).
+ * - A check runs in each order of the members (`member-order.ts`), but only up to `MEMBER_ORDERS`.
+ *   If the orders leave different memories, the search keeps one.
  * - The search makes no move from a state that fails `within`.
  * - The budget can end. Only the runs up to the last finished bound then count (`search.ts`).
  *
@@ -87,7 +89,7 @@
  *
  * - Each listed request has one sender address. A new one each time would make every system that
  *   stores its caller infinite.
- * - The checks get the members of a family in the order of their keys.
+ * - `within` and `sometimes` get the members of a family in the order of their keys.
  */
 import type { Micros } from '../../../../actors/ports.js';
 import type { Move } from './moves.js';

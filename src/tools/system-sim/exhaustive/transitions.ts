@@ -73,6 +73,7 @@ export class Transitions {
     const { roster } = attempt;
     attempt.now = state.now;
     if (!checks.isWithin(state.nodes, state.memory)) return;
+    attempt.hasPassedWithin = true;
     if (kind === 'free' && this.#mayCheckAgain(state)) list.push(CHECK_AGAIN);
     // Only one actor can crash permanently.
     const lost = state.nodes.findIndex(({ isLost }) => isLost);

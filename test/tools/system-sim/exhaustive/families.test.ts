@@ -72,6 +72,32 @@ test('families: stored members restart in any order, and their timers are indepe
   t.end();
 });
 
+test('families: a check that depends on the order of creation never gets "complete"', (t) => {
+  const forbids =
+    (keys: string) =>
+    (_: unknown, { families }: any): boolean =>
+      [...families.f.keys()].join('') !== keys;
+  const config = { actors: starter('A', 'B', 'C'), families: { f: actor(WAITER) } };
+  const skipped = { verdict: 'skipped', reason: /depends on the order of a family's members/ };
+  t.match(explored({ ...config, invariant: forbids('ABC') }), FAILED, 'the replay has this order');
+  for (const keys of ['ACB', 'BAC', 'BCA', 'CAB', 'CBA']) {
+    t.match(explored({ ...config, invariant: forbids(keys) }), skipped, keys);
+  }
+  t.match(explored({ ...config, invariant: forbids('D') }), COMPLETE, 'any order passes');
+  const sampled = { verdict: 'finished', sampled: [/order/] };
+  const notesFirst = (_: unknown, { families, memory }: any): void => {
+    [memory.first] = families.f.keys();
+  };
+  t.match(explored({ ...config, invariant: notesFirst }), sampled, 'the memories differ');
+  const large = { ...config, actors: starter(...'ABCDEF') };
+  t.match(explored({ ...large, invariant: forbids('FEDCBA') }, { budget: 1 }), sampled);
+  t.match(
+    explored({ ...large, invariant: (_: unknown, { families }: any) => families.f.size < 7 }),
+    COMPLETE,
+  );
+  t.end();
+});
+
 test('families: a full family drops the message to a new key', (t) => {
   const config = { actors: starter('A', 'B'), families: { f: actor(WAITER, { membersMax: 1 }) } };
   t.match(explored({ ...config, invariant: never('A:done B:done') }), COMPLETE);

@@ -131,7 +131,7 @@ test('within: the run for eventually ignores the limit, and a mistake is not a l
   const eventually = ({ a }: any) => a.context.n === 9;
   const verdict = explored({ ...config, eventually, within: below(2) });
   t.match(verdict, { verdict: 'finished', states: 3, eventually: 'all' });
-  const mistakes = [({ b }: any) => b.context, async () => true];
+  const mistakes = [({ b }: any) => b.context, async () => true, below(0)];
   for (const within of mistakes) {
     t.match(explored({ ...config, within }), { verdict: 'skipped', reason: /^'within'/ });
   }
