@@ -282,7 +282,11 @@ export class MachineStepper {
       if (event === undefined) break;
       this.#transition(withSender(plainEvent(event), this.#options.name));
     }
-    if (this.snapshot.status !== 'active') this.#cancelTimers(() => true);
+    if (this.snapshot.status === 'active') return;
+    this.#cancelTimers(() => true);
+    // After `rollBack`, the next step must not handle the events that a final step has left.
+    this.#ownEvents.length = 0;
+    this.#deferredEvents = undefined;
   }
 
   #explained(error: unknown): Error {

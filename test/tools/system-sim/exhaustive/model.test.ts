@@ -344,3 +344,15 @@ test('model: a module with hidden state is skipped, or has no verdict', (t) => {
   t.match(failsOnce, { verdict: 'inconclusive', unconfirmed: 1, failure: undefined });
   t.end();
 });
+
+test("model: a final step's events to self do not reach the actor's other runs", (t) => {
+  const toSelf = x.sendTo(({ self }: any) => self, { type: 'skip' });
+  const states = {
+    first: { on: { quit: 'last', go: 'bad' } },
+    bad: { on: { skip: 'first' } },
+    last: { type: 'final', entry: toSelf },
+  };
+  const config = { actors: { a: actor(chain(states)) }, requests: { a: ['quit', 'go'] } };
+  t.match(explored({ ...config, invariant: never('bad') }), FAILED);
+  t.end();
+});
