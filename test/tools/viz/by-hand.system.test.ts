@@ -132,6 +132,9 @@ tap.test(
     await submit(page);
     await shows(page, '[data-actor="order"]', '1 of 41 failed');
     await page.fill('.member-lookup:visible input', '');
+    await arrow(page, 'pay').click();
+    await waitUntil(page, `document.querySelector('.send-event input').value === 'A'`);
+    await click(page, 'Cancel');
     await click(page, '1 failed');
     await shows(page, '.member-list b', '1 failed');
     await click(page, 'k35');

@@ -1,6 +1,7 @@
 /** The model behind playing a system by hand: waits, ignored events, arrows, timers and members. */
 import { test } from 'tap';
 import { type AnyStateMachine, createMachine, raise, sendTo, setup } from 'xstate';
+import { NO_MEMBERS } from '../../../src/runtime/trace/samples.js';
 import { defineSystem } from '../../../src/services/system/define.js';
 import { member, peer } from '../../../src/services/system/peers.js';
 import { overviewOf } from '../../../src/tools/charts/overview.js';
@@ -13,8 +14,13 @@ import { LivePlayer } from '../../../src/tools/viz/model/live-player.js';
 import { systemNowText } from '../../../src/tools/viz/model/now-text.js';
 import { Pacing } from '../../../src/tools/viz/model/pacing.js';
 import type { Playback } from '../../../src/tools/viz/model/playback.js';
-import { receiverOf, sendableTypes } from '../../../src/tools/viz/model/receivers.js';
+import {
+  keyThatHandles,
+  receiverOf,
+  sendableTypes,
+} from '../../../src/tools/viz/model/receivers.js';
 import { readerOf, type SystemReader } from '../../../src/tools/viz/model/system-reader.js';
+import { memberFieldsOf } from '../../../src/tools/viz/model/system-text.js';
 import { remainingText } from '../../../src/tools/viz/model/timers.js';
 import { ask, play, SECOND, send, stateOf, takenBy } from './played-system.js';
 
@@ -157,6 +163,26 @@ test('an arrow is offered if its source is active, and a user can send its event
   t.same(offered(player, 'a'), [], 'the machine has finished');
   player.act({ type: 'kill', actor: 'f' });
   t.same(offered(player, 'f'), []);
+});
+
+test('the suggested key is that of a member whose state handles the event', async (t) => {
+  const player = play(defineSystem({ families: { f: { machine: order } } }));
+  const keyFor = (type: string) =>
+    keyThatHandles(player, reader(player), { actor: 'f', type, listed: ['A', 'B'] });
+  t.same([keyFor('add'), keyFor('pay')], ['A', null]);
+  send(player, 'f', 'add', '', 'unlisted');
+  player.advance(SECOND);
+  t.equal(keyFor('pay'), 'unlisted');
+  send(player, 'f', 'add', '', 'A');
+  player.advance(SECOND);
+  t.same([keyFor('add'), keyFor('pay')], ['B', 'A']);
+});
+
+test("a family's counts name only leaf states", async (t) => {
+  const player = play(defineSystem({ families: { f: { machine: regions } } }));
+  send(player, 'f', 'blow', '', 'k');
+  const fields = memberFieldsOf(stateOf(player, 'f').members ?? NO_MEMBERS);
+  t.same(Object.fromEntries(fields), { 'fan.on': '1', 'lamp.off': '1' });
 });
 
 test('a listed request arrives with the values that JSON cannot hold', async (t) => {

@@ -52,6 +52,32 @@ export function sendableTypes(
   return [...new Set(own.map(({ event }) => event).filter(isSendable))];
 }
 
+/**
+ * Returns the key of a member whose state handles the event type, and prefers the `listed` keys.
+ * Returns null if there is none, and undefined while a running system has not answered.
+ */
+export function keyThatHandles(
+  moment: Moment,
+  reader: SystemReader,
+  { actor, type, listed }: { actor: string; type: string; listed: readonly string[] },
+): string | null | undefined {
+  const { recording, position } = moment;
+  const { total = 0, states = {} } = recording.stateOf(actor, position).members ?? {};
+  const sources = statesOfChart(recording.chartOf(actor))
+    .filter(({ transitions }) => transitions.some(({ event }) => event === type))
+    .map(({ path }) => path);
+  for (const key of listed) {
+    if (total > 0 && reader.read(actor, key) === '') return undefined;
+    const { listening } = receiverOf(moment, reader, actor, key);
+    if (sources.some((it) => listening.includes(it))) return key;
+  }
+  const state = sources.find((it) => states[it]);
+  if (state === undefined) return null;
+  const page = reader.list({ actor, state });
+  if (page === '') return undefined;
+  return typeof page === 'string' ? null : (page.keys[0] ?? null);
+}
+
 function initialPaths({ path, type, initial, states }: StateModel): string[] {
   const children = states.filter(({ key }) => type === 'parallel' || key === initial);
   return [path, ...children.flatMap(initialPaths)];

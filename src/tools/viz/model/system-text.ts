@@ -2,6 +2,7 @@
 
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Address } from '../../../../actors/ports.js';
+import { isInside } from '../../../runtime/chart-model/paths.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
@@ -40,11 +41,12 @@ export function numberText(count: number): string {
   return count.toLocaleString('en-US');
 }
 
-/** Lists the number of a family's members in each state. */
+/** Lists the number of a family's members in each leaf state. A parent would count them again. */
 export function memberFieldsOf({ states, failed }: MemberCounts): Field[] {
+  const paths = Object.keys(states);
   const counts = [...Object.entries(states), ['failed', failed] as const];
   return counts
-    .filter(([path, count]) => path && count)
+    .filter(([path, count]) => path && count && !paths.some((it) => isInside(it, path)))
     .map(([path, it]) => [path, numberText(it)]);
 }
 

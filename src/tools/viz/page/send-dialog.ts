@@ -3,6 +3,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
 import { type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
 import { isSendable, matchesEvent, statesOfChart } from '../model/chart-events.js';
+import { keyThatHandles } from '../model/receivers.js';
 import { abbreviate } from '../model/system-text.js';
 import type { App } from './app.js';
 import { button, dialogButtons, h, setText } from './dom.js';
@@ -107,14 +108,33 @@ class SendForm {
     setText(this.#heading, `Send an event to ${actor}`);
     for (const it of this.#receivers.children) it.ariaPressed = String(it.textContent === actor);
     const keys = this.#listed[0]?.keys ?? [];
-    const suggested = keys[0] ?? (members?.total === 0 ? FIRST_KEY : '');
     this.#keyField.hidden = this.#key.disabled = members === undefined;
-    this.#key.value = memberKeys.get(actor) ?? suggested;
+    this.#key.value = memberKeys.get(actor) ?? '';
+    if (members !== undefined) this.#suggestKey(keys[0] ?? (members.total === 0 ? FIRST_KEY : ''));
     const choose = (key: string) => () => Object.assign(this.#key, { value: key });
     this.#keys.replaceChildren(
       ...(keys.length > 1 ? keys.map((it) => button(it, choose(it))) : []),
     );
     this.#showType();
+  }
+
+  /** Fills an empty field with the key of a member that handles the type, or with `fallback`. */
+  #suggestKey(fallback: string): void {
+    const { player, reader } = this.#app;
+    if (reader === undefined || this.#key.value !== '') return;
+    const listed = this.#listed[0]?.keys ?? [];
+    const key = keyThatHandles(player, reader, {
+      actor: this.#actor,
+      type: this.#type.value,
+      listed,
+    });
+    if (key === undefined) {
+      requestAnimationFrame(() => this.element.isConnected && this.#suggestKey(fallback));
+      return;
+    }
+    this.#key.value = key ?? fallback;
+    // The answer may arrive just before the user types, and typing must replace it.
+    this.#key.setSelectionRange(0, this.#key.value.length);
   }
 
   #showType(): void {

@@ -4,6 +4,7 @@ import type { SimAction } from '../../sim/index.js';
 import type { SystemRequest } from '../live/system-requests.js';
 import { hasFinished, matchesEvent } from '../model/chart-events.js';
 import { LivePlayer } from '../model/live-player.js';
+import { keyThatHandles } from '../model/receivers.js';
 import { isSystemScenario } from '../model/scenarios.js';
 import { actionButton } from './action-button.js';
 import type { App } from './app.js';
@@ -40,11 +41,25 @@ export function sendFromArrow(app: App, actors: readonly string[], types: readon
   const [example, second] = listed.filter(({ event }) =>
     types.some((it) => matchesEvent(it, event)),
   );
-  const { keys = [] } = example ?? {};
-  const key = app.memberKeys.get(actor) ?? (keys.length > 1 ? undefined : (keys[0] ?? ''));
+  const key = app.memberKeys.get(actor) ?? onlyKey(app, actor, types[0] ?? '', example?.keys ?? []);
   if (example && !second && others.length === 0 && key !== undefined && isSimulatedSystem(app)) {
     send(app, { type: 'request', actor, key, event: example.event });
   } else showSendDialog(app, { actors, type: types[0], send: (it) => send(app, it) });
+}
+
+/** Empty for a named actor. Undefined if the user must choose among the members of a family. */
+function onlyKey(
+  { player, reader }: App,
+  actor: string,
+  type: string,
+  listed: readonly string[],
+): string | undefined {
+  if (listed.length === 0) return '';
+  if (listed.length > 1 || reader === undefined) return undefined;
+  // The arrow may be marked because of a member that `requests` does not list.
+  return keyThatHandles(player, reader, { actor, type, listed }) === listed[0]
+    ? listed[0]
+    : undefined;
 }
 
 function send(app: App, request: EventRequest): void {
