@@ -2,10 +2,10 @@
  * A fast path for ordinary steps. XState spends most of such a step on sets of states, and on
  * computing the state's value again after each `assign`.
  *
- * XState selects the transitions, so it evaluates every guard. It also computes the exits and
- * entries, once, for `state-plans.ts`. This file only runs the resulting list of actions. If that
- * is not enough, XState takes the step with the transitions that it has already selected. XState
- * also takes any later microsteps, for `always` and raised events. No guard or action runs twice.
+ * XState selects the event's transitions. It also computes the exits and entries, once, for
+ * `state-plans.ts`. This file runs the resulting list of actions, and then any simple guards of
+ * `always`. If that is not enough, XState takes the step with the transitions that are already
+ * selected. It also takes any later microsteps. No guard or action runs twice.
  *
  * `generated.test.ts` and `fast-path.test.ts` in `test/services/system/` check it against XState.
  */
@@ -37,6 +37,8 @@ interface Implementation {
   execute?(scope: ActorScope, params: unknown): void;
 }
 
+type Guard = (args: { context: unknown; event: AnyEventObject }, params: undefined) => unknown;
+
 /** What all actions of a microstep share. It is also the last argument of `resolve`. */
 interface Microstep {
   readonly event: AnyEventObject;
@@ -44,6 +46,8 @@ interface Microstep {
   /** The events of `raise` without a delay. */
   readonly internalQueue: AnyEventObject[];
 }
+
+const NO_TRANSITIONS: AnyTransitionDefinition[] = [];
 
 /** Whether a machine may use the fast path, by the machine's `transition` function. */
 const probed = new WeakMap<object, boolean>();
@@ -108,12 +112,47 @@ function selectAndStep(
     snapshot: next,
     _transitions: selected,
   });
-  const isStable = microstep.internalQueue.length === 0 && !next._nodes.some(hasAlways);
-  return isStable ? next : settle(next, microstep);
+  if (microstep.internalQueue.length > 0) return settle(next, microstep);
+  const always = selectAlways(next, event);
+  if (always === undefined) return settle(next, microstep);
+  if (always.length === 0) return next;
+  return withSelection(machine, always, () => machine.transition(next, event, scope));
 }
 
-function hasAlways({ always }: AnyStateNode): boolean {
-  return always !== undefined;
+/**
+ * Returns the enabled `always` transition, or none. XState needs as long for that as the fast path
+ * for the rest of the step. Returns undefined, before any guard has run, if XState must select.
+ */
+function selectAlways(
+  { machine, context, _nodes: states }: AnyMachineSnapshot,
+  event: AnyEventObject,
+): AnyTransitionDefinition[] | undefined {
+  let candidates: AnyTransitionDefinition[] | undefined;
+  let leaves = 0;
+  for (const leaf of states) {
+    if (leaf.type !== 'atomic' && leaf.type !== 'final') continue;
+    leaves++;
+    for (let state: AnyStateNode | undefined = leaf; state; state = state.parent) {
+      if (state.always) candidates = candidates?.concat(state.always) ?? state.always;
+    }
+  }
+  if (candidates === undefined) return NO_TRANSITIONS;
+  if (leaves > 1) return undefined;
+  for (const { guard, target } of candidates) {
+    // XState stops after an `always` that changes nothing, but only if it has selected that.
+    const isChange = target?.some((it) => it.type !== 'history' && !states.includes(it));
+    if (!isChange || simpleGuard(machine, guard) === undefined) return undefined;
+  }
+  for (const always of candidates) {
+    if (simpleGuard(machine, always.guard)?.({ context, event }, undefined)) return [always];
+  }
+  return NO_TRANSITIONS;
+}
+
+/** Returns the guard's function, unless it has parameters or is built in, as `not` is. */
+function simpleGuard(machine: AnyStateMachine, guard: unknown): Guard | undefined {
+  const found = typeof guard === 'string' ? machine.implementations.guards[guard] : guard;
+  return typeof found === 'function' && !('check' in found) ? (found as Guard) : undefined;
 }
 
 /**
@@ -253,14 +292,14 @@ function probe(given: AnyStateMachine): boolean {
   const step = { guard: note, actions: [...assigns, raises, note] };
   const on = { keep: step, leave: { ...step, target: 'b' } };
   const a = { on, exit: note };
-  const always = { guard: (args: object) => !note(args, 'always') };
+  const always = { guard: (args: object, params: unknown) => !note(args, params), target: 'a' };
   const b = { on: { keep: step, raised: { actions: note } }, always, tags: 'b', after: { 1: {} } };
   const Machine = given.constructor as new (config: object) => AnyStateMachine;
   const machine = new Machine({ initial: 'a', states: { a, b } });
   const logOf = (take: typeof selectAndStep): string => {
     log = [];
     let snapshot = machine.getInitialSnapshot(scope, undefined);
-    for (const type of ['keep', 'leave', 'keep']) {
+    for (const type of ['keep', 'leave', 'keep', 'raised']) {
       snapshot = take(snapshot, { type }, scope);
       log.push(snapshot, Object.keys(snapshot));
     }

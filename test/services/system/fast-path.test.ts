@@ -9,6 +9,8 @@ import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.j
 
 const SEEDS = Number(process.env['SEEDS'] ?? 60);
 const STEPS = 40;
+/** XState leaves a state active without its parent, and still takes that parent's `always`. */
+const IRREGULAR_SEED = 491;
 
 function startStepper(
   machine: x.AnyStateMachine,
@@ -67,7 +69,7 @@ function compare(machine: x.AnyStateMachine, types: readonly string[], calls: un
 }
 
 test('fast path: generated machines have the same snapshots, effects and microsteps', async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of [...Array.from({ length: SEEDS }, (_, at) => at + 1), IRREGULAR_SEED]) {
     const calls: string[] = [];
     const promise = x.fromPromise(async () => {});
     const around = { other: peer('other'), promise, act: (text: string) => calls.push(text) };
@@ -122,6 +124,45 @@ test('fast path: it runs enqueued actions, and the steps of timers', async (t) =
   const types = ['count', 'xstate.after.later.m.a'];
   compare(machine, types, calls);
   t.same(interpreted, types, 'only the wrapper has used the interpreter');
+});
+
+test('fast path: the guards of `always` run as often as in XState, and in its order', async (t) => {
+  const calls: unknown[] = [];
+  const note = (name: string) => () => calls.push(name);
+  const multipleOf =
+    (divisor: number) =>
+    (args: { context: x.MachineContext }, params: unknown): boolean => {
+      calls.push([divisor, args, params]);
+      return args.context['n'] % divisor === 0;
+    };
+  const guards = { third: multipleOf(3) };
+  const count = x.assign({ n: ({ context }) => context['n'] + 1 });
+  const machineOf = (type: string, inner: object, outer: object) => {
+    const always = (given: object) => ({ ...given, actions: [count, note('always')] });
+    const states = { a: { id: 'a', always: inner }, b: { id: 'b' } };
+    const history = { id: 'history', type: 'history' };
+    const parent = { type, initial: 'a', always: always(outer), states: { ...states, history } };
+    const on = { count: { actions: count }, back: { target: '#a', actions: count } };
+    const config = { context: { n: 1 }, on, initial: 'parent', states: { parent, out: {} } };
+    return x.createMachine(config as never, { guards } as never);
+  };
+  const types = Array.from({ length: 30 }, (_, at) => (at % 7 === 6 ? 'back' : 'count'));
+  const outer = { guard: multipleOf(2), target: 'out' };
+  const others = [x.not('third' as never), { type: 'third', params: 1 }];
+  for (const type of ['compound', 'parallel']) {
+    for (const guard of ['third', multipleOf(4), ...others]) {
+      for (const target of ['#b', '#a', '#history', undefined]) {
+        const machine = machineOf(type, { guard, target, actions: note('inner') }, outer);
+        compare(machine, types, calls);
+      }
+    }
+  }
+  const never = { guard: multipleOf(100), target: 'out' };
+  const machine = machineOf('compound', { guard: 'third', target: '#b' }, never);
+  const interpreted = watchInterpreter(machine);
+  const stepper = startStepper(machine);
+  for (const _ of [2, 3, 4]) stepper.step({ type: 'count' });
+  t.same([stepper.snapshot.value, interpreted], [{ parent: 'b' }, ['count']]);
 });
 
 test('fast path: a history state with a bad default works once it has a history', async () => {
