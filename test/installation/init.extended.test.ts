@@ -38,7 +38,7 @@ await commitWorkingTree(clone);
 copyInstallation(clone);
 
 async function create(t: Test, { entry }: Pick<Installation, 'entry'>, project: string) {
-  t.match(await run(folder, process.execPath, entry, 'init', project), /\n {2}npm install\n/);
+  t.match(await run(folder, process.execPath, entry, 'init', project), /\n {2}npm install /);
   await run(project, 'npm', ...INSTALL);
   t.match(await run(project, 'npm', 'test'), /pass 1\n.*fail 0\n/);
 }

@@ -60,7 +60,7 @@ export async function runInit({
   output.report({ folder: resolve(folder), files: names });
   output.print(`Created a project in ${folder}. Its system is in src/shop.ts. Next:
 
-${resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`}  npm install
+${resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`}  npm install       # no package here needs its install script
   npm test          # run the unit test, in virtual time
   npm run search    # search for bugs under faults
   npm run play      # step through the system in a browser
