@@ -178,6 +178,8 @@ export const MODULE_LOADED_EVENT = 'module_loaded';
 export const UNUSED_STATE_EVENT = 'unused_state';
 /** The `event` of the warning that stored states lack a field of the initial context. */
 export const MISSING_FIELDS_EVENT = 'missing_fields';
+/** The `event` of the warning that `skipIncompatible` has set members aside. */
+export const SKIPPED_MEMBERS_EVENT = 'members_skipped';
 
 /** The index of the word in `flags` that is 1 while the thread should pause between turns. */
 export const PAUSE_FLAG = 0;

@@ -39,3 +39,13 @@ export function unloadableError(family: string, members: StoredMembers, count: n
   const remedy = `${misfit.remedy}\nTo start without these members, pass skipIncompatible: true`;
   return incompatibleError(`${problem}. For '${keys[0]}'`, { ...misfit, remedy });
 }
+
+/** `health` and `count` do not show these members, so the start reports them. */
+export function skippedWarning(family: string, members: StoredMembers, count: number): string {
+  const first = members.misfits[0] as Address;
+  const { problem } = members.states.get(first) as Misfit;
+  return (
+    `the family '${family}' starts without ${count} of its members, which do not fit the code. ` +
+    `For '${keyOf(first)}': ${problem}. To find them all, call list({ status: 'incompatible' })`
+  );
+}

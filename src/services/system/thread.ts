@@ -1,7 +1,11 @@
 /** The module that each thread of a system runs. It hosts named actors and partitions. */
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
-import { MISSING_FIELDS_EVENT, MODULE_LOADED_EVENT } from '../../runtime/host/control-protocol.js';
+import {
+  MISSING_FIELDS_EVENT,
+  MODULE_LOADED_EVENT,
+  SKIPPED_MEMBERS_EVENT,
+} from '../../runtime/host/control-protocol.js';
 import { compiledFiles } from '../../runtime/loader/compiled.js';
 import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
@@ -15,7 +19,12 @@ import { lastRecordOf, machineBinding } from './machine-actor.js';
 import { MailboxLoads } from './mailbox-loads.js';
 import { partitionBinding } from './partition.js';
 import { missingFieldsWarning, StateLoader } from './state-loader.js';
-import { loadMembers, type StoredMembers, unloadableError } from './stored-members.js';
+import {
+  loadMembers,
+  type StoredMembers,
+  skippedWarning,
+  unloadableError,
+} from './stored-members.js';
 import { FAMILY_COUNTERS, SYSTEM_COUNTERS, type ThreadInput, threadHost } from './thread-host.js';
 
 const LOADING_POLL_MS = 2;
@@ -95,20 +104,27 @@ function partitionOnThread(
   const counters = partition?.family as Int32Array;
   /** The partition takes its members from here, so that their first states can be collected. */
   const stored: StoredMembers[] = [];
+  let warning: string | undefined;
+  const warnedHostOf = (context: PortContext): PartitionHost => {
+    if (warning !== undefined) context.thread?.report('warn', SKIPPED_MEMBERS_EVENT, warning, {});
+    return hostOf(context);
+  };
   return {
-    ...partitionBinding(spec, hostOf, () => stored.pop() as StoredMembers),
+    ...partitionBinding(spec, warnedHostOf, () => stored.pop() as StoredMembers),
     storesNothing: !spec.persist,
     neededRecords: 'all',
     beforeBoot: async (records) => {
       const members = loadMembers(name, loader, records);
-      const unloadable = skipsIncompatible ? 0 : members.misfits.length;
-      Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable);
+      const unloadable = members.misfits.length;
+      const isFirstToFind = Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable) === 0;
       const isFirstStart = Atomics.sub(counters, FAMILY_COUNTERS.loading, 1) > 0;
-      if (unloadable > 0) {
-        // The error counts the members of all partitions. After the first start, they do not wait.
+      if (unloadable > 0 && (isFirstToFind || !skipsIncompatible)) {
+        // The message counts the members of all partitions. After the first start, they do not wait.
         await untilZero(counters, FAMILY_COUNTERS.loading);
         const total = Atomics.load(counters, FAMILY_COUNTERS.unloadable);
-        throw unloadableError(name, members, isFirstStart ? total : unloadable);
+        const count = isFirstStart ? total : unloadable;
+        if (!skipsIncompatible) throw unloadableError(name, members, count);
+        warning = skippedWarning(name, members, count);
       }
       await waitForOthers();
       stored.push(members);

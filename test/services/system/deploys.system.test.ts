@@ -143,8 +143,11 @@ test('deploys: skipIncompatible keeps the members that do not fit, and refuses t
     for (let key = 0; key < 18; key++) await many.get(`${key}`).send({ type: 'pad' }, FOREVER);
   }
   await t.rejects(many.get('extra').send({ type: 'pad' }, FOREVER), { code: 'LIMIT' });
-  t.match(system.logs(), [/dropped 'pad' from 'relay': the member 'many#old' does not fit/]);
   await system.restart('many');
+  t.match(system.logs(), [
+    /'many' starts without 2 of its members.*'old' was removed/,
+    /dropped 'pad' from 'relay': the member 'many#old' does not fit/,
+  ]);
   await many.remove('other', FOREVER);
   t.match(await many.list({ status: 'incompatible', ...FOREVER }), {
     length: 1,
