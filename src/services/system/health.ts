@@ -6,11 +6,12 @@
  */
 import type { Address } from '../../../actors/ports.js';
 import { STEP_FAILED_EVENT } from '../../runtime/host/control-protocol.js';
-import { type Failure, failureError } from '../../runtime/host/failure.js';
+import { describeFailure, type Failure } from '../../runtime/host/failure.js';
 import type { SystemEvent } from '../../runtime/host/system-options.js';
 import type { LinkCounters } from '../../runtime/router/link-table.js';
 import { ownerOf } from './addresses.js';
 import { ACTOR_COUNTERS } from './host.js';
+import { reportedError } from './inspection.js';
 
 /** A family has the first status that any of its partitions has. */
 const STATUSES = ['failed', 'stopped', 'restarting', 'running'] as const;
@@ -88,10 +89,13 @@ export class HealthMonitor {
     else if (event.type === 'exited') {
       account.status = event.restartInMs === undefined ? 'failed' : 'restarting';
       account.crashes++;
-      this.#lastErrors.set(ownerOf(account.name), event.death.error as Error);
+      this.#lastErrors.set(
+        ownerOf(account.name),
+        reportedError(describeFailure(event.death.error)),
+      );
     } else if (event.type === 'log' && event.event === STEP_FAILED_EVENT) {
       const { error } = event.fields as { readonly error: Failure };
-      this.#lastErrors.set(ownerOf(account.name), failureError(error));
+      this.#lastErrors.set(ownerOf(account.name), reportedError(error));
     }
   }
 

@@ -1,6 +1,6 @@
 /** Describes one actor or member for `inspect`: its state, its pending work, and its exception. */
 import type { AnyEventObject, AnyStateMachine, SnapshotFrom } from 'xstate';
-import { failureError } from '../../runtime/host/failure.js';
+import { type Failure, failureError } from '../../runtime/host/failure.js';
 import type { MemberStatus, RunState } from './host.js';
 import type { ActorState, Timer } from './records.js';
 
@@ -58,8 +58,13 @@ export function inspectionOf(state: ActorState | undefined, run: RunState): Acto
     status: run.status ?? (snapshot?.status === 'done' ? 'done' : 'active'),
     isRunning: dueInMs !== undefined,
     snapshot,
-    error: error && failureError(error),
+    error: error && reportedError(error),
     timers: timers.map(describe).sort((a, b) => a.remainingMs - b.remainingMs),
     invokes,
   };
+}
+
+/** An error in a report, which applications often serve as JSON. That would omit its message. */
+export function reportedError(failure: Failure): Error {
+  return Object.defineProperty(failureError(failure), 'message', { enumerable: true });
 }

@@ -103,7 +103,8 @@ test('a failed member can be read and retried, and the others are not repeated',
     isRunning: false,
     actors: { single: { status: 'failed', exceptions: 6 } },
   });
-  t.match(system.health().actors.single.lastError.message, /reading 'id'/);
+  t.match(JSON.stringify(system.health().actors.single.lastError), /reading 'id'/);
+  t.match(JSON.stringify((await single.inspect(FOREVER)).error), /reading 'id'/);
 });
 
 test('list filters and pages, count adds up, and timers have due times', async (t) => {
