@@ -1,7 +1,9 @@
 /** Finds the failures of a test system, and explains each with the steps that led to it. */
+import { relative } from 'node:path';
 import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import type { Address } from '../../../actors/ports.js';
+import { firstUserFrame } from '../../runtime/loader/diagnosis.js';
 import { ConclaveError, type ErrorCode, messageOf } from '../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import type { Simulation } from '../sim/simulation.js';
@@ -79,7 +81,10 @@ export class Monitor extends SystemRun {
   /** `event` is undefined if the start of the actor has thrown. */
   threw(name: Address, event: AnyEventObject | undefined, cause: unknown): void {
     this.note(name, () => `${event === undefined ? 'starts' : causeText(event)}: throws`);
-    const problem = `'${name}' threw, and no caller got the error: ${messageOf(cause)}`;
+    // Some test reporters do not print the stack of a cause.
+    const frame = cause instanceof Error ? firstUserFrame(cause.stack ?? '') : undefined;
+    const place = frame === undefined ? '' : ` at ${relative('.', frame.path)}:${frame.line}`;
+    const problem = `'${name}' threw${place}, and no caller got the error: ${messageOf(cause)}`;
     this.#throwers.set(this.fail('APP', problem, cause), name);
   }
 

@@ -221,9 +221,8 @@ agree('close', async (_, { actors, families, close, restart, rejects }) => {
     ),
   ];
   const sent = actors.stock.send({ type: 'take', count: 1 }, FOREVER);
-  const reads = [actors.line.getSnapshot(FOREVER), families.ticket.list(FOREVER)];
   await close({ drainMs: 600_000 });
-  await Promise.all([...pending, sent, ...reads]);
+  await Promise.all([...pending, sent]);
   await rejects(order.send(tea), 'CLOSED unanswered');
   await rejects(families.order.list(), 'CLOSED');
   await rejects(restart('order'), 'CLOSED');

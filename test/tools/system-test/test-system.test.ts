@@ -1,4 +1,6 @@
 /** The behavior that only `testSystem` has: virtual time, stubs, and failures that end a test. */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'tap';
 import {
@@ -181,6 +183,21 @@ test('testSystem: the invariant sees removals, and skips the restored state', as
   await actors.named.send(lead);
   await t.rejects(families.kept.get('b').send(lead), /invariant returned false/);
   await t.rejects(close());
+});
+
+test("testSystem: a failure names the line of the user's code that threw", async (t) => {
+  const path = join(t.testdir({ 'shop.cjs': '\nmodule.exports = () => null.id;' }), 'shop.cjs');
+  const actions = createRequire(import.meta.url)(path);
+  const { advance } = single(createMachine({ after: { 10: { actions } } }));
+  await t.rejects(advance(10), /'a' threw at .*shop\.cjs:2, and no caller/);
+});
+
+// On threads, such a read races with `close`, so the agreement suite cannot check this.
+test('testSystem: close answers the reads that began before it', async (t) => {
+  const { actors, families, close } = testSystem(shop);
+  const reads = Promise.all([actors.line.getSnapshot(), families.ticket.list()]);
+  await close();
+  t.match(await reads, [{ status: 'active' }, []]);
 });
 
 test('testSystem: each exception that no caller receives fails the test', async (t) => {
