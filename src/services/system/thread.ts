@@ -119,7 +119,7 @@ function partitionOnThread(
       const isFirstToFind = Atomics.add(counters, FAMILY_COUNTERS.unloadable, unloadable) === 0;
       const isFirstStart = Atomics.sub(counters, FAMILY_COUNTERS.loading, 1) > 0;
       if (unloadable > 0 && (isFirstToFind || !skipsIncompatible)) {
-        // The message counts the members of all partitions. After the first start, they do not wait.
+        // The message counts the members of all partitions. Only the first start waits for all.
         await untilZero(counters, FAMILY_COUNTERS.loading);
         const total = Atomics.load(counters, FAMILY_COUNTERS.unloadable);
         const count = isFirstStart ? total : unloadable;

@@ -58,9 +58,10 @@ export async function runInit({
   output.note(`Packing Conclave ${own.version}…`);
   writeAll(folder, { ...files, [tarball]: await pack(signal) });
   output.report({ folder: resolve(folder), files: names });
+  const changeFolder = resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`;
   output.print(`Created a project in ${folder}. Its system is in src/shop.ts. Next:
 
-${resolve(folder) === resolve('.') ? '' : `  cd ${quoted(folder)}\n`}  npm install       # no package here needs its install script
+${changeFolder}  npm install       # no package here needs its install script
   npm test          # run the unit test, in virtual time
   npm run search    # search for bugs under faults
   npm run play      # step through the system in a browser
