@@ -123,7 +123,10 @@ function snapshotAfter(
 }
 
 /** Whether the value names two children of a state that is not parallel. XState accepts that. */
-function hasExclusiveStates({ type, states }: AnyStateNode, value: StateValue = {}): boolean {
+export function hasExclusiveStates(
+  { type, states }: AnyStateNode,
+  value: StateValue = {},
+): boolean {
   if (typeof value === 'string') return false;
   const keys = Object.keys(value);
   if (type !== 'parallel' && keys.length > 1) return true;

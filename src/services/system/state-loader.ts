@@ -2,17 +2,19 @@
  * Loads stored states into the running code, which may have been edited since. `startSystem`, the
  * simulator and `checkDeploy` all decide here whether a record fits. Nothing here writes.
  */
-import type { AnyMachineSnapshot } from 'xstate';
+import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
+import { nodesOf } from '../../runtime/xstate/internals.js';
 import { activeStatesOf, snapshotOf } from '../../runtime/xstate/snapshots.js';
 import { memberOf } from './addresses.js';
 import { type ChangedIds, changedIdsOf, withPresentIds } from './changed-ids.js';
 import { DeclaredWork } from './declared-work.js';
 import type { SystemActor } from './define.js';
 import {
+  hasExclusiveStates,
   type Migrated,
   type Misfit,
   migrated,
@@ -176,9 +178,11 @@ export class StateLoader {
   #snapshotOf(record: ActorRecord): AnyMachineSnapshot | undefined {
     const removed = this.#removed;
     if (removed.size > 0 && removed.has(JSON.stringify(record.value))) return undefined;
-    const snapshot = snapshotOf(this.spec.machine, { ...record, children: {} });
-    if (snapshot === undefined) removed.add(JSON.stringify(record.value));
-    return snapshot;
+    const { machine } = this.spec;
+    const snapshot = snapshotOf(machine, { ...record, children: {} });
+    if (snapshot !== undefined && !hasFormerRegions(record, machine)) return snapshot;
+    removed.add(JSON.stringify(record.value));
+    return undefined;
   }
 
   #workOf({ declared }: ActorRecord): DeclaredWork {
@@ -209,6 +213,19 @@ export function missingFieldsWarning(name: string, fields: readonly string[]): s
     "undefined. Give the machine a new 'version', and add " +
     `migrate: ({ value, context }) => ({ value, context: { ${added}, ...context } })`
   );
+}
+
+/**
+ * Whether the record is in several regions of a state that is no longer parallel. XState itself can
+ * activate two children of such a state, through a history state or a transition with several
+ * targets. For a machine with either, the record does not prove an edit.
+ */
+function hasFormerRegions({ value }: ActorRecord, machine: AnyStateMachine): boolean {
+  if (!hasExclusiveStates(machine.root, value)) return false;
+  return ![...nodesOf(machine).values()].some(({ type, transitions, always = [] }) => {
+    const targets = [...transitions.values(), always].flat().map(({ target = [] }) => target);
+    return type === 'history' || targets.some(({ length }) => length > 1);
+  });
 }
 
 /**

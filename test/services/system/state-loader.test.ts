@@ -104,6 +104,20 @@ test('timer edits: another state id, or a delay without a value, is refused', as
   t.strictSame(dueTimes(load(specOf(only(after('soon')), { migrate }), lacking)), { soon: 51 });
 });
 
+test('a state that is no longer parallel needs migrate', async (t) => {
+  const region = { initial: 'x', states: { x: {} } };
+  const states = { p: region, q: region };
+  const record = recordOf(specOf(only({ type: 'parallel', states })));
+  const edited = only({ initial: 'p', states });
+  t.match(load(specOf(edited), record).problem, /'a.p.x, a.q.x' was removed or restructured/);
+  const migrate = ({ context }: Any) => ({ value: 'a.q.x', context });
+  t.same(load(specOf(edited, { migrate }), record).state.snapshot.value, { a: { q: 'x' } });
+
+  const spec = specOf(only({ initial: 'p', states, on: { both: { target: ['.p.x', '.q.x'] } } }));
+  const { value } = load(spec, recordOf(spec, { events: ['both'] })).state.snapshot;
+  t.same(value, { a: { p: 'x', q: 'x' } }, 'unchanged code loads the states that XState entered');
+});
+
 test('migrate: it gets the stored state, runs no action, and starts new timers afresh', async (t) => {
   const invoke = { id: 'p', src: 'pay', input: 5 };
   const record = recordOf(specOf(only(after(100), { ...after(900), invoke, version: '1' })));
