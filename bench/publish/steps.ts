@@ -79,7 +79,8 @@ export const STEPS: readonly Step[] = [
     ...timed('server', `${THROUGHPUT} --against redis`, 30, 12),
     omitted: /^(writes|reads|write latency)$/,
   },
-  { ...sized('mailbox', 180, '--quick'), omitted: /^one pair$/ },
+  // With fewer messages, the first timed rounds of the statecharts include V8's compilation.
+  { ...sized('mailbox', 300, '--option messages=409600', '--quick'), omitted: /^one pair$/ },
   sized('mapreduce', 320, '--size 50 --option log=200', '--size 1 --option log=1'),
   sized('store', 520, '--against etcd', '--against etcd --quick'),
   ...atDistance('zones', 1),
