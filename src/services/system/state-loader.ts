@@ -6,6 +6,7 @@ import type { AnyMachineSnapshot, AnyStateMachine } from 'xstate';
 import { copyData } from '../../../actors/copy-data.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
+import { transitionsOf } from '../../runtime/chart-model/extract.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { activeStatesOf, snapshotOf } from '../../runtime/xstate/snapshots.js';
@@ -222,10 +223,9 @@ export function missingFieldsWarning(name: string, fields: readonly string[]): s
  */
 function hasFormerRegions({ value }: ActorRecord, machine: AnyStateMachine): boolean {
   if (!hasExclusiveStates(machine.root, value)) return false;
-  return ![...nodesOf(machine).values()].some(({ type, transitions, always = [] }) => {
-    const targets = [...transitions.values(), always].flat().map(({ target = [] }) => target);
-    return type === 'history' || targets.some(({ length }) => length > 1);
-  });
+  const states = [...nodesOf(machine).values()];
+  const hasHistory = states.some(({ type }) => type === 'history');
+  return !hasHistory && states.flatMap(transitionsOf).every(({ target = [] }) => target.length < 2);
 }
 
 /**
