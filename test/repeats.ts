@@ -1,7 +1,7 @@
 /**
- * Slow repeats of a system test: more seeds, or the same check in more forms. Both the system suite
- * and the extended suite load each system test file that imports this module. A release passes
- * both suites, so the functions below give each case to only one of them.
+ * Slow repeats of a system test: more seeds, the same check in more forms, or rare cases. Both the
+ * system suite and the extended suite load each system test file that imports this module. A
+ * release passes both suites, so the functions below give each case to only one of them.
  *
  * The extended suite sets `REPEATS=only`. To run all the cases of a file, set `REPEATS=all`.
  */

@@ -21,7 +21,7 @@ import type { HostPorts } from '../../../src/services/durable/ports.js';
 import { DurableRun } from '../../../src/tools/durable-sim/scenario.js';
 import { SimProcess } from '../../../src/tools/durable-sim/sim-process.js';
 import { type Scenario, simulate } from '../../../src/tools/sim/index.js';
-import { scaledTest, test } from '../../repeats.js';
+import { repeatTest, scaledTest, test } from '../../repeats.js';
 import { checkSample, recordedFirst, seedsUpTo } from '../../tools/sim/seed-batch.js';
 import { DAY_MS, order } from './machines.js';
 
@@ -356,7 +356,7 @@ test('sim: clients repeat finished calls, which must be deduplicated without any
   t.match(violations[0]?.detail, /order: \d+ from client/);
 });
 
-test('conclave sim MODULE: a failure prints the command that replays it', async (t) => {
+repeatTest('conclave sim MODULE: a failure prints the command that replays it', async (t) => {
   const machines = new URL('./machines.js', import.meta.url);
   const cwd = t.testdir({
     'good.mjs': `export { order } from '${machines}'; export const stubs = { charge: () => 'ok' };`,

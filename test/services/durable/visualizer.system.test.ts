@@ -1,7 +1,8 @@
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { createMachine, fromPromise, raise } from 'xstate';
 import { startDurable } from '../../../src/entry/durable.js';
 import type { ToPage } from '../../../src/tools/viz/live/protocol.js';
+import { repeatTest, test } from '../../repeats.js';
 import { ask, BrowserLine } from '../../tools/live/browser-line.js';
 import { inChromium, openBrowser, openPage } from '../../tools/viz/chromium.js';
 import { until } from '../../until.js';
@@ -191,7 +192,7 @@ test(
   },
 );
 
-test('a retried promise appears in count, list and the visualizer', inChromium, async (t) => {
+repeatTest('a retried promise appears in count, list and the visualizer', inChromium, async (t) => {
   const charge = fromPromise(async ({ input }) => {
     if (input === 'bad') throw new Error(MARKUP);
     await new Promise(() => {});
@@ -227,7 +228,7 @@ test('a retried promise appears in count, list and the visualizer', inChromium, 
   t.same(ids, ['bad']);
 });
 
-test('visualizer: pages show each instance once, with its times', inChromium, async (t) => {
+repeatTest('visualizer: pages show each instance once, with its times', inChromium, async (t) => {
   const after = { 0: { guard: ({ context }: Untyped) => context.isBad && fail() } };
   const m = untyped.createMachine({
     context: ({ input }: Untyped) => ({ isBad: input }),
@@ -268,7 +269,7 @@ test('visualizer: pages show each instance once, with its times', inChromium, as
   await page.close();
 });
 
-test('visualizer: the history names an actor as the chart does', inChromium, async (t) => {
+repeatTest('visualizer: the history names an actor as the chart does', inChromium, async (t) => {
   const order = createMachine(
     {
       initial: 'paying',

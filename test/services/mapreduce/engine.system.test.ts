@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { makeCorpus } from '../../../bench/mapreduce-corpus.js';
 import type { AppReference } from '../../../machines/mapreduce/job-spec.js';
 import type { App } from '../../../src/services/mapreduce/app.js';
@@ -13,6 +13,7 @@ import {
   type SequentialApp,
   sequentialApp,
 } from '../../../src/services/mapreduce/sequential.js';
+import { repeatTest, test } from '../../repeats.js';
 import {
   type EngineOptions,
   runEngine,
@@ -91,7 +92,7 @@ test('engine: a file may be cut at any byte', async (t) => {
   }
 });
 
-test('engine: a line longer than a chunk, a long key, a key with many values', async (t) => {
+repeatTest('engine: a line longer than a chunk, a long key, a key with many values', async (t) => {
   const directory = scratchDirectory(t);
   const long = 'x'.repeat(3_000_000);
   const inputs = writeInputs(directory, [

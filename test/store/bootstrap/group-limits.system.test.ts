@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import {
   connectStore,
@@ -11,6 +11,7 @@ import {
   startServer,
   startStore,
 } from '../../../src/entry/lazy.js';
+import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { until } from '../../until.js';
 import { ask, freePorts } from './fleet.js';
@@ -186,7 +187,7 @@ test('limits: locks count toward the memory limit', async (t) => {
   t.equal(await codeOf(store.clerk().put('k', 'v')), 'MEMORY_FULL');
 });
 
-test('limits: a full voter stops Redis commands on other servers', async (t) => {
+repeatTest('limits: a full voter stops Redis commands on other servers', async (t) => {
   const start = (options: object) => startServer({ ...options, port: 0 });
   const { a } = await cluster(t, start, { maxMemory: 4 * MB });
   const wire = new WireClient(a.port);

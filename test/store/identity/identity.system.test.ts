@@ -2,7 +2,8 @@
 import { cpSync, lstatSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave } from '../../tools/cli/child.js';
 import { conclaveHere } from '../../tools/cli/in-process.js';
 import { until } from '../../until.js';
@@ -139,7 +140,7 @@ test('identity: a recovered cluster never serves next to the old one', async (t)
   t.equal(await ask(a.process.port, 'SET', 'lock', 'a', 'NX'), 'OK');
 });
 
-test('identity: two stores that list each other do not both serve', async (t) => {
+repeatTest('identity: two stores that list each other do not both serve', async (t) => {
   const machine = machinesOf(t);
   const [a, b] = [await machine('a'), await machine('b')];
   await Promise.all([a, b].map((it) => start(it, [it]).ready()));
@@ -169,7 +170,7 @@ test('identity: a copy from before the cluster grew does not serve alone', async
   t.match(await refusalOf(old, /is an old copy/), /is an old copy: server 'b' .* joined cluster/);
 });
 
-test('identity: a staging copy never contacts production', async (t) => {
+repeatTest('identity: a staging copy never contacts production', async (t) => {
   const { machine, all } = await startCluster(t);
   const [a, b] = all;
   const staging = [await machine('a', 'a2'), await machine('b', 'b2'), await machine('c', 'c2')];

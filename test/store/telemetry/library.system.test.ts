@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
 import { assign, createMachine } from 'xstate';
 import {
   type LogRecord,
@@ -20,6 +20,7 @@ import {
 } from '../../../src/runtime/gateway/make-certificates.js';
 import { Lifecycle } from '../../../src/store/replicas/lifecycle.js';
 import { type CheckedReplicas, ReplicaHealth } from '../../../src/store/replicas/replica-health.js';
+import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { until } from '../../until.js';
 import { ask } from '../bootstrap/fleet.js';
@@ -129,7 +130,7 @@ test('startServer: a stalled replica makes it unready, and does not block a scra
   t.equal(sumIn(await telemetry.metrics(), 'commands_total', '"set"'), sets);
 });
 
-test('startStore: shard moves, membership changes and snapshots are logged', async (t) => {
+repeatTest('startStore: shard moves, membership changes and snapshots are logged', async (t) => {
   const { telemetry, all, logged, ready } = await observed(t);
   const options = {
     telemetry,

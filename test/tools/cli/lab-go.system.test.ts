@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file } from 'tap';
-import { HAS_REPEATS, repeatTest, scaledTest, test } from '../../repeats.js';
+import { repeatTest, test } from '../../repeats.js';
 import { courseOf, edit, withGo } from '../labs/go/course.js';
 import { inChromium, openBrowser, openPage } from '../viz/chromium.js';
 import { conclave, MAIN } from './child.js';
@@ -19,7 +19,7 @@ function contentsOf(root: string): string[] {
     .map((it) => (/\.(go|mod)$/.test(it) ? readFileSync(join(root, it), 'utf8') : it));
 }
 
-test('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
+repeatTest('a busy loop is stopped, and reported as a limit', withGo, async (t) => {
   const folder = courseOf(2024, t.testdir());
   const words = ['lab', '3A/Search', folder, '--seeds', '4..9', '--jobs', '1'];
   t.match(await conclave(words, { env: { MISTAKE: 'spins' } }), {
@@ -59,7 +59,7 @@ repeatTest('a busy loop in later seeds does not hide the first failure', withGo,
   });
 });
 
-scaledTest('the command and the playground show the same failure', withBoth, async (t) => {
+repeatTest('the command and the playground show the same failure', withBoth, async (t) => {
   const cwd = t.testdir();
   const folder = courseOf(2024, cwd);
   const before = contentsOf(cwd);
@@ -89,12 +89,10 @@ scaledTest('the command and the playground show the same failure', withBoth, asy
   const mistakes = join(folder, 'mistakes.go');
   edit(mistakes, ['"mistake"', 'missing']);
   await shown('.build-error', /mistakes\.go:\d+:\d+: undefined: missing/);
-  if (HAS_REPEATS) {
-    edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("spins")']);
-    await shown('.build-error', 'a goroutine loops without waiting');
-    edit(mistakes, ['Lower("spins")', 'Lower("spins-later")']);
-    await shown('#search', /The search has stopped in 3A.*loops without waiting/);
-  }
+  edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("spins")']);
+  await shown('.build-error', 'a goroutine loops without waiting');
+  edit(mistakes, ['Lower("spins")', 'Lower("spins-later")']);
+  await shown('#search', /The search has stopped in 3A.*loops without waiting/);
   edit(mistakes, [/var mistake = .*/g, 'var mistake = strings.ToLower("")']);
   await shown('#search', /Lab 3A: no violation in \d+ run/);
   await page.close();

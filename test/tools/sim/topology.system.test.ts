@@ -1,6 +1,7 @@
 /** The scenario `servers` catches admin commands that delete data, and wrong backups. */
-import { t as file, test } from 'tap';
+import { t as file } from 'tap';
 import { simulate } from '../../../src/tools/sim/index.js';
+import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { recordedFirst } from './seed-batch.js';
 
 file.setTimeout(0);
@@ -9,23 +10,26 @@ const durationMicros = 10_000_000;
 const SEEDS_MAX = 100;
 const RECORDED_SEEDS = { 'join-undone-on-timeout': 1, 'leave-finished-late': 12 };
 
-for (const [bug, recorded] of Object.entries(RECORDED_SEEDS)) {
-  test(`servers: '${bug}' deletes the last copy of a shard, and the real code does not`, (t) => {
-    for (const seed of recordedFirst(recorded, SEEDS_MAX)) {
-      const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
-      // The deleted group may own no shard yet. The bug then only stalls the command.
-      if (violation === undefined || violation.invariant === 'liveness.L13') continue;
-      t.equal(violation.invariant, 'topology.S80', `seed ${seed}: ${violation.detail}`);
-      t.same(simulate({ scenario: 'servers', seed, durationMicros }).violations, []);
+for (const [bug, recorded] of firstOrRest(Object.entries(RECORDED_SEEDS))) {
+  scaledTest(
+    `servers: '${bug}' deletes the last copy of a shard, and the real code does not`,
+    (t) => {
+      for (const seed of recordedFirst(recorded, SEEDS_MAX)) {
+        const [violation] = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations;
+        // The deleted group may own no shard yet. The bug then only stalls the command.
+        if (violation === undefined || violation.invariant === 'liveness.L13') continue;
+        t.equal(violation.invariant, 'topology.S80', `seed ${seed}: ${violation.detail}`);
+        t.same(simulate({ scenario: 'servers', seed, durationMicros }).violations, []);
+        return t.end();
+      }
+      t.fail(`not caught in ${SEEDS_MAX} seeds`);
       return t.end();
-    }
-    t.fail(`not caught in ${SEEDS_MAX} seeds`);
-    return t.end();
-  });
+    },
+  );
 }
 
-for (const bug of ['backup-without-pause', 'restore-reuses-versions']) {
-  test(`servers: the restored data reveals '${bug}'`, (t) => {
+for (const bug of firstOrRest(['backup-without-pause', 'restore-reuses-versions'])) {
+  scaledTest(`servers: the restored data reveals '${bug}'`, (t) => {
     let found: string | undefined;
     for (let seed = 1; found === undefined && seed <= SEEDS_MAX; seed++) {
       found = simulate({ scenario: 'servers', seed, bug, durationMicros }).violations[0]?.invariant;

@@ -4,9 +4,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';
+import { repeatTest, test } from '../../repeats.js';
 import { conclave } from '../cli/child.js';
 import { conclaveHere, runHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
@@ -48,7 +49,7 @@ test("sim: the README's fix passes", async (t) => {
   t.match(await conclave(['sim', 'pay.mjs'], { cwd }), { code: 0, stdout });
 });
 
-test('sim: a story fits a narrow terminal', async (t) => {
+repeatTest('sim: a story fits a narrow terminal', async (t) => {
   const source = `${examplesOf(read('docs/guides/actors.md')).files.get('commit.js')}`;
   const file = join(projectWith(t, { 'a.mjs': source }), 'a.mjs');
   const terminal = Object.assign(new PassThrough(), { columns: 72 });
@@ -78,17 +79,20 @@ test('sim: a passing search lists the states that it never reached', async (t) =
   t.match(await sim(t, source), { code: 0, stdout, stderr: 'has no checks' });
 });
 
-test('sim: an exception has its line, and a failure that does not replay says so', async (t) => {
-  const throwing = (condition: string) => `${IMPORTS} let starts = 0;
+repeatTest(
+  'sim: an exception has its line, and a failure that does not replay says so',
+  async (t) => {
+    const throwing = (condition: string) => `${IMPORTS} let starts = 0;
     const machine = createMachine({ entry: () => { if (${condition}) throw new Error('oops'); } });
     export default defineSystem({ actors: { a: { machine } } });`;
-  t.match(await sim(t, throwing('true')), { code: 1, stderr: /a: oops \(.*a\.mjs:2\)/ });
-  for (const condition of ['++starts === 20', '++starts > 20']) {
-    t.match(await sim(t, throwing(condition)), { code: 1, stderr: /code is not deterministic/ });
-  }
-});
+    t.match(await sim(t, throwing('true')), { code: 1, stderr: /a: oops \(.*a\.mjs:2\)/ });
+    for (const condition of ['++starts === 20', '++starts > 20']) {
+      t.match(await sim(t, throwing(condition)), { code: 1, stderr: /code is not deterministic/ });
+    }
+  },
+);
 
-test('sim: an unmet condition fails only the default search', async (t) => {
+repeatTest('sim: an unmet condition fails only the default search', async (t) => {
   const source = `${IMPORTS} const loadedAt = Date.now();
     const sometimes = { 'the clocks agree': () => Date.now() === loadedAt, never: ({ a }) => a.matches('b') };
     export default defineSystem({ actors: { a: { machine: createMachine({}) } }, sometimes });`;

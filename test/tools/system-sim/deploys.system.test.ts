@@ -1,6 +1,7 @@
 /** `conclave sim NEW --from OLD`, on the edits that `deploys.system.test.ts` makes on threads. */
 import { join } from 'node:path';
-import { t as file, type Test, test } from 'tap';
+import { t as file, type Test } from 'tap';
+import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { bookingModule, EDITS, NEW_FIELD } from '../../services/system/booking.js';
 import { conclaveHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
@@ -23,19 +24,22 @@ async function search(t: Test, from: string, to: string) {
   return { code, failure: failures[0], deploys, warnings, shrunk };
 }
 
-for (const edit of EDITS.filter((it) => it.forward)) {
-  test(`sim --from: it predicts the refusals if you ${edit.name}, and accepts the remedies`, async (t) => {
-    const { forward, back } = edit;
-    const first = bookingModule();
-    const migrating = bookingModule(edit, forward?.remedy);
-    const refused = await search(t, first, bookingModule(edit));
-    t.match(refused, { code: 1, failure: { invariant: 'deploy', detail: forward?.error } });
-    t.ok(refused.shrunk.operations <= 1, 'one request is enough');
-    t.match(await search(t, first, migrating), { code: 0 });
-    if (back === undefined) return;
-    t.match(await search(t, migrating, first), { code: 1, failure: { detail: back.error } });
-    t.match(await search(t, migrating, bookingModule(undefined, back.remedy)), { code: 0 });
-  });
+for (const edit of firstOrRest(EDITS.filter((it) => it.forward))) {
+  scaledTest(
+    `sim --from: it predicts the refusals if you ${edit.name}, and accepts the remedies`,
+    async (t) => {
+      const { forward, back } = edit;
+      const first = bookingModule();
+      const migrating = bookingModule(edit, forward?.remedy);
+      const refused = await search(t, first, bookingModule(edit));
+      t.match(refused, { code: 1, failure: { invariant: 'deploy', detail: forward?.error } });
+      t.ok(refused.shrunk.operations <= 1, 'one request is enough');
+      t.match(await search(t, first, migrating), { code: 0 });
+      if (back === undefined) return;
+      t.match(await search(t, migrating, first), { code: 1, failure: { detail: back.error } });
+      t.match(await search(t, migrating, bookingModule(undefined, back.remedy)), { code: 0 });
+    },
+  );
 }
 
 test('sim --from: the edits that start anyway pass, and it lists the stored states', async (t) => {
@@ -94,18 +98,21 @@ test('sim --from: messages in flight reach the new code, unless faults may lose 
   t.match(await search(t, first, lossy), { failure: { invariant: 'eventually' } });
 });
 
-test("sim --from: the memory continues, and the old module's failures do not count", async (t) => {
-  const first = pipeline(
-    'euros',
-    'memory: () => ({ old: 0 }), invariant: (_, { memory }) => { memory.old++; return false; }',
-  );
-  const second = pipeline(
-    'euros',
-    `memory: () => ({ old: 0, added: 1 }),
+repeatTest(
+  "sim --from: the memory continues, and the old module's failures do not count",
+  async (t) => {
+    const first = pipeline(
+      'euros',
+      'memory: () => ({ old: 0 }), invariant: (_, { memory }) => { memory.old++; return false; }',
+    );
+    const second = pipeline(
+      'euros',
+      `memory: () => ({ old: 0, added: 1 }),
      invariant: (_, { memory }) => memory.old > 0 && memory.added === 1`,
-  );
-  t.match(await search(t, first, second), { code: 0 });
-});
+    );
+    t.match(await search(t, first, second), { code: 0 });
+  },
+);
 
 test('sim --from: a named actor migrates once, whatever crashes, and actors may come and go', async (t) => {
   const wallet = (version: string, name: string, more = '', check = 'true') => `

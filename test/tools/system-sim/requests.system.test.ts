@@ -2,13 +2,14 @@
 /** The stories of failures that need requests, and the command's output about `requests`. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import { defineSystem, keyOf, peer, sender } from '../../../src/services/system/index.js';
 import { type Choice, formatKeep } from '../../../src/tools/sim/choices.js';
 import { type Simulation, simulate } from '../../../src/tools/sim/index.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { ROOT } from '../../docs/documents.js';
 import { examplesOf } from '../../docs/examples.js';
+import { firstOrRest, repeatTest, scaledTest, test } from '../../repeats.js';
 import { conclaveHere } from '../cli/in-process.js';
 import { projectWith } from '../cli/user-project.js';
 import { MISTAKES } from './mistakes.js';
@@ -17,6 +18,7 @@ import { actorOf, count, explained, NONE, search, x } from './runs.js';
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 const GUIDE = read('docs/guides/actor-applications.md');
 const SHOP = `${examplesOf(GUIDE).files.get('shop.js')}`;
+const CHECKOUT_MISTAKES = Object.entries(MISTAKES['examples/checkout.ts'] ?? {});
 
 function fileWith(t: Test, source: string): string {
   return join(projectWith(t, { 'a.ts': source }), 'a.ts');
@@ -104,8 +106,8 @@ test('requests: a crash after a reply is not reported as the loss of that reply'
   for (const { text } of found) t.notMatch(text, /could send added to application#1/);
 });
 
-for (const [name, { edit }] of Object.entries(MISTAKES['examples/checkout.ts'] ?? {})) {
-  test(`checkout: the story has at most 25 steps, and replays, if ${name}`, async (t) => {
+for (const [name, { edit }] of firstOrRest(CHECKOUT_MISTAKES)) {
+  scaledTest(`checkout: the story has at most 25 steps, and replays, if ${name}`, async (t) => {
     const file = fileWith(t, read('examples/checkout.ts').replace(...edit));
     const found = await conclaveHere(['sim', file, '--no-exhaustive']);
     t.match(found, { code: 1, stdout: /^Shrunk from .* to \d faults? and \d requests? /m });
@@ -139,11 +141,14 @@ test('sim: a module without requests gets a draft', async (t) => {
   t.match(stdout, "stock: ['take'],\n    order: { keys: ['A', 'B'], events: ['add', 'pay'] },");
 });
 
-test("sim: if 'eventually' waits for a request, the output says why that fails", async (t) => {
-  const source = SHOP.replace(
-    '  requests:',
-    'eventually: (_, it) => it.families.order.size > 0, $&',
-  );
-  const { stdout } = await conclaveHere(['sim', fileWith(t, source), '--no-exhaustive']);
-  t.match(stdout, /^Violation of "eventually".*^Requests stop when the faults stop/ms);
-});
+repeatTest(
+  "sim: if 'eventually' waits for a request, the output says why that fails",
+  async (t) => {
+    const source = SHOP.replace(
+      '  requests:',
+      'eventually: (_, it) => it.families.order.size > 0, $&',
+    );
+    const { stdout } = await conclaveHere(['sim', fileWith(t, source), '--no-exhaustive']);
+    t.match(stdout, /^Violation of "eventually".*^Requests stop when the faults stop/ms);
+  },
+);

@@ -1,6 +1,7 @@
 /** Playing a user's system by hand in a browser, in the playground and under `conclave run`. */
 import type { Page } from 'playwright-core';
 import tap, { type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { inChromium, waitUntil } from './chromium.js';
 import { click } from './controls.js';
 import { serve, shows } from './served-system.js';
@@ -90,7 +91,7 @@ async function findMember(page: Page): Promise<void> {
   await shows(page, '.member-lookup output', /open.*\[x\]/);
 }
 
-tap.test('the playground plays a shop by clicks on its arrows', inChromium, async (t) => {
+test('the playground plays a shop by clicks on its arrows', inChromium, async (t) => {
   const { page, stop } = await serve(t, PLAYGROUND, /http:.*\n/, SHOP);
   await page.evaluate('conclave.setSpeed(10)');
   await payForB(t, page);
@@ -113,7 +114,7 @@ tap.test('the playground plays a shop by clicks on its arrows', inChromium, asyn
   await stop();
 });
 
-tap.test(
+test(
   'under run, an arrow opens the dialog, and a failed member is found',
   inChromium,
   async (t) => {
@@ -191,7 +192,7 @@ export default defineSystem({
 });
 `;
 
-tap.test(
+repeatTest(
   'a large chart shows its active states, and the page has the settings',
   inChromium,
   async (t) => {

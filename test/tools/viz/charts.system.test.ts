@@ -1,9 +1,10 @@
 /** The three overviews and a user's own chart, as a new user meets them at 1280×720. */
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import tap, { type Test } from 'tap';
 import { ActorSystem, visualize, writeTrace } from '../../../src/entry/lazy.js';
 import { type ChartModel, chartModel } from '../../../src/tools/charts/index.js';
+import { repeatTest, test } from '../../repeats.js';
 import { machineOf, SHAPES } from '../charts/large-machines.js';
 import { large, MARKUP, player } from '../charts/sample-machines.js';
 import { inChromium, openBrowser, openPage, PAGE, waitUntil } from './chromium.js';
@@ -119,7 +120,7 @@ test('a click shows transitions, opens a region, or shows the full view', inChro
     .waitFor();
 });
 
-test('the full view opens on the active state, and follows it', inChromium, async (t) => {
+repeatTest('the full view opens on the active state, and follows it', inChromium, async (t) => {
   const page = await open(t);
   const isShown = async (role: string): Promise<boolean> => {
     const selector = `.chart:not(.overview) .active[data-state="role.${role}"]`;
@@ -150,7 +151,7 @@ test('another run closes the code, and a story hides empty logs', inChromium, as
   t.ok(await page.isVisible('#space-time'));
 });
 
-test('the overviews are readable on a phone and next to a story', inChromium, async (t) => {
+repeatTest('the overviews are readable on a phone and next to a story', inChromium, async (t) => {
   const page = await open(t);
   await click(page, 'Stories');
   await page.locator('.story-choice', { hasText: 'Leader election' }).click();

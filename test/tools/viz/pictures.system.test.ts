@@ -1,6 +1,7 @@
 /** The pictures of the example job and the example store, and their lessons, in a browser. */
 import type { Browser, Page } from 'playwright-core';
-import tap, { type Test, test } from 'tap';
+import tap, { type Test } from 'tap';
+import { repeatTest, test } from '../../repeats.js';
 import { inChromium, openBrowser, openPage, PAGE } from './chromium.js';
 import { advance, advanceUntil, click } from './controls.js';
 
@@ -119,20 +120,27 @@ for (const [tab, added] of Object.entries(LESSONS)) {
   });
 }
 
-test('a lesson cuts neither its earlier text nor the chart’s caption', inChromium, async (t) => {
-  const page = await open(t, 'Task lifecycle');
-  await page.setViewportSize({ width: 1280, height: 720 });
-  await page.goto(`${PAGE}#story=mapreduce-basics&part=9`);
-  const last = page.locator('.chart-caption .last', { hasText: '(attempt finishes)' });
-  const [caption, pane] = [await last.boundingBox(), await page.locator('.side').boundingBox()];
-  t.ok(caption && pane && caption.x + caption.width <= pane.x + pane.width, 'the caption fits');
-  const scrolled = await page.evaluate<number>("document.querySelector('.beats').scrollTop");
-  const tops = "[...document.querySelectorAll('.beat')].map((it) => it.offsetTop)";
-  const starts = await page.evaluate<number[]>(tops);
-  t.ok(scrolled > 0 && starts.some((top) => Math.abs(top - scrolled) <= 1), 'a part is at the top');
-});
+repeatTest(
+  'a lesson cuts neither its earlier text nor the chart’s caption',
+  inChromium,
+  async (t) => {
+    const page = await open(t, 'Task lifecycle');
+    await page.setViewportSize({ width: 1280, height: 720 });
+    await page.goto(`${PAGE}#story=mapreduce-basics&part=9`);
+    const last = page.locator('.chart-caption .last', { hasText: '(attempt finishes)' });
+    const [caption, pane] = [await last.boundingBox(), await page.locator('.side').boundingBox()];
+    t.ok(caption && pane && caption.x + caption.width <= pane.x + pane.width, 'the caption fits');
+    const scrolled = await page.evaluate<number>("document.querySelector('.beats').scrollTop");
+    const tops = "[...document.querySelectorAll('.beat')].map((it) => it.offsetTop)";
+    const starts = await page.evaluate<number[]>(tops);
+    t.ok(
+      scrolled > 0 && starts.some((top) => Math.abs(top - scrolled) <= 1),
+      'a part is at the top',
+    );
+  },
+);
 
-test('on a phone, each tab has its statechart on the first screen', inChromium, async (t) => {
+repeatTest('on a phone, each tab has its statechart on the first screen', inChromium, async (t) => {
   const page = await open(t, 'Raft roles');
   for (const [tab, state] of [
     ['Raft roles', 'role.leader'],

@@ -137,10 +137,12 @@ scaledTest(
     await shows(page, '#broken', 'too many answers');
     await click(page, 'Read its story');
     await shows(page, '.failure-story', /gets pong.*Replay: conclave sim app\.ts/s);
-    await checkLinearizable(t, page, save);
-    await checkRequests(page, save);
-    await checkIdsAndIdleness(t, page, save);
-    if (HAS_REPEATS) await checkStandIn(page, save);
+    if (HAS_REPEATS) {
+      await checkLinearizable(t, page, save);
+      await checkRequests(page, save);
+      await checkIdsAndIdleness(t, page, save);
+      await checkStandIn(page, save);
+    }
     await stop();
   },
 );

@@ -15,7 +15,14 @@ import type { RaftScript } from '../../../../src/tools/labs/raft/raft-plan.js';
 import { type RaftUnderTest, testOn } from '../../../../src/tools/labs/raft/raft-test.js';
 import { FaultInjector } from '../../../../src/tools/labs/search/fault-injector.js';
 import { simulate } from '../../../../src/tools/sim/index.js';
-import { firstOrAll, HAS_REPEATS, isSelected, scaledTest, test } from '../../../repeats.js';
+import {
+  firstOrAll,
+  HAS_REPEATS,
+  isSelected,
+  repeatTest,
+  scaledTest,
+  test,
+} from '../../../repeats.js';
 import { ROOT } from '../../../suites.js';
 import { failuresOf, testOf } from '../own/rafts.js';
 import { COURSE, courseOf, edit, GO_FOLDERS, withGo } from './course.js';
@@ -241,7 +248,7 @@ scaledTest('a Raft whose calls wait for its lock is not accused', withGo, async 
   t.same(failuresOf(slow, names, HAS_REPEATS ? 50 : 4), []);
 });
 
-test('the layouts of all years build unchanged', withGo, async (t) => {
+repeatTest('the layouts of all years build unchanged', withGo, async (t) => {
   const root = t.testdir();
   setVariable(t, 'GOFLAGS', '-race -buildmode=pie');
   const old = goRaft(await build(courseOf(2020, join(root, '2020'))));
@@ -260,36 +267,42 @@ test('the layouts of all years build unchanged', withGo, async (t) => {
   );
 });
 
-test('a build that fails says whether the solution or this tool is at fault', withGo, async (t) => {
-  const root = t.testdir();
-  const cases = [
-    [
-      'go rf.ticker()',
-      'rf.mu.Unlock(); go rf.reset()',
-      /does not compile:\n.*raft\.go:92:24: rf\.reset undefined/,
-    ],
-    ['300+rand', 'Interval+rand', /^cannot run .* uses Interval from config\.go/],
-    ['GetState() (', 'GetState(...int) (', /^cannot run .* must be those of the course/],
-    [
-      /^const \(\n\ttick/gm,
-      'import "syscall"\nvar _ = syscall.SIGUSR1\n$&',
-      /^cannot run .* signals/,
-    ],
-  ] as const;
-  for (const [at, [from, to, message]] of cases.entries()) {
-    const folder = courseOf(2024, join(root, `${at}`));
-    edit(join(folder, 'raft.go'), [from, to]);
-    await t.rejects(build(folder), { code: 'INPUT', message });
-  }
-  const folder = courseOf(2024, join(root, 'field'));
-  edit(join(folder, 'persister.go'), [
-    '\nfunc MakePersister',
-    'func f() {\n\tq.snapshotTerm = p.snapshotTerm\n}$&',
-  ]);
-  await t.rejects(build(folder), { message: /^cannot run .* saves the field snapshotTerm/ });
-  setVariable(t, 'GOFLAGS', '-ldflags=-unknown -gcflags=-unknown');
-  await t.rejects(build(join(COURSE, 'raft')), { message: /^cannot run .* toolchain has failed/ });
-});
+repeatTest(
+  'a build that fails says whether the solution or this tool is at fault',
+  withGo,
+  async (t) => {
+    const root = t.testdir();
+    const cases = [
+      [
+        'go rf.ticker()',
+        'rf.mu.Unlock(); go rf.reset()',
+        /does not compile:\n.*raft\.go:92:24: rf\.reset undefined/,
+      ],
+      ['300+rand', 'Interval+rand', /^cannot run .* uses Interval from config\.go/],
+      ['GetState() (', 'GetState(...int) (', /^cannot run .* must be those of the course/],
+      [
+        /^const \(\n\ttick/gm,
+        'import "syscall"\nvar _ = syscall.SIGUSR1\n$&',
+        /^cannot run .* signals/,
+      ],
+    ] as const;
+    for (const [at, [from, to, message]] of cases.entries()) {
+      const folder = courseOf(2024, join(root, `${at}`));
+      edit(join(folder, 'raft.go'), [from, to]);
+      await t.rejects(build(folder), { code: 'INPUT', message });
+    }
+    const folder = courseOf(2024, join(root, 'field'));
+    edit(join(folder, 'persister.go'), [
+      '\nfunc MakePersister',
+      'func f() {\n\tq.snapshotTerm = p.snapshotTerm\n}$&',
+    ]);
+    await t.rejects(build(folder), { message: /^cannot run .* saves the field snapshotTerm/ });
+    setVariable(t, 'GOFLAGS', '-ldflags=-unknown -gcflags=-unknown');
+    await t.rejects(build(join(COURSE, 'raft')), {
+      message: /^cannot run .* toolchain has failed/,
+    });
+  },
+);
 
 test('gofmt and go vet accept the shims and the test Raft', withGo, async (t) => {
   const unformatted = spawnSync('gofmt', ['-l', join(ROOT, 'src/tools/labs'), COURSE]);

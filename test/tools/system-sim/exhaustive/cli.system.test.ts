@@ -4,10 +4,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import type { Output } from '../../../../src/tools/cli/output.js';
 import { BackgroundSearch } from '../../../../src/tools/cli/viz/background-search.js';
 import { ROOT } from '../../../docs/documents.js';
+import { repeatTest, test } from '../../../repeats.js';
 import { conclaveHere } from '../../cli/in-process.js';
 import { projectWith } from '../../cli/user-project.js';
 
@@ -67,7 +68,7 @@ test("exhaustive: the playground's search on each save runs only the seeds", asy
   t.match(result, { type: 'passed', text: 'No violation in 1,000 runs.' });
 });
 
-test('exhaustive: the flags select the phases, and the JSON keeps its fields', async (t) => {
+repeatTest('exhaustive: the flags select the phases, and the JSON keeps its fields', async (t) => {
   const { sim, json } = simOf(t, race("sometimes: { 'c wins': ({ a }) => a.matches('c') }"));
   const seeds = await json('--no-exhaustive');
   const both = await json();
@@ -84,18 +85,24 @@ test('exhaustive: the flags select the phases, and the JSON keeps its fields', a
   t.match(await conclaveHere(['sim', '--exhaustive']), { code: 2, stderr: 'needs a module' });
 });
 
-test('exhaustive: without the seeds, an unmet goal fails, and so does a skipped search', async (t) => {
-  const { sim } = simOf(t, race("sometimes: { never: ({ a }) => a.matches('d') }"));
-  const stdout =
-    /^Exhaustive: complete, .*Turned off in 'faults': loss, .*'never' was true in no run/s;
-  t.match(await sim('--exhaustive'), { code: 1, stdout });
-  const source = `${IMPORTS} const machine = createMachine({ context: { run() {} } });
+repeatTest(
+  'exhaustive: without the seeds, an unmet goal fails, and so does a skipped search',
+  async (t) => {
+    const { sim } = simOf(t, race("sometimes: { never: ({ a }) => a.matches('d') }"));
+    const stdout =
+      /^Exhaustive: complete, .*Turned off in 'faults': loss, .*'never' was true in no run/s;
+    t.match(await sim('--exhaustive'), { code: 1, stdout });
+    const source = `${IMPORTS} const machine = createMachine({ context: { run() {} } });
     export default defineSystem({ actors: { a: { machine } } });`;
-  const skipped = simOf(t, source);
-  const line = /0 failures.*\nExhaustive: skipped, because the state of 'a' holds a function/s;
-  t.match(await skipped.sim(), { code: 0, stdout: line });
-  t.match(await skipped.sim('--exhaustive'), { code: 2, stderr: /function.*without --exhaustive/ });
-});
+    const skipped = simOf(t, source);
+    const line = /0 failures.*\nExhaustive: skipped, because the state of 'a' holds a function/s;
+    t.match(await skipped.sim(), { code: 0, stdout: line });
+    t.match(await skipped.sim('--exhaustive'), {
+      code: 2,
+      stderr: /function.*without --exhaustive/,
+    });
+  },
+);
 
 /** A family of counters, whose member `a b` gets requests. */
 const requested = (fields: string): string => `${IMPORTS}
@@ -132,20 +139,23 @@ test('exhaustive: a bounded verdict names its bound, the growing field and the n
   t.match(await simOf(t, counter()).sim('--exhaustive', '--budget', '0.01'), { code: 0, stdout });
 });
 
-test("exhaustive: a shorter story replaces the seed's, and both messages are printed", async (t) => {
-  const source = counter()
-    .replace(NONE, 'crash: false')
-    .replace(
-      'actors: { a: { machine } }',
-      `actors: { a: { machine }, b: { machine: createMachine({ initial: 'x', states: { x: { after: { 30: 'y' } }, y: {} } }) } },
+repeatTest(
+  "exhaustive: a shorter story replaces the seed's, and both messages are printed",
+  async (t) => {
+    const source = counter()
+      .replace(NONE, 'crash: false')
+      .replace(
+        'actors: { a: { machine } }',
+        `actors: { a: { machine }, b: { machine: createMachine({ initial: 'x', states: { x: { after: { 30: 'y' } }, y: {} } }) } },
      invariant: ({ a, b }) => !b.matches('y') || 'n is ' + a.context.n`,
-    );
-  const { sim, json } = simOf(t, source);
-  const stdout = /shorter run.*n is 0\..*--path .*seed 1 ends with: n is [1-9].*^SEED=1 /ms;
-  t.match(await sim(), { code: 1, stdout });
-  const shrunk = { seed: 1, detail: /n is [1-9]/, replay: /--seed 1/ };
-  t.match(await json(), { failures: [{ seed: 1 }], shrunk, shorter: { detail: 'n is 0' } });
-});
+      );
+    const { sim, json } = simOf(t, source);
+    const stdout = /shorter run.*n is 0\..*--path .*seed 1 ends with: n is [1-9].*^SEED=1 /ms;
+    t.match(await sim(), { code: 1, stdout });
+    const shrunk = { seed: 1, detail: /n is [1-9]/, replay: /--seed 1/ };
+    t.match(await json(), { failures: [{ seed: 1 }], shrunk, shorter: { detail: 'n is 0' } });
+  },
+);
 
 test('exhaustive: an exit in a state that only the search reaches fails the command', async (t) => {
   const { sim } = simOf(t, race("invariant: ({ a }) => a.matches('c') ? process.exit(0) : true"));

@@ -22,7 +22,7 @@ import { compareSearches, type Verdict } from './comparison.js';
 
 suite.setTimeout(300_000);
 
-const SEEDS = seedsFrom(1, { system: 50, extended: 400 });
+const SEEDS = seedsFrom(1, { system: 25, extended: 400 });
 
 scaledTest('generated systems: all searches agree, and no seed sees more', async (t) => {
   const verdicts: Verdict[] = [];
@@ -41,7 +41,7 @@ for (const feature of FEATURES) {
   scaledTest(
     `generated systems: the searches also agree with the feature '${feature}'`,
     async (t) => {
-      for (const seed of seedsFrom(1, { system: 12, extended: 100 })) {
+      for (const seed of seedsFrom(1, { system: 4, extended: 100 })) {
         t.same(
           compareSearches(generateWith(feature, seed), seed).disagreements,
           [],

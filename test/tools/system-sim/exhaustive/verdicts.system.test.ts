@@ -2,9 +2,10 @@
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { type Test, test } from 'tap';
+import type { Test } from 'tap';
 import type { Output } from '../../../../src/tools/cli/output.js';
 import { BackgroundSearch } from '../../../../src/tools/cli/viz/background-search.js';
+import { repeatTest, test } from '../../../repeats.js';
 import { conclaveHere, runHere } from '../../cli/in-process.js';
 import { projectWith } from '../../cli/user-project.js';
 
@@ -44,7 +45,7 @@ test('verdicts: a system that waits for requests is not called correct', async (
   t.match(result, { type: 'stopped', text: /^Nothing was tested.*never sent: pay/ });
 });
 
-test('verdicts: a value from the load rules out "complete", and has its line', async (t) => {
+repeatTest('verdicts: a value from the load rules out "complete", and has its line', async (t) => {
   const imports = "import { randomInt } from 'node:crypto'; import { LUCK } from './luck.mjs';";
   // The line comes from a stack trace, which a module may have turned off.
   const files = { 'luck.mjs': 'Error.stackTraceLimit = 0; export const LUCK = Math.random();' };
@@ -74,17 +75,20 @@ test("verdicts: the simulator sets Node's random functions and clocks", async (t
   t.match(late, { code: 1, stdout: '400 days pass' });
 });
 
-test('verdicts: a terminal shows one replay command, and a pipe also the whole SEED line', async (t) => {
-  const { file, sim } = simOf(t, stepper('{}', { guard: 'true' }));
-  const { stdout } = await sim('--no-exhaustive');
-  t.match(stdout, /^SEED=1 SCENARIO=.+ STEP=\d+ INVARIANT=invariant .* sim .+ --seed 1$/m);
-  t.notMatch(stdout, 'hash');
-  const terminal = Object.assign(new PassThrough(), { isTTY: true, columns: 100 });
-  await runHere(['sim', file], terminal as never);
-  const shown = await text(terminal.end());
-  t.match(shown.match(/^.* sim .+ --.*/gm), [/^Replay: /]);
-  t.match(shown, /SEED=1 SCENARIO=.+ STEP=\d+ INVARIANT=invariant/);
-});
+repeatTest(
+  'verdicts: a terminal shows one replay command, and a pipe also the whole SEED line',
+  async (t) => {
+    const { file, sim } = simOf(t, stepper('{}', { guard: 'true' }));
+    const { stdout } = await sim('--no-exhaustive');
+    t.match(stdout, /^SEED=1 SCENARIO=.+ STEP=\d+ INVARIANT=invariant .* sim .+ --seed 1$/m);
+    t.notMatch(stdout, 'hash');
+    const terminal = Object.assign(new PassThrough(), { isTTY: true, columns: 100 });
+    await runHere(['sim', file], terminal as never);
+    const shown = await text(terminal.end());
+    t.match(shown.match(/^.* sim .+ --.*/gm), [/^Replay: /]);
+    t.match(shown, /SEED=1 SCENARIO=.+ STEP=\d+ INVARIANT=invariant/);
+  },
+);
 
 test('verdicts: a terminal shows the command of a seed that has no story', async (t) => {
   // The story runs on a new thread, where the variable is 0 again.
