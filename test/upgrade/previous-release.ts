@@ -32,6 +32,7 @@ export const COMMITS = {
   '0.6.0': '047f2a96',
   '0.7.0': '2ecb715a',
   '0.8.0': '6748ab9e',
+  '0.9.0': '7f2f91f6',
 } as const;
 export type Release = keyof typeof COMMITS;
 
