@@ -1,6 +1,6 @@
 /**
- * `npm run release:record`: records the data and the API of this version in `test/fixtures`.
- * `released-stores.system.test.ts` and `public-api.system.test.ts` check every recorded release.
+ * `npm run release:record`: records the data of this version in `test/fixtures`.
+ * `released-stores.system.test.ts` opens the data of every recorded release.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -26,7 +26,7 @@ import {
   TICKS,
   ticker,
 } from '../runtime/storage/released-contents.js';
-import { apiFixture, packReleased } from '../runtime/storage/released-data.js';
+import { packReleased } from '../runtime/storage/released-data.js';
 import type family from '../runtime/storage/released-family.js';
 import { FAMILY_MODULE, KEYS, REMOVED_KEY } from '../runtime/storage/released-family.js';
 import type migrated from '../runtime/storage/released-migrated.js';
@@ -38,7 +38,6 @@ import { ServerProcess } from '../store/bootstrap/fleet.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
 import { COMMITS } from './previous-release.js';
-import { currentApi, formatApi } from './public-api.js';
 import { recordSharedDurable } from './record-shared-durable.js';
 
 /** With this small log limit, a store has both a snapshot and a log tail. */
@@ -235,8 +234,7 @@ try {
   await recordFamily();
   await recordMigration();
   packReleased(root, `released-${release}`);
-  writeFileSync(apiFixture(release), formatApi(currentApi()));
-  console.log(`Recorded the data and the API of ${release} in test/fixtures.`);
+  console.log(`Recorded the data of ${release} in test/fixtures.`);
 } finally {
   process.chdir(tmpdir());
   rmSync(root, { recursive: true });

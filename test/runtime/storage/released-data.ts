@@ -13,12 +13,14 @@ import { pathsBelow } from '../../paths-below.js';
 
 const FIXTURES = new URL('../../../../test/fixtures/', import.meta.url);
 
-/** The releases that `record-release.ts` has recorded. Earlier ones have data, but no API file. */
-export const RECORDED: readonly string[] = readdirSync(FIXTURES).flatMap(
-  (name) => /^api-(.+)\.txt$/.exec(name)?.[1] ?? [],
-);
+/** These archives have other contents than `record-release.ts` writes. */
+const EARLIEST = ['0.1.0', '0.1.1', '0.2.0'];
 
-export const apiFixture = (release: string): URL => new URL(`api-${release}.txt`, FIXTURES);
+/** The releases that `record-release.ts` has recorded, oldest first. */
+export const RECORDED: readonly string[] = readdirSync(FIXTURES)
+  .flatMap((name) => /^released-(.+)\.json\.br$/.exec(name)?.[1] ?? [])
+  .filter((release) => !EARLIEST.includes(release))
+  .sort(new Intl.Collator('en', { numeric: true }).compare);
 
 /**
  * - `released-VERSION`: the stores of that release. Those of 0.1.1 include a cluster on the peer
