@@ -27,12 +27,12 @@ src/services/durable/xstate/probe.ts
 src/services/durable/xstate/record.ts
 src/services/durable/xstate/stored-delays.ts
 src/services/durable/xstate/upgrade.ts
-src/services/system/fast-path.ts
-src/services/system/machine-overrides.ts
-src/services/system/state-plans.ts
-src/services/system/stepper.ts
+src/services/system/stepping/fast-path.ts
+src/services/system/stepping/machine-overrides.ts
+src/services/system/stepping/state-plans.ts
+src/services/system/stepping/stepper.ts
 src/services/system/supported.ts
-src/services/system/thread-invokes.ts
+src/services/system/threads/thread-invokes.ts
 src/tools/labs/own/own-server.ts
 src/tools/system-sim/coverage.ts
 src/tools/system-sim/exhaustive/local-steps.ts

@@ -1,7 +1,7 @@
 /** A system's server of an earlier release must never run a call without its options. */
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
-import { encodeMessage, withRoute } from '../../src/services/system/messages.js';
+import { encodeMessage, withRoute } from '../../src/services/system/messaging/messages.js';
 import { previousRelease, skip } from './previous-release.js';
 
 test('upgrade: 0.8.0 reads a plain call, and drops one with options', { skip }, async (t) => {

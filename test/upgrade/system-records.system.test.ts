@@ -2,8 +2,8 @@
 import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { createMachine, fromPromise } from 'xstate';
-import { decodeRecord } from '../../src/services/system/records.js';
-import { type LoadedState, StateLoader } from '../../src/services/system/state-loader.js';
+import { type LoadedState, StateLoader } from '../../src/services/system/deploys/state-loader.js';
+import { decodeRecord } from '../../src/services/system/storage/records.js';
 import { TestHost } from '../services/system/test-host.js';
 import { previousRelease, skip } from './previous-release.js';
 

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { test } from 'tap';
 import { actorPath } from '../../src/runtime/storage/directory/actor-path.js';
 import { syncMarkOf } from '../../src/runtime/storage/disk/sync-mark.js';
-import { partitionsOf } from '../../src/services/system/addresses.js';
+import { partitionsOf } from '../../src/services/system/messaging/addresses.js';
 import {
   addNotes,
   addTellerNotes,

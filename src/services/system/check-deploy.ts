@@ -6,14 +6,14 @@ import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
-import { memberOf } from './addresses.js';
-import { checkBackup } from './backup-files.js';
-import type { Misfit } from './migration.js';
+import type { Misfit } from './deploys/migration.js';
+import { incompatibleError, missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
+import { memberOf } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { SystemOptions } from './options.js';
-import { incompatibleError, missingFieldsWarning, StateLoader } from './state-loader.js';
-import { liveRecordsIn, splitRecord } from './stored-records.js';
-import { unusedLogs } from './unused-state.js';
+import { checkBackup } from './storage/backup-files.js';
+import { liveRecordsIn, splitRecord } from './storage/stored-records.js';
+import { unusedLogs } from './storage/unused-state.js';
 
 const EXAMPLES_MAX = 10;
 const NOT_LOADED: Misfit = {

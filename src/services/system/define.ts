@@ -5,9 +5,9 @@ import { usage } from '../../runtime/support/errors.js';
 import type { Model } from '../../runtime/support/history-types.js';
 import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { isMachine } from '../../runtime/xstate/internals.js';
-import { APPLICATION } from './addresses.js';
+import type { SystemMigrate } from './deploys/migration.js';
 import { checkFields } from './fields.js';
-import type { SystemMigrate } from './migration.js';
+import { APPLICATION } from './messaging/addresses.js';
 import { requestsOf, type SystemRequests } from './requests.js';
 import { assertRunnable } from './supported.js';
 

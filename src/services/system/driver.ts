@@ -8,7 +8,6 @@ import type { ActorPorts, Address, Envelope, Input, Micros } from '../../../acto
 import type { ActorBinding, PortContext } from '../../runtime/host/binding.js';
 import { describeFailure } from '../../runtime/host/failure.js';
 import { warnOnce } from '../../runtime/support/misspelt.js';
-import { outgoing, replyAddress, senderAddress } from './addresses.js';
 import type { SystemActor } from './define.js';
 import {
   ACTOR_COUNTERS,
@@ -19,11 +18,12 @@ import {
   type RunningInvoke,
 } from './host.js';
 import type { Delivery, InstanceDriver, MachineInstance, StepFailure } from './instance.js';
-import { decodeMessage, encodeMessage, refusalOf, routeOf } from './messages.js';
+import { outgoing, replyAddress, senderAddress } from './messaging/addresses.js';
+import { decodeMessage, encodeMessage, refusalOf, routeOf } from './messaging/messages.js';
+import { nameOfPeer, type Peer } from './messaging/peers.js';
 import { Outbox } from './outbox.js';
-import { nameOfPeer, type Peer } from './peers.js';
-import { visitObjects } from './plain-data.js';
-import type { Invoke } from './records.js';
+import { visitObjects } from './stepping/plain-data.js';
+import type { Invoke } from './storage/records.js';
 
 /**
  * Messages leave at the end of a turn, so short turns let their receivers work in parallel. A

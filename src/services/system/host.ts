@@ -6,9 +6,9 @@ import type { Address, Micros } from '../../../actors/ports.js';
 import type { Failure } from '../../runtime/host/failure.js';
 import type { Supervisor } from '../../runtime/host/supervision.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
-import type { MemberTimers } from './member-timers.js';
-import type { ActorState, Invoke } from './records.js';
-import type { Step, StepperHost } from './stepper.js';
+import type { MemberTimers } from './families/member-timers.js';
+import type { Step, StepperHost } from './stepping/stepper.js';
+import type { ActorState, Invoke } from './storage/records.js';
 
 /** How an invoke has ended. */
 export type Outcome = { readonly output: unknown } | { readonly error: unknown };

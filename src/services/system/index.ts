@@ -7,6 +7,8 @@ import type { SystemDefinition } from './define.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 
 export type { RejectionReason } from '../../runtime/support/errors.js';
+export type { ActorHealth, SystemHealth } from './application/health.js';
+export type { ActorInspection, ActorTimer } from './application/inspection.js';
 export type { CheckDeployOptions, SystemDeployReport } from './check-deploy.js';
 export {
   type CallbackTools,
@@ -23,11 +25,8 @@ export {
   type SystemStub,
 } from './define.js';
 
-export type { ActorHealth, SystemHealth } from './health.js';
-export type { ActorInspection, ActorTimer } from './inspection.js';
-
-export type { SystemMigrate } from './migration.js';
-
+export type { SystemMigrate } from './deploys/migration.js';
+export { keyOf, member, peer, sender, senderOf } from './messaging/peers.js';
 export type {
   FamilyRef,
   ListedMember,
@@ -39,7 +38,6 @@ export type {
   SystemBackup,
   SystemOptions,
 } from './options.js';
-export { keyOf, member, peer, sender, senderOf } from './peers.js';
 export type { SystemRequest, SystemRequests } from './requests.js';
 
 /**

@@ -11,22 +11,22 @@ import type { StepListener } from '../../../actors/define-actor.js';
 import type { Address, Envelope, Micros } from '../../../actors/ports.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
-import { APPLICATION, withoutServer } from './addresses.js';
 import type { SystemFamily } from './define.js';
 import type { MachineHost, Outcome, PublishedState, RunningInvoke } from './host.js';
-import { eventOfTimer, restartInputs, settleInvoke } from './machine-inputs.js';
-import { assertEvent, plainEvent, type SystemMessage } from './messages.js';
+import { APPLICATION, withoutServer } from './messaging/addresses.js';
+import { assertEvent, plainEvent, type SystemMessage } from './messaging/messages.js';
+import { hideSender, withSender } from './messaging/peers.js';
 import type { Outbox } from './outbox.js';
-import { hideSender, withSender } from './peers.js';
+import { type IdleStage, STOPPED, type Stage } from './stages.js';
+import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
+import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
 import {
   type ActorState,
   decodeRecord,
   encodeRecord,
   type Invoke,
   isSameBytes,
-} from './records.js';
-import { type IdleStage, STOPPED, type Stage } from './stages.js';
-import { type Effect, MachineStepper, type Step } from './stepper.js';
+} from './storage/records.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;

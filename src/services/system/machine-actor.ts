@@ -9,7 +9,7 @@ import type { SystemActor } from './define.js';
 import { type DriverParts, driverBinding, MachineDriver } from './driver.js';
 import type { InstanceReport, LogRecord, MachineHost } from './host.js';
 import { type Delivery, MachineInstance, type StepFailure } from './instance.js';
-import { decodeRecord } from './records.js';
+import { decodeRecord } from './storage/records.js';
 
 /** The log may delete older records after this many bytes. Each such request can cost a sync. */
 const FORGET_BYTES = 256 * 1024;

@@ -13,11 +13,11 @@ import type { ActorSystemOptions, ThreadOptions } from '../../runtime/host/syste
 import type { Abortable } from '../../runtime/support/aborted.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { MemberCounts } from '../../runtime/trace/samples.js';
+import type { SystemHealth } from './application/health.js';
+import type { ActorInspection, ActorTimer } from './application/inspection.js';
 import type { SystemDefinition } from './define.js';
-import type { FeedSummary } from './feed.js';
-import type { SystemHealth } from './health.js';
 import type { MemberStatus } from './host.js';
-import type { ActorInspection, ActorTimer } from './inspection.js';
+import type { FeedSummary } from './threads/feed.js';
 
 type StorageOption = 'dataDir' | 'fsync';
 type ServerOption = 'server' | 'peers' | 'listen' | 'certs' | 'cluster' | 'onServer';

@@ -2,9 +2,9 @@
 import type { AnyEventObject } from 'xstate';
 import type { Address } from '../../../actors/ports.js';
 import { messageOf, usage } from '../../runtime/support/errors.js';
-import { memberAddress } from './addresses.js';
 import { checkFields, typeOf } from './fields.js';
-import { encodeMessage } from './messages.js';
+import { memberAddress } from './messaging/addresses.js';
+import { encodeMessage } from './messaging/messages.js';
 
 /**
  * An event that the application may send, or its type. The search sends it any number of times,

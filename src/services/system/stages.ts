@@ -11,9 +11,9 @@
  * from any stage to `stopped`. A machine in a final state stays in `running`. Only a removal ends
  * the stage `incompatible`.
  */
-import type { Misfit } from './migration.js';
-import type { ActorState } from './records.js';
-import type { Effect, MachineStepper } from './stepper.js';
+import type { Misfit } from './deploys/migration.js';
+import type { Effect, MachineStepper } from './stepping/stepper.js';
+import type { ActorState } from './storage/records.js';
 
 /** The stages in which the machine takes no steps. */
 export type IdleStage =

@@ -16,20 +16,25 @@ import { queueMicrotask } from '../../runtime/support/timers.js';
 import { localPath } from '../../runtime/support/user-module.js';
 import { ActorSystem } from '../../runtime/system/actor-system.js';
 import { SYSTEM_OPTIONS } from '../../runtime/system/system-names.js';
-import { memberAddress, partitionsOf, threadNames } from './addresses.js';
-import { applicationOf, type HostedSystem, healthMonitorOf, reportExit } from './application.js';
-import { type BackupSource, Backups } from './backup.js';
-import { adoptBackup } from './backup-files.js';
+import {
+  applicationOf,
+  type HostedSystem,
+  healthMonitorOf,
+  reportExit,
+} from './application/application.js';
+import { type BackupSource, Backups } from './application/backup.js';
+import type { HealthMonitor } from './application/health.js';
+import { place } from './application/placement.js';
 import type { SystemDefinition } from './define.js';
-import { sharedCounters } from './feed.js';
-import type { HealthMonitor } from './health.js';
-import { checkStoredState } from './lost-state.js';
-import { EXITED_LOAD } from './mailbox-loads.js';
+import { memberAddress, partitionsOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
-import { place } from './placement.js';
-import { SYSTEM_COUNTERS, type ThreadInput } from './thread-host.js';
-import { unusedState } from './unused-state.js';
+import { adoptBackup } from './storage/backup-files.js';
+import { checkStoredState } from './storage/lost-state.js';
+import { unusedState } from './storage/unused-state.js';
+import { sharedCounters } from './threads/feed.js';
+import { EXITED_LOAD } from './threads/mailbox-loads.js';
+import { SYSTEM_COUNTERS, type ThreadInput } from './threads/thread-host.js';
 
 const THREAD = new URL('./thread.js', import.meta.url);
 /** The router keeps this many names for the application, its endpoints and other servers. */

@@ -7,7 +7,7 @@ import { getOrAdd } from '../../../actors/get-or-add.js';
 import { actionsOf } from '../../../actors/unsupported-features.js';
 import { usage } from '../../runtime/support/errors.js';
 import { catalogOf, kindOf, nodesOf, XSTATE_VERSION } from '../../runtime/xstate/internals.js';
-import type { Invoke } from './records.js';
+import type { Invoke } from './storage/records.js';
 
 const USE_FAMILY =
   "add the machine to the system's families, and reach it with sendTo(member(family, key))";

@@ -11,21 +11,26 @@ import { loadModule } from '../../runtime/loader/load.js';
 import { redirectOutput } from '../../runtime/loader/thread-output.js';
 import { usage } from '../../runtime/support/errors.js';
 import { sleep, unixMs } from '../../runtime/support/timers.js';
-import { type SystemNames, threadNames } from './addresses.js';
 import type { SystemDefinition } from './define.js';
-import type { PartitionHost } from './host.js';
-import { requireSystem } from './load.js';
-import { lastRecordOf, machineBinding } from './machine-actor.js';
-import { MailboxLoads } from './mailbox-loads.js';
-import { partitionBinding } from './partition.js';
-import { missingFieldsWarning, StateLoader } from './state-loader.js';
+import { missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
+import { partitionBinding } from './families/partition.js';
 import {
   loadMembers,
   type StoredMembers,
   skippedWarning,
   unloadableError,
-} from './stored-members.js';
-import { FAMILY_COUNTERS, SYSTEM_COUNTERS, type ThreadInput, threadHost } from './thread-host.js';
+} from './families/stored-members.js';
+import type { PartitionHost } from './host.js';
+import { requireSystem } from './load.js';
+import { lastRecordOf, machineBinding } from './machine-actor.js';
+import { type SystemNames, threadNames } from './messaging/addresses.js';
+import { MailboxLoads } from './threads/mailbox-loads.js';
+import {
+  FAMILY_COUNTERS,
+  SYSTEM_COUNTERS,
+  type ThreadInput,
+  threadHost,
+} from './threads/thread-host.js';
 
 const LOADING_POLL_MS = 2;
 /** A new log fills its first file with zeros, and a system may have thousands of named actors. */

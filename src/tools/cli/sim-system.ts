@@ -1,7 +1,7 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
 import { usage } from '../../runtime/support/errors.js';
-import { copiedFieldsOf } from '../../services/system/assignments.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
+import { copiedFieldsOf } from '../../services/system/stepping/assignments.js';
 import {
   ACTIVE_RUNS,
   type Counters,

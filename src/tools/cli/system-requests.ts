@@ -1,7 +1,7 @@
 /** Answers the visualizer's requests to the system that `conclave run` has started. */
 import { readableCopy } from '../../runtime/trace/readable-copy.js';
-import { memberAddress } from '../../services/system/addresses.js';
-import type { ActorInspection } from '../../services/system/inspection.js';
+import type { ActorInspection } from '../../services/system/application/inspection.js';
+import { memberAddress } from '../../services/system/messaging/addresses.js';
 import type { FamilyRef, RunningSystem } from '../../services/system/options.js';
 import type { ScenarioRequest } from '../sim/scenario.js';
 import {

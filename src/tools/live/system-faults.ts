@@ -5,7 +5,7 @@ import { type LinkSettings, PLAIN_LINK } from '../../runtime/router/link-setting
 import type { Network } from '../../runtime/router/network.js';
 import type { ActorSystem } from '../../runtime/system/actor-system.js';
 import type { TraceBody } from '../../runtime/trace/record.js';
-import { ownerOf } from '../../services/system/addresses.js';
+import { ownerOf } from '../../services/system/messaging/addresses.js';
 import { EVERYBODY, type SimAction } from '../sim/actions.js';
 
 /** The actors that may be killed, and the operations that kill and restart them. */

@@ -4,8 +4,12 @@
  */
 import type { AnyEventObject } from 'xstate';
 import type { Address, Outgoing } from '../../../actors/ports.js';
-import { APPLICATION, outgoing, type SystemNames } from '../../services/system/addresses.js';
-import { encodeMessage } from '../../services/system/messages.js';
+import {
+  APPLICATION,
+  outgoing,
+  type SystemNames,
+} from '../../services/system/messaging/addresses.js';
+import { encodeMessage } from '../../services/system/messaging/messages.js';
 import { simulatedNames } from './families.js';
 import { narrateArrival } from './story.js';
 import type { SystemRun } from './system-run.js';

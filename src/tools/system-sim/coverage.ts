@@ -7,11 +7,11 @@ import type { Observation } from '../../../actors/actor.js';
 import { copyData } from '../../../actors/copy-data.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { isSameState } from '../../runtime/xstate/snapshots.js';
-import { APPLICATION } from '../../services/system/addresses.js';
 import type { SystemDefinition } from '../../services/system/define.js';
-import { RESTORED } from '../../services/system/messages.js';
-import { senderIfAny } from '../../services/system/peers.js';
-import type { Effect } from '../../services/system/stepper.js';
+import { APPLICATION } from '../../services/system/messaging/addresses.js';
+import { RESTORED } from '../../services/system/messaging/messages.js';
+import { senderIfAny } from '../../services/system/messaging/peers.js';
+import type { Effect } from '../../services/system/stepping/stepper.js';
 import { actorOf, specsOf } from './families.js';
 import { isSameData } from './snapshot-copy.js';
 

@@ -3,13 +3,13 @@ import type { Address } from '../../../actors/ports.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
-import { readRecord } from '../../services/system/records.js';
 import {
   incompatibleError,
   missingFieldsWarning,
   StateLoader,
-} from '../../services/system/state-loader.js';
-import { loadMembers, type StoredMembers } from '../../services/system/stored-members.js';
+} from '../../services/system/deploys/state-loader.js';
+import { loadMembers, type StoredMembers } from '../../services/system/families/stored-members.js';
+import { readRecord } from '../../services/system/storage/records.js';
 import { EPOCH_MS, type WithGlobals } from './clock.js';
 import { isFamily, specsOf } from './families.js';
 import { ID_OWNERS } from './random-ids.js';

@@ -4,14 +4,14 @@
  */
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
+import type { SystemActor, SystemDefinition, SystemFamily } from '../../services/system/define.js';
 import {
   hashOf,
   replyAddress,
   type SystemNames,
   threadNames,
-} from '../../services/system/addresses.js';
-import type { SystemActor, SystemDefinition, SystemFamily } from '../../services/system/define.js';
-import { RESTORED, type Route, routeOf } from '../../services/system/messages.js';
+} from '../../services/system/messaging/addresses.js';
+import { RESTORED, type Route, routeOf } from '../../services/system/messaging/messages.js';
 import type { LaneOf } from '../sim/wire.js';
 
 /** The messages of a link to or from a family are spread over this many lanes. */

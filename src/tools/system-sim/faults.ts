@@ -16,7 +16,7 @@ import {
   type SystemDefinition,
   type SystemFaults,
 } from '../../services/system/define.js';
-import { labelOf } from '../../services/system/messages.js';
+import { labelOf } from '../../services/system/messaging/messages.js';
 import type { Simulation } from '../sim/simulation.js';
 import { endsOf, specsOf } from './families.js';
 import type { FaultHooks } from './fault-hooks.js';

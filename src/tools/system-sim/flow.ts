@@ -1,8 +1,8 @@
 /** Summarizes a step as data, from which `influence.ts` selects the rows of a story. */
 import type { AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
-import type { Timer } from '../../services/system/records.js';
-import type { Effect } from '../../services/system/stepper.js';
+import type { Effect } from '../../services/system/stepping/stepper.js';
+import type { Timer } from '../../services/system/storage/records.js';
 import type { Flow } from '../sim/story/diagram.js';
 import { EPOCH_MS } from './clock.js';
 import { changesOf, eventText, fullText, statesOf } from './words.js';

@@ -2,7 +2,7 @@
 import type { Observation } from '../../../actors/actor.js';
 import type { Micros } from '../../../actors/ports.js';
 import type { SystemDefinition } from '../../services/system/define.js';
-import { DELAY_MICROS_MAX, type Effect } from '../../services/system/stepper.js';
+import { DELAY_MICROS_MAX, type Effect } from '../../services/system/stepping/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import type { Checks } from './checks.js';
 

@@ -2,7 +2,7 @@
 import { PLAIN_LINK } from '../../runtime/router/link-settings.js';
 import type { SystemDefinition } from '../../services/system/define.js';
 import { type ListedRequest, requestsOf } from '../../services/system/requests.js';
-import { DELAY_MICROS_MAX } from '../../services/system/stepper.js';
+import { DELAY_MICROS_MAX } from '../../services/system/stepping/stepper.js';
 import type { Scenario, ScenarioRun, World } from '../sim/scenario.js';
 import type { StoryStyle } from '../sim/story/story.js';
 import { specsOf } from './families.js';

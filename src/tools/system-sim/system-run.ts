@@ -3,7 +3,7 @@ import type { Address } from '../../../actors/ports.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { messageOf } from '../../runtime/support/errors.js';
 import type { SystemDefinition } from '../../services/system/define.js';
-import type { StepperHost } from '../../services/system/stepper.js';
+import type { StepperHost } from '../../services/system/stepping/stepper.js';
 import type { Simulation } from '../sim/simulation.js';
 import { simulatedGlobals, type WithGlobals } from './clock.js';
 import { Coverage } from './coverage.js';

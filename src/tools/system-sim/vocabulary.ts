@@ -3,7 +3,7 @@ import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine, StateValue } 
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemDefinition } from '../../services/system/define.js';
-import { RESTORED } from '../../services/system/messages.js';
+import { RESTORED } from '../../services/system/messaging/messages.js';
 import type { Coverage } from './coverage.js';
 import { specsOf } from './families.js';
 

@@ -4,12 +4,12 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import type { Observation } from '../../../actors/actor.js';
 import { builtInText } from '../../runtime/trace/readable-copy.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
-import { isReplyAddress } from '../../services/system/addresses.js';
 import { CREATION } from '../../services/system/instance.js';
-import { decodeMessage, type SystemMessage } from '../../services/system/messages.js';
-import { nameOfPeer, senderIfAny } from '../../services/system/peers.js';
-import type { Invoke } from '../../services/system/records.js';
-import type { Effect } from '../../services/system/stepper.js';
+import { isReplyAddress } from '../../services/system/messaging/addresses.js';
+import { decodeMessage, type SystemMessage } from '../../services/system/messaging/messages.js';
+import { nameOfPeer, senderIfAny } from '../../services/system/messaging/peers.js';
+import type { Effect } from '../../services/system/stepping/stepper.js';
+import type { Invoke } from '../../services/system/storage/records.js';
 
 /** Deeper parts of a value are left out, which also ends cycles. */
 const DEPTH_MAX = 5;

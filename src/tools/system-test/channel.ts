@@ -2,8 +2,8 @@
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { copyData } from '../../../actors/copy-data.js';
-import type { Report } from '../../services/system/feed.js';
-import type { SnapshotReader } from '../../services/system/snapshot-reader.js';
+import type { SnapshotReader } from '../../services/system/application/snapshot-reader.js';
+import type { Report } from '../../services/system/threads/feed.js';
 
 /** `onError` receives the exceptions of the reader's listeners. Returns a function that closes. */
 export function connect(

@@ -3,7 +3,7 @@ import '../../runtime/host/refuse-bundling.js';
 import { usage } from '../../runtime/support/errors.js';
 import { type NamesOf, refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { checkThreadOptions } from '../../runtime/system/system-names.js';
-import { applicationOf } from '../../services/system/application.js';
+import { applicationOf } from '../../services/system/application/application.js';
 import {
   isSystem,
   type SystemDefinition,

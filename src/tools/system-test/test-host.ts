@@ -6,19 +6,19 @@ import { Endpoint } from '../../runtime/host/endpoint.js';
 import { MemoryLog } from '../../runtime/storage/log/memory-log.js';
 import { type Abortable, abortableCall } from '../../runtime/support/aborted.js';
 import { ConclaveError, messageOf } from '../../runtime/support/errors.js';
-import { threadNames } from '../../services/system/addresses.js';
 import {
   type HostedSystem,
   healthMonitorOf,
   reportExit,
   type SystemHost,
-} from '../../services/system/application.js';
+} from '../../services/system/application/application.js';
+import { type Placement, place } from '../../services/system/application/placement.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
-import { sharedCounters } from '../../services/system/feed.js';
+import { threadNames } from '../../services/system/messaging/addresses.js';
 import type { SystemOptions } from '../../services/system/options.js';
-import { type Placement, place } from '../../services/system/placement.js';
-import { splitRecord } from '../../services/system/stored-records.js';
-import { SYSTEM_COUNTERS } from '../../services/system/thread-host.js';
+import { splitRecord } from '../../services/system/storage/stored-records.js';
+import { sharedCounters } from '../../services/system/threads/feed.js';
+import { SYSTEM_COUNTERS } from '../../services/system/threads/thread-host.js';
 import { specsOf } from '../system-sim/families.js';
 import { Monitor } from './monitor.js';
 import { Scheduler } from './scheduler.js';

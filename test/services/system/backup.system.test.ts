@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { MessagePort } from 'node:worker_threads';
 import { type Test, test } from 'tap';
 import { sleepSync } from '../../../src/runtime/storage/files/held-files.js';
-import { checkBackup } from '../../../src/services/system/backup-files.js';
+import { checkBackup } from '../../../src/services/system/storage/backup-files.js';
 import { until } from '../../until.js';
 import { FOREVER, starterOf } from './module-project.js';
 

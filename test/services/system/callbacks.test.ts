@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the machines are assembled at run time.
 import { test } from 'tap';
 import * as xstate from 'xstate';
-import { startInvoke } from '../../../src/services/system/thread-invokes.js';
+import { startInvoke } from '../../../src/services/system/threads/thread-invokes.js';
 import { TestHost } from './test-host.js';
 
 const x: any = xstate;

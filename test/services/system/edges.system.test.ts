@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { BACKLOG_MAX } from '../../../src/services/system/feed.js';
+import { BACKLOG_MAX } from '../../../src/services/system/threads/feed.js';
 import { until } from '../../until.js';
 import { FOREVER, starterOf } from './module-project.js';
 

@@ -3,9 +3,9 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
 import { peer } from '../../../src/services/system/index.js';
-import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
-import { resetData } from '../../../src/services/system/plain-data.js';
-import { decodeRecord } from '../../../src/services/system/records.js';
+import { decodeMessage, encodeMessage } from '../../../src/services/system/messaging/messages.js';
+import { resetData } from '../../../src/services/system/stepping/plain-data.js';
+import { decodeRecord } from '../../../src/services/system/storage/records.js';
 import { message, TestHost } from './test-host.js';
 
 const x: any = xstate;

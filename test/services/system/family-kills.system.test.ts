@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
-import { partitionsOf } from '../../../src/services/system/addresses.js';
+import { partitionsOf } from '../../../src/services/system/messaging/addresses.js';
 import { PADDING_BYTES } from '../../fixtures/ledger-system.js';
 import type { Plan, ReportLine } from '../../fixtures/ledger-writer.js';
 import { scaledTest, seedsFrom } from '../../repeats.js';

@@ -4,13 +4,13 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { NO_MEMBERS } from '../../../src/runtime/trace/samples.js';
-import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
+import { MemberTimers } from '../../../src/services/system/families/member-timers.js';
 import type { ActorQueries } from '../../../src/services/system/host.js';
 import { defineSystem, keyOf, member, peer, senderOf } from '../../../src/services/system/index.js';
-import { MemberTimers } from '../../../src/services/system/member-timers.js';
-import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
-import { receiverOf } from '../../../src/services/system/receivers.js';
-import { decodeRecord } from '../../../src/services/system/records.js';
+import { memberAddress, threadNames } from '../../../src/services/system/messaging/addresses.js';
+import { encodeMessage, withRoute } from '../../../src/services/system/messaging/messages.js';
+import { receiverOf } from '../../../src/services/system/messaging/receivers.js';
+import { decodeRecord } from '../../../src/services/system/storage/records.js';
 import { message, TestHost } from './test-host.js';
 
 const x: any = xstate;

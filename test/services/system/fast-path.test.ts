@@ -2,9 +2,9 @@ import { deepStrictEqual } from 'node:assert';
 import { test } from 'tap';
 import * as x from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
-import { threadNames } from '../../../src/services/system/addresses.js';
 import { peer } from '../../../src/services/system/index.js';
-import { MachineStepper, type Step } from '../../../src/services/system/stepper.js';
+import { threadNames } from '../../../src/services/system/messaging/addresses.js';
+import { MachineStepper, type Step } from '../../../src/services/system/stepping/stepper.js';
 import { EVENTS, generateMachine, watchInterpreter } from './generated-machine.js';
 
 const SEEDS = Number(process.env['SEEDS'] ?? 60);

@@ -2,13 +2,16 @@ import { deepStrictEqual } from 'node:assert';
 import { test } from 'tap';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { encodeStructured } from '../../../src/runtime/structured/structured.js';
-import { FLAT_BYTES_MAX, writeFlatEvent } from '../../../src/services/system/flat-events.js';
+import {
+  FLAT_BYTES_MAX,
+  writeFlatEvent,
+} from '../../../src/services/system/messaging/flat-events.js';
 import {
   decodeMessage,
   encodeMessage,
   LOSSLESS,
   labelOf,
-} from '../../../src/services/system/messages.js';
+} from '../../../src/services/system/messaging/messages.js';
 
 const FLAT = [0, 31, 32, 127, 128, 255, 256, 65_535, 65_536, 2 ** 32 - 1, true, false, '', 'a'];
 const OTHER = [-0, -1, 0.5, 2 ** 32, Number.NaN, null, undefined, 'é', 'x'.repeat(32), [], {}, 1n];

@@ -19,7 +19,7 @@ import { ActorLogFiles, startMarksIn } from '../../../src/runtime/storage/disk/a
 import { repairIfInDoubt } from '../../../src/runtime/storage/disk/disk-repair.js';
 import { syncMarkOf } from '../../../src/runtime/storage/disk/sync-mark.js';
 import { SEGMENT_HEADER_BYTES } from '../../../src/runtime/storage/log/log-format.js';
-import { partitionsOf } from '../../../src/services/system/addresses.js';
+import { partitionsOf } from '../../../src/services/system/messaging/addresses.js';
 import { firstOrRest, scaledTest, test } from '../../repeats.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 import {

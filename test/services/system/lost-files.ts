@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { actorPath } from '../../../src/runtime/storage/directory/actor-path.js';
-import { hashOf, PARTITIONS } from '../../../src/services/system/addresses.js';
+import { hashOf, PARTITIONS } from '../../../src/services/system/messaging/addresses.js';
 import { FOREVER } from './module-project.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the modules have no types.

@@ -9,7 +9,7 @@ import {
   sender,
   senderOf,
 } from '../../../src/services/system/index.js';
-import { encodeMessage } from '../../../src/services/system/messages.js';
+import { encodeMessage } from '../../../src/services/system/messaging/messages.js';
 import { message, TestHost } from './test-host.js';
 
 const x: any = xstate;

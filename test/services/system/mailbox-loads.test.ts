@@ -2,12 +2,12 @@
 import { test } from 'tap';
 import { createMachine, sendTo } from 'xstate';
 import { MAILBOX_INPUTS_MAX } from '../../../src/runtime/router/overflow.js';
-import { memberAddress, threadNames } from '../../../src/services/system/addresses.js';
-import { sharedCounters } from '../../../src/services/system/feed.js';
-import { EXITED_LOAD, MailboxLoads } from '../../../src/services/system/mailbox-loads.js';
-import { encodeMessage, withRoute } from '../../../src/services/system/messages.js';
-import { CONGESTED_LOAD } from '../../../src/services/system/pacing.js';
-import { peer } from '../../../src/services/system/peers.js';
+import { CONGESTED_LOAD } from '../../../src/services/system/families/pacing.js';
+import { memberAddress, threadNames } from '../../../src/services/system/messaging/addresses.js';
+import { encodeMessage, withRoute } from '../../../src/services/system/messaging/messages.js';
+import { peer } from '../../../src/services/system/messaging/peers.js';
+import { sharedCounters } from '../../../src/services/system/threads/feed.js';
+import { EXITED_LOAD, MailboxLoads } from '../../../src/services/system/threads/mailbox-loads.js';
 import { until } from '../../until.js';
 import { message, TestHost } from './test-host.js';
 

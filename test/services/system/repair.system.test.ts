@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { partitionsOf } from '../../../src/services/system/addresses.js';
+import { partitionsOf } from '../../../src/services/system/messaging/addresses.js';
 import { until } from '../../until.js';
 import { FOREVER, starterOf } from './module-project.js';
 

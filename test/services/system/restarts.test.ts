@@ -2,7 +2,7 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { peer } from '../../../src/services/system/index.js';
-import { decodeRecord } from '../../../src/services/system/records.js';
+import { decodeRecord } from '../../../src/services/system/storage/records.js';
 import { TestHost } from './test-host.js';
 
 const x: any = xstate;

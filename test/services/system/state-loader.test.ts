@@ -2,8 +2,8 @@
 import { runInThisContext } from 'node:vm';
 import { test } from 'tap';
 import { assign, createMachine, fromPromise, raise } from 'xstate';
-import { keyOf } from '../../../src/services/system/peers.js';
-import { StateLoader } from '../../../src/services/system/state-loader.js';
+import { StateLoader } from '../../../src/services/system/deploys/state-loader.js';
+import { keyOf } from '../../../src/services/system/messaging/peers.js';
 import { TestHost } from './test-host.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the machines and their stored states have no types.

@@ -3,8 +3,10 @@ import type { AnyEventObject, AnyMachineSnapshot } from 'xstate';
 import { Actor } from '../../../actors/actor.js';
 import type { Envelope, Input, Outgoing } from '../../../actors/ports.js';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
-import { threadNames } from '../../../src/services/system/addresses.js';
 import type { SystemFamily } from '../../../src/services/system/define.js';
+import { StateLoader } from '../../../src/services/system/deploys/state-loader.js';
+import { partitionBinding } from '../../../src/services/system/families/partition.js';
+import { loadMembers } from '../../../src/services/system/families/stored-members.js';
 import type {
   InvokeListener,
   MemberQueries,
@@ -12,10 +14,8 @@ import type {
   PartitionHost,
 } from '../../../src/services/system/host.js';
 import { machineBinding } from '../../../src/services/system/machine-actor.js';
-import { decodeMessage, encodeMessage } from '../../../src/services/system/messages.js';
-import { partitionBinding } from '../../../src/services/system/partition.js';
-import { StateLoader } from '../../../src/services/system/state-loader.js';
-import { loadMembers } from '../../../src/services/system/stored-members.js';
+import { threadNames } from '../../../src/services/system/messaging/addresses.js';
+import { decodeMessage, encodeMessage } from '../../../src/services/system/messaging/messages.js';
 
 export function message(event: AnyEventObject, more: Partial<Envelope> = {}): Input {
   const payload = more.payload ?? encodeMessage('event', event);

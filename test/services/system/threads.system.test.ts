@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Test, test } from 'tap';
-import { BACKLOG_MAX } from '../../../src/services/system/feed.js';
 import { type SystemOptions, senderOf, startSystem } from '../../../src/services/system/index.js';
+import { BACKLOG_MAX } from '../../../src/services/system/threads/feed.js';
 import type counters from '../../fixtures/counter-system.js';
 import { projectWith } from '../../tools/cli/user-project.js';
 

@@ -12,13 +12,13 @@ import {
   sendTo,
   setup,
 } from 'xstate';
-import { threadNames } from '../../../src/services/system/addresses.js';
 import {
   defineSystem,
   peer,
   type SystemSource,
   sender,
 } from '../../../src/services/system/index.js';
+import { threadNames } from '../../../src/services/system/messaging/addresses.js';
 import { type TestSystemOptions, testSystem } from '../../../src/tools/system-test/index.js';
 import shop from '../../fixtures/shop-system.js';
 

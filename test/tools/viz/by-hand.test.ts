@@ -3,7 +3,7 @@ import { test } from 'tap';
 import { type AnyStateMachine, createMachine, raise, sendTo, setup } from 'xstate';
 import { NO_MEMBERS } from '../../../src/runtime/trace/samples.js';
 import { defineSystem } from '../../../src/services/system/define.js';
-import { member, peer } from '../../../src/services/system/peers.js';
+import { member, peer } from '../../../src/services/system/messaging/peers.js';
 import { overviewOf } from '../../../src/tools/charts/overview.js';
 import { recordRun } from '../../../src/tools/sim/story/recorded-run.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';

@@ -3,7 +3,7 @@ import { test } from 'tap';
 import { type AnyStateMachine, assign, createMachine, sendTo, setup } from 'xstate';
 import { formatTrace, readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { defineSystem } from '../../../src/services/system/define.js';
-import { member, peer, sender } from '../../../src/services/system/peers.js';
+import { member, peer, sender } from '../../../src/services/system/messaging/peers.js';
 import { recordRun } from '../../../src/tools/sim/story/recorded-run.js';
 import { searchScenario } from '../../../src/tools/system-sim/scenario.js';
 import { eventOf } from '../../../src/tools/viz/live/system-requests.js';

@@ -9,7 +9,7 @@ import { MemoryRecorder, type Recorder, TRACE_VERSIONS } from '../../../runtime/
 import { NO_MEMBERS, withChart } from '../../../runtime/trace/samples.js';
 import { takenOf } from '../../../runtime/trace/taken.js';
 import type { Trace } from '../../../runtime/trace/trace-file.js';
-import { FAMILY_TAG } from '../../../services/system/partition.js';
+import { FAMILY_TAG } from '../../../services/system/families/partition.js';
 import { PreparedRun, type RunOptions } from '../prepared-run.js';
 import type { Simulation } from '../simulation.js';
 

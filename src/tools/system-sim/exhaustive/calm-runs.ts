@@ -5,7 +5,7 @@
  */
 import type { Micros } from '../../../../actors/ports.js';
 import { stream } from '../../../runtime/random/prng.js';
-import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepping/stepper.js';
 import { RECOVERY, SETTLING_STEPS } from '../recovery.js';
 import type { Sampled } from './attempt.js';
 import { FAILED } from './check-results.js';

@@ -5,7 +5,7 @@
 import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { historyOf } from '../../../runtime/xstate/snapshots.js';
-import { keyOf } from '../../../services/system/peers.js';
+import { keyOf } from '../../../services/system/messaging/peers.js';
 import { StableCopies } from '../snapshot-copy.js';
 import type { Attempt } from './attempt.js';
 import { Interned } from './fingerprint.js';

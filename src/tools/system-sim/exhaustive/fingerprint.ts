@@ -1,6 +1,6 @@
 /** Turns the user's data into a text, so that the search recognizes a state that it has seen. */
 import { builtInClassOf } from '../../../runtime/structured/structured-writer.js';
-import { nameOfPeer, senderIfAny } from '../../../services/system/peers.js';
+import { nameOfPeer, senderIfAny } from '../../../services/system/messaging/peers.js';
 import type { Constants } from './constants.js';
 
 /** Deeper data would overflow the stack. Messages and records have the same limit. */

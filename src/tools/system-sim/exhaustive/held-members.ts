@@ -5,8 +5,8 @@
  */
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { Prng } from '../../../runtime/random/prng.js';
+import { type DueTimer, MemberTimers } from '../../../services/system/families/member-timers.js';
 import type { MemberQueries, PartitionHost } from '../../../services/system/host.js';
-import { type DueTimer, MemberTimers } from '../../../services/system/member-timers.js';
 import type { SystemRun } from '../system-run.js';
 import type { Sample } from './samples.js';
 

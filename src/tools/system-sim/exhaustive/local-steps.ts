@@ -7,34 +7,34 @@ import { copyData } from '../../../../actors/copy-data.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import { historyOf, orderOf } from '../../../runtime/xstate/snapshots.js';
-import { APPLICATION } from '../../../services/system/addresses.js';
 import type { SystemFamily } from '../../../services/system/define.js';
 import type { Outcome as InvokeOutcome } from '../../../services/system/host.js';
-import {
-  eventOfTimer,
-  restartInputs,
-  settleInvoke,
-} from '../../../services/system/machine-inputs.js';
+import { APPLICATION } from '../../../services/system/messaging/addresses.js';
 import {
   decodeMessage,
   encodeMessage,
   type SystemMessage,
-} from '../../../services/system/messages.js';
-import { hideSender, withSender } from '../../../services/system/peers.js';
-import {
-  decodeRecord,
-  encodeRecord,
-  type Invoke,
-  type Timer,
-} from '../../../services/system/records.js';
+} from '../../../services/system/messaging/messages.js';
+import { hideSender, withSender } from '../../../services/system/messaging/peers.js';
 import { requestsOf } from '../../../services/system/requests.js';
+import {
+  eventOfTimer,
+  restartInputs,
+  settleInvoke,
+} from '../../../services/system/stepping/machine-inputs.js';
 import {
   type Checkpoint,
   DELAY_MICROS_MAX,
   type Effect,
   MachineStepper,
   type StepperHost,
-} from '../../../services/system/stepper.js';
+} from '../../../services/system/stepping/stepper.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  type Invoke,
+  type Timer,
+} from '../../../services/system/storage/records.js';
 import { isHistoryEvent } from '../call-history.js';
 import { EPOCH_MS } from '../clock.js';
 import { simulatedNames } from '../families.js';

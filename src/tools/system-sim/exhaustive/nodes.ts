@@ -3,7 +3,7 @@
  * number, and computes the node after a step, a crash, a new message or a jump of time.
  */
 import type { Micros } from '../../../../actors/ports.js';
-import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepping/stepper.js';
 import type { Attempt, Sampled } from './attempt.js';
 import { EQUAL_ORPHANS_MAX } from './budget.js';
 import type { CheckResults, Job } from './check-results.js';

@@ -7,8 +7,8 @@
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Envelope, Micros } from '../../../../actors/ports.js';
 import { PLAIN_LINK } from '../../../runtime/router/link-settings.js';
-import { KEY_LENGTH_MAX, memberAddress } from '../../../services/system/addresses.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
+import { KEY_LENGTH_MAX, memberAddress } from '../../../services/system/messaging/addresses.js';
 import { type ListedRequest, requestsOf } from '../../../services/system/requests.js';
 import { GOOD_DISK } from '../../sim/disk.js';
 import type { World } from '../../sim/scenario.js';

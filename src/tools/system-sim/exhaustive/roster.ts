@@ -3,8 +3,8 @@
  * then the members, in the order in which the caller first asks for them.
  */
 import type { Address } from '../../../../actors/ports.js';
-import { memberOf } from '../../../services/system/addresses.js';
 import type { SystemDefinition, SystemFamily } from '../../../services/system/define.js';
+import { memberOf } from '../../../services/system/messaging/addresses.js';
 import { specsOf } from '../families.js';
 
 export class Roster {

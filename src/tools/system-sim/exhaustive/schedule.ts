@@ -6,7 +6,7 @@
 
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Micros } from '../../../../actors/ports.js';
-import { memberOf } from '../../../services/system/addresses.js';
+import { memberOf } from '../../../services/system/messaging/addresses.js';
 import type { Attempt } from './attempt.js';
 import type { CheckResults, Job } from './check-results.js';
 import type { Message } from './links.js';

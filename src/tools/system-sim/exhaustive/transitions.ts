@@ -1,6 +1,6 @@
 /** Applies moves and jumps of time to a whole state, and runs the checks. See `state.ts`. */
 import type { Micros } from '../../../../actors/ports.js';
-import { DELAY_MICROS_MAX } from '../../../services/system/stepper.js';
+import { DELAY_MICROS_MAX } from '../../../services/system/stepping/stepper.js';
 import type { Seen } from './check-memo.js';
 import { FAILED } from './check-results.js';
 import { FamilyCrashes } from './family-crashes.js';

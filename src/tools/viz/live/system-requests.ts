@@ -8,7 +8,7 @@ import { messageOf } from '../../../runtime/support/errors.js';
 import { depthOf } from '../../../runtime/trace/json-depth.js';
 import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
-import { assertEvent } from '../../../services/system/messages.js';
+import { assertEvent } from '../../../services/system/messaging/messages.js';
 import type { ListedRequest } from '../../../services/system/requests.js';
 
 export type SystemRequest =

@@ -3,7 +3,7 @@
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { type ChartModel, type StateModel, statesOf } from '../../../runtime/chart-model/model.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
-import { RESTORED } from '../../../services/system/messages.js';
+import { RESTORED } from '../../../services/system/messaging/messages.js';
 
 /** Identifies a chart. Two sources of the same chart are the same object. */
 export interface ChartSource {

@@ -5,7 +5,7 @@
 
 import type { Address } from '../../../../actors/ports.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
-import { memberOf } from '../../../services/system/addresses.js';
+import { memberOf } from '../../../services/system/messaging/addresses.js';
 import { type EventGroup, eventText, groupOf, stateText } from './describe.js';
 import { faultText } from './fault-text.js';
 import { isJobActor, shortName } from './groups.js';

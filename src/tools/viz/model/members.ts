@@ -4,7 +4,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
 import type { StateValue } from '../../../runtime/trace/record.js';
 import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
-import { memberOf } from '../../../services/system/addresses.js';
+import { memberOf } from '../../../services/system/messaging/addresses.js';
 import type { ActorState } from './actor-state.js';
 import { Track } from './track.js';
 

@@ -6,7 +6,7 @@ import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address } from '../../../../actors/ports.js';
 import type { TraceEvent } from '../../../runtime/trace/record.js';
 import { type MemberCounts, membersIn, sumOfCounts } from '../../../runtime/trace/samples.js';
-import { ownerOf } from '../../../services/system/addresses.js';
+import { ownerOf } from '../../../services/system/messaging/addresses.js';
 import type { ActorState } from './actor-state.js';
 
 interface Partition {

@@ -15,7 +15,7 @@ import type { ShardsOverview } from '../../../../machines/shards/overview.js';
 import { chartModel } from '../../../runtime/chart-model/extract.js';
 import type { Recorder, StateValue, TraceBody, TraceEvent } from '../../../runtime/trace/record.js';
 import { membersIn, NO_MEMBERS } from '../../../runtime/trace/samples.js';
-import { EXPIRY, FAMILY_TAG } from '../../../services/system/partition.js';
+import { EXPIRY, FAMILY_TAG } from '../../../services/system/families/partition.js';
 import { EMPTY_LOG, isOwnSnapshot } from '../../labs/own/own-state.js';
 import type { Simulation } from '../../sim/index.js';
 import type { ShardMove } from '../../sim/kernel.js';

@@ -3,7 +3,7 @@
  * placed by its time. Its step only orders it among simultaneous events, which makes the repetition
  * exact if the behavior is unchanged.
  */
-import { routeOf } from '../../../services/system/messages.js';
+import { routeOf } from '../../../services/system/messaging/messages.js';
 import type { DrivenRun, SimAction } from '../../sim/index.js';
 import type { Flight } from './flights.js';
 import { textOf } from './message-text.js';

@@ -2,9 +2,13 @@
 import type { AnyEventObject } from 'xstate';
 import type { Envelope } from '../../../../actors/ports.js';
 import { messageOf } from '../../../runtime/support/errors.js';
-import { APPLICATION, memberAddress, outgoing } from '../../../services/system/addresses.js';
 import type { SystemDefinition } from '../../../services/system/define.js';
-import { encodeMessage } from '../../../services/system/messages.js';
+import {
+  APPLICATION,
+  memberAddress,
+  outgoing,
+} from '../../../services/system/messaging/addresses.js';
+import { encodeMessage } from '../../../services/system/messaging/messages.js';
 import { requestsOf } from '../../../services/system/requests.js';
 import type { Scenario, ScenarioRequest, ScenarioRun } from '../../sim/scenario.js';
 import type { Endpoint, Simulation } from '../../sim/simulation.js';

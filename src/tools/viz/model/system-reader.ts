@@ -4,7 +4,7 @@
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { activePaths } from '../../../runtime/chart-model/paths.js';
-import { memberAddress } from '../../../services/system/addresses.js';
+import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import { requestsOf } from '../../../services/system/requests.js';
 import {
   type Example,

@@ -7,7 +7,7 @@ import { readableCopy } from '../../../runtime/trace/readable-copy.js';
 import type { StateValue, TraceEvent } from '../../../runtime/trace/record.js';
 import type { MemberCounts } from '../../../runtime/trace/samples.js';
 import { leavesOf } from '../../../runtime/xstate/snapshots.js';
-import { decodeMessage, labelOf } from '../../../services/system/messages.js';
+import { decodeMessage, labelOf } from '../../../services/system/messaging/messages.js';
 import { eventName, eventText, stateText, valueText } from '../../system-sim/words.js';
 import type { ActorState } from './actor-state.js';
 import type { Flight } from './flights.js';

@@ -2,7 +2,7 @@
 import type { Observation } from '../../../../actors/actor.js';
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
-import type { Effect } from '../../../services/system/stepper.js';
+import type { Effect } from '../../../services/system/stepping/stepper.js';
 import type { PendingTimer } from '../live/system-requests.js';
 import type { ActorState } from './actor-state.js';
 import { Track } from './track.js';

@@ -1,6 +1,6 @@
 /** Shows the selection in detail: an actor's machine state, or a message's decoded fields. */
 
-import { memberAddress } from '../../../services/system/addresses.js';
+import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import type { OwnState } from '../../labs/own/own-state.js';
 import { brief } from '../../labs/own/plain-data.js';
 import { eventName } from '../../system-sim/words.js';

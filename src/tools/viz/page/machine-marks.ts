@@ -3,7 +3,7 @@
  * pending timers, the selected member, and the states that the search has never reached.
  */
 import { activePaths } from '../../../runtime/chart-model/paths.js';
-import { memberAddress } from '../../../services/system/addresses.js';
+import { memberAddress } from '../../../services/system/messaging/addresses.js';
 import type { InstanceState } from '../live/system-requests.js';
 import type { Change, Scene } from '../model/chart-scene.js';
 import { type Receiver, receiverOf, sendableTypes } from '../model/receivers.js';

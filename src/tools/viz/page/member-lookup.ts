@@ -1,6 +1,6 @@
 /** The part of a family's chart that selects one member, and lists the members in a state. */
 import { type MemberCounts, NO_MEMBERS } from '../../../runtime/trace/samples.js';
-import { KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
+import { KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
 import type { InstanceState, MemberQuery } from '../live/system-requests.js';
 import type { SystemReader } from '../model/system-reader.js';
 import { abbreviate, fieldsOf, numberText, statesText } from '../model/system-text.js';

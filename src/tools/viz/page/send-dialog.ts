@@ -1,6 +1,6 @@
 /** The dialog in which the user writes an event for an actor or a member. */
 import { messageOf } from '../../../runtime/support/errors.js';
-import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/addresses.js';
+import { APPLICATION, KEY_LENGTH_MAX } from '../../../services/system/messaging/addresses.js';
 import { type Example, eventOf, type SystemRequest } from '../live/system-requests.js';
 import { isSendable, matchesEvent, statesOfChart } from '../model/chart-events.js';
 import { keyThatHandles } from '../model/receivers.js';

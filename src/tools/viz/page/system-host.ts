@@ -1,7 +1,7 @@
 /** Supplies the imports and the environment variables of a user's system in the browser. */
 
 import * as define from '../../../services/system/define.js';
-import * as peers from '../../../services/system/peers.js';
+import * as peers from '../../../services/system/messaging/peers.js';
 import * as checker from '../../checker/public.js';
 import type { Variables } from '../model/build-status.js';
 import { listText } from '../model/words.js';

@@ -1,0 +1,128 @@
+/** An application's calls on a whole system. `startSystem` and `testSystem` share this code. */
+import type { Address } from '../../../../actors/ports.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
+import type { ActorSystem } from '../../../runtime/system/actor-system.js';
+import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
+import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
+import { forgetIfDeleted } from '../storage/lost-state.js';
+import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
+import { HealthMonitor, type Traffic } from './health.js';
+import type { Placement } from './placement.js';
+import { References } from './references.js';
+import type { SnapshotReader } from './snapshot-reader.js';
+
+const DEFAULT_DRAIN_MS = 2_000;
+
+/** Runs the named actors and the partitions, and routes their messages. */
+export type SystemHost = Pick<ActorSystem, 'endpoint' | 'kill' | 'restart' | 'drain' | 'close'>;
+
+/** A system whose actors may not have started yet. */
+export interface HostedSystem {
+  readonly system: SystemHost;
+  readonly names: SystemNames;
+  readonly placements: ReadonlyMap<Address, Placement>;
+  readonly monitor: HealthMonitor;
+  /** Only on threads; see `Backups`. */
+  readonly backups?: { close(): Promise<void> };
+  /** See `SYSTEM_COUNTERS`. */
+  readonly counters: Int32Array;
+  /** An absolute path. */
+  readonly dataDir: string | undefined;
+}
+
+export interface Application {
+  readonly references: References;
+  readonly calls: Omit<RunningSystem, ThreadsOnly>;
+}
+
+export function applicationOf(opened: HostedSystem): Application {
+  const { system, names, placements, monitor, dataDir } = opened;
+  const references = new References(system.endpoint(APPLICATION), names, placements);
+  const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
+    return async (name, options) => {
+      if (method === 'restart' && references.closed !== undefined) throw references.closed;
+      const { family = '' } = memberOf(String(name)) ?? {};
+      if (names.families.has(family)) {
+        const message = `cannot ${method} one member; pass the name of its family, '${family}'`;
+        const retry = method === 'restart' ? ", or call the member's retry()" : '';
+        throw new ConclaveError('NO_SUCH_ACTOR', message + retry);
+      }
+      const placed = names.families.has(name) ? partitionsOf(name) : [name];
+      if (method === 'restart' && dataDir !== undefined && names.families.has(name)) {
+        forgetIfDeleted(dataDir, placed);
+      }
+      await Promise.all(placed.map((it) => system[method](it, options)));
+      if (method === 'kill') monitor.restartsCancelled(placed);
+    };
+  };
+  let closing: Promise<void> | undefined;
+  const close = async (options?: CloseOptions): Promise<void> => {
+    closing ??= stop(opened, references, checkedClose(options));
+    await closing;
+  };
+  const calls: Application['calls'] = {
+    actors: Object.fromEntries([...names.actors].map((it) => [it, references.actor(it)])),
+    families: Object.fromEntries([...names.families].map((it) => [it, references.family(it)])),
+    health: () => monitor.health(names.families),
+    kill: command('kill'),
+    restart: command('restart'),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+  return { references, calls };
+}
+
+export function healthMonitorOf(
+  network: Traffic,
+  placements: HostedSystem['placements'],
+): HealthMonitor {
+  const counts = [...placements].map(([name, { input }]) => [name, input.counts] as const);
+  return new HealthMonitor(network, counts);
+}
+
+/** If the supervisor has given up, the reader rejects all calls until the next restart. */
+export function reportExit(
+  reader: SnapshotReader,
+  { actor, death, restartInMs }: Extract<SystemEvent, { type: 'exited' }>,
+): void {
+  const { error: cause } = death;
+  const isFinal = death.cause === 'failed' && restartInMs === undefined;
+  reader.exited({ error: cause, isFinal });
+  const message = `the actor '${actor}' crashed, and will not restart: ${messageOf(cause)}`;
+  if (isFinal) reader.end(new ConclaveError('ACTOR_FAILED', message, { cause }));
+}
+
+/** A program may pass `close` as a callback, which then gets other arguments. */
+function checkedClose(options: CloseOptions | undefined): Required<CloseOptions> {
+  if (options?.constructor === Object) {
+    warnOfUnknownOptions('close', options, { drainMs: 0, finishPromises: 0 });
+  }
+  const drainMs = options?.drainMs ?? DEFAULT_DRAIN_MS;
+  const finishPromises = options?.finishPromises ?? false;
+  if (typeof finishPromises !== 'boolean') throw usage('finishPromises must be true or false');
+  if (typeof drainMs === 'number' && drainMs >= 0) return { drainMs, finishPromises };
+  throw usage(`drainMs must be a number of milliseconds, not ${String(drainMs)}`);
+}
+
+async function stop(
+  opened: HostedSystem,
+  references: References,
+  { drainMs, finishPromises }: Required<CloseOptions>,
+): Promise<void> {
+  const { system, placements, counters } = opened;
+  const closed = new ConclaveError('CLOSED', 'the system is closed');
+  references.closed = closed;
+  Atomics.store(counters, SYSTEM_COUNTERS.finishesPromises, Number(finishPromises));
+  Atomics.store(counters, SYSTEM_COUNTERS.closing, 1);
+  const backupsEnded = opened.backups?.close();
+  if (drainMs > 0) await system.drain(drainMs);
+  await system.close();
+  opened.monitor.restartsCancelled(placements.keys());
+  await backupsEnded;
+  for (const { reader } of placements.values()) {
+    await reader.drained;
+    reader.end(closed);
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * The health of a system's actors. It asks no actor, so it also works while one is blocked or down.
+ *
+ * The network counts the messages that it accepts for an actor, and the actor counts those that it
+ * has finished. The difference is either waiting, or was lost in a crash.
+ */
+import type { Address } from '../../../../actors/ports.js';
+import { STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
+import { describeFailure, type Failure } from '../../../runtime/host/failure.js';
+import type { SystemEvent } from '../../../runtime/host/system-options.js';
+import type { LinkCounters } from '../../../runtime/router/link-table.js';
+import { ACTOR_COUNTERS } from '../host.js';
+import { ownerOf } from '../messaging/addresses.js';
+import { reportedError } from './inspection.js';
+
+/** A family has the first status that any of its partitions has. */
+const STATUSES = ['failed', 'stopped', 'restarting', 'running'] as const;
+
+/**
+ * The health of an actor or a family. The counts begin at the start of the system.
+ *
+ * @example
+ * const isBehind = ({ waiting }: ActorHealth) => waiting > 10_000;
+ */
+export interface ActorHealth {
+  /** `stopped` follows `kill` or `close`. `failed` means that the supervisor has given up. */
+  readonly status: 'running' | 'restarting' | 'stopped' | 'failed';
+  /** The messages that were sent to the actor, and whose steps are not stored yet. */
+  readonly waiting: number;
+  /** The messages that a crash, a downtime, a limit or a network fault has dropped. */
+  readonly dropped: number;
+  /** The crashes, and the exceptions that the actor has survived. */
+  readonly exceptions: number;
+  /** The last exception that was reported. */
+  readonly lastError: Error | undefined;
+}
+
+/**
+ * The result of `RunningSystem.health`.
+ *
+ * @example
+ * const statusOf = ({ isRunning }: SystemHealth) => (isRunning ? 200 : 503);
+ */
+export interface SystemHealth<Actor extends string = string, Family extends string = string> {
+  /** Whether every actor and family has the status `running`. */
+  readonly isRunning: boolean;
+  readonly actors: { readonly [Name in Actor]: ActorHealth };
+  readonly families: { readonly [Name in Family]: ActorHealth };
+}
+
+/** One actor of the router. */
+interface Account {
+  readonly name: Address;
+  /** See `ACTOR_COUNTERS`. */
+  readonly counters: Float64Array;
+  status: ActorHealth['status'];
+  crashes: number;
+  /** The messages that the network has accepted, and that the actor will never finish. */
+  lost: number;
+}
+
+type Counts = Pick<LinkCounters, 'sent' | 'duplicated' | 'dropped' | 'refused' | 'delivered'>;
+
+/** The part of a `Network` that counts messages. */
+export interface Traffic {
+  counters(from: Address, to: Address): Counts;
+  totalsInto(to: Address): Counts;
+}
+
+export class HealthMonitor {
+  readonly #network: Traffic;
+  readonly #accounts = new Map<Address, Account>();
+  /** By the name of the actor or the family. */
+  readonly #lastErrors = new Map<string, Error>();
+
+  /** `counters` has the `ACTOR_COUNTERS` of each named actor and partition. */
+  constructor(network: Traffic, counters: Iterable<readonly [Address, Float64Array]>) {
+    this.#network = network;
+    for (const [name, own] of counters) {
+      this.#accounts.set(name, { name, counters: own, status: 'running', crashes: 0, lost: 0 });
+    }
+  }
+
+  onEvent(event: SystemEvent): void {
+    const account = this.#accounts.get(event.actor);
+    if (account === undefined) return;
+    if (event.type === 'spawned' && account.status !== 'running') this.#restarted(account);
+    else if (event.type === 'exited' && event.death.cause !== 'failed') account.status = 'stopped';
+    else if (event.type === 'exited') {
+      account.status = event.restartInMs === undefined ? 'failed' : 'restarting';
+      account.crashes++;
+      this.#lastErrors.set(
+        ownerOf(account.name),
+        reportedError(describeFailure(event.death.error)),
+      );
+    } else if (event.type === 'log' && event.event === STEP_FAILED_EVENT) {
+      const { error } = event.fields as { readonly error: Failure };
+      this.#lastErrors.set(ownerOf(account.name), reportedError(error));
+    }
+  }
+
+  /** Called after `kill` and `close`. They cancel a pending restart, which causes no event. */
+  restartsCancelled(names: Iterable<Address>): void {
+    for (const name of names) {
+      const account = this.#accounts.get(name);
+      if (account?.status === 'restarting') account.status = 'stopped';
+    }
+  }
+
+  health(families: ReadonlySet<string>): SystemHealth {
+    const byOwner = new Map<string, ActorHealth>();
+    for (const account of this.#accounts.values()) {
+      const owner = ownerOf(account.name);
+      const [own, others] = [this.#healthOf(account), byOwner.get(owner)];
+      byOwner.set(owner, others === undefined ? own : combined(own, others));
+    }
+    const entries = [...byOwner];
+    return {
+      isRunning: entries.every(([, { status }]) => status === 'running'),
+      actors: Object.fromEntries(entries.filter(([name]) => !families.has(name))),
+      families: Object.fromEntries(entries.filter(([name]) => families.has(name))),
+    };
+  }
+
+  #restarted(account: Account): void {
+    account.status = 'running';
+    account.lost = this.#traffic(account).unfinished;
+    // The network has also counted the messages that the earlier incarnation had yet to pass on.
+    for (const receiver of this.#accounts.values()) {
+      if (receiver === account) continue;
+      const link = this.#network.counters(account.name, receiver.name);
+      receiver.lost += Math.max(0, link.sent + link.duplicated - droppedOn(link) - link.delivered);
+    }
+  }
+
+  #healthOf(account: Account): ActorHealth {
+    const { name, counters, status } = account;
+    const { unfinished, dropped } = this.#traffic(account);
+    // Some messages that were counted as lost may have arrived after all.
+    account.lost = status === 'running' ? Math.min(account.lost, unfinished) : unfinished;
+    return {
+      status,
+      waiting: unfinished - account.lost,
+      dropped: dropped + account.lost + (counters[ACTOR_COUNTERS.dropped] as number),
+      exceptions: account.crashes + (counters[ACTOR_COUNTERS.exceptions] as number),
+      lastError: this.#lastErrors.get(ownerOf(name)),
+    };
+  }
+
+  /** Other threads count meanwhile. In this order of reads, `unfinished` is never too low. */
+  #traffic({ name, counters }: Account): { unfinished: number; dropped: number } {
+    const finished = counters[ACTOR_COUNTERS.finished] as number;
+    const dropped = droppedOn(this.#network.totalsInto(name));
+    const { sent, duplicated } = this.#network.totalsInto(name);
+    return { unfinished: Math.max(0, sent + duplicated - dropped - finished), dropped };
+  }
+}
+
+function droppedOn({ dropped, refused }: Counts): number {
+  return dropped + refused;
+}
+
+function combined(a: ActorHealth, b: ActorHealth): ActorHealth {
+  return {
+    status: STATUSES.find((it) => it === a.status || it === b.status) ?? a.status,
+    waiting: a.waiting + b.waiting,
+    dropped: a.dropped + b.dropped,
+    exceptions: a.exceptions + b.exceptions,
+    lastError: a.lastError,
+  };
+}

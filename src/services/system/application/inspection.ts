@@ -1,0 +1,70 @@
+/** Describes one actor or member for `inspect`: its state, its pending work, and its exception. */
+import type { AnyEventObject, AnyStateMachine, SnapshotFrom } from 'xstate';
+import { type Failure, failureError } from '../../../runtime/host/failure.js';
+import type { MemberStatus, RunState } from '../host.js';
+import type { ActorState, Timer } from '../storage/records.js';
+
+/**
+ * A pending `after`, or a delayed `raise` or `sendTo`.
+ *
+ * @example
+ * const describe = ({ event, dueAt }: ActorTimer) => `${event.type} at ${dueAt?.toISOString()}`;
+ */
+export interface ActorTimer {
+  /** The event to deliver. For `after`, its type is `xstate.after.DELAY.STATE`. */
+  readonly event: AnyEventObject;
+  readonly delayMs: number;
+  /** 0 if the timer is overdue. */
+  readonly remainingMs: number;
+  /** Undefined if the actor is not running, and the timer will start again with the actor. */
+  readonly dueAt: Date | undefined;
+}
+
+/**
+ * The result of `inspect`.
+ *
+ * @example
+ * const explain = ({ error }: ActorInspection) => error?.stack;
+ */
+export interface ActorInspection<M extends AnyStateMachine = AnyStateMachine> {
+  readonly status: MemberStatus['status'];
+  /** False if the actor has failed, was killed, or waits for its restart. */
+  readonly isRunning: boolean;
+  /** The last stored state. Undefined if the actor has no `persist`, and has lost its state. */
+  readonly snapshot: SnapshotFrom<M> | undefined;
+  /** The exception that has stopped the actor. */
+  readonly error: Error | undefined;
+  /** The earliest timer comes first. */
+  readonly timers: readonly ActorTimer[];
+  /** The invokes that have not ended. If the actor is not running, its restart repeats them. */
+  readonly invokes: readonly {
+    readonly id: string;
+    readonly src: string;
+    readonly input: unknown;
+  }[];
+}
+
+export function inspectionOf(state: ActorState | undefined, run: RunState): ActorInspection {
+  const { snapshot, timers = [], invokes = [] } = state ?? {};
+  const { nowMs, dueInMs, error } = run;
+  const describe = ({ event, delayMicros, dueMs }: Timer, at: number): ActorTimer => {
+    const delayMs = delayMicros / 1000;
+    const due = dueMs ?? (dueInMs && nowMs + (dueInMs[at] as number));
+    if (due === undefined) return { event, delayMs, remainingMs: delayMs, dueAt: undefined };
+    const remainingMs = Math.min(delayMs, Math.max(0, Math.round(due - nowMs)));
+    return { event, delayMs, remainingMs, dueAt: new Date(due) };
+  };
+  return {
+    status: run.status ?? (snapshot?.status === 'done' ? 'done' : 'active'),
+    isRunning: dueInMs !== undefined,
+    snapshot,
+    error: error && reportedError(error),
+    timers: timers.map(describe).sort((a, b) => a.remainingMs - b.remainingMs),
+    invokes,
+  };
+}
+
+/** An error in a report, which applications often serve as JSON. That would omit its message. */
+export function reportedError(failure: Failure): Error {
+  return Object.defineProperty(failureError(failure), 'message', { enumerable: true });
+}

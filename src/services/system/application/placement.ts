@@ -1,0 +1,113 @@
+/** Decides which actors of the router run a system, and on which threads. */
+import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
+import type { AnyStateMachine } from 'xstate';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address } from '../../../../actors/ports.js';
+import { crashLogBytes, Supervisor } from '../../../runtime/host/supervision.js';
+import { actorPath } from '../../../runtime/storage/directory/actor-path.js';
+import { usage } from '../../../runtime/support/errors.js';
+import type { SystemActor, SystemDefinition } from '../define.js';
+import { ACTOR_COUNTERS } from '../host.js';
+import { PARTITIONS, partitionName } from '../messaging/addresses.js';
+import type { SystemOptions } from '../options.js';
+import { storedRecordOf } from '../storage/stored-records.js';
+import { invokesOf } from '../supported.js';
+import { sharedCounters } from '../threads/feed.js';
+import { FAMILY_COUNTERS, type ThreadInput } from '../threads/thread-host.js';
+import { REAL_CLOCK, type ReaderHost, SnapshotReader } from './snapshot-reader.js';
+
+const DEFAULT_THREADS_MAX = 8;
+/** The router has 4,096 names. The others are for the application and for other servers. */
+const PLACEMENTS_MAX = 4000;
+
+/** One actor of the router: a named actor, or a partition of a family. */
+export interface Placement {
+  readonly reader: SnapshotReader;
+  /** Shares its count with the thread, and with the system's own supervisor. */
+  readonly supervisor: Supervisor;
+  /** The index of its shared thread, or undefined if it has a thread of its own. */
+  readonly sharedThread: number | undefined;
+  readonly input: Pick<
+    ThreadInput,
+    | 'name'
+    | 'sharesThread'
+    | 'feed'
+    | 'counts'
+    | 'mailboxes'
+    | 'reportedInvokes'
+    | 'crashLog'
+    | 'deploy'
+    | 'partition'
+  >;
+}
+
+/** Returns the placements by their names in the router. Throws `USAGE` for a bad option or size. */
+export function place(
+  system: SystemDefinition,
+  options: Omit<SystemOptions, 'module'>,
+  readerHostOf?: (placed: Address) => ReaderHost,
+): Map<Address, Placement> {
+  const { supervision, onSnapshot, onEmit, shareThreads = false, dataDir } = options;
+  const half = Math.floor(availableParallelism() / 2);
+  const { threads = Math.max(1, Math.min(half, DEFAULT_THREADS_MAX)) } = options;
+  if (!Number.isInteger(threads) || threads < 1) {
+    throw usage(`threads must be a whole number from 1, not ${String(threads)}`);
+  }
+  const loads = sharedCounters(countPlacements(system));
+  const placements = new Map<Address, Placement>();
+  const reported = new Map<AnyStateMachine, Int32Array>();
+  const warned = new Map<string, Int32Array>();
+  let tenants = 0;
+  const add = (name: string, spec: SystemActor, partition?: ThreadInput['partition']): void => {
+    if (spec.persist && dataDir === undefined) {
+      const kind = partition === undefined ? 'actor' : 'family';
+      throw usage(`the ${kind} '${name}' has 'persist', so startSystem needs a dataDir`);
+    }
+    const onSummary = options.onSummary?.bind(undefined, name);
+    const placed = partition === undefined ? name : partitionName(name, partition.index);
+    const directory = spec.persist ? actorPath(resolve(dataDir as string), placed) : undefined;
+    const readStored = (it: Address) =>
+      directory === undefined ? undefined : storedRecordOf(directory, name, it);
+    const host = readerHostOf?.(placed) ?? { ...REAL_CLOCK, readStored };
+    const reader = new SnapshotReader(spec.machine, { onSnapshot, onEmit, onSummary }, host);
+    const crashLog = new SharedArrayBuffer(crashLogBytes(supervision));
+    const sharesThread = shareThreads || partition !== undefined;
+    placements.set(placed, {
+      reader,
+      supervisor: new Supervisor(supervision, crashLog),
+      sharedThread: sharesThread ? tenants++ % threads : undefined,
+      input: {
+        name,
+        sharesThread,
+        feed: reader.counters,
+        counts: new Float64Array(new SharedArrayBuffer(8 * ACTOR_COUNTERS.length)),
+        mailboxes: { loads, index: placements.size },
+        reportedInvokes: getOrAdd(reported, spec.machine, () =>
+          sharedCounters(invokesOf(spec.machine).length),
+        ),
+        crashLog,
+        deploy: {
+          isStored: sharedCounters(1),
+          warned: getOrAdd(warned, name, () => sharedCounters(1)),
+        },
+        ...(partition && { partition }),
+      },
+    });
+  };
+  for (const [name, spec] of Object.entries(system.actors)) add(name, spec);
+  for (const [name, spec] of Object.entries(system.families ?? {})) {
+    const family = sharedCounters(FAMILY_COUNTERS.partitions + PARTITIONS);
+    family[FAMILY_COUNTERS.loading] = PARTITIONS;
+    for (let index = 0; index < PARTITIONS; index++) add(name, spec, { index, family });
+  }
+  return placements;
+}
+
+/** Throws `USAGE` if there are too many. */
+function countPlacements({ actors, families = {} }: SystemDefinition): number {
+  const count = Object.keys(actors).length + PARTITIONS * Object.keys(families).length;
+  if (count <= PLACEMENTS_MAX) return count;
+  const problem = `the system has ${count} named actors and partitions (${PARTITIONS} per family)`;
+  throw usage(`${problem}, and the limit is ${PLACEMENTS_MAX}; make similar actors one family`);
+}

@@ -1,0 +1,197 @@
+/** Calls the user's `migrate` for one stored state, and checks its result. It runs no action. */
+import {
+  type AnyMachineSnapshot,
+  type AnyStateMachine,
+  type AnyStateNode,
+  pathToStateValue,
+  type StateValue,
+} from 'xstate';
+import { copyData } from '../../../../actors/copy-data.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { nodesOf } from '../../../runtime/xstate/internals.js';
+import { activeStatesOf, snapshotOf } from '../../../runtime/xstate/snapshots.js';
+import type { Migrate, StoredState } from '../../durable/definition.js';
+import type { DeclaredWork } from '../storage/declared-work.js';
+import type { ActorRecord, Invoke } from '../storage/records.js';
+
+/**
+ * Converts the stored state of an actor or a member for edited code. Returning undefined refuses
+ * the state. A `Migrate` of durable statecharts fits this type.
+ *
+ * @example
+ * const migrate: SystemMigrate = ({ value, context }) => {
+ *   return { value: value === 'held' ? 'reserved' : value, context };
+ * };
+ */
+export type SystemMigrate<M extends AnyStateMachine = AnyStateMachine> = (
+  stored: StoredState & {
+    /** The inputs of the pending invokes, by id. */
+    // biome-ignore lint/suspicious/noExplicitAny: the inputs have the types of an earlier release.
+    readonly inputs: Readonly<Record<string, any>>;
+  },
+) =>
+  | (NonNullable<ReturnType<Migrate<M>>> & {
+      /** By id, another input for a pending invoke, or the input with which a new invoke starts. */
+      readonly inputs?: Readonly<Record<string, unknown>>;
+      /** The ids of the new invokes that must not start. */
+      readonly ended?: readonly string[];
+    })
+  | undefined;
+
+type MigrateResult = NonNullable<ReturnType<SystemMigrate>>;
+
+/** The reason why a stored state does not fit the code. */
+export interface Misfit {
+  readonly problem: string;
+  /** What the user can do, as a sentence. */
+  readonly remedy: string;
+  readonly cause?: unknown;
+}
+
+export interface Migration {
+  readonly machine: AnyStateMachine;
+  readonly migrate: SystemMigrate;
+  readonly record: ActorRecord;
+  readonly work: DeclaredWork;
+  /** The key of the member, or the name of the actor. */
+  readonly id: string;
+  readonly problem: string | undefined;
+}
+
+export interface Migrated {
+  readonly snapshot: AnyMachineSnapshot;
+  readonly invokes: readonly Invoke[];
+}
+
+export function migrated(migration: Migration): Migrated | Misfit {
+  const { machine, migrate, record, id, problem } = migration;
+  const { version, value, context } = record;
+  const inputs = Object.fromEntries(record.invokes.map((it) => [it.id, it.input]));
+  let result: MigrateResult | undefined;
+  try {
+    // The checks below need the stored value, even if `migrate` changes its argument.
+    const copy = copyData(value);
+    result = migrate({ id, path: [], version, value: copy, context, problem, inputs });
+  } catch (cause) {
+    return { problem: `migrate threw: ${messageOf(cause)}`, remedy: 'Fix migrate', cause };
+  }
+  if (!isWellFormed(result)) {
+    // The refusal has its own message, so a rejection must not end the thread.
+    const promise: unknown = result;
+    if (promise instanceof Promise) promise.catch(() => {});
+    const reason = problem ?? `it has ${versionText(version)}`;
+    const remedy = 'Make it return an object such as { value, context }, without awaiting anything';
+    return { problem: `${reason}, and migrate returned no state with a context`, remedy };
+  }
+  const snapshot = snapshotAfter(machine, record, result);
+  if (snapshot === undefined) {
+    const state = JSON.stringify(result.value);
+    const problem = `migrate returned the state ${state}, which the machine cannot be in`;
+    return { problem, remedy: 'Make it return one of the new states' };
+  }
+  if (snapshot.status === 'done') return { snapshot, invokes: [] };
+  return unsettledStateOf(snapshot, migration) ?? withInvokes(snapshot, migration, result);
+}
+
+export function versionText(version: string | undefined): string {
+  return version === undefined ? 'no version' : `the version '${version}'`;
+}
+
+function isWellFormed(result: MigrateResult | undefined): result is MigrateResult {
+  const { value, context, inputs = {}, ended = [] } = Object(result) as Partial<MigrateResult>;
+  const isObject = (it: unknown): boolean => typeof it === 'object' && it !== null;
+  const hasValue = typeof value === 'string' || isObject(value);
+  return hasValue && isObject(context) && isObject(inputs) && Array.isArray(ended);
+}
+
+/** A history that names a removed state is forgotten, so its next use takes its default. */
+function snapshotAfter(
+  machine: AnyStateMachine,
+  record: ActorRecord,
+  { value: given, context }: MigrateResult,
+): AnyMachineSnapshot | undefined {
+  const isPath = typeof given === 'string' && !Object.hasOwn(machine.root.states, given);
+  const value = isPath ? pathToStateValue(given.split('.')) : given;
+  const history = record.history.filter(([id]) => nodesOf(machine).get(id)?.type === 'history');
+  const data = { value, context, history, order: [], children: {} };
+  const snapshot = snapshotOf(machine, data);
+  if (!snapshot || activeStatesOf(snapshot).some((it) => it.type === 'history')) return undefined;
+  if (hasExclusiveStates(machine.root, value)) return undefined;
+  return Object.assign(snapshot, {
+    output: snapshot.status === 'done' ? record.output : undefined,
+  });
+}
+
+/** Whether the value names two children of a state that is not parallel. XState accepts that. */
+export function hasExclusiveStates(
+  { type, states }: AnyStateNode,
+  value: StateValue = {},
+): boolean {
+  if (typeof value === 'string') return false;
+  const keys = Object.keys(value);
+  if (type !== 'parallel' && keys.length > 1) return true;
+  return keys.some((key) => hasExclusiveStates(states[key] as AnyStateNode, value[key]));
+}
+
+/** A migration takes no step, so the actor would stay in a state that it should leave at once. */
+function unsettledStateOf(snapshot: AnyMachineSnapshot, migration: Migration): Misfit | undefined {
+  const active = activeStatesOf(snapshot);
+  const isComplete = ({ type, states }: AnyStateNode): boolean => {
+    const children = Object.values(states).filter((it) => active.includes(it));
+    return type === 'parallel' ? children.every(isComplete) : children[0]?.type === 'final';
+  };
+  for (const state of active) {
+    const name = state.parent ? `the state '${state.path.join('.')}'` : 'the machine';
+    if (state.always?.some(({ guard, target }) => guard === undefined && target !== undefined)) {
+      const problem = `migrate's result enables an unguarded 'always' of ${name}`;
+      return { problem, remedy: 'Make it return the target of that transition' };
+    }
+    if (isComplete(state) && !wasComplete(state, migration)) {
+      const problem = `migrate's result completes ${name}, whose 'onDone' would not run`;
+      const remedy = 'Make it return the next state, or keep the id of a renamed final state';
+      return { problem, remedy };
+    }
+  }
+  return undefined;
+}
+
+/** Whether the record has a final state in the state, or in each of its regions. */
+function wasComplete(state: AnyStateNode, migration: Migration): boolean {
+  const { record, work } = migration;
+  const stored = state.path.reduce<StateValue | undefined>(
+    (value, key) => (typeof value === 'object' ? value[key] : undefined),
+    record.value,
+  );
+  if (state.type === 'parallel') {
+    const regions = Object.values(state.states).filter(({ type }) => type !== 'history');
+    const hasLostRegion = Object.keys(stored ?? {}).length > regions.length;
+    return !hasLostRegion && regions.every((it) => wasComplete(it, migration));
+  }
+  // The record has only the ids of its final states. By default, an id is the state's path.
+  const wasFinal = work.hasFinal([record.machine, ...state.path, stored].join('.'));
+  return wasFinal || Object.values(state.states).some(({ id }) => work.hasFinal(id));
+}
+
+/** Only an input from `migrate` starts an invoke, because the invoke may be a payment. */
+function withInvokes(
+  snapshot: AnyMachineSnapshot,
+  { record, work }: Migration,
+  { inputs = {}, ended = [] }: MigrateResult,
+): Migrated | Misfit {
+  const invokes: Invoke[] = [];
+  for (const declared of activeStatesOf(snapshot).flatMap((it) => it.invoke)) {
+    const { id } = declared;
+    const input = Object.hasOwn(inputs, id) ? inputs[id] : undefined;
+    if (work.hasInvoke(declared)) {
+      const pending = record.invokes.find((it) => it.id === id);
+      if (pending) invokes.push(input === undefined ? pending : { ...pending, input });
+    } else if (ended.includes(id)) continue;
+    else if (input !== undefined) invokes.push({ id, src: String(declared.src), input });
+    else {
+      const problem = `migrate does not say whether the new invoke '${id}' should start`;
+      const start = `inputs: { '${id}': INPUT } to start it (null for no input)`;
+      return { problem, remedy: `Make it return ${start}, or ended: ['${id}']` };
+    }
+  }
+  return { snapshot, invokes };
+}

@@ -1,0 +1,104 @@
+/** The filters and pages of a family's `list`, and the result of its `count`. */
+import type { AnyStateMachine, StateValue } from 'xstate';
+import type { Address } from '../../../../actors/ports.js';
+import { pathOf } from '../../../runtime/chart-model/paths.js';
+import { usage } from '../../../runtime/support/errors.js';
+import { listOf } from '../../../runtime/support/list-of.js';
+import { type MemberCounts, sumOfCounts } from '../../../runtime/trace/samples.js';
+import { nodesOf } from '../../../runtime/xstate/internals.js';
+import { leavesOf } from '../../../runtime/xstate/snapshots.js';
+import { MEMBER_STATUSES, type MemberFilter, type MemberStatus } from '../host.js';
+import type { MachineInstance } from '../instance.js';
+import { memberOf } from '../messaging/addresses.js';
+import { keyOf } from '../messaging/peers.js';
+import type { MemberListOptions } from '../options.js';
+
+/** Returns undefined for a plain list. Throws `USAGE` for a bad option. */
+export function filterOf(
+  family: string,
+  machine: AnyStateMachine,
+  options: MemberListOptions,
+): MemberFilter | undefined {
+  // The first page of a loop has `cursor: undefined`, and needs the same items as the others.
+  if (!['state', 'status', 'limit', 'cursor'].some((name) => name in options)) return undefined;
+  const { state, status, limit, cursor } = options;
+  if (state !== undefined) checkState(family, machine, state);
+  if (status !== undefined && !MEMBER_STATUSES.includes(status)) {
+    throw usage(`status must be one of ${MEMBER_STATUSES.join(', ')}, not ${String(status)}`);
+  }
+  if (limit !== undefined && limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) {
+    throw usage(`limit must be a whole number from 0, not ${String(limit)}`);
+  }
+  const last = typeof cursor === 'string' ? memberOf(cursor) : undefined;
+  if (cursor !== undefined && last?.family !== family) {
+    const remedy = "pass the 'cursor' of a listed member, or omit it";
+    throw usage(`the cursor is not valid for the family '${family}'; ${remedy}`);
+  }
+  return { state, status, limit: limit ?? Infinity, after: last?.key };
+}
+
+/** A misspelled state would otherwise give an empty list. */
+function checkState(family: string, machine: AnyStateMachine, state: StateValue): void {
+  if (state === null || (typeof state !== 'string' && typeof state !== 'object')) {
+    throw usage(`state must be a state value, such as 'paying', not ${String(state)}`);
+  }
+  const paths = pathsOf(machine);
+  const unescaped = (path: string): string => path.replaceAll('\\', '');
+  const unknown = leavesOf(state).find((leaf) => !paths.map(unescaped).includes(unescaped(leaf)));
+  if (unknown === undefined) return;
+  throw usage(`the family '${family}' has no state '${unknown}'; its states are ${listOf(paths)}`);
+}
+
+function pathsOf(machine: AnyStateMachine): string[] {
+  return [...nodesOf(machine).values()].flatMap(({ path }) => pathOf(path) || []);
+}
+
+/** Selects the members of one partition. The result has the first `limit` keys, in no order. */
+export function selectMembers(
+  members: ReadonlyMap<Address, MachineInstance>,
+  filter: MemberFilter | undefined,
+): MemberStatus[] {
+  const { state, limit = Infinity, after } = filter ?? {};
+  let found: MemberStatus[] = [];
+  /** At least `limit` members have a key up to this one. */
+  let last: string | undefined;
+  for (const [name, member] of members) {
+    // The key comes first, because reading a member's snapshot takes several cache misses.
+    const key = name.includes('%') ? keyOf(name) : name.slice(name.indexOf('#') + 1);
+    if ((after !== undefined && key <= after) || (last !== undefined && key > last)) continue;
+    const status = statusOf(member);
+    const snapshot = member.lastSnapshot;
+    if (filter?.status !== undefined && status !== filter.status) continue;
+    // As in `count`, a failed member is in no state, unless the caller asks for failed members.
+    const isInNoState = status === 'failed' && filter?.status === undefined;
+    if (state !== undefined && (isInNoState || !snapshot?.matches(state))) continue;
+    found.push(filter === undefined ? { key, status } : { key, status, state: snapshot?.value });
+    if (found.length <= 2 * limit) continue;
+    found = firstMembers(found, limit);
+    last = found.at(-1)?.key;
+  }
+  return found.length > limit ? firstMembers(found, limit) : found;
+}
+
+/** Sorts the members by key, in place, and returns the first ones. */
+export function firstMembers(members: MemberStatus[], limit = Infinity): MemberStatus[] {
+  return members.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
+}
+
+function statusOf({ stage, lastSnapshot }: MachineInstance): MemberStatus['status'] {
+  if (stage.name === 'failed' || stage.name === 'incompatible') return stage.name;
+  return lastSnapshot?.status === 'done' ? 'done' : 'active';
+}
+
+/** Adds up the partitions. As in durable statecharts, an empty state is a hidden field with 0. */
+export function familyCounts(
+  machine: AnyStateMachine,
+  partitions: readonly MemberCounts[],
+): MemberCounts {
+  const sum = sumOfCounts(partitions);
+  const { '': _root, ...states } = sum.states;
+  for (const path of pathsOf(machine)) {
+    if (!Object.hasOwn(states, path)) Object.defineProperty(states, path, { value: 0 });
+  }
+  return { ...sum, states };
+}

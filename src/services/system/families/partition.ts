@@ -1,0 +1,446 @@
+/**
+ * Runs the members of a family whose keys hash to one partition. To the router, the log and the
+ * supervisor, the partition is a single actor. It supervises its members itself.
+ */
+
+import { createMachine, initialTransition } from 'xstate';
+import type { StepListener } from '../../../../actors/define-actor.js';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address, Micros } from '../../../../actors/ports.js';
+import type { ActorBinding, PortContext } from '../../../runtime/host/binding.js';
+import type { Supervisor } from '../../../runtime/host/supervision.js';
+import { ConclaveError, messageOf } from '../../../runtime/support/errors.js';
+import type { MemberCounts } from '../../../runtime/trace/samples.js';
+import type { SystemFamily } from '../define.js';
+import type { Misfit } from '../deploys/migration.js';
+import { incompatibleError, type LoadedState } from '../deploys/state-loader.js';
+import { type DriverParts, driverBinding, MachineDriver } from '../driver.js';
+import {
+  ACTOR_COUNTERS,
+  type InstanceReport,
+  type LogRecord,
+  type MemberFilter,
+  type MemberQueries,
+  type MemberStatus,
+  type PartitionHost,
+} from '../host.js';
+import { CREATION, type Delivery, MachineInstance, type StepFailure } from '../instance.js';
+import { KEY_LENGTH_MAX, memberAddress, memberOf } from '../messaging/addresses.js';
+import { withSender } from '../messaging/peers.js';
+import { DELAY_MICROS_MAX } from '../stepping/stepper.js';
+import type { MemberLog } from '../storage/member-log.js';
+import { decodeRecord } from '../storage/records.js';
+import { selectMembers } from './member-search.js';
+import { MemberTimers } from './member-timers.js';
+import { CONGESTION_POLL_MICROS, Pacer } from './pacing.js';
+import { StateCounts } from './state-counts.js';
+import type { StoredMembers } from './stored-members.js';
+
+/** The default of `membersMax`. That many small members take about 1 GB. */
+const MEMBERS_MAX = 250_000;
+/** The log deletes only whole files, so small ones keep it close to the size of the live data. */
+const SEGMENT_SIZES = { firstBytes: 256 * 1024, maxBytes: 8 * 1024 * 1024 };
+/** The partition's timers in the actor loop: for all members, and for the next batch of starts. */
+const MEMBER_TIMERS = 'members';
+const START_TIMER = 'start';
+/** The timer that ends a member's backoff. The names of a machine's timers contain `#`. */
+const RESTART = 'restart';
+/** The timer that removes a finished member. */
+export const EXPIRY = 'expiry';
+
+/** The actor loop sees a machine without states, which has this tag. */
+export const FAMILY_TAG = 'conclave.family';
+
+export function partitionBinding(
+  spec: SystemFamily,
+  hostOf: (context: PortContext) => PartitionHost,
+  load: (records: Iterable<Uint8Array>) => StoredMembers,
+): ActorBinding {
+  const binding = driverBinding(spec, hostOf, (parts) => new Partition(parts, load));
+  return { ...binding, segmentSizes: SEGMENT_SIZES };
+}
+
+class Partition extends MachineDriver<PartitionHost> implements MemberQueries {
+  declare readonly spec: SystemFamily;
+  readonly #load: (records: Iterable<Uint8Array>) => StoredMembers;
+  readonly #members = new Map<Address, MachineInstance>();
+  readonly #counts = new StateCounts();
+  readonly #timers = (this.host.memberTimers ??
+    new MemberTimers()) as MemberTimers<MachineInstance>;
+  readonly #pacer = new Pacer(this);
+  /** The members in the stage `stored`, in the order of their start. */
+  readonly #stored = new Set<MachineInstance>();
+  /** The lists and counts that wait for those members, because an overdue timer may finish one. */
+  readonly #lists: (() => void)[] = [];
+  /** Only a member that has thrown has one. */
+  readonly #supervisors = new Map<MachineInstance, Supervisor>();
+  #log!: MemberLog;
+  /** The deadline for which `MEMBER_TIMERS` is set. */
+  #alarm: Micros | undefined;
+  /** Timers may fire up to this time. It stops advancing at `close`. */
+  #timersUpTo: Micros = 0;
+  #isCompactionPosted = false;
+
+  constructor(
+    parts: DriverParts<PartitionHost>,
+    load: (records: Iterable<Uint8Array>) => StoredMembers,
+  ) {
+    super(parts);
+    this.#load = load;
+  }
+
+  start(records: Iterable<Uint8Array>): void {
+    const { log, states } = this.#load(records);
+    this.#log = log;
+    for (const [name, record] of log.records()) {
+      this.#restore(name, record, states.get(name) as LoadedState | Misfit);
+    }
+    if (this.host.onDeployed) this.outbox.whenStored(this.host.onDeployed);
+    this.host.open(this.#members.size, this, this.#members.keys());
+    const [snapshot] = initialTransition(
+      createMachine({ id: this.context.name, tags: FAMILY_TAG }),
+    );
+    // Observers draw the chart of the snapshot's machine.
+    Object.assign(snapshot, { machine: this.spec.machine });
+    this.onStep(undefined, { type: 'boot' }, snapshot, []);
+    this.#startStoredSoon();
+  }
+
+  read(name: Address, answer: Parameters<MemberQueries['read']>[1]): void {
+    this.post('read', '', () => {
+      const member = this.#current(name);
+      const { stage, record, snapshot } = member ?? {};
+      if (stage?.name === 'backoff') return;
+      const state = (member && errorOf(member)) ?? record ?? snapshot;
+      this.outbox.whenStored(() => answer(state));
+    });
+  }
+
+  inspect(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    this.post('inspect', '', () => this.#report(name, answer));
+  }
+
+  retry(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    this.post('retry', '', () => {
+      const member = this.#members.get(name);
+      if (member?.stage.name === 'failed' || member?.stage.name === 'backoff') {
+        this.#supervisors.delete(member);
+        this.#start(member);
+      }
+      this.#report(name, answer);
+    });
+  }
+
+  list(answer: (members: readonly MemberStatus[]) => void, filter?: MemberFilter): void {
+    this.#survey(() => selectMembers(this.#members, filter), answer);
+  }
+
+  readCounts(answer: (counts: MemberCounts) => void): void {
+    this.#survey(() => this.count(), answer);
+  }
+
+  count(): MemberCounts {
+    return this.#counts.read(this.#members.size);
+  }
+
+  observe(member: MachineInstance, ...step: Parameters<StepListener>): void {
+    this.#counts.update(member);
+    this.host.observe?.(member.name, ...step);
+    const micros = member.stage.stepper ? this.#microsToExpiry(member.finishedMs) : Infinity;
+    if (micros < DELAY_MICROS_MAX && this.deadlineOf(member, EXPIRY) === undefined) {
+      this.setTimer(member, EXPIRY, micros);
+    }
+  }
+
+  store({ name, record }: MachineInstance): void {
+    this.#log.set(name, record);
+  }
+
+  headerBytes({ name }: MachineInstance): number {
+    return this.#log.headerBytes(name);
+  }
+
+  setTimer(member: MachineInstance, name: string, micros: Micros): void {
+    // At least 1 µs, so that a timer that resets itself cannot make a turn run forever.
+    this.#timers.set(member, name, this.stepTime() + Math.max(1, micros));
+  }
+
+  cancelTimer(member: MachineInstance, name: string): void {
+    this.#timers.cancel(member, name);
+  }
+
+  survives(member: MachineInstance, error: Error): boolean {
+    return this.#backoffMs(member, error) !== undefined;
+  }
+
+  crashed(member: MachineInstance, { error, isFinal }: StepFailure): void {
+    const { name } = member;
+    const backoffMs = isFinal ? undefined : this.#backoffMs(member, error);
+    if (backoffMs !== undefined) {
+      this.host.reportException(name, `the member crashed, and restarts in ${backoffMs} ms`, error);
+      member.stop({ name: 'backoff', error });
+      this.#counts.update(member);
+      this.setTimer(member, RESTART, Math.round(backoffMs * 1000));
+      return;
+    }
+    const problem = `the member '${name}' crashed, and will not restart: ${messageOf(error)}`;
+    const advice = 'Fix the cause and call retry() on the member, or remove it';
+    const failure = new ConclaveError('ACTOR_FAILED', `${problem}. ${advice}`, { cause: error });
+    member.stop({ name: 'failed', error: failure });
+    this.#counts.update(member);
+    this.outbox.whenStored(() => this.host.publishFailure(name, failure));
+  }
+
+  protected deadlineOf(member: MachineInstance, timer: string): Micros | undefined {
+    return this.#timers.deadlineOf(member, timer);
+  }
+
+  protected liveRecords(): Iterator<LogRecord> {
+    const members = [...this.#members.values()];
+    const records = members.map(({ record }) => record as Uint8Array);
+    return this.#log.withHeaders(members, records);
+  }
+
+  protected deliver(delivery: Delivery): void {
+    if (delivery.kind === 'remove') {
+      this.#remove(delivery.to);
+      this.answer(delivery, 'handled');
+      return;
+    }
+    const member = this.#current(delivery.to) ?? this.#create(delivery);
+    if (member === undefined) return;
+    // A message ends a backoff early, so that the partition needs no mailbox for each member.
+    if (member.stage.name === 'backoff') this.#start(member);
+    const { snapshot } = member;
+    if (snapshot === undefined) {
+      const message = `the member '${member.name}' crashed before it could take the event`;
+      this.#drop(delivery, errorOf(member) ?? new ConclaveError('TIMEOUT', message));
+      return;
+    }
+    if (snapshot.status === 'done') {
+      this.observe(member, snapshot, withSender(delivery.event, delivery.from), snapshot, []);
+    }
+    member.receive(delivery);
+  }
+
+  protected fireTimer(name: string): void {
+    if (name === START_TIMER) {
+      this.#startStoredSoon();
+      return;
+    }
+    this.#alarm = undefined;
+    this.#timersUpTo = this.now;
+    this.#pacer.run('timers', this.now, () => {
+      const timer = this.#timers.takeDue(this.now);
+      if (timer !== undefined) this.#fire(timer.member, timer.name);
+      return timer !== undefined;
+    });
+  }
+
+  protected override drain(): boolean {
+    if (this.#lists.length > 0) this.post('list', '', () => this.#answerLists());
+    return super.drain();
+  }
+
+  protected write(): void {
+    const { storage, timers } = this.ports;
+    this.outbox.written(this.#log.write(storage));
+    const next = this.#pacer.timeOf(this.#timers.next());
+    if (next === this.#alarm) return;
+    this.#alarm = next;
+    if (next === undefined) timers.cancel(MEMBER_TIMERS);
+    else timers.set(MEMBER_TIMERS, Math.max(0, next - this.now));
+  }
+
+  protected synced(upTo: number): void {
+    const { storage } = this.ports;
+    this.#log.synced(storage, upTo);
+    if (!this.#log.needsCompaction || this.#isCompactionPosted || this.host.isClosing()) return;
+    this.#isCompactionPosted = true;
+    this.post('compaction', '', () => {
+      this.#isCompactionPosted = false;
+      this.write();
+      this.#log.compact(storage);
+    });
+  }
+
+  #restore(name: Address, record: Uint8Array, loaded: LoadedState | Misfit): void {
+    const member = new MachineInstance(name, this, record);
+    this.#members.set(name, member);
+    if ('problem' in loaded) {
+      member.stop({ name: 'incompatible', misfit: loaded });
+      return;
+    }
+    member.stop({ name: 'stored', state: loaded.state });
+    this.#counts.update(member);
+    this.#stored.add(member);
+    if (loaded.record === undefined) return;
+    member.record = loaded.record;
+    this.outbox.holdBack();
+    this.store(member);
+  }
+
+  #startStoredSoon(): void {
+    this.#answerLists();
+    if (this.#stored.size === 0 || this.host.isClosing()) return;
+    this.post('start', '', () => {
+      const members = this.#stored.values();
+      this.#pacer.run('starts', this.now, () => {
+        const { done, value } = members.next();
+        if (!done) this.#start(value);
+        return !done;
+      });
+      if (this.#pacer.isCongested) this.ports.timers.set(START_TIMER, CONGESTION_POLL_MICROS);
+      else this.outbox.whenStored(() => this.#startStoredSoon());
+    });
+  }
+
+  #answerLists(): void {
+    if (this.#lists.length === 0 || (this.#stored.size > 0 && !this.host.isClosing())) return;
+    for (const answer of this.#lists.splice(0)) answer();
+  }
+
+  /** Reads all members once they have started, and answers once the result is on disk. */
+  #survey<T>(read: () => T, answer: (result: T) => void): void {
+    this.post('list', '', () => {
+      this.#lists.push(() => {
+        const result = read();
+        this.outbox.whenStored(() => answer(result));
+      });
+      this.#answerLists();
+    });
+  }
+
+  #report(name: Address, answer: (report: InstanceReport | undefined) => void): void {
+    const member = this.#current(name);
+    let report = member && this.reportOf(member);
+    if (report && member?.stage.name === 'incompatible') {
+      report = { ...report, state: errorOf(member) };
+    }
+    this.outbox.whenStored(() => answer(report));
+  }
+
+  /** Returns the member as it is after its overdue timers, which may remove it. */
+  #current(name: Address): MachineInstance | undefined {
+    const member = this.#members.get(name);
+    if (member !== undefined) this.#catchUp(member);
+    return member?.stage.name === 'stopped' ? undefined : member;
+  }
+
+  /** Starts the member and fires its overdue timers, ahead of the pacer's batches. */
+  #catchUp(member: MachineInstance): void {
+    if (member.stage.name === 'stored') this.#start(member);
+    // On a thread, a timer can be late. The simulator tries both orders instead.
+    if (this.host.now === undefined || (this.#timers.next() ?? Infinity) > this.now) return;
+    while (member.stage.name === 'running') {
+      if (!this.host.isClosing()) this.#timersUpTo = this.now;
+      const timer = this.#timers.takeDueOf(member, this.#timersUpTo);
+      if (timer === undefined) break;
+      this.#fire(member, timer.name);
+    }
+  }
+
+  #fire(member: MachineInstance, timer: string): void {
+    if (timer === RESTART) this.#start(member);
+    else if (timer === EXPIRY) this.#remove(member.name);
+    else member.fireTimer(timer);
+  }
+
+  /** Infinity unless the member has finished, and will expire. */
+  #microsToExpiry(finishedMs: number | undefined): Micros {
+    const { expireAfterMs } = this.spec;
+    if (finishedMs === undefined || expireAfterMs === undefined) return Infinity;
+    // A clock that was set back must not make the wait longer than the option.
+    return Math.ceil(1000 * (expireAfterMs - Math.max(0, this.host.unixMs() - finishedMs)));
+  }
+
+  /** Starts a member that is stored, or has crashed. */
+  #start(member: MachineInstance): void {
+    const { record, stage } = member;
+    const stored =
+      stage.name === 'stored' ? stage.state : record && decodeRecord(record, this.spec.machine);
+    // A start publishes the snapshot, so a reader would see an expired member once more.
+    if (this.#microsToExpiry(stored?.finishedMs) <= 0) {
+      this.#remove(member.name);
+      return;
+    }
+    this.#stored.delete(member);
+    this.#timers.cancel(member, RESTART);
+    const failure = member.start(stored);
+    if (failure === undefined) member.recover();
+    else this.crashed(member, failure);
+  }
+
+  /** Returns undefined if the message cannot create its member. */
+  #create(delivery: Delivery): MachineInstance | undefined {
+    const { to: name } = delivery;
+    const { membersMax = MEMBERS_MAX } = this.spec;
+    if (!this.#owns(name)) {
+      const problem = `'${name}' is not the address of a member of '${this.context.name}'`;
+      return this.#drop(delivery, new ConclaveError('USAGE', problem));
+    }
+    if (!delivery.mayCreate) {
+      return this.#drop(delivery, new ConclaveError('NOT_FOUND', `'${name}' does not exist`));
+    }
+    if (!this.host.addMember(membersMax)) {
+      const problem = `cannot create '${name}', because its family has ${membersMax} members`;
+      const advice = 'remove finished members, or raise membersMax';
+      return this.#drop(delivery, new ConclaveError('LIMIT', `${problem}; ${advice}`));
+    }
+    const member = new MachineInstance(name, this);
+    const cause = member.start(undefined, CREATION)?.error;
+    if (cause === undefined) return getOrAdd(this.#members, name, () => member);
+    this.host.removeMember();
+    const problem = `the event '${delivery.event.type}' threw while it created '${name}'`;
+    this.refuse(delivery, new ConclaveError('TIMEOUT', `${problem}: ${cause.message}`, { cause }));
+    this.host.reportException(name, 'the first step threw, so the member does not exist', cause);
+    return undefined;
+  }
+
+  /** Another server chooses the partition, and may run other code. */
+  #owns(name: Address): boolean {
+    const { family, key } = memberOf(name) ?? {};
+    if (family === undefined || key === undefined || key.length > KEY_LENGTH_MAX) return false;
+    const isHere = this.host.names.partitionOf(family, key) === this.context.name;
+    return isHere && memberAddress(family, key) === name;
+  }
+
+  #drop(delivery: Delivery, error: Error): undefined {
+    const { caller, event, from } = delivery;
+    if (caller !== undefined) this.refuse(delivery, error);
+    else {
+      this.host.addCount?.(ACTOR_COUNTERS.dropped, 1);
+      this.host.reportDrop(`dropped '${event.type}' from '${from}': ${error.message}`);
+    }
+  }
+
+  #remove(name: Address): void {
+    const member = this.#members.get(name);
+    if (member === undefined) return;
+    member.stop();
+    this.#timers.cancel(member, RESTART);
+    this.#timers.cancel(member, EXPIRY);
+    this.#members.delete(name);
+    this.#counts.update(member);
+    this.#stored.delete(member);
+    this.#supervisors.delete(member);
+    this.host.removeMember();
+    if (this.spec.persist) {
+      this.outbox.holdBack();
+      this.#log.set(name, undefined);
+    }
+    this.outbox.whenStored(() => this.host.publish(name, undefined));
+  }
+
+  #backoffMs(member: MachineInstance, error: Error): number | undefined {
+    const supervisor = getOrAdd(this.#supervisors, member, () => this.host.newSupervisor());
+    return supervisor.onDeath(this.host.monotonicMs(), error);
+  }
+}
+
+/** The error with which calls to the member reject, if it takes no more steps. */
+function errorOf({ name, stage }: MachineInstance): Error | undefined {
+  if (stage.name === 'failed') return stage.error;
+  if (stage.name !== 'incompatible') return undefined;
+  return incompatibleError(`the member '${name}' does not fit the code`, stage.misfit);
+}

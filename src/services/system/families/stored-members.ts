@@ -1,0 +1,51 @@
+/** Loads a partition's members from its log, and finds those that no longer fit the machine. */
+import type { Address } from '../../../../actors/ports.js';
+import { listOf } from '../../../runtime/support/list-of.js';
+import type { Misfit } from '../deploys/migration.js';
+import { incompatibleError, type LoadedState, type StateLoader } from '../deploys/state-loader.js';
+import { keyOf } from '../messaging/peers.js';
+import { MemberLog } from '../storage/member-log.js';
+
+export interface StoredMembers {
+  readonly log: MemberLog;
+  readonly states: ReadonlyMap<Address, LoadedState | Misfit>;
+  /** The members that do not fit. */
+  readonly misfits: readonly Address[];
+}
+
+/** Throws `DATA_VERSION` if a later release has written a record. */
+export function loadMembers(
+  family: string,
+  loader: StateLoader,
+  records: Iterable<Uint8Array>,
+): StoredMembers {
+  const log = new MemberLog(family, loader.spec.persist ? records : []);
+  const states = new Map<Address, LoadedState | Misfit>();
+  const misfits: Address[] = [];
+  for (const [member, record] of log.records()) {
+    const loaded = loader.load(member, record, log.headerBytes(member));
+    states.set(member, loaded);
+    if ('problem' in loaded) misfits.push(member);
+  }
+  return { log, states, misfits };
+}
+
+/** `count` is the number of members that do not fit, in all partitions. */
+export function unloadableError(family: string, members: StoredMembers, count: number): Error {
+  const keys = members.misfits.map(keyOf);
+  const misfit = members.states.get(members.misfits[0] as Address) as Misfit;
+  const some = listOf(keys, count);
+  const problem = `the family '${family}' cannot load ${count} of its members: ${some}`;
+  const remedy = `${misfit.remedy}\nTo start without these members, pass skipIncompatible: true`;
+  return incompatibleError(`${problem}. For '${keys[0]}'`, { ...misfit, remedy });
+}
+
+/** `health` and `count` do not show these members, so the start reports them. */
+export function skippedWarning(family: string, members: StoredMembers, count: number): string {
+  const first = members.misfits[0] as Address;
+  const { problem } = members.states.get(first) as Misfit;
+  return (
+    `the family '${family}' starts without ${count} of its members, which do not fit the code. ` +
+    `For '${keyOf(first)}': ${problem}. To find them all, call list({ status: 'incompatible' })`
+  );
+}

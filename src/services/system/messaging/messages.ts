@@ -1,0 +1,231 @@
+/**
+ * The messages of a system. The router carries them with the kind `custom`:
+ *
+ *     MARK | kind and options | length of the label | label | event
+ *
+ * The label is the start of the event's type. It comes first because the live view sees only the
+ * first bytes of a payload. The event is in the format of `runtime/structured/`.
+ *
+ * The router knows neither the members of a family, nor by which name an actor was addressed. Such
+ * a message has a `Route` at its end:
+ *
+ *     ROUTED_MARK | … | event | sender | newline | receiver | length of these three, in two bytes
+ */
+import type { AnyEventObject } from 'xstate';
+import { encodeInPool } from '../../../../actors/codec/positional.js';
+import type { Address, Envelope, Outgoing } from '../../../../actors/ports.js';
+import type { Failure } from '../../../runtime/host/failure.js';
+import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
+import { messageOf, type RejectionReason, usage } from '../../../runtime/support/errors.js';
+import { FLAT_BYTES_MAX, writeFlatEvent } from './flat-events.js';
+
+/** These identify the formats. Another version needs another mark. */
+const MARK = 0xe5;
+const ROUTED_MARK = 0xe6;
+const HEADER_BYTES = 3;
+const LABEL_BYTES_MAX = 60;
+
+/** A kind's position is its code. */
+const KINDS = [
+  /** An event. If it is a request, the machine sends the reply. */
+  'event',
+  /** An event whose sender waits for `handled`. */
+  'awaited',
+  /** The reply that the step is complete and, for a persistent actor, on disk. */
+  'handled',
+  /** The reply of an actor that is in a final state. */
+  'finished',
+  /** A `Refusal`. It is not a reply for the router, so a caller of release 0.7.0 ignores it. */
+  'refused',
+  /** The request to remove a member. Its sender waits for `handled`. */
+  'remove',
+] as const;
+
+/**
+ * The options of a call are the high bits of its kind. Release 0.8.0 does not know the resulting
+ * kinds, so it drops such a call instead of running it without its options.
+ */
+const STRICT = 0x40;
+const NO_CREATION = 0x80;
+const KIND_MASK = 0x3f;
+
+/** The event that a persistent actor receives after a restart. */
+export const RESTORED = 'conclave.restored';
+
+/** The two ends of a message as the machines name them. */
+export interface Route {
+  /** It has a server only if the message stays on that server. */
+  readonly from: Address;
+  readonly to: Address;
+}
+
+/** Says why a call has failed. */
+export interface Refusal {
+  readonly type: 'refused';
+  /** The router's number of the request. */
+  readonly correlation: number;
+  readonly error: Failure;
+  /** Set if the caller cannot tell the reason from the error. */
+  readonly reason?: RejectionReason | undefined;
+}
+
+export interface MessageOptions {
+  /** The actor refuses the call if its event takes no transition. */
+  readonly isStrict: boolean;
+  /** The message creates its member if the key has none. */
+  readonly mayCreate: boolean;
+}
+
+export interface SystemMessage extends MessageOptions {
+  readonly kind: (typeof KINDS)[number];
+  readonly event: AnyEventObject;
+}
+
+/**
+ * A value must come back as it was, so functions and instances of classes are refused. The depth
+ * has a fixed limit, because the decoder of a value may have less stack than its encoder had. Only
+ * an error may lose parts, because the machine has no control over a library's errors.
+ */
+export const LOSSLESS = {
+  isStrict: true,
+  refusesClasses: true,
+  depthMax: 1000,
+  errorBytesMax: 16 * 1024 * 1024,
+} as const;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+const label = new Uint8Array(LABEL_BYTES_MAX);
+const flatEvent = new Uint8Array(FLAT_BYTES_MAX);
+const routeBytes = new Uint8Array(0xffff);
+
+/** Throws `USAGE` if the value is not an event that code outside a machine may send to it. */
+export function assertEvent(event: AnyEventObject): void {
+  if (typeof event?.type !== 'string') {
+    throw usage("an event must be an object with a type, as in { type: 'start' }");
+  }
+  // These would stop the receiver, or pass for one of its own timers or invokes.
+  if (event.type.startsWith('xstate.') && event.type !== 'xstate.route') {
+    throw usage(`the event '${event.type}' is internal to XState; send an event of your own`);
+  }
+  if (event.type === RESTORED) {
+    throw usage(`only a restart causes the event '${RESTORED}'; send an event of your own`);
+  }
+}
+
+/**
+ * Returns a shallow copy. A standard `Event` has its type and its data in getters, which become
+ * fields. Its other members, such as `target` and `bubbles`, are left out.
+ */
+export function plainEvent(event: AnyEventObject): AnyEventObject {
+  if (Object.hasOwn(event, 'type')) return { ...event };
+  const plain = Object.fromEntries(Object.entries(event));
+  for (let owner = event; Object.getPrototypeOf(owner); owner = Object.getPrototypeOf(owner)) {
+    for (const [key, { get }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      if (get !== undefined && !(key in Event.prototype)) plain[key] = event[key];
+    }
+  }
+  return { ...plain, type: event.type };
+}
+
+/** Throws `USAGE` if the value is not an event, or cannot be encoded. */
+export function encodeMessage(
+  kind: SystemMessage['kind'],
+  event: AnyEventObject,
+  options?: MessageOptions,
+): Uint8Array {
+  assertEvent(event);
+  let flatBytes: number | undefined;
+  let body: Uint8Array = flatEvent;
+  try {
+    flatBytes = writeFlatEvent(event, flatEvent);
+    if (flatBytes === undefined) body = encodeStructured(event, LOSSLESS, encodeInPool);
+  } catch (error) {
+    throw usage(`cannot send the event '${event.type}': ${messageOf(error)}; send plain data`);
+  }
+  const written = writeLabel(event.type);
+  const start = HEADER_BYTES + written;
+  const payload = new Uint8Array(start + (flatBytes ?? body.length));
+  payload[0] = MARK;
+  payload[1] = KINDS.indexOf(kind);
+  if (options)
+    payload[1] |= (options.isStrict ? STRICT : 0) | (options.mayCreate ? 0 : NO_CREATION);
+  payload[2] = written;
+  for (let at = 0; at < written; at++) payload[HEADER_BYTES + at] = label[at] as number;
+  if (flatBytes === undefined) payload.set(body, start);
+  else for (let at = 0; at < flatBytes; at++) payload[start + at] = body[at] as number;
+  return payload;
+}
+
+/** Returns undefined if the payload is incomplete, or in another format. */
+export function decodeMessage(payload: Uint8Array): SystemMessage | undefined {
+  const kind = kindOf(payload);
+  if (kind === undefined) return undefined;
+  try {
+    const event = decodeStructured(
+      payload.subarray(labelEnd(payload), eventEnd(payload)),
+    ) as AnyEventObject;
+    if (typeof event.type !== 'string') return undefined;
+    const bits = payload[1] as number;
+    return { kind, event, isStrict: (bits & STRICT) !== 0, mayCreate: (bits & NO_CREATION) === 0 };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the message that makes a call reject with the error. */
+export function refusalOf(call: Envelope, error: Failure, reason?: RejectionReason): Outgoing {
+  const refusal: Refusal = { type: 'refused', correlation: call.correlation, error, reason };
+  return { to: call.from, kind: 'custom', payload: encodeMessage('refused', refusal) };
+}
+
+/** Needs only the first 64 bytes. Returns undefined if the payload is in another format. */
+export function labelOf(payload: Uint8Array): string | undefined {
+  return kindOf(payload) && decoder.decode(payload.subarray(HEADER_BYTES, labelEnd(payload)));
+}
+
+/** Adds a route to a result of `encodeMessage`. */
+export function withRoute(payload: Uint8Array, { from, to }: Route): Uint8Array {
+  const text = `${from}\n${to}`;
+  const { written } = encoder.encodeInto(text, routeBytes);
+  const routed = new Uint8Array(payload.length + written + 2);
+  routed.set(payload);
+  routed[0] = ROUTED_MARK;
+  for (let at = 0; at < written; at++) routed[payload.length + at] = routeBytes[at] as number;
+  routed[routed.length - 2] = written >>> 8;
+  routed[routed.length - 1] = written;
+  return routed;
+}
+
+/** Returns undefined if the message has no route. */
+export function routeOf(payload: Uint8Array): Route | undefined {
+  if (payload[0] !== ROUTED_MARK) return undefined;
+  const [from = '', to = ''] = decoder.decode(payload.subarray(eventEnd(payload), -2)).split('\n');
+  return { from, to };
+}
+
+/** Fills `label`, and returns its length. For ASCII, a loop is faster than the encoder. */
+function writeLabel(type: string): number {
+  const length = Math.min(type.length, LABEL_BYTES_MAX);
+  for (let at = 0; at < length; at++) {
+    const code = type.charCodeAt(at);
+    if (code > 0x7f) return encoder.encodeInto(type, label).written;
+    label[at] = code;
+  }
+  return length;
+}
+
+function kindOf(payload: Uint8Array): SystemMessage['kind'] | undefined {
+  const isOurs = payload[0] === MARK || payload[0] === ROUTED_MARK;
+  return isOurs ? KINDS[(payload[1] as number) & KIND_MASK] : undefined;
+}
+
+function labelEnd(payload: Uint8Array): number {
+  return HEADER_BYTES + (payload[2] ?? 0);
+}
+
+function eventEnd(payload: Uint8Array): number {
+  const { length } = payload;
+  if (payload[0] !== ROUTED_MARK) return length;
+  return length - 2 - (((payload[length - 2] as number) << 8) | (payload[length - 1] as number));
+}

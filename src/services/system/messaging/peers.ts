@@ -1,0 +1,123 @@
+/**
+ * How a machine addresses other actors. A machine may import another copy of this package than its
+ * host does, so references are plain data, and the symbol is a registered one.
+ */
+import type { ActorRefFrom, AnyActorRef, AnyStateMachine, EventObject } from 'xstate';
+import { SENDER } from '../../../../actors/copy-data.js';
+import type { Address } from '../../../../actors/ports.js';
+import { usage } from '../../../runtime/support/errors.js';
+import { memberAddress, memberOf } from './addresses.js';
+
+const REFUSED_SEND = { value: refuseDirectSend };
+
+/** A reference as events and records hold it. */
+export interface Peer {
+  readonly $peer: Address;
+  /**
+   * Set if the machine has named the server, or has received the reference under a server's name.
+   * A plain exchange on one server stays plain, although `self` always includes the server.
+   */
+  $namesServer?: true;
+}
+
+interface Received extends EventObject {
+  readonly [SENDER]?: { readonly name: Address; isReadable: boolean };
+}
+
+/**
+ * Returns a target for `sendTo`: the actor with this name, `NAME@SERVER`, or a `senderOf` result.
+ * With the receiver's machine as its type argument, TypeScript checks the event.
+ *
+ * @example
+ * const prepare = sendTo(peer('a'), { type: 'prepare' });
+ */
+export function peer(name: string): AnyActorRef;
+export function peer<M extends AnyStateMachine>(name: string): ActorRefFrom<M>;
+export function peer(name: string): unknown {
+  if (typeof name !== 'string') {
+    throw usage(`peer() needs the name of an actor, but got a value of type ${typeof name}`);
+  }
+  const data: Peer = name.includes('@') ? { $peer: name, $namesServer: true } : { $peer: name };
+  // The method is not enumerable, so an event or a stored context can hold the reference.
+  return Object.defineProperty(data, 'send', REFUSED_SEND);
+}
+
+/**
+ * Returns a target for `sendTo`: the member with this key, in the family `NAME` or `NAME@SERVER`.
+ * The first message to a key creates its member.
+ *
+ * @example
+ * const pay = sendTo(({ event }) => member('order', event.id), { type: 'pay' });
+ */
+export function member(family: string, key: string): AnyActorRef;
+export function member<M extends AnyStateMachine>(family: string, key: string): ActorRefFrom<M>;
+export function member(family: string, key: string): unknown {
+  return peer(memberAddress(family, key));
+}
+
+/**
+ * Returns the key of a family's member, given `self`, another reference, or a result of `senderOf`.
+ * Throws if the actor is not a member.
+ *
+ * @example
+ * const order = createMachine({ context: ({ self }) => ({ id: keyOf(self) }) });
+ */
+export function keyOf(actor: string | object): string {
+  const address = typeof actor === 'string' ? actor : nameOfPeer(actor);
+  const key = address === undefined ? undefined : memberOf(address)?.key;
+  if (key !== undefined) return key;
+  const given = address === undefined ? 'no actor' : `'${address}'`;
+  throw usage(`keyOf() needs self or the address of a family's member, but got ${given}`);
+}
+
+function refuseDirectSend(): never {
+  throw usage('peer(name).send() is not supported; use sendTo(peer(name), event)');
+}
+
+/** Returns undefined if the target is not a result of `peer`. */
+export function nameOfPeer(target: unknown): Address | undefined {
+  return (target as Partial<Peer> | undefined)?.$peer;
+}
+
+/**
+ * Returns the name of the actor that sent the event, or the address of a member. For the
+ * application's `ask`, it returns an address that stands for that one call. Throws if the event is
+ * not a message.
+ *
+ * @example
+ * const count = assign({ votes: ({ context, event }) => [...context.votes, senderOf(event)] });
+ */
+export function senderOf(event: EventObject): string {
+  const origin = (event as Received)[SENDER];
+  if (origin?.isReadable) return origin.name;
+  throw usage(
+    `the event '${event.type}' has no sender, because it is not the current message; ` +
+      'to reply later, keep senderOf(event) in the context when the message arrives',
+  );
+}
+
+/**
+ * A target for `sendTo`: the sender of the current event.
+ *
+ * @example
+ * const reply = sendTo(sender, { type: 'pong' });
+ */
+export function sender(args: object): AnyActorRef {
+  // With a more precise parameter, TypeScript would infer the action's event type from this one.
+  return peer(senderOf((args as { readonly event: EventObject }).event));
+}
+
+export function senderIfAny(event: EventObject): Address | undefined {
+  return (event as Received)[SENDER]?.name;
+}
+
+/** A record omits the sender, so a later `senderOf` must always fail, not only after a crash. */
+export function hideSender(event: EventObject): void {
+  const origin = (event as Received)[SENDER];
+  if (origin !== undefined) origin.isReadable = false;
+}
+
+/** Records the sender in a hidden property, so that the event's own fields stay as they are. */
+export function withSender<E extends EventObject>(event: E, name: Address): E {
+  return Object.defineProperty(event, SENDER, { value: { name, isReadable: true } });
+}

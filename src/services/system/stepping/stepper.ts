@@ -1,0 +1,559 @@
+/**
+ * Steps an ordinary XState machine for the actor loop. XState's own `transition` selects the
+ * transitions and resolves the actions. This file supplies its actor scope, which runs plain
+ * actions and turns the built-in ones into effects. It also tracks the pending timers and invokes.
+ *
+ * `test/services/system/generated.test.ts` checks that the result agrees with `createActor`.
+ */
+import type { AnyEventObject, AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
+import type { Address, Micros } from '../../../../actors/ports.js';
+import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import type { Action, Actor, Inspection } from '../../../runtime/xstate/internals.js';
+import type { SystemActor } from '../define.js';
+import type { SystemNames } from '../messaging/addresses.js';
+import { encodeMessage, plainEvent, RESTORED } from '../messaging/messages.js';
+import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
+import { receiverOf } from '../messaging/receivers.js';
+import { type ActorState, type Invoke, type Timer, versionOf } from '../storage/records.js';
+import {
+  invokesOf,
+  namesInvoke,
+  oldXStateError,
+  unimplemented,
+  unsupported,
+} from '../supported.js';
+import { type WithCopies, withCopiedAssignments } from './assignments.js';
+import { type ActorScope, transition } from './fast-path.js';
+import { withFreshContext, withoutWildcards } from './machine-overrides.js';
+import { copiedData, type FreshData, visitObjects } from './plain-data.js';
+
+/** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
+const MICROSTEPS_MAX = 100_000;
+/** About 35 years. A longer delay, such as `Infinity`, is cut to this. */
+export const DELAY_MICROS_MAX = 2 ** 50;
+
+export type Effect =
+  | {
+      readonly type: 'send';
+      readonly to: Address;
+      readonly event: AnyEventObject;
+      readonly payload: Uint8Array;
+    }
+  | { readonly type: 'emit'; readonly event: AnyEventObject; readonly payload: Uint8Array }
+  /** `micros` is shorter than the timer's delay if the timer has kept its deadline. */
+  | {
+      readonly type: 'setTimer';
+      readonly name: string;
+      readonly timer: Timer;
+      readonly micros: Micros;
+    }
+  | { readonly type: 'cancelTimer'; readonly name: string }
+  | { readonly type: 'invoke' | 'stopInvoke'; readonly invoke: Invoke }
+  | { readonly type: 'sendToInvoke'; readonly invoke: Invoke; readonly event: AnyEventObject }
+  /** Only for observers, who would otherwise miss the states that a step passes through. */
+  | {
+      readonly type: 'microstep';
+      readonly snapshot: AnyMachineSnapshot;
+      readonly transitions: readonly AnyTransitionDefinition[];
+    };
+
+export type Step = readonly [snapshot: AnyMachineSnapshot, effects: Effect[]];
+
+export interface StepperHost {
+  readonly names: SystemNames;
+  /** Performs XState's `log` action. */
+  log(name: Address, ...values: unknown[]): void;
+  /** The time for timers that keep their deadlines. */
+  unixMs(): number;
+  /**
+   * Only for an actor that has the module to itself. It is called at each start without a stored
+   * state. Actors that share a module get copies of its plain data instead.
+   */
+  readonly ownData?: ((self: object) => FreshData) | undefined;
+  /** Receives the rejection of an action's promise. Without this, the rejection is unhandled. */
+  reportRejection?(name: Address, action: string, error: unknown): void;
+  /** Receives each microstep, even if no transition takes its event. */
+  onMicrostep?(event: AnyEventObject, transitions: readonly AnyTransitionDefinition[]): void;
+}
+
+export interface StepperOptions {
+  /** The name of the actor, or the address of the member. */
+  readonly name: Address;
+  readonly spec: SystemActor;
+  readonly host: StepperHost;
+  /** Receives an event that is sent between the steps: to `self`, or else to an invoke. */
+  sendLate(event: AnyEventObject, invoke?: Invoke): void;
+}
+
+/** The state of a stepper before a step. It shares its data with the machine. */
+export interface Checkpoint {
+  readonly snapshot: AnyMachineSnapshot;
+  readonly timers: Map<string, Timer>;
+  readonly invokes: Map<Invoke, unknown>;
+}
+
+/** The resolved parameters of `raise`, `sendTo` and `emit`. */
+interface SendParams {
+  readonly event: AnyEventObject;
+  readonly to?: unknown;
+  readonly id?: string;
+  readonly delay?: unknown;
+}
+
+export class MachineStepper {
+  snapshot!: AnyMachineSnapshot;
+  /** Whether the last step has taken a transition with a target or an action. */
+  hasTakenTransition = false;
+  /** The pending timers, by their names in the actor's timer port. */
+  #timers = new Map<string, Timer>();
+  /** The pending invokes, each with the child that stands for it in the snapshot. */
+  #invokes = new Map<Invoke, unknown>();
+  /** Whether a checkpoint has those two maps too. Most steps change neither; see `#unshare`. */
+  #isShared = false;
+  readonly #options: StepperOptions;
+  readonly #scope: ActorScope;
+  readonly #withCopies: WithCopies | undefined;
+  /** The effects of the current step. Undefined between steps. */
+  #effects: Effect[] | undefined;
+  /** Events that the machine has sent to itself. As in XState, no other event can overtake them. */
+  readonly #ownEvents: AnyEventObject[] = [];
+  /** `self.send()` queues its event at once, but `sendTo(self)` only after the transition. */
+  #deferredEvents: AnyEventObject[] | undefined;
+  /** An entry action runs before the invokes of its state start, so its events to them wait. */
+  #earlySends: (SendParams & { readonly invoke: string })[] | undefined;
+  /** As in XState, the first actions wait until `self.getSnapshot()` has a result. */
+  #firstActions: Action[] | undefined;
+  #microsteps = 0;
+  #timerCount = 0;
+  #version: ActorState['version'];
+
+  constructor(options: StepperOptions) {
+    this.#options = options;
+    this.#scope = this.#createScope() as never;
+    if (!options.host.ownData) this.#withCopies = withCopiedAssignments(options.spec.machine);
+  }
+
+  get state(): ActorState {
+    const { snapshot } = this;
+    const timers = [...this.#timers.values()];
+    return { snapshot, timers, invokes: [...this.#invokes.keys()], version: this.#version };
+  }
+
+  get timers(): ReadonlyMap<string, Timer> {
+    return this.#timers;
+  }
+
+  initial(): Step {
+    const { spec, host } = this.#options;
+    this.#version = versionOf(spec);
+    return this.#run(() => {
+      const actions: Action[] = [];
+      this.#firstActions = actions;
+      const fresh = host.ownData?.(this.#scope.self) ?? copiedData();
+      const input = fresh(spec.input, 'declared');
+      const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
+      this.#enter(withFreshContext(spec.machine, fresh, start));
+      this.#firstActions = undefined;
+      for (const action of actions) this.#execute(action);
+    });
+  }
+
+  /** Continues from a stored state. It runs no action, but starts the timers and invokes again. */
+  restore(stored: ActorState): Step {
+    const { snapshot, timers, invokes } = stored;
+    this.#version = versionOf(this.#options.spec, stored);
+    return this.#run(() => {
+      this.snapshot = snapshot;
+      this.reviveSelf(snapshot.context);
+      for (const timer of timers) this.#setTimer({ ...timer });
+      // An invoke that has ended stays a child until its state is left, and ignores its events.
+      for (const { id } of snapshot._nodes.flatMap((state) => state.invoke)) {
+        snapshot.children[id] = this.#standIn({ id, send: () => {} });
+      }
+      for (const invoke of invokes) {
+        // XState needs only the id of a child to stop it.
+        snapshot.children[invoke.id] = { id: invoke.id };
+        this.#invoke(invoke, snapshot.children[invoke.id]);
+      }
+    });
+  }
+
+  step(event: AnyEventObject): Step {
+    return this.#run(() => {
+      if (event.type !== RESTORED) this.#transition(event);
+      else withoutWildcards(this.snapshot, event, () => this.#transition(event));
+    });
+  }
+
+  /** Performs a delayed `sendTo` whose timer has fired. The machine takes no step. */
+  sendDelayed({ event, to, invoke }: Timer): Step {
+    return this.#run(() => {
+      if (invoke !== undefined) this.#sendToInvoke(invoke, { event });
+      else this.#send(to as Address, event);
+    });
+  }
+
+  checkpoint(): Checkpoint {
+    this.#isShared = true;
+    return { snapshot: this.snapshot, timers: this.#timers, invokes: this.#invokes };
+  }
+
+  /** Undoes a failed step, apart from the changes that it has made to data in place. */
+  rollBack({ snapshot, timers, invokes }: Checkpoint): void {
+    this.snapshot = snapshot;
+    this.#timers = timers;
+    this.#invokes = invokes;
+    this.#isShared = true;
+  }
+
+  /** Replaces all data with an earlier copy of it. The timers and invokes keep running. */
+  replaceData({ snapshot, timers, invokes }: ActorState): void {
+    this.snapshot = Object.assign(snapshot, { children: this.snapshot.children });
+    this.reviveSelf(snapshot.context);
+    for (const [at, timer] of [...this.#timers.values()].entries())
+      Object.assign(timer, timers[at]);
+    for (const [at, invoke] of [...this.#invokes.keys()].entries())
+      invoke.input = invokes[at]?.input;
+  }
+
+  /** A copy of `self` has only its address. This gives each copy in the value its methods back. */
+  reviveSelf(value: unknown): void {
+    const { self } = this.#scope;
+    const address = nameOfPeer(self);
+    visitObjects(value, (object) => {
+      if (nameOfPeer(object) !== address || 'send' in object || Object.isFrozen(object)) return;
+      Object.defineProperties(object, Object.getOwnPropertyDescriptors(self));
+    });
+  }
+
+  /** Removes a timer that has fired, and returns it. */
+  takeTimer(name: string): Timer {
+    const timer = this.#timers.get(name) as Timer;
+    this.#unshare();
+    this.#timers.delete(name);
+    this.#releaseId(timer.id);
+    return timer;
+  }
+
+  isPending(invoke: Invoke): boolean {
+    return this.#invokes.has(invoke);
+  }
+
+  /** Removes an invoke that has settled. Returns false if the machine has already stopped it. */
+  takeInvoke(invoke: Invoke): boolean {
+    this.#unshare();
+    return this.#invokes.delete(invoke);
+  }
+
+  get #where(): string {
+    return `the actor '${this.#options.name}'`;
+  }
+
+  /** Call this before each change to the maps of timers and invokes. */
+  #unshare(): void {
+    if (!this.#isShared) return;
+    this.#isShared = false;
+    this.#timers = new Map(this.#timers);
+    this.#invokes = new Map(this.#invokes);
+  }
+
+  #run(begin: () => void): Step {
+    const effects: Effect[] = [];
+    this.#effects = effects;
+    this.#microsteps = 0;
+    this.hasTakenTransition = false;
+    try {
+      if (this.#withCopies === undefined) this.#complete(begin);
+      else this.#withCopies(() => this.#complete(begin));
+    } catch (error) {
+      this.#ownEvents.length = 0;
+      this.#deferredEvents = undefined;
+      throw this.#explained(error);
+    } finally {
+      this.#effects = undefined;
+      this.#earlySends = undefined;
+    }
+    return [this.snapshot, effects];
+  }
+
+  /** Continues the step until the machine has handled its own events. */
+  #complete(begin: () => void): void {
+    begin();
+    while (this.snapshot.status === 'active') {
+      if (this.#deferredEvents !== undefined) {
+        for (const event of this.#deferredEvents) this.#ownEvents.push(event);
+        this.#deferredEvents = undefined;
+      }
+      const event = this.#ownEvents.shift();
+      if (event === undefined) break;
+      this.#transition(withSender(plainEvent(event), this.#options.name));
+    }
+    if (this.snapshot.status === 'active') return;
+    this.#cancelTimers(() => true);
+    // After `rollBack`, the next step must not handle the events that a final step has left.
+    this.#ownEvents.length = 0;
+    this.#deferredEvents = undefined;
+  }
+
+  #explained(error: unknown): Error {
+    if (!(error instanceof Error)) return new Error(messageOf(error), { cause: error });
+    const { machine } = this.#options.spec;
+    // An old XState calls parts of the actor scope that are refused or missing.
+    const mayBeOld = error instanceof ConclaveError || error instanceof TypeError;
+    const tooOld = mayBeOld ? oldXStateError(machine, this.#where) : undefined;
+    if (tooOld !== undefined)
+      return Object.assign(tooOld, error instanceof TypeError && { cause: error });
+    // XState looks for a child or a parent if the target of `sendTo` is a string.
+    const [, target] = /^Unable to send event to actor '(.*?)'/.exec(error.message) ?? [];
+    if (target === undefined || namesInvoke(machine, target)) return error;
+    const feature = target === '#_parent' ? 'sendParent' : 'sendTo or forwardTo without peer()';
+    return unsupported(feature, this.#where);
+  }
+
+  #transition(event: AnyEventObject): void {
+    const next = transition(this.#options.spec.machine, this.snapshot, event, this.#scope);
+    // A wrapper of the machine may handle the event itself, and then XState reports no microstep.
+    this.hasTakenTransition ||= next !== this.snapshot;
+    this.#enter(next);
+  }
+
+  #enter(snapshot: AnyMachineSnapshot): void {
+    if (snapshot.status === 'error') throw snapshot.error;
+    if (snapshot.status === 'stopped') throw usage("'xstate.stop' is internal; use a final state");
+    this.snapshot = snapshot;
+  }
+
+  #execute(action: Action): void {
+    const { type, info, params, exec } = action;
+    if (this.#firstActions !== undefined) this.#firstActions.push(action);
+    else if (type === 'xstate.sendTo') this.#sendTo(params as SendParams);
+    // XState has already queued a `raise` without a delay.
+    else if (type === 'xstate.raise') this.#delay(params as SendParams, { to: undefined });
+    else if (type === 'xstate.cancel') {
+      const { sendId } = params as { sendId: string };
+      this.#cancelTimers(({ id, isCancellable }) => isCancellable && id === sendId);
+    } else if (type === 'xstate.emit') {
+      const { event } = params as SendParams;
+      this.#effects?.push({ type: 'emit', event, payload: encodeMessage('event', event) });
+    } else if (type === 'xstate.spawnChild') this.#startChild(params as never);
+    else if (type === 'xstate.stopChild') this.#stopChild(params);
+    else if (exec === undefined) throw unimplemented('action', type, this.#where);
+    else this.#watch(exec(info, params), type);
+  }
+
+  /** Other thenables are left alone, because `then` may start their work. */
+  #watch(result: unknown, action: string): void {
+    const { name, host } = this.#options;
+    if (!(result instanceof Promise) || host.reportRejection === undefined) return;
+    result.catch((error) => host.reportRejection?.(name, action, error));
+  }
+
+  #sendTo(params: SendParams): void {
+    const { name, spec, host } = this.#options;
+    const { event, to: target } = params;
+    if (target === this.#scope.self) {
+      if (this.#delay(params, { to: name })) return;
+      this.#deferredEvents ??= [];
+      this.#deferredEvents.push(event);
+    } else if (nameOfPeer(target) !== undefined) {
+      const to = receiverOf(target as Peer, host.names, name);
+      if (params.delay === undefined) this.#send(to, event);
+      else {
+        // This reports a bad value now, and not when the timer fires.
+        encodeMessage('event', event);
+        this.#delay(params, { to });
+      }
+    } else {
+      const id = typeof target === 'string' ? target : (target as Partial<Actor>).id;
+      if (id === undefined || !namesInvoke(spec.machine, id)) {
+        throw unsupported('sendTo or forwardTo without peer()', this.#where);
+      }
+      // The running child has another parent than the one in the snapshot.
+      const { _parent: parent = this.#scope.self } = target as Partial<Actor>;
+      if (parent !== this.#scope.self)
+        throw unsupported("an invoke's self as a target", this.#where);
+      this.#sendToInvoke(id, params);
+    }
+  }
+
+  #send(to: Address, event: AnyEventObject): void {
+    this.#effects?.push({ type: 'send', to, event, payload: encodeMessage('event', event) });
+  }
+
+  #sendToInvoke(id: string, params: SendParams): void {
+    const { event, to: target = this.snapshot.children[id] } = params;
+    const [invoke] = [...this.#invokes].find(([, child]) => child === target) ?? [];
+    if (invoke === undefined) {
+      this.#earlySends ??= [];
+      this.#earlySends.push({ ...params, to: target, invoke: id });
+    } else if (!this.#delay(params, { to: undefined, invoke: id })) {
+      this.#effects?.push({ type: 'sendToInvoke', invoke, event });
+    }
+  }
+
+  /** Sets a timer for the event. Returns false if the event has no delay. */
+  #delay({ event, id, delay }: SendParams, receiver: Pick<Timer, 'to' | 'invoke'>): boolean {
+    const isAfter = id === event.type && id.startsWith('xstate.after.');
+    if (delay === undefined && !isAfter) return false;
+    const delayMicros = delayMicrosOf(event.type, delay);
+    this.#releaseId(id);
+    this.#setTimer({ event, delayMicros, id, ...receiver, isCancellable: id !== undefined });
+    return true;
+  }
+
+  #releaseId(id: string | undefined): void {
+    if (id === undefined) return;
+    for (const timer of this.#timers.values()) if (timer.id === id) timer.isCancellable = false;
+  }
+
+  #setTimer(timer: Timer): void {
+    const name = `${timer.event.type}#${++this.#timerCount}`;
+    this.#unshare();
+    this.#timers.set(name, timer);
+    this.#effects?.push({ type: 'setTimer', name, timer, micros: this.#schedule(timer) });
+  }
+
+  /** Updates the timer's due time, and returns how long the timer has left. */
+  #schedule(timer: Timer): Micros {
+    const { spec, host } = this.#options;
+    if (!spec.keepDeadlines) {
+      // The due time would be out of date if the option were turned on again.
+      if ('dueMs' in timer) delete timer.dueMs;
+      return timer.delayMicros;
+    }
+    const nowMs = host.unixMs();
+    // A clock that was set back must not make the timer longer than its delay.
+    timer.dueMs = Math.min(timer.dueMs ?? Infinity, nowMs + timer.delayMicros / 1000);
+    return Math.max(0, Math.round((timer.dueMs - nowMs) * 1000));
+  }
+
+  #cancelTimers(matches: (timer: Timer) => boolean): void {
+    for (const [name, timer] of this.#timers) {
+      if (!matches(timer)) continue;
+      this.#unshare();
+      this.#timers.delete(name);
+      this.#effects?.push({ type: 'cancelTimer', name });
+    }
+  }
+
+  /** XState implements `invoke` with `spawnChild`. The child itself never starts. */
+  #startChild({ id, src, input, actorRef }: Invoke & { readonly actorRef: Actor }): void {
+    if (!invokesOf(this.#options.spec.machine).some((it) => it.id === id && it.src === src)) {
+      throw unsupported('spawnChild', this.#where);
+    }
+    this.#invoke({ id, src, input }, actorRef);
+    const early = this.#earlySends ?? [];
+    const isForChild = ({ to }: SendParams): boolean => to === id || to === actorRef;
+    this.#earlySends = early.filter((it) => !isForChild(it));
+    for (const it of early.filter(isForChild)) this.#sendToInvoke(id, { ...it, to: actorRef });
+  }
+
+  #invoke(invoke: Invoke, child: Pick<Actor, 'send'>): void {
+    this.#unshare();
+    this.#invokes.set(invoke, this.#standIn(child));
+    this.#effects?.push({ type: 'invoke', invoke });
+    // A machine can reach the child through `snapshot.children`.
+    child.send = (event) => {
+      if (this.#effects === undefined) this.#options.sendLate(event, invoke);
+      else this.#sendToInvoke(invoke.id, { event, to: child });
+    };
+  }
+
+  /** A child in the snapshot never runs, so it refuses whatever only the running child knows. */
+  #standIn<Child extends object>(child: Child): Child {
+    const unknown = this.#refusing('the value or the result of a child');
+    const external = this.#refusing('subscribe(), on() or stop() of a child');
+    const getSnapshot = (): object => {
+      const [pending] = [...this.#invokes].find(([, it]) => it === child) ?? unknown();
+      const snapshot = {
+        status: 'active',
+        output: undefined,
+        error: undefined,
+        input: pending.input,
+      };
+      return Object.defineProperty(snapshot, 'context', { get: unknown });
+    };
+    return Object.assign(child, { getSnapshot, subscribe: external, on: external, stop: external });
+  }
+
+  #stopChild(stopped: unknown): void {
+    if (nameOfPeer(stopped) !== undefined) throw usage('stopChild cannot stop another actor');
+    for (const [invoke, child] of this.#invokes) {
+      if (child !== stopped) continue;
+      this.#unshare();
+      this.#invokes.delete(invoke);
+      this.#effects?.push({ type: 'stopInvoke', invoke });
+      this.#cancelTimers((timer) => timer.invoke === invoke.id);
+    }
+  }
+
+  #inspect({ type, event, snapshot, _transitions: transitions = [] }: Inspection): void {
+    if (type !== '@xstate.microstep') return;
+    if (++this.#microsteps > MICROSTEPS_MAX) {
+      const advice = "look for a cycle of 'always' transitions, raised events or events to self";
+      throw usage(`${this.#where} took ${MICROSTEPS_MAX} transitions in one step; ${advice}`);
+    }
+    this.#options.host.onMicrostep?.(event as AnyEventObject, transitions);
+    if (transitions.length === 0) return;
+    this.hasTakenTransition ||= transitions.some(hasEffect);
+    this.#effects?.push({ type: 'microstep', snapshot: snapshot as never, transitions });
+  }
+
+  #refusing(feature: Parameters<typeof unsupported>[0]): () => never {
+    return () => {
+      throw unsupported(feature, this.#where);
+    };
+  }
+
+  #createScope(): object {
+    const { name, host } = this.#options;
+    const system = {
+      get: peer,
+      getAll: () => Object.fromEntries([...host.names.actors].map((it) => [it, peer(it)])),
+      _bookId: () => name,
+      _set: this.#refusing('systemId'),
+      _sendInspectionEvent: (inspection: Inspection) => this.#inspect(inspection),
+    };
+    const external = this.#refusing('self.subscribe(), self.on() or self.stop()');
+    // An event or a record keeps only the enumerable field, so `self` arrives there as a peer.
+    const self = { $peer: name + host.names.server };
+    const members = {
+      id: name,
+      sessionId: name,
+      system,
+      getSnapshot: () => this.snapshot,
+      send: (event: AnyEventObject): void => {
+        if (this.#effects === undefined) this.#options.sendLate(event);
+        else this.#ownEvents.push(event);
+      },
+      subscribe: external,
+      on: external,
+      stop: external,
+    };
+    for (const [key, value] of Object.entries(members)) Object.defineProperty(self, key, { value });
+    return {
+      self,
+      system,
+      id: name,
+      sessionId: name,
+      logger: (...values: unknown[]) => host.log(name, ...values),
+      // Only `spawn` defers work without passing through the executor.
+      defer: this.#refusing('spawn'),
+      actionExecutor: (action: Action) => this.#execute(action),
+    };
+  }
+}
+
+/** Throws `USAGE` unless `delay` is a number of milliseconds. */
+export function delayMicrosOf(eventType: string, delay: unknown): Micros {
+  // XState would deliver the event at once, as if a timeout had already expired.
+  if (typeof delay !== 'number' || Number.isNaN(delay)) {
+    const given = typeof delay === 'string' ? JSON.stringify(delay) : String(delay);
+    throw usage(`the delay of '${eventType}' is ${given}; use a number of milliseconds`);
+  }
+  return Math.min(Math.max(0, Math.round(delay * 1000)), DELAY_MICROS_MAX);
+}
+
+function hasEffect({ target, actions }: AnyTransitionDefinition): boolean {
+  return target !== undefined || actions.length > 0;
+}

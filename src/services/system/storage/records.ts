@@ -1,0 +1,230 @@
+/**
+ * The log records of a persistent actor. A record is a version byte and the whole state after a
+ * step, so a restart needs only the last record.
+ */
+import type { AnyEventObject, AnyMachineSnapshot, AnyStateMachine } from 'xstate';
+import { encodeInPool } from '../../../../actors/codec/positional.js';
+import type { Address, Micros } from '../../../../actors/ports.js';
+import { RECORD_BYTES_MAX } from '../../../runtime/storage/log/actor-log.js';
+import { decodeStructured, encodeStructured } from '../../../runtime/structured/structured.js';
+import { ConclaveError, messageOf, usage } from '../../../runtime/support/errors.js';
+import { nodesOf } from '../../../runtime/xstate/internals.js';
+import {
+  activeStatesOf,
+  historyOf,
+  isSameState,
+  leavesOf,
+  orderOf,
+  type SnapshotData,
+  snapshotOf,
+} from '../../../runtime/xstate/snapshots.js';
+import { LOSSLESS } from '../messaging/messages.js';
+import { declaredWork } from './declared-work.js';
+
+const RECORD_VERSION = 1;
+/** The same format with `CodeVersion.isBinding`, which 0.8.0 refuses. `MEMBER_RECORD` is 2. */
+const BINDING_RECORD_VERSION = 3;
+/** If a record would be too large, each error in it keeps only about this much. */
+const SHORT_ERRORS = { ...LOSSLESS, errorBytesMax: 64 * 1024 };
+const READ_ONLY = { isStrict: false, errorBytesMax: LOSSLESS.errorBytesMax };
+
+/** A pending `after`, or a delayed `raise` or `sendTo`. */
+export interface Timer {
+  readonly event: AnyEventObject;
+  readonly delayMicros: Micros;
+  /** The id by which `cancel` finds the timer. */
+  readonly id: string | undefined;
+  /** The receiver of a `sendTo`, which may be the actor itself. */
+  readonly to: Address | undefined;
+  /** As in XState, only the latest timer with an id can be cancelled. */
+  isCancellable: boolean;
+  /** The id of the invoke that receives the event, instead of `to`. */
+  readonly invoke?: string;
+  /** With `keepDeadlines`, the Unix time at which the timer fires. Release 0.7.0 ignores it. */
+  dueMs?: number;
+}
+
+/** An invoked promise, callback or observable that has not ended. */
+export interface Invoke {
+  readonly id: string;
+  /** The name of the logic. XState generates one for inline logic. */
+  readonly src: string;
+  input: unknown;
+}
+
+/** The code that has created a state, or has last migrated it. */
+export interface CodeVersion {
+  /** The `version` of its machine. */
+  readonly name: string | undefined;
+  /** Code with `migrate` has written the state, so another version must not load it unmigrated. */
+  readonly isBinding: boolean;
+}
+
+export interface ActorState {
+  readonly snapshot: AnyMachineSnapshot;
+  readonly timers: readonly Timer[];
+  readonly invokes: readonly Invoke[];
+  /** For `expireAfterMs`, the Unix time of reaching a final state. Release 0.8.0 ignores it. */
+  finishedMs?: number | undefined;
+  /** Undefined for code that has neither a `version` nor `migrate`. */
+  readonly version?: CodeVersion | undefined;
+}
+
+export interface ActorRecord
+  extends Omit<SnapshotData, 'children'>,
+    Omit<ActorState, 'snapshot' | 'version'> {
+  readonly machine: string;
+  readonly status: string;
+  readonly output: unknown;
+  /** See `declared-work.ts`. */
+  readonly declared: string;
+  /** `CodeVersion.name`. Release 0.8.0 ignores it. */
+  version?: string;
+  /** `CodeVersion.isBinding`. It is stored in the first byte. */
+  isBinding?: true;
+}
+
+/** The version for the records of a state. Without `migrate`, a stored state keeps its own. */
+export function versionOf(
+  { machine, migrate }: { readonly machine: AnyStateMachine; readonly migrate?: unknown },
+  stored?: ActorState,
+): CodeVersion | undefined {
+  if (migrate !== undefined) return { name: machine.version, isBinding: true };
+  if (stored !== undefined) return stored.version;
+  return machine.version === undefined ? undefined : { name: machine.version, isBinding: false };
+}
+
+/**
+ * Throws `USAGE` if the state is too large, or has a value that a restart would lose. The log
+ * stores the record after a header of `headerBytes`.
+ */
+export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
+  const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
+  const problem = 'cannot store the state of a persistent actor';
+  for (const options of [LOSSLESS, SHORT_ERRORS]) {
+    let record: Uint8Array;
+    try {
+      record = withVersion(format, encodeStructured(recordOf(state), options, encodeInPool));
+    } catch (error) {
+      const rule = 'its context, output, delayed events and invoke inputs must be plain data';
+      throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
+    }
+    if (headerBytes + record.length <= RECORD_BYTES_MAX) return record;
+  }
+  const limit = `${RECORD_BYTES_MAX / 2 ** 20} MiB`;
+  throw usage(`${problem}: it exceeds ${limit}; keep large data in files or in a store`);
+}
+
+/** Encodes a snapshot only for reading. The copy omits functions instead of refusing them. */
+export function encodeSnapshot(snapshot: AnyMachineSnapshot, work?: ActorState): Uint8Array {
+  const record = recordOf({ timers: [], invokes: [], ...work, snapshot });
+  return withVersion(RECORD_VERSION, encodeStructured(record, READ_ONLY, encodeInPool));
+}
+
+/**
+ * Decodes a record of the running code; `StateLoader` reads those of earlier code. Throws
+ * `DATA_VERSION` or `INCOMPATIBLE` if the machine cannot continue from the record.
+ */
+export function decodeRecord(bytes: Uint8Array, machine: AnyStateMachine): ActorState {
+  const record = readRecord(bytes);
+  const found = snapshotOf(machine, { ...record, children: {} });
+  const problem = stateMismatchOf(record, machine, found);
+  if (problem !== undefined) throw unloadable('INCOMPATIBLE', problem);
+  const snapshot = found as AnyMachineSnapshot;
+  if (hasSameWork(record, snapshot)) return stateOf(record, snapshot);
+  throw unloadable('INCOMPATIBLE', workMismatchOf(record, snapshot));
+}
+
+/** Throws `DATA_VERSION`. */
+export function readRecord(bytes: Uint8Array): ActorRecord {
+  if (bytes[0] !== RECORD_VERSION && bytes[0] !== BINDING_RECORD_VERSION) {
+    throw unloadable('DATA_VERSION', 'a later release or another kind of actor has written it');
+  }
+  const record = decodeStructured(bytes.subarray(1)) as ActorRecord;
+  if (bytes[0] === BINDING_RECORD_VERSION) record.isBinding = true;
+  return record;
+}
+
+/** `snapshot` has the record's states. */
+export function stateOf(record: ActorRecord, snapshot: AnyMachineSnapshot): ActorState {
+  const { timers, invokes, output, finishedMs, version: name, isBinding = false } = record;
+  const version = name !== undefined || isBinding ? { name, isBinding } : undefined;
+  return { snapshot: Object.assign(snapshot, { output }), timers, invokes, finishedMs, version };
+}
+
+/** Whether a log with this record belongs to a persistent actor, and not to a `defineActor`. */
+export function isActorRecord(bytes: Uint8Array): boolean {
+  try {
+    return 'declared' in readRecord(bytes);
+  } catch {
+    return false;
+  }
+}
+
+function recordOf({ snapshot, timers, invokes, finishedMs, version }: ActorState): ActorRecord {
+  const record: ActorRecord = {
+    machine: snapshot.machine.id,
+    status: snapshot.status,
+    value: snapshot.value,
+    context: snapshot.context,
+    output: snapshot.output,
+    history: historyOf(snapshot),
+    order: orderOf(activeStatesOf(snapshot)),
+    declared: declaredWork(snapshot),
+    timers,
+    invokes,
+  };
+  if (finishedMs !== undefined) record.finishedMs = finishedMs;
+  if (version?.name !== undefined) record.version = version.name;
+  return record;
+}
+
+function withVersion(version: number, body: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + body.length);
+  bytes[0] = version;
+  bytes.set(body, 1);
+  return bytes;
+}
+
+/** Returns undefined if the machine has the record's states and histories. */
+export function stateMismatchOf(
+  record: ActorRecord,
+  machine: AnyStateMachine,
+  snapshot: AnyMachineSnapshot | undefined,
+): string | undefined {
+  if (record.machine !== machine.id) {
+    return `it belongs to the machine '${record.machine}', not to '${machine.id}'`;
+  }
+  if (snapshot?.status !== record.status || !isSameState(snapshot.value, record.value)) {
+    return `${stateText(record)} was removed or restructured`;
+  }
+  for (const [id] of record.history) {
+    if (nodesOf(machine).get(id)?.type !== 'history') return `the history '${id}' was removed`;
+    if (!(id in snapshot.historyValue)) return `the history '${id}' has a state that was removed`;
+  }
+  return undefined;
+}
+
+export function hasSameWork(record: ActorRecord, snapshot: AnyMachineSnapshot): boolean {
+  return record.status === 'done' || declaredWork(snapshot) === record.declared;
+}
+
+export function workMismatchOf(record: ActorRecord, snapshot: AnyMachineSnapshot): string {
+  const change = `changed from [${record.declared}] to [${declaredWork(snapshot)}]`;
+  return `the timers, invokes or final states of ${stateText(record)} ${change}`;
+}
+
+function stateText({ value }: ActorRecord): string {
+  return `the state '${leavesOf(value).join(', ')}'`;
+}
+
+function unloadable(code: 'DATA_VERSION' | 'INCOMPATIBLE', reason: string): ConclaveError {
+  const remedy = 'Run the code that wrote it, or use another data directory';
+  return new ConclaveError(code, `cannot load the stored state: ${reason}. It is kept. ${remedy}`);
+}
+
+export function isSameBytes(a: Uint8Array, b: Uint8Array | undefined): boolean {
+  if (a.length !== b?.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
+}

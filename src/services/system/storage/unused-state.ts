@@ -1,0 +1,65 @@
+/** Finds stored state that no actor or family of the module will load, as after a rename. */
+import { readdirSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { getOrAdd } from '../../../../actors/get-or-add.js';
+import type { Address } from '../../../../actors/ports.js';
+import { areDeleted } from '../../../runtime/storage/directory/actor-log-check.js';
+import { ACTORS, directoryNameOf } from '../../../runtime/storage/directory/actor-path.js';
+import { firstRecordIn } from '../../../runtime/storage/directory/replica-check.js';
+import { ACTOR_SUFFIX } from '../../../runtime/storage/disk/actor-log-files.js';
+import { unlessAbsent } from '../../../runtime/storage/disk/disk-log-identity.js';
+import { LOG_IDS } from '../../../runtime/storage/disk/log-identity-file.js';
+import { ownerOf } from '../messaging/addresses.js';
+import { MEMBER_RECORD } from './member-log.js';
+import { isActorRecord } from './records.js';
+
+/** Returns the names of the actors and families. `used` has the router's persistent actors. */
+export function unusedState(dataDir: string, used: Iterable<Address>): string[] {
+  return [...new Set(unusedLogs(dataDir, used).values())].sort();
+}
+
+/** Returns the actor or the family of each such log, by its folder in `actors/`. */
+export function unusedLogs(dataDir: string, used: Iterable<Address>): Map<string, string> {
+  const known = new Set([...used].map(directoryNameOf));
+  const logs = readdirSync(join(dataDir, ACTORS)).flatMap((directory) => {
+    // A journal has a dot in its name, which an actor's directory would escape.
+    if (known.has(directory) || directory.includes('.')) return [];
+    try {
+      const name = nameOf(directory);
+      const record = firstRecordIn(join(dataDir, ACTORS, directory));
+      if (record === undefined) return [];
+      const isMember = record[0] === MEMBER_RECORD && ownerOf(name) !== name;
+      return isMember || isActorRecord(record) ? [[directory, ownerOf(name)] as const] : [];
+    } catch {
+      // The entry is not a readable log. It must not keep the other actors from starting.
+      return [];
+    }
+  });
+  return new Map(logs);
+}
+
+/**
+ * Like `unusedLogs`, but includes the logs that are corrupt or have lost files. A backup without
+ * such a log would start with a part of the state, which the data directory itself refuses.
+ */
+export function expectedUnusedLogs(dataDir: string, used: readonly Address[]): Map<string, string> {
+  const logs = unusedLogs(dataDir, used);
+  const known = new Set(used.map(directoryNameOf));
+  const byOwner = new Map<string, string[]>();
+  for (const file of unlessAbsent(() => readdirSync(join(dataDir, LOG_IDS))) ?? []) {
+    const folder = basename(file, ACTOR_SUFFIX);
+    if (folder === file || known.has(folder)) continue;
+    // The hash in a long name may cut an escape in two.
+    const owner = folder.includes('~') ? folder : ownerOf(nameOf(folder));
+    getOrAdd(byOwner, owner, () => []).push(folder);
+  }
+  for (const [owner, folders] of byOwner) {
+    if (areDeleted(folders.map((it) => join(dataDir, ACTORS, it)))) continue;
+    for (const folder of folders) logs.set(folder, owner);
+  }
+  return logs;
+}
+
+function nameOf(folder: string): Address {
+  return decodeURIComponent(folder.replace(/%$/, ''));
+}

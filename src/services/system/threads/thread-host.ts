@@ -1,0 +1,231 @@
+/** The `MachineHost` of a worker thread. */
+import type { Address } from '../../../../actors/ports.js';
+import type { MailboxWatcher, PortContext, ThreadContext } from '../../../runtime/host/binding.js';
+import { processClock } from '../../../runtime/host/clock.js';
+import { OVERFLOW_EVENT, STEP_FAILED_EVENT } from '../../../runtime/host/control-protocol.js';
+import { describeFailure } from '../../../runtime/host/failure.js';
+import { type SupervisionPolicy, Supervisor } from '../../../runtime/host/supervision.js';
+import { messageOf } from '../../../runtime/support/errors.js';
+import { clearTimeout, setTimeout, unixMs } from '../../../runtime/support/timers.js';
+import type { SystemActor } from '../define.js';
+import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from '../host.js';
+import type { SystemNames } from '../messaging/addresses.js';
+import { refusalOf } from '../messaging/messages.js';
+import { assignmentsOf } from '../stepping/assignments.js';
+import { resetData } from '../stepping/plain-data.js';
+import { indexOfInvoke } from '../supported.js';
+import type { FeedCounters } from './feed.js';
+import type { MailboxLoads } from './mailbox-loads.js';
+import { Reporter } from './reporter.js';
+import { startInvoke } from './thread-invokes.js';
+
+/** An actor or a partition reports this many problems in each interval, and counts the rest. */
+const REPORTS = { count: 10, intervalMs: 10_000 };
+
+/** The input of a router's actor that runs a named actor or a partition. */
+export interface ThreadInput {
+  /** The URL of the user's module. */
+  readonly module: string;
+  /** The entries of `compiledFiles` as JSON, in shared memory because every tenant gets them. */
+  readonly compiled: Uint8Array;
+  readonly redirectsOutput: boolean;
+  /** See `SystemNames.server`. */
+  readonly server: string;
+  readonly supervision: Partial<SupervisionPolicy> | undefined;
+  /** The system's counters; see `SYSTEM_COUNTERS`. */
+  readonly system: Int32Array;
+  /** The memory of `MailboxLoads`, and the position of this actor or partition in it. */
+  readonly mailboxes: { readonly loads: Int32Array; readonly index: number };
+  /** The name of the actor or the family. */
+  readonly name: string;
+  readonly sharesThread: boolean;
+  readonly feed: FeedCounters;
+  /** See `ACTOR_COUNTERS`. */
+  readonly counts: Float64Array;
+  /** For each invoke of the machine, 1 once any thread has reported that it dropped an event. */
+  readonly reportedInvokes: Int32Array;
+  /** See `ThreadOptions.crashLog`. */
+  readonly crashLog: SharedArrayBuffer;
+  readonly skipsIncompatible: boolean;
+  readonly deploy: {
+    /** 1 once the migrated states are on disk. Until then, a restart migrates again. */
+    readonly isStored: Int32Array;
+    /** A bit for each field of the context that a partition of the family has reported missing. */
+    readonly warned: Int32Array;
+  };
+  /** Only for a partition: its index, and the family's counters (`FAMILY_COUNTERS`). */
+  readonly partition?: { readonly index: number; readonly family: Int32Array };
+}
+
+/** The part of the input that remains once the module has loaded. */
+export type HostInput = Omit<
+  ThreadInput,
+  'module' | 'compiled' | 'redirectsOutput' | 'server' | 'skipsIncompatible'
+>;
+
+export const SYSTEM_COUNTERS = {
+  /** The number of actors and partitions that have yet to load the module and their state. */
+  loading: 0,
+  /** 1 once the application has called `close`. */
+  closing: 1,
+  /** 1 if `close` has the option `finishPromises`. */
+  finishesPromises: 2,
+  length: 3,
+} as const;
+
+export const FAMILY_COUNTERS = {
+  /** The number of partitions that have yet to read their logs. */
+  loading: 0,
+  /** The number of stored members that do not fit the machine. */
+  unloadable: 1,
+  members: 2,
+  /** The number of members of each partition follows, so that its restart can correct the total. */
+  partitions: 3,
+} as const;
+
+/** Returns the host of one incarnation. A named actor uses only its `MachineHost` part. */
+export function threadHost(
+  spec: SystemActor,
+  { names, loads }: { readonly names: SystemNames; readonly loads?: MailboxLoads },
+  input: HostInput,
+  context: PortContext,
+): MachineHost & PartitionHost {
+  const thread = context.thread as ThreadContext;
+  const { supervision, system, reportedInvokes, counts } = input;
+  const reporter = new Reporter(thread, input.feed);
+  const isClosing = (): boolean => Atomics.load(system, SYSTEM_COUNTERS.closing) === 1;
+  context.onStop(() => reporter.stop({ isLast: isClosing() }));
+  const report = boundedReports(context);
+  const addCount = (counter: number, count: number): void => {
+    counts[counter] = (counts[counter] as number) + count;
+  };
+  const reportException: MachineHost['reportException'] = (name, problem, error) => {
+    addCount(ACTOR_COUNTERS.exceptions, 1);
+    const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
+    report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
+  };
+  const keepsModule = spec.persist
+    ? () =>
+        <T>(data: T): T =>
+          data
+    : resetData(assignmentsOf(spec.machine));
+  if (loads !== undefined) thread.watchMailbox(mailboxWatcher(input, loads, context));
+  // The visualizer recognizes a user's system by this mark.
+  thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
+  return {
+    ...memberCounter(input, reporter),
+    serve: (queries) => {
+      reporter.actor = queries;
+    },
+    addCount,
+    observe: (name, before, event, after, effects) => {
+      if (thread.isObserved()) thread.shownChanged(name, { before, event, after, effects });
+    },
+    names,
+    supervisor: new Supervisor(supervision, input.crashLog),
+    newSupervisor: () => new Supervisor(supervision),
+    countsEveryException: supervision !== undefined,
+    monotonicMs: () => processClock.now() / 1000,
+    unixMs,
+    now: thread.now,
+    isClosing,
+    onDeployed: () => Atomics.store(input.deploy.isStored, 0, 1),
+    finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
+    ...(loads && { loads }),
+    ownData: input.sharesThread ? undefined : keepsModule,
+    log: (_, ...values) => console.log(...values),
+    run: (_, step) => step(),
+    invoke: (name, invoke, listener) =>
+      startInvoke(spec.machine, invoke, listener, (error) => {
+        reportException(name, `the cleanup of '${invoke.id}' threw`, error);
+      }),
+    checkLateSend: () => {},
+    publish: (name, state) => {
+      if (state === undefined) thread.shownChanged();
+      reporter.publish(name, state);
+    },
+    publishFailure: (name, error) => {
+      addCount(ACTOR_COUNTERS.exceptions, 1);
+      const fields = { name, error: describeFailure(error.cause), isFinal: true };
+      report('error', STEP_FAILED_EVENT, error.message, fields);
+      thread.shownChanged();
+      reporter.publish(name, error);
+    },
+    emit: (name: Address, payload) => reporter.post({ type: 'emitted', name, payload }),
+    reportException,
+    reportRejection: (name, action, error) => {
+      reportException(name, `the promise of the action '${action}' was rejected`, error);
+    },
+    isFirstDrop: (invoke) => {
+      // A restart may have loaded an edited machine.
+      const at = indexOfInvoke(spec.machine, invoke);
+      return at < reportedInvokes.length && Atomics.exchange(reportedInvokes, at, 1) === 0;
+    },
+    reportDrop: (message) => report('warn', OVERFLOW_EVENT, message, { count: 1 }),
+  };
+}
+
+function mailboxWatcher(
+  { mailboxes: { index }, name }: HostInput,
+  loads: MailboxLoads,
+  context: PortContext,
+): MailboxWatcher {
+  loads.open(index);
+  context.onStop(() => loads.close(index));
+  const message = `a mailbox of '${name}' is full, so the event was dropped; send it again later`;
+  const full = { name: 'ConclaveError', code: 'TIMEOUT', message };
+  return {
+    onLength: (length) => loads.setLength(index, length),
+    answerOverflow: (it) => (it.rpc === 'request' ? refusalOf(it, full, 'full') : undefined),
+  };
+}
+
+function memberCounter(
+  { partition }: HostInput,
+  reporter: Reporter,
+): Pick<PartitionHost, 'open' | 'addMember' | 'removeMember'> {
+  const { family, index } = partition ?? { family: new Int32Array(), index: 0 };
+  const own = FAMILY_COUNTERS.partitions + index;
+  /** Returns the total before the change. */
+  const add = (count: number): number => {
+    Atomics.add(family, own, count);
+    return Atomics.add(family, FAMILY_COUNTERS.members, count);
+  };
+  return {
+    open: (count, queries) => {
+      add(count - Atomics.load(family, own));
+      reporter.queries = queries;
+    },
+    addMember: (membersMax) => {
+      if (add(1) < membersMax) return true;
+      add(-1);
+      return false;
+    },
+    removeMember: () => add(-1),
+  };
+}
+
+/** Like `ThreadContext.report`, within the limit `REPORTS`. */
+function boundedReports(context: PortContext): ThreadContext['report'] {
+  const thread = context.thread as ThreadContext;
+  let count = 0;
+  let last: Parameters<ThreadContext['report']> | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const endInterval = (): void => {
+    const omitted = count - REPORTS.count;
+    clearTimeout(timer);
+    count = 0;
+    if (last === undefined || omitted <= 0) return;
+    const [level, event, message, fields] = last;
+    thread.report(level, event, `${omitted} more, the last: ${message}`, {
+      ...fields,
+      count: omitted,
+    });
+  };
+  context.onStop(endInterval);
+  return (...line) => {
+    last = line;
+    if (count++ === 0) timer = setTimeout(endInterval, REPORTS.intervalMs).unref();
+    if (count <= REPORTS.count) thread.report(...line);
+  };
+}
