@@ -5,7 +5,13 @@
  */
 
 /** The newest version that this release supports. A new store starts at this version. */
-export const CLUSTER_VERSION = 6;
+export const CLUSTER_VERSION = 7;
+
+/**
+ * The oldest version that a server runs at. A cluster member with older data is raised to this
+ * version when it starts.
+ */
+export const RUNNING_VERSION_MIN = 6;
 
 /**
  * The version of releases 0.1.0 and 0.1.1. Every code path that exists only for a cluster at this

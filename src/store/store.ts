@@ -203,6 +203,7 @@ export class Store<T extends Topology = Topology> {
     return {
       description: topology.description,
       groups: () => topology.groupsToBackUp(),
+      clusterVersion: () => replicas.system.storedVersion,
       isClosed: () => replicas.operator.isClosed,
       report: (event) => replicas.health.report(event),
       whyNoMajority: () => {

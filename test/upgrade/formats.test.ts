@@ -47,8 +47,8 @@ function emptySnapshotBytes(machine: StateMachine): number {
   return bytes;
 }
 
-test('upgrade: the formats are those of cluster version 6', async (t) => {
-  t.equal(CLUSTER_VERSION, 6);
+test('upgrade: the formats are those of cluster version 7', async (t) => {
+  t.equal(CLUSTER_VERSION, 7);
   t.equal(MESSAGE_KINDS.length, 47, ADVICE);
   const counts = Object.keys(CODES).map((path) => [path, codeCount(path)]);
   t.same(Object.fromEntries(counts), CODES, ADVICE);

@@ -212,6 +212,16 @@ export class ActorSystem {
     return this.#directory.clusterVersion();
   }
 
+  /**
+   * The version of the data directory. It rises before `clusterVersion` does, on this server and on
+   * each peer that is connected to it.
+   *
+   * @internal
+   */
+  get storedVersion(): number {
+    return this.#data?.version ?? CLUSTER_VERSION;
+  }
+
   /** Whether the formats of this release may be used. Once true, it stays true. */
   get isUpgraded(): boolean {
     return this.clusterVersion === CLUSTER_VERSION;

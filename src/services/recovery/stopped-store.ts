@@ -13,6 +13,7 @@ import type { ApplyContext, StateMachine } from '../../../actors/rsm/state-machi
 import type { CreateContent } from '../../../actors/shards/group-machine.js';
 import { lastTerm } from '../../../machines/raft/log-metadata.js';
 import { actorPath } from '../../runtime/storage/directory/data-directory.js';
+import { supportedVersionOf } from '../../runtime/storage/files/version-file.js';
 import {
   ConclaveError,
   environmentCodeOf,
@@ -125,9 +126,10 @@ export async function readStoppedStore(
     movingShards: numbers.filter((shard) => (copies.get(shard)?.stage ?? 'owned') !== 'owned'),
     warnings,
   };
+  const clusterVersion = supportedVersionOf(dataDir);
   async function* backup(createdMs = header.createdMs): BackupStream {
     const encoder = new BackupEncoder();
-    yield encoder.begin({ ...header, createdMs });
+    yield encoder.begin({ ...header, createdMs }, clusterVersion);
     for (const shard of contents) {
       yield encoder.shard();
       const snapshot = shard.snapshotForBackup?.() ?? shard.snapshot();

@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { PassThrough, pipeline } from 'node:stream';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Watermarks } from '../../../actors/rsm/backup-protocol.js';
 import { readFully } from '../../runtime/storage/files/full-transfers.js';
 import { interrupted, onAbort } from '../../runtime/support/aborted.js';
@@ -16,7 +17,8 @@ import { nextTurn } from '../../runtime/support/timers.js';
 
 /** "CONCBAK" and a non-ASCII byte, which a transfer in text mode would alter. */
 const MAGIC = Buffer.from('CONCBAK\x8a', 'latin1');
-const VERSION = 1;
+/** A file with data of an older cluster version has version 1. Any other has the cluster version. */
+const FIRST_RECORDED_VERSION = 7;
 const FILE_HEAD_BYTES = MAGIC.length + 4;
 const RECORD_HEAD_BYTES = 5;
 const RECORD_BYTES_MAX = 1024 * 1024;
@@ -61,7 +63,7 @@ export interface BackupInfo {
   readonly sizeBytes: number;
   /** The checksum that the file ends with, in hexadecimal. */
   readonly checksum: string;
-  /** The id of the cluster that it was taken of. Absent for a single server, and before 0.3.0. */
+  /** The id of the cluster that it was taken of. Absent for a single server, and in old files. */
   readonly clusterId?: string;
 }
 
@@ -93,13 +95,22 @@ export class BackupEncoder {
   readonly #hash = createHash('sha256');
   #sizeBytes = 0;
   #header: BackupHeader | undefined;
+  #version: number | undefined;
 
-  /** Starts the backup, or starts it again after a failed attempt. */
-  begin(header: BackupHeader): Uint8Array {
-    const record = recordOf(HEADER, Buffer.from(JSON.stringify(header)));
-    const isFirst = this.#header === undefined;
+  /**
+   * Starts the backup, or starts it again after a failed attempt. Throws `BUSY` if the data now
+   * needs another version of the file, because the file's first bytes are already written.
+   */
+  begin(header: BackupHeader, clusterVersion = CLUSTER_VERSION): Uint8Array {
+    const version = fileVersionOf(clusterVersion);
+    const isFirst = this.#version === undefined;
+    if (!isFirst && version !== this.#version) {
+      throw new ConclaveError('BUSY', 'the cluster version rose during the backup: try again');
+    }
+    this.#version = version;
     this.#header = header;
-    return this.#count(isFirst ? Buffer.concat([fileHead(), record]) : record);
+    const record = recordOf(HEADER, Buffer.from(JSON.stringify(header)));
+    return this.#count(isFirst ? Buffer.concat([fileHead(version), record]) : record);
   }
 
   /** Starts the next shard. Shards are written in ascending order. */
@@ -127,9 +138,13 @@ export class BackupEncoder {
   }
 }
 
-function fileHead(): Buffer {
+function fileVersionOf(clusterVersion: number): number {
+  return clusterVersion < FIRST_RECORDED_VERSION ? 1 : clusterVersion;
+}
+
+function fileHead(version: number): Buffer {
   const head = Buffer.concat([MAGIC], FILE_HEAD_BYTES);
-  head.writeUInt32LE(VERSION, MAGIC.length);
+  head.writeUInt32LE(version, MAGIC.length);
   return head;
 }
 
@@ -171,14 +186,14 @@ function* check(name: string): Generator<number, VerifiedBackup, Buffer> {
     throw new ConclaveError('INPUT', `${name} is not a Conclave backup: ${remedyFor(magic)}`);
   }
   const version = (yield* take(FILE_HEAD_BYTES - MAGIC.length)).readUInt32LE();
-  if (version !== VERSION) {
+  if (version > CLUSTER_VERSION || version !== fileVersionOf(version)) {
     throw new ConclaveError(
       'DATA_VERSION',
       `${name} has version ${version} of the backup format, and this release reads ` +
-        `version ${VERSION}: use the release that wrote it`,
+        `versions up to ${CLUSTER_VERSION}: use the release that wrote it`,
     );
   }
-  const hash = createHash('sha256').update(fileHead());
+  const hash = createHash('sha256').update(fileHead(version));
   let headerText: string | undefined;
   let offsets: number[] = [];
   for (let at = FILE_HEAD_BYTES; ; ) {

@@ -46,6 +46,8 @@ const BACKOFF_MS = 100;
 /** The groups of a store, as a backup needs them. */
 export interface BackupSubject {
   readonly description: Pick<BackupHeader, 'content' | 'shards' | 'isSharded' | 'cluster'>;
+  /** The newest cluster version whose formats a capture can have. */
+  clusterVersion(): number;
   isClosed(): boolean;
   /** Names a group that has too few running and reachable replicas to elect a leader. */
   whyNoMajority(): string | undefined;
@@ -124,7 +126,7 @@ class Attempt {
     const { captures, sources } = await this.#capture();
     const { description } = this.#subject;
     const header = { ...description, createdMs: unixMs(), ...highestWatermarks(captures) };
-    yield encoder.begin(header);
+    yield encoder.begin(header, this.#subject.clusterVersion());
     for (let shard = 0; shard < header.shards; shard++) {
       const group = sources.get(shard)?.group as SubjectGroup;
       yield encoder.shard();

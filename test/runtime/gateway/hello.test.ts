@@ -44,16 +44,16 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
 
 test('gateway: a server accepts release 0.1.1 only until the cluster version is raised', (t) => {
   const peers = { has: () => true, diskOf: () => undefined };
-  const build = { release: '0.7.0', clusterVersionMax: 6 };
+  const build = { release: '0.7.0', clusterVersionMax: 7 };
   const self = { ...b, build, settings: '--lease-reads' };
   const old = { ...toB, protocol: 1 };
   t.equal(refusalOf(old, { ...self, protocol: 1 }, peers), undefined);
   t.match(refusalOf({ ...old, build }, { ...self, protocol: 1 }, peers), /same options/);
-  t.match(refusalOf(old, self, peers), /version 6: upgrade this server to release 0.7.0/);
+  t.match(refusalOf(old, self, peers), /version 7: upgrade this server to release 0.7.0/);
   t.match(refusalOf({ ...old, build }, self, peers), /switching/);
-  const later = { ...toB, build: { release: '0.8.0', clusterVersionMax: 7 } };
-  t.equal(refusalOf(later, b, peers), undefined, 'a later release that still uses version 6');
-  t.match(refusalOf({ ...later, protocol: 7 }, self, peers), /0.7.0, .* not 7: upgrade it/);
+  const later = { ...toB, build: { release: '0.8.0', clusterVersionMax: 8 } };
+  t.equal(refusalOf(later, b, peers), undefined, 'a later release that still uses version 7');
+  t.match(refusalOf({ ...later, protocol: 8 }, self, peers), /0.7.0, .* not 8: upgrade it/);
   t.end();
 });
 

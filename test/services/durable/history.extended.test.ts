@@ -46,7 +46,7 @@ test('history starts after an upgrade, and survives moves and a restore', { skip
     stores[at] = await startDurable({ ...optionsOf(port), history: true });
   }
   for (const { store } of stores) {
-    await until(async () => (await store.admin().status()).clusterVersion === 6);
+    await until(async () => (await store.admin().status()).clusterVersion === 7);
   }
 
   await using client = await connectDurable({ servers, machines, history: true, worker: false });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { test } from 'tap';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 import { BackupEncoder, BackupReader, verifyFile } from '../../../src/store/backup/backup-file.js';
 import { restore, verifyBackup } from '../../../src/store/backup/restore.js';
@@ -61,6 +62,23 @@ test('backup file: only the last attempt counts', async (t) => {
   const shards = offsets.map((at) => Array.from(reader.shardAt(at), String).join(''));
   reader.close();
   t.same(shards, ['a', 'b']);
+});
+
+test('backup file: from cluster version 7, the file has the version of its data', async (t) => {
+  const path = join(t.testdir(), 'file');
+  const header = { ...HEADER, shards: 0 };
+  for (const [clusterVersion, fileVersion, verdict] of [
+    [6, 1, 'valid'],
+    [7, 7, 'valid'],
+    [CLUSTER_VERSION + 1, CLUSTER_VERSION + 1, 'DATA_VERSION'],
+  ] as const) {
+    const encoder = new BackupEncoder();
+    const file = Buffer.concat([encoder.begin(header, clusterVersion), ...encoder.end()]);
+    t.same([file.readUInt32LE(8), verdictOn(path, file)], [fileVersion, verdict]);
+  }
+  const encoder = new BackupEncoder();
+  encoder.begin(header, 6);
+  t.throws(() => encoder.begin(header, 7), { code: 'BUSY' }, 'a later attempt has newer data');
 });
 
 test('restore: a damaged file or a used directory is refused, and nothing is written', async (t) => {
