@@ -1,7 +1,6 @@
 /** The defaults and the summary of `conclave sim` for a module with `defineSystem`. */
 import { usage } from '../../runtime/support/errors.js';
 import { DEFAULT_FAULTS, type SystemDefinition } from '../../services/system/define.js';
-import { copiedFieldsOf } from '../../services/system/stepping/assignments.js';
 import {
   ACTIVE_RUNS,
   type Counters,
@@ -10,7 +9,6 @@ import {
   missing,
   subjectsOf,
 } from '../system-sim/coverage.js';
-import { specsOf } from '../system-sim/families.js';
 import { LONG_RUN, SEARCH_SEEDS } from '../system-sim/scenario.js';
 import {
   nearestName,
@@ -52,8 +50,6 @@ export interface SystemSearch {
   readonly receivers: readonly Receiver[];
   /** Whether the module has the field `requests`, even an empty one. */
   readonly hasRequestsField: boolean;
-  /** The fields to which an `assign` gives a copy of a non-empty object. */
-  readonly copiedFields: readonly string[];
 }
 
 export function searchOf(system: SystemDefinition): SystemSearch {
@@ -64,8 +60,6 @@ export function searchOf(system: SystemDefinition): SystemSearch {
   });
   const conditions = Object.keys(system.sometimes ?? {});
   const checks = CHECKS.filter((it) => (it === 'sometimes' ? conditions.length > 0 : system[it]));
-  const copied = [...specsOf(system).values()].flatMap(({ machine }) => copiedFieldsOf(machine));
-  const copiedFields = [...new Set(copied)];
   return {
     allowed,
     conditions,
@@ -73,7 +67,6 @@ export function searchOf(system: SystemDefinition): SystemSearch {
     vocabulary: vocabularyOf(system),
     receivers: receiversOf(system),
     hasRequestsField: system.requests !== undefined,
-    copiedFields,
   };
 }
 
@@ -201,16 +194,8 @@ function caveatOf({ checks }: SystemSearch, counters: Counters): string | undefi
   return "'eventually' returned undefined, null or 0, which passes; return false to fail.";
 }
 
-function copyWarning(fields: readonly string[]): string {
-  return (
-    `the search copies the data in assign({ ${fields.join(', ')} }), so '===' with the module's ` +
-    "object is false here, but true on an actor's own thread; freeze the data at every depth " +
-    'with Object.freeze, or create it in a function'
-  );
-}
-
 function warningsOf(search: SystemSearch, counters: Counters): string[] {
-  const { vocabulary, receivers, copiedFields } = search;
+  const { vocabulary, receivers } = search;
   const unknown = (fact: Fact, noun: string, known: readonly string[]): string[] =>
     subjectsOf(counters, fact).map((name) => {
       const nearest = nearestName(name, known);
@@ -218,7 +203,6 @@ function warningsOf(search: SystemSearch, counters: Counters): string[] {
       return `a check asks for the ${noun} '${name}', which no machine of the system has${advice}`;
     });
   return [
-    ...(copiedFields.length > 0 ? [copyWarning(copiedFields)] : []),
     ...unhandledRequestWarnings(receivers),
     ...subjectsOf(counters, 'deployWarning'),
     ...unknown('unknownState', 'state', vocabulary.states),

@@ -3,30 +3,18 @@ import type { AnyMachineSnapshot } from 'xstate';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import type { Address } from '../../../actors/ports.js';
 import { usage } from '../../runtime/support/errors.js';
-import type { SystemCheck, SystemDefinition } from '../../services/system/define.js';
+import type { SystemCheck } from '../../services/system/define.js';
 import { keyOf } from '../../services/system/messaging/peers.js';
-import { resetData } from '../../services/system/stepping/plain-data.js';
 import { runCheck } from '../sim/run-check.js';
 import type { WithGlobals } from './clock.js';
 import { isCode } from './coverage.js';
 import { actorOf } from './families.js';
+import { firstMemory } from './memory.js';
 import { ID_OWNERS } from './random-ids.js';
 import { SnapshotCopy, StableCopies } from './snapshot-copy.js';
 import { Sometimes } from './sometimes.js';
 import type { SystemRun } from './system-run.js';
 import { vocabularyOf, watchedMethods } from './vocabulary.js';
-
-/** `memory` may return an object of the module. Each run then resets what earlier runs changed. */
-const memoryResets = new WeakMap<SystemDefinition, ReturnType<typeof resetData>>();
-
-/** Returns the memory at the start of a run. `call` runs the user's code. */
-export function firstMemory(
-  system: SystemDefinition,
-  call: (create: () => unknown) => unknown,
-): unknown {
-  const memory = call(system.memory ?? (() => ({})));
-  return getOrAdd(memoryResets, system, resetData)({})(memory, 'returned');
-}
 
 export class Checks {
   readonly memory: unknown;

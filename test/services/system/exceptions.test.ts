@@ -4,7 +4,6 @@ import * as xstate from 'xstate';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
 import { peer } from '../../../src/services/system/index.js';
 import { decodeMessage, encodeMessage } from '../../../src/services/system/messaging/messages.js';
-import { resetData } from '../../../src/services/system/stepping/plain-data.js';
 import { decodeRecord } from '../../../src/services/system/storage/records.js';
 import { message, TestHost } from './test-host.js';
 
@@ -75,45 +74,12 @@ test('exceptions: a bad step that changes nothing in place leaves the context as
 });
 
 test('exceptions: an actor without persist starts afresh, and keeps its mailbox', async (t) => {
-  for (const options of [{}, { ownData: resetData() }]) {
-    const host = new TestHost({ machine, input: input() }, [], options);
-    host.receive(call(add(1)), call(bad), call(add(2)), call(bad), call(add(3)));
-    t.same(typesOf(host.sent), ['handled', 'refused', 'handled', 'refused', 'handled']);
-    t.same(host.snapshot.context, { list: [3], settings: { names: [] } });
-    host.invokes[0]?.settle({ output: 'of the first start' });
-    t.same([host.turn().emitted, host.timers.size, host.invokes.length], [[], 2, 3]);
-  }
-});
-
-test('exceptions: an actor with its own module gets the same objects back, unchanged', async (t) => {
-  class Cart {
-    readonly items = [1];
-  }
-  const create = () => ({
-    cart: new Cart(),
-    nested: { list: [1, 2] as unknown[] } as Record<string, any>,
-    map: new Map([[1, [2]]]),
-    set: new Set([1]),
-    date: new Date(5),
-    bytes: Uint8Array.of(1),
-  });
-  const shared = create();
-  const change = () => {
-    Object.assign(shared.nested, { added: 1 })['list'].shift();
-    shared.map.set(2, []).get(1)?.push(3);
-    shared.cart.items.push(2);
-    shared.set.clear();
-    shared.date.setTime(6);
-    shared.bytes.fill(2);
-  };
-  for (const context of [{ shared }, () => ({ shared })]) {
-    const spec = {
-      machine: x.createMachine({ context, on: { bad: { actions: [change, fail] } } }),
-    };
-    const host = new TestHost(spec, [], { ownData: resetData() }).turn(bad, bad);
-    t.equal(host.snapshot.context.shared, shared);
-    t.strictSame(shared, create());
-  }
+  const host = new TestHost({ machine, input: input() });
+  host.receive(call(add(1)), call(bad), call(add(2)), call(bad), call(add(3)));
+  t.same(typesOf(host.sent), ['handled', 'refused', 'handled', 'refused', 'handled']);
+  t.same(host.snapshot.context, { list: [3], settings: { names: [] } });
+  host.invokes[0]?.settle({ output: 'of the first start' });
+  t.same([host.turn().emitted, host.timers.size, host.invokes.length], [[], 2, 3]);
 });
 
 test('exceptions: which bad messages count toward the limit of restarts', async (t) => {

@@ -5,8 +5,6 @@ import * as oldest from 'xstate';
 import { stream } from '../../../src/runtime/random/prng.js';
 import { defineSystem, peer } from '../../../src/services/system/index.js';
 import { encodeMessage, withRoute } from '../../../src/services/system/messaging/messages.js';
-import { assignmentsOf } from '../../../src/services/system/stepping/assignments.js';
-import { resetData } from '../../../src/services/system/stepping/plain-data.js';
 import { PreparedRun } from '../../../src/tools/sim/prepared-run.js';
 import { storyScenario } from '../../../src/tools/system-sim/scenario.js';
 import { SimulatedSystem } from '../../../src/tools/system-sim/simulated-system.js';
@@ -61,7 +59,7 @@ interface Counts {
   changingState: number;
 }
 
-type Place = 'an actor on its own thread' | 'an actor on a shared thread' | 'a member';
+type Place = 'an actor' | 'a member';
 
 /** Returns a function that starts an incarnation, and one that reads its latest snapshot. */
 function hostIn(place: Place, spec: { machine: oldest.AnyStateMachine; persist: boolean }) {
@@ -69,9 +67,6 @@ function hostIn(place: Place, spec: { machine: oldest.AnyStateMachine; persist: 
   const options = {
     isFamily: place === 'a member',
     observe: (...step: unknown[]) => (latest = step[3]),
-    ...(place === 'an actor on its own thread' && {
-      ownData: resetData(assignmentsOf(spec.machine)),
-    }),
   };
   return {
     start: (records: Uint8Array[] = []) => new TestHost(spec, records, options).settle(),
@@ -147,9 +142,8 @@ async function compare(seed: number, place: Place, persist: boolean, counts: Cou
 }
 
 const CASES: [Place, persist: boolean][] = [
-  ['an actor on its own thread', false],
-  ['an actor on a shared thread', false],
-  ['an actor on a shared thread', true],
+  ['an actor', false],
+  ['an actor', true],
   ['a member', false],
   ['a member', true],
 ];

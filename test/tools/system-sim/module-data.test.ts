@@ -26,7 +26,7 @@ test('module data: the object given to assign stays as it is, and each actor get
   t.end();
 });
 
-test('module data: a frozen constant keeps its identity, and another one gets a warning', (t) => {
+test('module data: a frozen constant keeps its identity, and another one is copied', (t) => {
   const configOf = (open: object) => {
     const go = {
       guard: ({ context }: any) => context.mode === open,
@@ -39,7 +39,7 @@ test('module data: a frozen constant keeps its identity, and another one gets a 
   t.match(search(frozen), { failures: [/^invariant/], warnings: [] });
   t.match(explored(frozen), { verdict: 'failed' });
   for (const open of [freeze({ labels: ['open'] }), new Map([[1, 2]])]) {
-    t.match(search(configOf(open)).warnings, [/copies the data in assign\({ mode }\).*freeze/]);
+    t.match(search(configOf(open)), { failures: [], warnings: [] });
   }
   t.end();
 });

@@ -31,7 +31,6 @@ export interface Placement {
   readonly input: Pick<
     ThreadInput,
     | 'name'
-    | 'sharesThread'
     | 'feed'
     | 'counts'
     | 'mailboxes'
@@ -79,7 +78,6 @@ export function place(
       sharedThread: sharesThread ? tenants++ % threads : undefined,
       input: {
         name,
-        sharesThread,
         feed: reader.counters,
         counts: new Float64Array(new SharedArrayBuffer(8 * ACTOR_COUNTERS.length)),
         mailboxes: { loads, index: placements.size },

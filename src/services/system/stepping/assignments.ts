@@ -1,6 +1,6 @@
 /**
  * XState puts the very object of `assign({ list: [] })` into the context. If an action then changes
- * it in place, every other actor of that machine sees the change.
+ * it in place, the next `assign` and every other actor of that machine see the change.
  */
 import type { AnyStateMachine } from 'xstate';
 import { copyData, isShared } from '../../../../actors/copy-data.js';
@@ -18,22 +18,6 @@ interface AssignAction {
 export type WithCopies = (step: () => void) => void;
 
 const copiers = new WeakMap<AnyStateMachine, WithCopies | undefined>();
-
-/** Returns the argument of each `assign` in the machine that is an object. */
-export function assignmentsOf(machine: AnyStateMachine): Assignment[] {
-  return assignActionsOf(machine).map(({ assignment }) => assignment);
-}
-
-/** Returns the fields to which an `assign` gives a copy of an object that is not empty. */
-export function copiedFieldsOf(machine: AnyStateMachine): string[] {
-  const sizeOf = (data: object): number =>
-    data instanceof Map || data instanceof Set ? data.size : Object.keys(data).length;
-  return assignmentsOf(machine).flatMap((fields) => {
-    return Object.keys(fields).filter(
-      (it) => !isShared(fields[it]) && sizeOf(fields[it] as object),
-    );
-  });
-}
 
 /** Returns undefined if the machine assigns nothing that needs a copy. */
 export function withCopiedAssignments(machine: AnyStateMachine): WithCopies | undefined {

@@ -25,7 +25,7 @@ import {
 import { type WithCopies, withCopiedAssignments } from './assignments.js';
 import { type ActorScope, transition } from './fast-path.js';
 import { withFreshContext, withoutWildcards } from './machine-overrides.js';
-import { copiedData, type FreshData, visitObjects } from './plain-data.js';
+import { copiedData, visitObjects } from './plain-data.js';
 
 /** A step with more microsteps fails. Otherwise a cycle of transitions would exhaust the memory. */
 const MICROSTEPS_MAX = 100_000;
@@ -65,11 +65,6 @@ export interface StepperHost {
   log(name: Address, ...values: unknown[]): void;
   /** The time for timers that keep their deadlines. */
   unixMs(): number;
-  /**
-   * Only for an actor that has the module to itself. It is called at each start without a stored
-   * state. Actors that share a module get copies of its plain data instead.
-   */
-  readonly ownData?: ((self: object) => FreshData) | undefined;
   /** Receives the rejection of an action's promise. Without this, the rejection is unhandled. */
   reportRejection?(name: Address, action: string, error: unknown): void;
   /** Receives each microstep, even if no transition takes its event. */
@@ -130,7 +125,7 @@ export class MachineStepper {
   constructor(options: StepperOptions) {
     this.#options = options;
     this.#scope = this.#createScope() as never;
-    if (!options.host.ownData) this.#withCopies = withCopiedAssignments(options.spec.machine);
+    this.#withCopies = withCopiedAssignments(options.spec.machine);
   }
 
   get state(): ActorState {
@@ -144,12 +139,12 @@ export class MachineStepper {
   }
 
   initial(): Step {
-    const { spec, host } = this.#options;
+    const { spec } = this.#options;
     this.#version = versionOf(spec);
     return this.#run(() => {
       const actions: Action[] = [];
       this.#firstActions = actions;
-      const fresh = host.ownData?.(this.#scope.self) ?? copiedData();
+      const fresh = copiedData();
       const input = fresh(spec.input, 'declared');
       const start = () => spec.machine.getInitialSnapshot(this.#scope, input);
       this.#enter(withFreshContext(spec.machine, fresh, start));

@@ -11,8 +11,6 @@ import type { SystemActor } from '../define.js';
 import { ACTOR_COUNTERS, type MachineHost, type PartitionHost } from '../host.js';
 import type { SystemNames } from '../messaging/addresses.js';
 import { refusalOf } from '../messaging/messages.js';
-import { assignmentsOf } from '../stepping/assignments.js';
-import { resetData } from '../stepping/plain-data.js';
 import { indexOfInvoke } from '../supported.js';
 import type { FeedCounters } from './feed.js';
 import type { MailboxLoads } from './mailbox-loads.js';
@@ -38,7 +36,6 @@ export interface ThreadInput {
   readonly mailboxes: { readonly loads: Int32Array; readonly index: number };
   /** The name of the actor or the family. */
   readonly name: string;
-  readonly sharesThread: boolean;
   readonly feed: FeedCounters;
   /** See `ACTOR_COUNTERS`. */
   readonly counts: Float64Array;
@@ -104,11 +101,6 @@ export function threadHost(
     const message = `${name === context.name ? '' : `${name}: `}${problem}: ${messageOf(error)}`;
     report('error', STEP_FAILED_EVENT, message, { name, error: describeFailure(error) });
   };
-  const keepsModule = spec.persist
-    ? () =>
-        <T>(data: T): T =>
-          data
-    : resetData(assignmentsOf(spec.machine));
   if (loads !== undefined) thread.watchMailbox(mailboxWatcher(input, loads, context));
   // The visualizer recognizes a user's system by this mark.
   thread.onShow(() => ({ type: 'system', members: reporter.queries.count?.() }));
@@ -132,7 +124,6 @@ export function threadHost(
     onDeployed: () => Atomics.store(input.deploy.isStored, 0, 1),
     finishesPromises: () => Atomics.load(system, SYSTEM_COUNTERS.finishesPromises) === 1,
     ...(loads && { loads }),
-    ownData: input.sharesThread ? undefined : keepsModule,
     log: (_, ...values) => console.log(...values),
     run: (_, step) => step(),
     invoke: (name, invoke, listener) =>
