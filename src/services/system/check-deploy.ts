@@ -6,6 +6,7 @@ import { type ConclaveError, usage } from '../../runtime/support/errors.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
+import { requirePersist } from './application/placement.js';
 import type { Misfit } from './deploys/migration.js';
 import { incompatibleError, missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
 import { memberOf } from './messaging/addresses.js';
@@ -47,7 +48,9 @@ export interface SystemDeployReport extends DeployReport {
 export async function check(options: CheckDeployOptions): Promise<SystemDeployReport> {
   refuseMisspelt('checkDeploy', options, { module: 0, backup: 0 });
   const url = moduleUrlOf(options.module, 'checkDeploy needs the new module');
-  const { actors, families = {} } = await loadDefinition(url);
+  const definition = await loadDefinition(url);
+  requirePersist(definition);
+  const { actors, families = {} } = definition;
   const { backup } = options;
   if (typeof backup !== 'string' || checkBackup(resolve(backup)) === undefined) {
     const remedy = 'pass a result of system.backup() on which no system has started';

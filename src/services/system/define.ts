@@ -26,7 +26,10 @@ export interface SystemActor<M extends AnyStateMachine = AnyStateMachine> {
   readonly machine: M;
   /** The machine's input, as for `createActor`. */
   readonly input?: InputFrom<M>;
-  /** Stores each step before its effects leave the actor. By default, a restart starts afresh. */
+  /**
+   * Stores each step before its effects leave the actor. Otherwise a restart starts afresh. With a
+   * `dataDir`, it must be `true` or `false`.
+   */
   readonly persist?: boolean;
   /**
    * With `persist`, a timer keeps its due time across restarts. By default, it starts again from

@@ -61,6 +61,8 @@ export interface SystemOptions
   readonly onSummary?: (name: string, summary: FeedSummary) => void;
   /** @internal The actors' threads print to standard error instead of standard output. */
   readonly redirectsOutput?: boolean;
+  /** @internal The caller deletes the `dataDir` at the end, so `persist` may be left out. */
+  readonly isDataTemporary?: boolean;
 }
 
 export interface CallOptions extends Abortable {

@@ -24,7 +24,7 @@ import {
 } from './application/application.js';
 import { type BackupSource, Backups } from './application/backup.js';
 import type { HealthMonitor } from './application/health.js';
-import { place } from './application/placement.js';
+import { place, requirePersist } from './application/placement.js';
 import type { SystemDefinition } from './define.js';
 import { memberAddress, partitionsOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
@@ -40,7 +40,7 @@ const THREAD = new URL('./thread.js', import.meta.url);
 /** The router keeps this many names for the application, its endpoints and other servers. */
 const SPARE_NAMES = 64;
 
-type InternalOption = 'onSummary' | 'beforeStart' | 'redirectsOutput';
+type InternalOption = 'onSummary' | 'beforeStart' | 'redirectsOutput' | 'isDataTemporary';
 
 const OPTIONS: NamesOf<Omit<SystemOptions, InternalOption>> = {
   module: 0,
@@ -71,7 +71,7 @@ interface OpenSystem extends HostedSystem {
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
-  const { onSummary, beforeStart, redirectsOutput, ...documented } = options;
+  const { onSummary, beforeStart, redirectsOutput, isDataTemporary, ...documented } = options;
   refuseMisspelt('startSystem', documented, OPTIONS);
   return abortableStart('startSystem', signalOf(options), () => open(options));
 }
@@ -79,6 +79,7 @@ export function start(options: SystemOptions): Promise<RunningSystem> {
 async function open(options: SystemOptions): Promise<RunningSystem> {
   const url = urlOf(options.module);
   const definition = await loadDefinition(url);
+  if (options.dataDir !== undefined && !options.isDataTemporary) requirePersist(definition);
   const placements = place(definition, options);
   let monitor: HealthMonitor | undefined;
   const eventObserver = (event: SystemEvent): void => {

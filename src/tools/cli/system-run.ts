@@ -109,6 +109,7 @@ async function runActors(
   running = await startSystem({
     module: pathToFileURL(file),
     dataDir,
+    isDataTemporary: values.data === undefined,
     redirectsOutput,
     signal,
     // Every exception counts, so that the command ends if an actor keeps failing.

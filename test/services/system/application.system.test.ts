@@ -112,7 +112,7 @@ test('application: at its limit, close resolves and names the busy actors', asyn
       }) },
     });
     export default defineSystem({
-      actors: { a: { machine: ball('b') }, b: { machine: ball('a') }, timers: { machine: busy } },
+      actors: { a: { machine: ball('b'), persist: false }, b: { machine: ball('a'), persist: false }, timers: { machine: busy, persist: false } },
     });`,
   });
   const quiet = await start('app', { shareThreads: true });
@@ -211,7 +211,7 @@ test('application: a name with the own server gets the senders that another serv
         reply: { actions: note },
       },
     });
-    export default defineSystem({ actors: { chair: { machine, persist: true }, a: { machine } } });`,
+    export default defineSystem({ actors: { chair: { machine, persist: true }, a: { machine, persist: false } } });`,
   });
   const seen: string[] = [];
   const onEmit = (_: string, { type }: { type: string }) => seen.push(type);
@@ -237,7 +237,7 @@ test('application: a warning names the stored actors and families that are not l
   const moduleOf = (suffix: string) => `
     const machine = createMachine({});
     export default defineSystem({
-      actors: { 'Bank${suffix}': { machine, persist: true }, volatile${suffix}: { machine }, kept: { machine, persist: true } },
+      actors: { 'Bank${suffix}': { machine, persist: true }, volatile${suffix}: { machine, persist: false }, kept: { machine, persist: true } },
       families: { order${suffix}: { machine, persist: true }, empty${suffix}: { machine, persist: true } },
     });`;
   const start = starterOf(t, {

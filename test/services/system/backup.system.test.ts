@@ -51,7 +51,7 @@ import { existsSync } from 'node:fs';
 import { raise } from 'xstate';
 const persistent = { machine: account, persist: true };`;
 const MODULES = {
-  bank: `${BANK} export default defineSystem({ actors: { vault: persistent, wire: { machine: wire } }, families: { account: persistent } });`,
+  bank: `${BANK} export default defineSystem({ actors: { vault: persistent, wire: { machine: wire, persist: false } }, families: { account: persistent } });`,
   renamed: `${BANK} export default defineSystem({ actors: { safe: persistent } });`,
 };
 const deposit = { type: 'deposit' };

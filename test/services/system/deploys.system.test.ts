@@ -88,7 +88,7 @@ const counter = createMachine({
 const spec = { machine: counter, persist: true, ${migrate && `migrate: ${migrate}`} };
 const relay = createMachine({ on: { tell: { actions: sendTo(member('many', 'old'), { type: 'pad' }) } } });
 export default defineSystem({
-  actors: { one: spec, relay: { machine: relay } }, families: { many: { ...spec, membersMax: 20 } },
+  actors: { one: spec, relay: { machine: relay, persist: false } }, families: { many: { ...spec, membersMax: 20 } },
 });`;
 const TO_CENTS = '({ value, context }) => ({ value, context: { n: 100 * context.n } })';
 
@@ -181,7 +181,7 @@ test("checkDeploy: it predicts the guide's deploy, and changes nothing", async (
     'shop.js': second,
     'renamed.js': renamed,
     'added.js': added,
-    'volatile.js': first.replace('machine: stock, persist: true', 'machine: stock'),
+    'volatile.js': first.replace('machine: stock, persist: true', 'machine: stock, persist: false'),
   });
   const backup = join(cwd, 'backups/monday');
   const dataDir = join(cwd, 'data');

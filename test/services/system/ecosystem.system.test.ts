@@ -21,7 +21,7 @@ const machine = createMachine({
     done: {},
   },
 });
-const specs = { plain: { machine }, stored: { machine, persist: true } };
+const specs = { plain: { machine, persist: false }, stored: { machine, persist: true } };
 export default defineSystem({ actors: specs, families: { plains: specs.plain, storeds: specs.stored } });`,
   });
   const { actors, families } = await start('shop');
@@ -49,7 +49,7 @@ const machine = createMachine({
     done: {},
   },
 });
-export default defineSystem({ families: { link: { machine } } });`,
+export default defineSystem({ families: { link: { machine, persist: false } } });`,
   });
   const system = await start('lines', { threads: 2 });
   for (const key of 'abcdefgh') {
@@ -70,7 +70,7 @@ const machine = createMachine({
   initial: 'off',
   states: { off: { on: { go: 'on', break: { actions: () => JSON.parse('{') } } }, on: { type: 'final' } },
 });
-export default defineSystem({ families: { lamp: { machine } } });`,
+export default defineSystem({ families: { lamp: { machine, persist: false } } });`,
   });
   const system = await start('lamp', { supervision: { restartsMax: 0 } });
   const observe = (key: string) => {
@@ -112,7 +112,7 @@ import { defineSystem } from 'conclave/system';
 import { createMachine } from 'xstate';
 const states = { off: { on: { go: 'on' } }, on: {} };
 const machine = createMachine({ context: { traced: globalThis.traced }, initial: 'off', states });
-export default defineSystem({ actors: { lamp: { machine } } });`,
+export default defineSystem({ actors: { lamp: { machine, persist: false } } });`,
     'main.mjs': `import { once } from 'node:events';
 import { startSystem } from 'conclave/system';
 const seen = [];

@@ -13,7 +13,7 @@ test('startSystem: a bad module, option or reply has its own error', async (t) =
   const start = starterOf(t, {
     throwing: "throw new Error('no database');",
     empty: 'export const nothing = 1;',
-    app: 'export default defineSystem({ actors: { a: { machine: createMachine({}) } } });',
+    app: 'export default defineSystem({ actors: { a: { machine: createMachine({}), persist: false } } });',
   });
   await t.rejects(start('throwing'), { code: 'APP', message: /no database/ });
   await t.rejects(start('empty'), { code: 'USAGE' });
@@ -32,7 +32,7 @@ test('startSystem: a slow listener loses no event, and an unreadable snapshot ge
     app: `
 const burst = Array(${3 * BACKLOG_MAX}).fill(emit({ type: 'tick' }));
 const machine = createMachine({ context: {}, on: { go: { actions: burst }, spoil: { actions: assign({ id: Symbol() }) } } });
-export default defineSystem({ actors: { a: { machine } } });`,
+export default defineSystem({ actors: { a: { machine, persist: false } } });`,
   });
   let count = 0;
   // The listener is slower than the actor, which therefore reaches the limit of its backlog.
@@ -51,10 +51,42 @@ test('startSystem: close runs the cleanup of a callback', async (t) => {
     app: `import { writeFileSync } from 'node:fs';
 const src = fromCallback(({ input }) => () => writeFileSync(${JSON.stringify(folder)} + '/' + input, ''));
 const machine = createMachine({ invoke: { src, input: ({ self }) => self.id } });
-export default defineSystem({ actors: { named: { machine } }, families: { room: { machine } } });`,
+export default defineSystem({ actors: { named: { machine, persist: false } }, families: { room: { machine, persist: false } } });`,
   });
   const system = await start('app');
   await system.families.room.get('a').send(go, FOREVER);
   await system.close();
   t.ok(['named', 'room#a'].every((it) => existsSync(join(folder, it))));
+});
+
+test('startSystem: with a data directory, each actor and family must set persist', async (t) => {
+  const start = starterOf(t, {
+    app: `const machine = createMachine({});
+export default defineSystem({
+  actors: { silent: { machine }, volatile: { machine, persist: false } },
+  families: { stored: { machine, persist: true }, wallet: { machine } },
+});`,
+  });
+  const dataDir = join(t.testdir(), 'data');
+  const message = /'persist' is missing for 'silent', 'wallet';/;
+  await t.rejects(start('app', { dataDir }), { code: 'USAGE', message });
+  t.notOk(existsSync(dataDir));
+});
+
+test('startSystem: an actor on its own thread gets copies of the data in its module', async (t) => {
+  const start = starterOf(t, {
+    app: `const [initial, input] = [{ items: [] }, { items: [] }];
+const machine = createMachine({ context: initial, on: {
+  add: { actions: ({ context }) => context.items.push('tea') },
+  clear: { actions: assign({ items: [] }) },
+  read: { actions: sendTo(sender, ({ context }) => ({ type: 'lists', lists: [context, initial, input] })) },
+} });
+const given = createMachine({ ...machine.config, context: ({ input }) => input });
+export default defineSystem({ actors: { plain: { machine, persist: false }, stored: { machine: given, input, persist: true } } });`,
+  });
+  const { actors } = await start('app');
+  for (const actor of [actors.plain, actors.stored]) {
+    for (const type of ['add', 'clear', 'add', 'clear']) await actor.send({ type }, FOREVER);
+    t.same((await actor.ask({ type: 'read' }, FOREVER)).lists, Array(3).fill({ items: [] }));
+  }
 });

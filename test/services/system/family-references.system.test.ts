@@ -54,7 +54,7 @@ test('families: members do not share the objects of an assign', async (t) => {
     app: `
     const push = ({ context }) => context.items.push(1);
     const machine = createMachine({ entry: assign({ items: [] }), on: { add: { actions: push } } });
-    export default defineSystem({ families: { order: { machine } } });`,
+    export default defineSystem({ families: { order: { machine, persist: false } } });`,
   });
   const { order } = (await start('app', { threads: 1 })).families;
   for (const key of ['a', 'b']) await order.get(key).send(add, FOREVER);
@@ -195,7 +195,7 @@ test('sockets: a listener gets its port back after an exception, a kill and a re
         bad: { actions: () => JSON.parse('{') },
       },
     });
-    export default defineSystem({ actors: { other: { machine: createMachine({}) } }, families: { door: { machine } } });`,
+    export default defineSystem({ actors: { other: { machine: createMachine({}), persist: false } }, families: { door: { machine, persist: false } } });`,
   });
   const ports: number[] = [];
   const onEmit = (_: string, event: { type: string }) => ports.push(Object(event).port);

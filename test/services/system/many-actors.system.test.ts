@@ -17,7 +17,7 @@ async function start(t: Test, count: number, stored: number) {
       const machine = createMachine({ initial: 'a', states: { a: { on: { go: 'b' } }, b: {} } });
       const entryAt = (_, at) => ['n' + at, { machine, persist: at < ${stored} }];
       const actors = Object.fromEntries(Array.from({ length: ${count} }, entryAt));
-      export default defineSystem({ actors, families: { family: { machine } } });`,
+      export default defineSystem({ actors, families: { family: { machine, persist: false } } });`,
   });
   const dataDir = join(folder, 'data');
   const module = join(folder, 'many.js');

@@ -40,11 +40,11 @@ const flood = createMachine({ on: { go: { actions: enqueueActions(({ event, enqu
   for (let n = 0; n < event.count; n++) enqueue.sendTo(peer(event.to), { type: 'noise' });
 }) } } });
 export default defineSystem({
-  actors: { single: { machine: order, persist: true }, plain: { machine: order }, flood: { machine: flood } },
+  actors: { single: { machine: order, persist: true }, plain: { machine: order, persist: false }, flood: { machine: flood, persist: false } },
   families: {
     order: { machine: order, persist: true },
     kept: { machine: order, persist: true, keepDeadlines: true },
-    cart: { machine: order, membersMax: 1 },
+    cart: { machine: order, persist: false, membersMax: 1 },
   },
 });`;
 const QUICK = { supervision: { backoffMs: 1 } };

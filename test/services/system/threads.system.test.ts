@@ -149,7 +149,7 @@ test('startSystem: it refuses what it cannot run, and keeps the stored state', a
       file,
       `import { defineSystem } from 'conclave/system'; import { createMachine } from 'xstate';
       const machine = createMachine(${config});
-      export default defineSystem({ actors: { stored: { machine, persist: true }, b: { machine } } });`,
+      export default defineSystem({ actors: { stored: { machine, persist: true }, b: { machine, persist: false } } });`,
     );
     return start(t, { module: file, dataDir });
   };
@@ -177,7 +177,7 @@ test('startSystem: no actor runs if the stored state of another is refused', asy
       import { createMachine } from 'xstate';
       const entry = () => writeFileSync(${JSON.stringify(marker)}, '${id}');
       const edited = { machine: createMachine({ id: '${id}' }), persist: true };
-      export default defineSystem({ actors: { edited, b: { machine: createMachine({ entry }) } } });`,
+      export default defineSystem({ actors: { edited, b: { machine: createMachine({ entry }), persist: false } } });`,
     );
     return start(t, { module: file, dataDir });
   };

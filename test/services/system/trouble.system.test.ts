@@ -28,7 +28,7 @@ const machine = createMachine({ entry: track, context: { n: 0 }, on: { go: { act
 
 test('trouble: an async action that rejects is reported at a bounded rate, and nothing restarts', async (t) => {
   const start = starterOf(t, {
-    app: `${ANALYTICS} export default defineSystem({ actors: { own: { machine } }, families: { visitor: { machine } } });`,
+    app: `${ANALYTICS} export default defineSystem({ actors: { own: { machine, persist: false } }, families: { visitor: { machine, persist: false } } });`,
   });
   const system = await start('app', { supervision: {} });
   for (const actor of [system.actors.own, system.families.visitor.get('v')]) {
@@ -54,7 +54,7 @@ test('trouble: an async action that rejects is reported at a bounded rate, and n
 test('trouble: an async action that rejects fails a search', async (t) => {
   const module = `import { defineSystem } from 'conclave/system';
 import { assign, createMachine } from 'xstate';
-${ANALYTICS} export default defineSystem({ actors: { a: { machine } } });`;
+${ANALYTICS} export default defineSystem({ actors: { a: { machine, persist: false } } });`;
   const cwd = projectWith(t, { 'app.mjs': module });
   for (const flags of [['--seed', '1'], ['--exhaustive']]) {
     const { code, stderr } = await conclave(['sim', 'app.mjs', ...flags], { cwd });
@@ -71,7 +71,7 @@ let isSlow = true;
 const work = () => isSlow && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25);
 const room = createMachine({ context: { slow: 0 }, on: { go: { actions: [work, assign({ slow: ({ context }) => context.slow + isSlow })] } } });
 const player = createMachine({ on: { go: { actions: () => { isSlow = false; } } } });
-export default defineSystem({ families: { room: { machine: room, persist: true }, player: { machine: player } } });`,
+export default defineSystem({ families: { room: { machine: room, persist: true }, player: { machine: player, persist: false } } });`,
   });
   const { families } = await start('app', { threads: 1 });
   const hot = families.room.get('hot');
@@ -90,7 +90,7 @@ const order = createMachine({
   initial: 'new',
   states: { new: { on: { go: 'open' } }, open: { after: { 1: 'expired' } }, expired: { type: 'final', entry: Array(10).fill(sendTo(peer('stock'), { type: 'go' })) } },
 });
-export default defineSystem({ actors: { stock: { machine: stock } }, families: { order: { machine: order, persist: true } } });`,
+export default defineSystem({ actors: { stock: { machine: stock, persist: false } }, families: { order: { machine: order, persist: true } } });`,
   });
   const system = await start('app', { shareThreads: true, threads: 1 });
   const { stock } = system.actors;

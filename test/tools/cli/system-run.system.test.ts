@@ -25,6 +25,12 @@ test('run exits when all actors have finished, and --data keeps their state', as
   t.match(second.stdout, /Last states:\n +coordinator +served \(answers 2.*\n +g1n1 +idle/);
 });
 
+test('run --data refuses an actor that does not set persist', async (t) => {
+  const cwd = projectWith(t, { 'app.mjs': systemWith('{}') });
+  const result = await conclave(['run', 'app.mjs', '--data', 'data', '--no-http'], { cwd });
+  t.match(result, { code: 2, stderr: /'persist' is missing for 'a'/ });
+});
+
 test('run exits with 1 and the line when an actor keeps crashing', async (t) => {
   const cwd = projectWith(t, {
     'app.mjs': systemWith('{ after: { 1: { actions: () => oops } } }'),

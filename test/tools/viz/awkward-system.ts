@@ -31,9 +31,9 @@ const twin = createMachine({ id: 'raft', initial: 'over', states: { over: { type
 export default defineSystem({
   actors: {
     coordinator: { machine: asker, persist: true },
-    g1n1: { machine: answerer },
-    'mr-worker-1': { machine: answerer },
-    c1: { machine: twin },
+    g1n1: { machine: answerer, persist: false },
+    'mr-worker-1': { machine: answerer, persist: false },
+    c1: { machine: twin, persist: false },
   },
   stubs: { read: () => 'text' },
   invariant: ({ coordinator }) => coordinator.context.answers <= LIMIT || 'too many answers',

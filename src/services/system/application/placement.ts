@@ -7,6 +7,7 @@ import type { Address } from '../../../../actors/ports.js';
 import { crashLogBytes, Supervisor } from '../../../runtime/host/supervision.js';
 import { actorPath } from '../../../runtime/storage/directory/actor-path.js';
 import { usage } from '../../../runtime/support/errors.js';
+import { listOf } from '../../../runtime/support/list-of.js';
 import type { SystemActor, SystemDefinition } from '../define.js';
 import { ACTOR_COUNTERS } from '../host.js';
 import { PARTITIONS, partitionName } from '../messaging/addresses.js';
@@ -100,6 +101,17 @@ export function place(
     for (let index = 0; index < PARTITIONS; index++) add(name, spec, { index, family });
   }
   return placements;
+}
+
+/** For a system with a data directory, whose user may expect that everything is stored. */
+export function requirePersist({ actors, families }: SystemDefinition): void {
+  const specs = Object.entries({ ...actors, ...families });
+  const names = specs.filter(([, { persist }]) => persist === undefined).map(([name]) => name);
+  if (names.length === 0) return;
+  throw usage(
+    `the system has a data directory, but 'persist' is missing for ${listOf(names)}; add ` +
+      "'persist: true' to store the state, or 'persist: false' to lose it at each restart",
+  );
 }
 
 /** Throws `USAGE` if there are too many. */
