@@ -120,18 +120,15 @@ export function decodeNextTask(bytes: Uint8Array): NextTask {
 function fromReport(report: Report): Encodable {
   if (report.type === 'failed') return ['failed', report.attempt, plain(report.failure)];
   const { attempt, files, counters } = report;
-  const { skipped, warning, named } = counters;
+  const { skipped, named } = counters;
   // The optional fields come last, and are left out if none is present.
-  const fields = [skipped ? plain(skipped) : null, warning ?? null, named ?? null];
+  const fields = [skipped ? plain(skipped) : null, named ?? null];
   const optional = fields.every((field) => field === null) ? [] : fields;
   return ['finished', attempt, files.map(FILE.pack), COUNTERS.pack(counters), ...optional];
 }
 
 function toReport(value: unknown): Report {
-  const [type, attempt, third, numbers, skipped = null, warning = null, named = null] = array(
-    value,
-    3,
-  );
+  const [type, attempt, third, numbers, skipped = null, named = null] = array(value, 3);
   if (type === 'failed') {
     return { type, attempt: text(attempt), failure: object<AttemptFailure>(third) };
   }
@@ -140,7 +137,6 @@ function toReport(value: unknown): Report {
   const counters = {
     ...COUNTERS.read(numbers),
     ...(skipped !== null && { skipped: object<SkippedRecords>(skipped) }),
-    ...(warning !== null && { warning: text(warning) }),
     ...(named !== null && { named: array(named, 0).map(toNamedCount) }),
   };
   return { type, attempt: text(attempt), files, counters };

@@ -195,14 +195,14 @@ export function totalSkipped(
 export const NAMED_COUNTERS_MAX = 100;
 
 /**
- * Returns the warnings of the winning attempts, and the totals of their named counters, sorted by
- * name. Only the first warning of an attempt is kept, because the others have the same remedy.
+ * Returns the totals of the winning attempts' named counters, sorted by name, with a warning if the
+ * report cannot list all of them.
  */
 export function summarizeWinners(winners: readonly Counters[]): {
   readonly warnings: readonly string[];
   readonly named: NamedCounts;
 } {
-  const warnings = winners.flatMap(({ warning }) => warning ?? []).slice(0, 1);
+  const warnings: string[] = [];
   const totals = new Map<string, number>();
   for (const { named = [] } of winners) {
     for (const [name, total] of named) totals.set(name, (totals.get(name) ?? 0) + total);
@@ -270,13 +270,11 @@ export interface Counters {
   readonly cpuMicros: number;
   /** The records that the attempt skipped because `map` threw. Absent if there are none. */
   readonly skipped?: SkippedRecords;
-  /** The first sign that the attempt's output may not be what the app intended, if any. */
-  readonly warning?: string;
   /** The app's own counters. Absent if there are none. */
   readonly named?: NamedCounts;
 }
 
-export type CounterName = Exclude<keyof Counters, 'skipped' | 'warning' | 'named'>;
+export type CounterName = Exclude<keyof Counters, 'skipped' | 'named'>;
 
 /** The names and totals of an app's counters. It is a list, because a name may be `__proto__`. */
 export type NamedCounts = readonly (readonly [name: string, total: number])[];

@@ -1,14 +1,11 @@
-/** How this release treats the MapReduce jobs and the coordinator's state of earlier releases. */
+/** How this release treats the MapReduce jobs of earlier releases. */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
-import { ReplicatedJob } from '../../actors/mapreduce/replicated-job.js';
-import { reportOf } from '../../machines/mapreduce/job-status.js';
 import type { planElsewhere } from '../../src/services/mapreduce/external/plan-elsewhere.js';
 import { runScheduledJob } from '../../src/services/mapreduce/external/scheduled-job.js';
 import { jobsIn } from '../../src/services/mapreduce/output-directory.js';
-import { makeJob } from '../services/mapreduce/engine.js';
 import { conclave } from '../tools/cli/child.js';
 import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
 import { previousRelease, skip } from './previous-release.js';
@@ -79,30 +76,4 @@ test('upgrade: --resume refuses a failed job of 0.8.0, and keeps its maps', { sk
   });
   await t.rejects(resumed, { code: 'USAGE', message: /Conclave has changed; remove --resume/ });
   t.same([...job.done('map')], [0]);
-});
-
-test("upgrade: a coordinator's log and snapshots of 0.8.0 still apply", { skip }, async (t) => {
-  const old = await import080<typeof import('../../actors/mapreduce/replicated-job.js')>(
-    'actors/mapreduce/replicated-job.js',
-  );
-  const wire = await import080<typeof import('../../actors/mapreduce/wire.js')>(
-    'actors/mapreduce/wire.js',
-  );
-  const plan = [{ kind: 'map', index: 0, splits: [], bytes: 0 }] as const;
-  const input = { spec: makeJob('job'), plan, startedMicros: 0 };
-  const sizes = { bytesIn: 7, recordsIn: 0, pairsOut: 0, bytesOut: 0, spills: 0, cpuMicros: 0 };
-  const counters = { ...sizes, warning: 'a blank value' };
-  const finished = { type: 'finished', attempt: 'm0.1', files: [], counters } as const;
-  const [theirs, ours] = [new old.ReplicatedJob(input), new ReplicatedJob(input)];
-  for (const [index, previous] of [null, finished].entries()) {
-    const worker = { worker: 'w', incarnation: 1 };
-    const payload = wire.encodeNextTask({ ...worker, sequence: index + 1, previous });
-    const head = { from: 'w', to: '', correlation: index, incarnation: 1 };
-    const command = old.encodeJobCall({ ...head, kind: 'nextTask', rpc: 'request', payload });
-    const at = { index, timeMicros: index };
-    ours.restore(theirs.snapshot());
-    t.same(ours.apply(command, at), theirs.apply(command, at));
-    t.same(ours.snapshot(), theirs.snapshot());
-  }
-  t.match(reportOf(ours.state.context), { map: { bytesIn: 7 }, warnings: ['a blank value'] });
 });

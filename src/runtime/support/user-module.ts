@@ -90,19 +90,10 @@ export class UserModule {
    * is wrapped in a function that constructs an instance.
    */
   named(name: string): unknown {
-    const value = this.#find(name);
+    const value = this.#layers.find((layer) => layer[name] !== undefined)?.[name];
     // Node.js also copies CommonJS exports to the namespace, so bind to the innermost owner.
     const owner = this.#layers.findLast((layer) => layer[name] === value);
     return callable(value, owner);
-  }
-
-  /** Returns the source text of an exported function. A function from `named` has none. */
-  sourceOf(name: string): string {
-    return Function.prototype.toString.call(this.#find(name));
-  }
-
-  #find(name: string): unknown {
-    return this.#layers.find((layer) => layer[name] !== undefined)?.[name];
   }
 
   /**

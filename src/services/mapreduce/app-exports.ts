@@ -3,12 +3,8 @@ import { isNear } from '../../runtime/support/misspelt.js';
 import type { UserModule } from '../../runtime/support/user-module.js';
 import type { App } from './app.js';
 import { WrongExportsError } from './attempt-errors.js';
-import { callable, countingWarnings } from './counting-argument.js';
 
-/**
- * The alternatives for each phase. An app uses the first one that its module exports. The newer
- * names come last, because an older module may use them for its own helper functions.
- */
+/** The alternatives for each phase. An app uses the first one that its module exports. */
 const MAPPERS = ['mapBytes', 'map', 'mapStream'];
 const REDUCERS = ['reduce', 'reduceIterator'];
 const OPTIONAL = ['combine', 'partition', 'splittable'];
@@ -54,12 +50,10 @@ export function appOf(name: string, module: UserModule): App {
     .map((it) => `${it} is ignored; to use it, remove ${it === 'mapStream' ? mapper : reducer}`);
   const absent = OPTIONAL.filter((it) => module.named(it) === undefined);
   const names = [mapper, reducer, 'combine', 'partition'];
-  const exportWarnings = [
-    ...ignored,
-    ...misspellings(module, absent),
-    ...countingWarnings(module, names),
-  ].map((it) => `${name}: ${it}`);
-  const used = names.map((it) => [it, callable(module, it)]);
+  const exportWarnings = [...ignored, ...misspellings(module, absent)].map(
+    (it) => `${name}: ${it}`,
+  );
+  const used = names.map((it) => [it, module.named(it)]);
   const granularity = splittable === true ? 'lines' : 'files';
   return { name, granularity, output: 'pairs', exportWarnings, ...Object.fromEntries(used) };
 }

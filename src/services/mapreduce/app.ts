@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream';
 /**
  * Emits one key and value. Both are stored as strings, so after `emit(word, 1)`, `reduce` receives
  * `'1'`. Any type other than a string or a number fails the attempt. With `combine = 'sum'`, a
- * value that `Number` converts to an integer, such as `null`, is counted with a warning.
+ * value must be an integer, or a string that spells one.
  *
  * @example
  * export function map(file: string, contents: string, emit: Emit): void {
@@ -30,9 +30,8 @@ export type Emit = (key: string | number, value: string | number) => void;
 export type EmitBytes = (start: number, end: number, count?: number) => void;
 
 /**
- * The last argument of an app's functions. For `map` it is the same object as `place`. `reduce`,
- * `combine` and `mapBytes` receive it only if they write the parameter as `{ count }`, or call
- * `count` on the parameter themselves.
+ * The last argument of an app's map, reduce and combine functions. For `map` it is the same object
+ * as `place`.
  *
  * @example
  * export function reduce(key: string, values: readonly string[], { count }: Counting): string {
@@ -91,7 +90,7 @@ export type MapFunction<Result extends MapResult | AsyncPairs = MapResult> = (
   file: string,
   contents: string,
   emit: Emit,
-  place: Place,
+  place: Place & Counting,
 ) => Result | Promise<Result>;
 
 /**
@@ -123,6 +122,7 @@ export type MapBytesFunction = (
   file: string,
   bytes: Uint8Array,
   emit: EmitBytes,
+  counting: Counting,
 ) => Nothing | Promise<Nothing>;
 
 /**
@@ -152,6 +152,7 @@ export type ReduceResult =
 export type ReduceFunction<Result extends ReduceResult = string> = (
   key: string,
   values: readonly string[],
+  counting: Counting,
 ) => Result | Promise<Result>;
 
 /**
@@ -182,11 +183,6 @@ export type Combine = 'sum' | ReduceFunction;
 
 export const BUILTIN_APPS: readonly string[] = ['wc', 'indexer', 'grep', 'sort'];
 
-/** A function as the engine calls it, with `Counting` as an additional argument. */
-export type WithCounting<F extends (...args: never[]) => unknown> = (
-  ...args: [...Parameters<F>, Counting]
-) => ReturnType<F>;
-
 export interface App {
   readonly name: string;
   /** An app has one of `map`, `mapBytes` and `mapStream`. */
@@ -198,17 +194,17 @@ export interface App {
   ) => ReturnType<MapStreamFunction>;
   readonly mapStream?: MapStreamFunction;
   /** Works on bytes instead of text: much faster when keys are parts of the input. */
-  readonly mapBytes?: WithCounting<MapBytesFunction>;
+  readonly mapBytes?: MapBytesFunction;
   /**
    * For built-in apps: the value of every key that `mapBytes` emits for a file, instead of a count.
    * The engine drops most repetitions of a key within the file.
    */
   readonly valueOfFile?: (file: string) => string;
   /** An app has either `reduce` or `reduceIterator`. */
-  readonly reduce?: WithCounting<ReduceFunction<ReduceResult>>;
+  readonly reduce?: ReduceFunction<ReduceResult>;
   readonly reduceIterator?: ReduceIteratorFunction;
   /** Shrinks a map's output before it is written. It may run any number of times, or never. */
-  readonly combine?: 'sum' | WithCounting<ReduceFunction>;
+  readonly combine?: Combine;
   /** Replaces the hash of the key. Returns a partition from 0 to `partitions` - 1. */
   readonly partition?: (key: string, partitions: number) => number;
   /**

@@ -215,7 +215,7 @@ export interface MapReduceReport {
   readonly skippedRecordsCount: number;
   /** The totals of the module's counters, by name. Each task counts once, however often it ran. */
   readonly counters?: Readonly<Record<string, number>>;
-  /** Signs that the output may be wrong, such as a `null` that `combine = 'sum'` counted as 0. */
+  /** Problems that did not fail the job, such as more counters than the report can list. */
   readonly warnings?: readonly string[];
   /** Changes to the module that may make the job faster, such as a combiner. */
   readonly hints?: readonly string[];

@@ -9,6 +9,16 @@ export function textOrUndefined(value: unknown): string | undefined {
   return typeof value === 'number' ? `${value}` : undefined;
 }
 
+/**
+ * Returns the value of an integer, or of a string that spells one. `Number` alone would also turn
+ * `null`, a boolean, an array or a blank string into an integer.
+ */
+export function integerOrUndefined(value: unknown): number | undefined {
+  if (typeof value === 'number') return Number.isInteger(value) ? value : undefined;
+  const isNumeric = typeof value === 'bigint' || (typeof value === 'string' && value.trim() !== '');
+  return isNumeric ? integerOrUndefined(Number(value)) : undefined;
+}
+
 /** Completes the phrase "a value that is …". */
 export function describeType(value: unknown): string {
   if (value === null) return 'null';

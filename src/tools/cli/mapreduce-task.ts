@@ -80,7 +80,6 @@ async function runTask(invocation: MapReduceInvocation): Promise<ExitCode> {
   const skipped = totalSkipped(result.skipped, [result.counters]);
   output.report({ task: kind, number: index, result: { ...result, skipped: skipped.examples } });
   warnOfSkipped(output, name, skipped);
-  if (result.counters.warning !== undefined) output.warn(result.counters.warning);
   const { bytesIn, bytesOut, cpuMicros } = result.counters;
   const sizes = `${formatBytes(bytesIn)} read, ${formatBytes(bytesOut)} written`;
   output.narrate(`${name}: ${sizes}, ${formatDuration(cpuMicros / 1000)} of CPU time`);

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { test } from 'tap';
 import type { JobSpec, MapTask } from '../../../machines/mapreduce/job-spec.js';
 import { UserModule } from '../../../src/runtime/support/user-module.js';
-import type { Counting } from '../../../src/services/mapreduce/app.js';
 import { appOf } from '../../../src/services/mapreduce/app-exports.js';
 import { wholeFileMebibytes } from '../../../src/services/mapreduce/input/text-limit.js';
 import { speedHints } from '../../../src/services/mapreduce/job/job-advice.js';
@@ -28,39 +27,10 @@ test('exports: a name that resembles a missing export gets a warning', async (t)
   t.throws(() => load({ map: f, reducer: f }), /did you mean 'reduce'/);
 });
 
-test('exports: a module of an earlier release keeps its functions and arguments', async (t) => {
-  const reduce = (_key: string, values: string[], separator = '-') => values.join(separator);
-  const mapBytes = (...args: unknown[]) => args.length;
-  const app = load({ mapBytes, reduce, combine: reduce, mapStream: f, reduceIterator: f });
-  const counting = { count: f };
-  t.equal(app.reduce?.('k', ['a', 'b'], counting), 'a-b');
-  t.equal((app.combine as typeof app.reduce)?.('k', ['a', 'b'], counting), 'a-b');
-  t.equal(app.mapBytes?.('', Buffer.of(), f, counting), 3);
+test('exports: mapStream and reduceIterator are ignored if an alternative exists', async (t) => {
+  const app = load({ mapBytes: f, reduce: f, mapStream: f, reduceIterator: f });
   t.same([app.mapStream, app.reduceIterator], [undefined, undefined]);
   t.match(app.exportWarnings, [/mapStream is ignored/, /reduceIterator is ignored/]);
-  const optional = (_key: string, values: string[], separator?: string) => {
-    return JSON.stringify({ count: values.join(separator) });
-  };
-  const declaring = load({ map: f, reduce: optional });
-  t.equal(declaring.reduce?.('k', ['a', 'b'], counting), '{"count":"a,b"}');
-  t.match(declaring.exportWarnings, [/reduce receives only 2 arguments; .* as \{ count \}/]);
-});
-
-test('exports: a reduce that uses count receives it, even with a default value', async (t) => {
-  const ignoring: Counting = { count: f };
-  const reducers = [
-    (key: string, _values: unknown, { count }: Counting) => count(key),
-    (key: string, [_first]: string[], { count } = ignoring) => count(key),
-    (key: string, _values: unknown, { count = ignoring.count } = {}) => count(key),
-    (key: string, _values: unknown, context = ignoring) => context.count(key),
-    (key: string, _values: unknown, context?: Counting) => context?.count(key),
-  ];
-  for (const reduce of reducers) {
-    const counted: string[] = [];
-    const app = load({ default: Object.create({ map: f, reduce }) });
-    app.reduce?.('k', [], { count: (name) => counted.push(name) });
-    t.same([counted, app.exportWarnings], [['k'], []], String(reduce));
-  }
 });
 
 test('exports: mapStream gets no memory for its file, and no advice to split it', async (t) => {

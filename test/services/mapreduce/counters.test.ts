@@ -1,11 +1,14 @@
 /** Counters include the same work as the output, and reject invalid names and amounts. */
+import type { Readable } from 'node:stream';
 import { type Test, test } from 'tap';
 import {
   type Counters,
   type JobSpec,
   summarizeWinners,
 } from '../../../machines/mapreduce/job-spec.js';
-import type { App, Counting } from '../../../src/services/mapreduce/app.js';
+import { UserModule } from '../../../src/runtime/support/user-module.js';
+import type { App, Counting, EmitBytes } from '../../../src/services/mapreduce/app.js';
+import { appOf } from '../../../src/services/mapreduce/app-exports.js';
 import { failureOf } from '../../../src/services/mapreduce/attempt-errors.js';
 import { runEngine, scratchDirectory, writeInputs } from './engine.js';
 
@@ -25,6 +28,54 @@ function run(t: Test, text: string, exports: Partial<App>, changes: Partial<JobS
   const job = { app: { type: 'module', url: '' }, reduces: 1, ...changes } as const;
   return runEngine({ app, inputs: writeInputs(directory, [text]), directory, job });
 }
+
+/** Loads the functions as a module's exports, and runs them. */
+function runModule(t: Test, exports: object) {
+  const directory = scratchDirectory(t);
+  const app = appOf('app', UserModule.of(exports));
+  const job = { app: { type: 'module', url: '' }, reduces: 1 } as const;
+  return runEngine({ app, inputs: writeInputs(directory, ['a']), directory, job });
+}
+
+test('counters: every function receives count, even if its source does not name it', async (t) => {
+  const counted = (name: string, work: (...args: never[]) => unknown) => {
+    return (...args: never[]) => {
+      (args.at(-1) as unknown as Counting).count(name);
+      return work(...args);
+    };
+  };
+  const mappers: Record<string, (...args: never[]) => unknown> = {
+    map: () => [['a', 1]],
+    mapBytes: (_file, _bytes, emit: EmitBytes) => emit(0, 1),
+    mapStream: async (_file, stream: Readable) => [[String(await stream.toArray()), 1]],
+  };
+  for (const [mapper, map] of Object.entries(mappers)) {
+    for (const reducer of ['reduce', 'reduceIterator']) {
+      const { named, lines } = await runModule(t, {
+        [mapper]: counted('mapped', map),
+        [reducer]: counted('reduced', (_key, values) => values),
+        combine: counted('combined', () => 'combined'),
+      });
+      t.same(Object.fromEntries(named), { mapped: 1, reduced: 1 }, `${mapper}, ${reducer}`);
+      t.same(lines, ['a combined']);
+    }
+  }
+});
+
+test('counters: a function that takes { count } for a parameter of its own fails', async (t) => {
+  const map = () => ['1', '2'].map((value) => ['k', value]);
+  const join = (_key: string, values: string[], separator = '-') => values.join(separator);
+  const mapBytes = (_file: string, _bytes: Buffer, emit: EmitBytes, from = 0) => emit(+from, 1);
+  const modules = [
+    { map, reduce: join },
+    { map, reduce: () => 1, combine: join },
+    { mapBytes, reduce: () => 1 },
+  ];
+  for (const exports of modules) {
+    const failure = await runModule(t, exports).catch(failureOf);
+    t.match(failure, { kind: 'badOutput', message: /remove your own parameter/ });
+  }
+});
 
 test('counters: skipped records, repeated calls and probes count nothing', async (t) => {
   let hasFailed = false;

@@ -1,6 +1,7 @@
 /** A map's output stays correct when a spill fails, and its final merge reports progress. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { type Test, test } from 'tap';
 import type { JobSpec } from '../../../machines/mapreduce/job-spec.js';
 import type { App, MapFunction } from '../../../src/services/mapreduce/app.js';
@@ -89,4 +90,30 @@ test('map output: sums of any size keep their sign', async (t) => {
   };
   const { lines } = await spillingJob(t).run({ map, combine: 'sum', granularity: 'files' });
   t.same(lines, counts.map((count) => `${count} ${3 * count}`).sort());
+});
+
+test('map output: a sum adds integers and strings that spell one, and nothing else', async (t) => {
+  const sumOf = (value: unknown, changes: Partial<JobSpec>) => {
+    const map: MapFunction = (_file, _text, emit, { offset }) => {
+      if (offset === 0) emit('k', value as string);
+    };
+    return spillingJob(t, changes).run({ map, combine: 'sum' });
+  };
+  for (const changes of [{}, { skipBadRecords: true }]) {
+    for (const value of [-70, -70n, '-70', ' -070\r', '-70.00', '-7e1']) {
+      t.same((await sumOf(value, changes)).lines, ['k -70'], inspect(value));
+    }
+  }
+  const blanks = ['', ' ', '\r', '\u00a0', null, undefined];
+  const objects = [[], [7], new Date(7), Buffer.from('7'), Object(7)];
+  const others = [true, false, Symbol('7'), 1.5, '1.5', '7 kg', Number.NaN, 'Infinity', 2 ** 52];
+  for (const value of [...blanks, ...objects, ...others]) {
+    await t.rejects(sumOf(value, {}), { message: /"k".* must be an integer/ }, inspect(value));
+  }
+});
+
+test('map output: a record whose value cannot be added is skipped', async (t) => {
+  const map: MapFunction = (_file, line, emit) => emit('k', line === 'k7\n' ? '' : '1');
+  const { lines } = await spillingJob(t, { skipBadRecords: true }).run({ map, combine: 'sum' });
+  t.same(lines, [`k ${KEYS.length - 1}`]);
 });

@@ -48,7 +48,7 @@ test('mapreduce: more than ten output files are suggested in their order', async
   t.equal(execFileSync('sh', ['-c', `cat ${globs}`], { cwd, encoding: 'utf8' }), lines.join(''));
 });
 
-test('mapreduce: reports ignored options, a null count and a missing combiner', async (t) => {
+test('mapreduce: reports ignored options and a missing combiner, and fails on a null count', async (t) => {
   const app = (value: string) => `export const reduce = (key, [first]) => first;
     export function map(file, text, emit) { for (let i = 0; i < 5e4; i++) emit('k', ${value}); }`;
   const sum = `${app('null')} export const combine = 'sum';`;
@@ -58,11 +58,13 @@ test('mapreduce: reports ignored options, a null count and a missing combiner', 
     stderr: /^--pattern is ignored.*\n--split-size is ignored.*\n$/,
     stdout: /^hint: .*combine = 'sum'.* not values\.length or a mean.*\nhint: .*splittable = true/m,
   });
-  const stderr = /^warning: .*"k", a value that is null, which combine = 'sum' counted as 0.*\n$/;
-  t.match(await run('./sum.mjs in --force --quiet'), { code: 0, stderr });
-  t.same(outputOf(join(cwd, 'mr-out')), ['k 0']);
-  const filter = await conclave(['mapreduce', 'map', './sum.mjs'], { cwd, stdin: 'a' });
-  t.match(filter, { stdout: 'k\t0\n', stderr });
+  const stderr = /"k", a value that is null; with combine = 'sum' every value must be an integer/;
+  t.match(await run('./sum.mjs in --force --max-attempts 1'), { code: 1, stderr });
+  const filter = (name: string, stdin: string) => {
+    return conclave(['mapreduce', name, './sum.mjs'], { cwd, stdin });
+  };
+  t.match(await filter('map', 'a'), { code: 1, stdout: /^$/, stderr });
+  t.match(await filter('reduce', 'k\t5\nk\t\n'), { code: 1, stderr: /must be an integer, not ""/ });
 });
 
 test('mapreduce: a failed map suggests skipping, and its input is escaped', async (t) => {

@@ -96,7 +96,6 @@ async function runAttempt(attempt: TaskAttempt, progress: ProgressWriter): Promi
       spills: result.spills,
       cpuMicros: cpuMicros() - startMicros,
       ...(result.skipped !== undefined && { skipped: result.skipped }),
-      ...(result.warning !== undefined && { warning: result.warning }),
       ...(result.named.length > 0 && { named: result.named }),
     };
     return { type: 'finished', files: result.files, counters };

@@ -40,7 +40,7 @@ import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
 import type { ProgressWriter } from './attempt-progress.js';
 import type { BackgroundWork } from './background-work.js';
-import { NamedCounters, requireValidCount } from './named-counters.js';
+import { CountingArgument, NamedCounters, requireValidCount } from './named-counters.js';
 import { RecordSkipper } from './record-skipper.js';
 
 const LINE_FEED = 10;
@@ -65,7 +65,6 @@ export interface AttemptResult {
   readonly spills: number;
   readonly named: NamedCounts;
   readonly skipped?: SkippedRecords | undefined;
-  readonly warning?: string | undefined;
   /** The pairs that counted as progress, but were discarded because `map` then threw. */
   readonly droppedPairs?: number;
 }
@@ -89,7 +88,7 @@ export async function runMapAttempt(
   const { skipped, droppedPairs } = skipper;
   const named = runner.counters.totals();
   const files = await output.finish();
-  return { files, spills: output.spills, named, warning: output.warning, skipped, droppedPairs };
+  return { files, spills: output.spills, named, skipped, droppedPairs };
 }
 
 /** The functions that one call of the app receives. They work only until that call ends. */
@@ -131,7 +130,8 @@ class MapRunner {
     };
     await this.#callApp(({ emit, count }) =>
       withFileStream(split, onChunk, async (stream) => {
-        await this.#emitAll(await mapStream(split.file, stream, emit, { count }), emit);
+        const counting = new CountingArgument(count);
+        await this.#emitAll(await mapStream(split.file, stream, emit, counting), emit);
       }),
     );
     progress.addRecords(1);
@@ -219,7 +219,8 @@ class MapRunner {
       if (app.mapBytes !== undefined) {
         this.#chunk = new ByteBlock(this.#asText(bytes, place.offset));
         const emitRange = this.#isBuiltin ? this.#emitBytes : emitBytes;
-        const result = app.mapBytes(split.file, this.#chunk.bytes, emitRange, { count });
+        const counting = new CountingArgument(count);
+        const result = app.mapBytes(split.file, this.#chunk.bytes, emitRange, counting);
         return this.#noteIfAsync(result) ? result : undefined;
       }
       // `count` is not enumerable, so `place` remains plain data that a module can copy or store.

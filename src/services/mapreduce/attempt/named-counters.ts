@@ -27,6 +27,23 @@ export function requireValidCount(name: unknown, amount: unknown): void {
   );
 }
 
+/** The argument `{ count }` of an app's function. */
+export class CountingArgument implements Counting {
+  readonly count: Counting['count'];
+
+  constructor(count: Counting['count']) {
+    this.count = count;
+  }
+
+  /** A function that expects a separator here would otherwise write `[object Object]`. */
+  [Symbol.toPrimitive](): never {
+    throw new BadOutputError(
+      'the argument after values or emit is { count }, but the app used it as a string or a ' +
+        'number; remove your own parameter from that position',
+    );
+  }
+}
+
 export class NamedCounters {
   readonly #totals = new Map<string, number>();
   #overflow: Error | undefined;
@@ -67,5 +84,5 @@ export function openReduceCounters(backgroundWork: BackgroundWork): {
     isClosed = true;
     return counters.totals();
   };
-  return { counting: { count }, close };
+  return { counting: new CountingArgument(count), close };
 }

@@ -26,7 +26,7 @@ import { keepCrAndWarn } from '../input/carriage-returns.js';
 import { textsOf } from '../input/input-texts.js';
 import { requireWholeTexts } from '../input/text-limit.js';
 import { ignoredOptions } from '../job/job-advice.js';
-import { quoted, requireText, requireUnicode } from '../output-line.js';
+import { integerOrUndefined, quoted, requireText, requireUnicode } from '../output-line.js';
 import { isAsyncIterable, itemsOf, textOfItem } from '../reduce-result.js';
 import { Groups } from '../sort/groups.js';
 import { mergeSections } from '../sort/merge-sections.js';
@@ -204,12 +204,11 @@ async function mapAndWrite(
   const { app, job, backgroundWork, scratch } = context;
   const isModule = job.app.type === 'module';
   if (isModule) await backgroundWork.begin();
-  const { files, warning, named } = await callApp(app, async () => {
+  const { files, named } = await callApp(app, async () => {
     const result = await runMapAttempt(attempt, context);
     if (isModule) await backgroundWork.ended(STALLED_MS);
     return result;
   });
-  if (warning !== undefined) warn(warning);
   const sections = files.map((file) => ({ file, writer: attempt.id }));
   const stream = mergeSections(sections, { memoryBytes: job.memoryBytes, scratch });
   const pairs = new Groups(stream, valueKind(app, job.combine));
@@ -235,8 +234,8 @@ function lineOf({ format }: JobSpec, key: string, value?: string): string {
 function sumOf(values: readonly string[]): number {
   let sum = 0;
   for (const value of values) {
-    sum += Number(value);
-    if (Number.isSafeInteger(sum) && value.trim() !== '') continue;
+    sum += integerOrUndefined(value) ?? Number.NaN;
+    if (Number.isSafeInteger(sum)) continue;
     const wrong = Math.abs(sum) > Number.MAX_SAFE_INTEGER ? String(sum) : value;
     const message = `a count must be an integer, not ${quoted(wrong)}; ${USE_MAP_OUTPUT}`;
     throw new ConclaveError('INPUT', message);

@@ -15,15 +15,11 @@
  */
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
-import {
-  type App,
-  type Counting,
-  type ReduceFunction,
-  valueKind,
-  type WithCounting,
-} from '../app.js';
+import { type App, type ReduceFunction, valueKind } from '../app.js';
+import { CountingArgument } from '../attempt/named-counters.js';
 import {
   describeType,
+  integerOrUndefined,
   quoted,
   requireText,
   requireUnicode,
@@ -88,8 +84,6 @@ export function releaseMapBuffers(): void {
 }
 
 export class MapOutput {
-  /** Describes the first value that `combine = 'sum'` counted although it was not a number. */
-  warning: string | undefined;
   readonly #options: MapOutputOptions;
   readonly #kind: 'text' | 'counts';
   /** The combiner is `'sum'`. */
@@ -159,7 +153,7 @@ export class MapOutput {
 
   /** Returns an emitted value as text, or as a count if the combiner is `'sum'`. */
   checkedValue(key: string, value: unknown): string | number {
-    if (this.#isSumming) return this.#countOf(key, value);
+    if (this.#isSumming) return requireCount(value, key);
     const text =
       textOrUndefined(value) ??
       refuseType(value, `map emitted, for the key ${quoted(key)}, a value`);
@@ -310,18 +304,6 @@ export class MapOutput {
     this.#pairs.clear();
   }
 
-  /** `Number` also accepts null, booleans and blank strings. Released apps may rely on that. */
-  #countOf(key: string, value: unknown): number {
-    const count = requireCount(Number(value), key);
-    if (typeof value === 'number' || typeof value === 'bigint') return count;
-    if (typeof value === 'string' && (count !== 0 || value.trim() !== '')) return count;
-    this.warning ??=
-      `map emitted, for the key ${quoted(key)}, a value that is ` +
-      `${typeof value === 'string' ? 'blank' : describeType(value)}, which combine = 'sum' ` +
-      `counted as ${count}; emit an integer, or leave the pair out`;
-    return count;
-  }
-
   #addCount(key: string, count: number): void {
     const bytesMax = key.length * 3;
     if (bytesMax > this.#keyBytes.length) this.#keyBytes = Buffer.allocUnsafeSlow(bytesMax * 2);
@@ -351,16 +333,23 @@ function refuseType(value: unknown, what: string): never {
   );
 }
 
-function requireCount(count: number, key: string): number {
-  if (Number.isInteger(count) && Math.abs(count) <= COUNT_MAX) return count;
+function requireCount(value: unknown, key: string): number {
+  const count = integerOrUndefined(value);
+  if (count !== undefined && Math.abs(count) <= COUNT_MAX) return count;
   throw new TypeError(
-    `map emitted ${count} for the key ${JSON.stringify(key)}; with combine = 'sum' every value ` +
-      'must be an integer',
+    `map emitted, for the key ${quoted(key)}, a value that is ${describeValue(value)}; with ` +
+      "combine = 'sum' every value must be an integer between -2^52 and 2^52, so emit one or " +
+      'leave the pair out',
   );
 }
 
+function describeValue(value: unknown): string {
+  if (typeof value === 'string') return quoted(value);
+  return typeof value === 'number' || typeof value === 'bigint' ? `${value}` : describeType(value);
+}
+
 /** A combiner may run any number of times, so its counts are ignored. It may also be `reduce`. */
-const NOT_COUNTING: Counting = { count: () => {} };
+const NOT_COUNTING = new CountingArgument(() => {});
 
 /**
  * An app that uses a stream or an iterator may have more values for a key than fit into memory, so
@@ -370,7 +359,7 @@ async function writeCombined(
   groups: Groups,
   writer: RunWriter,
   { mapStream, reduceIterator }: App,
-  combine: WithCounting<ReduceFunction>,
+  combine: ReduceFunction,
   onCall: () => void,
 ): Promise<void> {
   const isBatched = mapStream !== undefined || reduceIterator !== undefined;
