@@ -11,7 +11,6 @@ import { MODULE_FILE } from '../../runtime/support/user-module.js';
 import { TraceHash } from '../../runtime/trace/hash.js';
 import { findScenario, LABS, SCENARIOS, type Scenario } from '../sim/index.js';
 import { INVARIANTS, invariantIdOf } from '../sim/invariants.js';
-import { RETIRED_BUGS, retirementNotice } from '../sim/scenarios/retired.js';
 import { ACTIVE_RUNS, type Counters } from '../system-sim/coverage.js';
 import type { ExitCode } from './command.js';
 import type { SeedRange, SimInvocation, SimValues } from './commands/sim.js';
@@ -52,11 +51,7 @@ const SEEDS_TO_REACH_ALL = 1000;
 const EXIT_MESSAGE = 'the module called process.exit($1) during a run; throw an error instead';
 
 export async function runSim(given: SimInvocation): Promise<ExitCode> {
-  const { zoo, bug } = given.values;
-  if (zoo !== undefined && bug !== undefined) {
-    throw usage('--zoo is an alias of --bug; pass only one of them');
-  }
-  const invocation = { ...given, values: { ...given.values, zoo: zoo ?? bug } };
+  const invocation = { ...given, values: { ...given.values } };
   const { values, output, signal } = invocation;
   if (values.list) return list(output);
   checkShrinking(values);
@@ -70,7 +65,7 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
     search !== undefined && (values.seed ?? values.seeds ?? values.from) === undefined;
   if (search !== undefined) Object.assign(values, searchDefaults(invocation));
   const scenario = module ?? scenarioFor(values);
-  const isAllBugs = values.zoo === ALL_BUGS;
+  const isAllBugs = values.bug === ALL_BUGS;
   const range = rangeOf(values, output, isAllBugs ? BUG_SEEDS : undefined);
   const isOneRun = values.path !== undefined || (range.first === range.last && !isAllBugs);
   checkFiles(values, streams, isOneRun);
@@ -98,7 +93,6 @@ export async function runSim(given: SimInvocation): Promise<ExitCode> {
   let wallSeconds: number;
   try {
     if (isAllBugs) {
-      if (run.retirement !== undefined) output.warn(run.retirement);
       return printBugs(await tryAllBugs({ ...run.task, range, shrink }, pool, invocation), output);
     }
     const isDone = (): boolean => shrink && run.hasFailed;
@@ -127,8 +121,8 @@ async function checkModule(
   values: SimValues,
   signal: AbortSignal,
 ): Promise<Inspection> {
-  const { scenario, zoo, coverage, history } = values;
-  if (scenario !== 'swarm' || coverage || (zoo ?? history) !== undefined) {
+  const { scenario, bug, coverage, history } = values;
+  if (scenario !== 'swarm' || coverage || (bug ?? history) !== undefined) {
     throw usage('--scenario, --bug, --coverage and --history cannot be combined with a module');
   }
   if (!existsSync(module)) {
@@ -161,8 +155,6 @@ type Search = SystemSearch & { readonly isDefault: boolean };
 /** The state of one `conclave sim` invocation: failures, combined hash and totals. */
 class SimRun {
   readonly task: Omit<SeedTask, 'seed'>;
-  /** If the scenario is retired, this notice replaces the summary, which would claim a pass. */
-  readonly retirement: string | undefined;
   /** Only the default search of a system has this second phase. */
   phase: ExhaustivePhase | undefined;
   readonly #spelling: Spelling;
@@ -192,15 +184,12 @@ class SimRun {
     search?: Search,
   ) {
     this.#search = search;
-    const { nodes, zoo: bug, keep, variant, from } = values;
+    const { nodes, bug, keep, variant, from } = values;
     const durationMicros = Math.round(values.durationSeconds * 1_000_000);
     this.task = { scenario, nodes, durationMicros, bug, keep, variant, ...(from && { from }) };
-    const bugFlag = values.bug === undefined ? '--zoo' : '--bug';
     const hasRequests = search?.hasRequestsField === true;
     const isSystem = search !== undefined;
-    this.#spelling = { isModule: operands.length > 0, isSystem, hasRequests, bugFlag, from };
-    const named = values.scenario === 'swarm' ? undefined : findScenario(values.scenario);
-    this.retirement = retirementNotice(named, undefined);
+    this.#spelling = { isModule: operands.length > 0, isSystem, hasRequests, from };
     this.#range = range;
     this.#values = values;
     this.#output = output;
@@ -328,7 +317,7 @@ class SimRun {
 
   finish(wallSeconds: number): ExitCode {
     const { seeds, simMicros, runs } = this.#totals;
-    const { zoo } = this.#values;
+    const { bug } = this.#values;
     const { phase } = this;
     const simSeconds = simMicros / 1_000_000;
     const ratio = simSeconds / wallSeconds;
@@ -337,7 +326,7 @@ class SimRun {
     const only = seeds === 1 ? this.#last : undefined;
     const traceHash = only?.traceHash ?? this.#hash.digest();
     const ran = SCENARIOS.filter(({ name }) => runs.some(({ scenario }) => scenario === name));
-    const rareStates = zoo === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
+    const rareStates = bug === undefined ? ran.flatMap((it) => it.rareStates ?? []) : [];
     // The summary reports the activity, as `isIdle`.
     const { [ACTIVE_RUNS]: _, ...counters } = this.#totals.counters(rareStates);
     const firstSeed = this.#range.first;
@@ -345,8 +334,7 @@ class SimRun {
     const coverage = this.#coverage?.report();
     const hasFailed = this.hasFailed || phase?.finding !== undefined;
     const summary = this.#summary({ hasFailed });
-    if (this.retirement !== undefined) this.#output.print(this.retirement);
-    else if (seeds > 0) {
+    if (seeds > 0) {
       const unreached = rareStates.filter((name) => counters[name] === 0);
       const unmet = this.#printSeeds({ counters, unreached, coverage, summary });
       const label = this.#values.shrink && this.#shrunk ? 'Before shrinking: ' : '';
@@ -366,7 +354,7 @@ class SimRun {
     this.#output.report({
       ...range,
       scenario: this.task.scenario,
-      ...(zoo !== undefined && { zoo }),
+      ...(bug !== undefined && { bug }),
       durationSeconds: this.#values.durationSeconds,
       origin: this.#origin,
       scenarios: runs,
@@ -380,10 +368,9 @@ class SimRun {
       ...summary,
       ...(phase?.verdict && { exhaustive: phase.verdict }),
       ...(coverage && { coverage }),
-      ...(this.retirement && { retired: this.retirement }),
     });
     const hasUnmetGoal = this.#search?.isDefault && summary?.unmet.length;
-    return this.retirement === undefined && (hasFailed || hasUnmetGoal) ? 1 : 0;
+    return hasFailed || hasUnmetGoal ? 1 : 0;
   }
 
   /** Describes what both phases of a system's search have exercised. */
@@ -400,7 +387,7 @@ class SimRun {
     const output = this.#output;
     const { seeds } = this.#totals;
     const { first } = this.#range;
-    const { zoo } = this.#values;
+    const { bug } = this.#values;
     if (coverage !== undefined) {
       const which = seeds === 1 ? `seed ${first}` : `seeds ${first}..${first + seeds - 1}`;
       printCoverage(coverage, `${which} of ${this.task.scenario}`, output);
@@ -415,7 +402,7 @@ class SimRun {
     if (unreached.length > 0 && seeds >= SEEDS_TO_REACH_ALL) {
       output.print(`never reached: ${unreached.join('; ')}`);
     }
-    if (zoo !== undefined && !this.hasFailed && !Object.hasOwn(RETIRED_BUGS, zoo)) {
+    if (bug !== undefined && !this.hasFailed) {
       output.print(`the injected bug was not caught; that can take up to ${BUG_SEEDS.last} seeds`);
     }
     return unmet;
@@ -452,15 +439,14 @@ interface Failure extends Required<Failed> {
  * Returns the scenario to run. With an injected bug, `swarm` resolves to the scenario that defines
  * the bug. Throws `USAGE` for an unknown scenario or bug.
  */
-function scenarioFor({ scenario, zoo }: SimValues): string {
+function scenarioFor({ scenario, bug }: SimValues): string {
   if (scenario !== 'swarm') findScenario(scenario);
-  if (zoo === undefined || zoo === ALL_BUGS) return scenario;
+  if (bug === undefined || bug === ALL_BUGS) return scenario;
   const candidates = scenario === 'swarm' ? SCENARIOS : [findScenario(scenario)];
-  const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, zoo));
+  const owner = candidates.find(({ bugs }) => Object.hasOwn(bugs, bug));
   if (owner !== undefined) return owner.name;
-  if (retirementNotice(candidates[0], zoo) !== undefined) return scenario;
   const known = candidates.flatMap(({ bugs }) => Object.keys(bugs)).join(', ') || 'none';
-  throw usage(`unknown bug '${zoo}'; the available bugs are: ${known}`);
+  throw usage(`unknown bug '${bug}'; the available bugs are: ${known}`);
 }
 
 function rangeOf(values: SimValues, output: Output, usual?: SeedRange): SeedRange {
@@ -552,7 +538,7 @@ function checkShrinking({
   shrink,
   keep,
   variant,
-  zoo,
+  bug,
   coverage,
   trace,
   history,
@@ -562,7 +548,7 @@ function checkShrinking({
     const remedy = 'add that option to the replay command that --shrink prints';
     throw usage(`--shrink cannot be combined with --trace, --history or --coverage; ${remedy}`);
   }
-  if ((keep ?? variant) !== undefined && (seed === undefined || zoo === ALL_BUGS)) {
+  if ((keep ?? variant) !== undefined && (seed === undefined || bug === ALL_BUGS)) {
     throw usage('--keep and --variant replay one run; pass its --seed, and at most one bug');
   }
 }

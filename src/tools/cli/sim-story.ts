@@ -14,19 +14,18 @@ import type { Explanation, SeedTask } from './sim-worker.js';
 const WAITING_ADVICE =
   "Requests stop when the faults stop, so 'eventually' must accept an actor that waits for one.";
 
-/** How the user named the scenario and the bug. */
+/** How the user named the scenario. */
 export interface Spelling {
   readonly isModule: boolean;
   /** A system chooses its own nodes and duration, and its operations are requests. */
   readonly isSystem?: boolean;
   readonly hasRequests?: boolean;
-  readonly bugFlag: string;
   /** The value of `--from`. */
   readonly from?: string | undefined;
 }
 
 export function replayCommand(task: SeedTask, spelling: Spelling): string {
-  const { isModule, isSystem, bugFlag } = spelling;
+  const { isModule, isSystem } = spelling;
   const { scenario, seed, nodes, durationMicros, bug, variant, keep, path } = task;
   const words = [
     'conclave sim',
@@ -36,7 +35,7 @@ export function replayCommand(task: SeedTask, spelling: Spelling): string {
   ];
   if (nodes !== undefined && !isSystem) words.push(`--nodes ${nodes}`);
   if (!isSystem) words.push(`--duration ${durationMicros / 1_000_000}`);
-  if (bug !== undefined) words.push(`${bugFlag} ${bug}`);
+  if (bug !== undefined) words.push(`--bug ${bug}`);
   if (variant) words.push(`--variant ${variant}`);
   if (keep !== undefined) words.push(`--keep ${keep}`);
   return words.join(' ');

@@ -7,7 +7,7 @@ import type { Micros } from '../../../actors/ports.js';
 import { parseSeed, type Seed, stream } from '../../runtime/random/prng.js';
 import type { Crc32 } from '../../runtime/storage/log/crc32.js';
 import { messageOf } from '../../runtime/support/errors.js';
-import { type NamesOf, warnOnce } from '../../runtime/support/misspelt.js';
+import type { NamesOf } from '../../runtime/support/misspelt.js';
 import { type Recorder, TRACE_VERSIONS, type TraceHeader } from '../../runtime/trace/record.js';
 import { type DrivenRun, type PlacedAction, perform, type SimAction } from './actions.js';
 import { parseKeep } from './choices.js';
@@ -15,13 +15,10 @@ import type { Violation, Watchdogs } from './kernel.js';
 import { RunPhases } from './run-phases.js';
 import type { Scenario, ScenarioRun, Setting, World } from './scenario.js';
 import { findScenario, SCENARIOS } from './scenarios/index.js';
-import { retirementNotice } from './scenarios/retired.js';
 import { Simulation } from './simulation.js';
 import { smallLimits } from './small-limits.js';
 
 const DEFAULT_DURATION_MICROS = 30_000_000;
-/** The number of scenarios that `swarm` picked from in version 0.2.0. The last is retired. */
-const RELEASED_SCENARIOS = 9;
 
 export interface RunOptions {
   /** A scenario or its name; default `swarm`, which picks one by the seed. */
@@ -231,12 +228,7 @@ export function defaultNodesOf(scenario: Scenario, seed: Seed): number {
 export function chooseScenario(choice: string | Scenario, seed: bigint): Scenario {
   if (typeof choice !== 'string') return choice;
   if (choice !== 'swarm') return findScenario(choice);
-  // A seed keeps the scenario that it had in earlier releases, unless that scenario is retired.
-  // The newer scenarios share the seeds of the retired one.
-  const random = stream(seed, 'swarm');
-  const slot = random.below(RELEASED_SCENARIOS);
-  const isRetired = slot === RELEASED_SCENARIOS - 1;
-  return isRetired ? random.pick(SCENARIOS.slice(slot)) : (SCENARIOS[slot] as Scenario);
+  return stream(seed, 'swarm').pick(SCENARIOS);
 }
 
 function checkOptions(
@@ -259,9 +251,7 @@ function checkOptions(
   if (!Number.isSafeInteger(durationMicros) || durationMicros < 0) {
     throw new RangeError(`the duration must be whole microseconds, not ${durationMicros}`);
   }
-  const notice = retirementNotice(scenario, bug);
-  if (notice !== undefined) warnOnce('CONCLAVE_RETIRED', notice);
-  else if (bug !== undefined && !Object.hasOwn(scenario.bugs, bug)) {
+  if (bug !== undefined && !Object.hasOwn(scenario.bugs, bug)) {
     const known = Object.keys(scenario.bugs).join(', ') || 'none';
     throw new RangeError(`the scenario '${scenario.name}' has no bug '${bug}'; it has ${known}`);
   }

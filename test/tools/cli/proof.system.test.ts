@@ -14,7 +14,7 @@ test('proof: runs seeds, coverage and mutants, and writes a report', async (t) =
   const evidence = JSON.parse(stdout);
   const batches = [{ scenario: 'exactly-once', first: 1, last: 12 }];
   t.match(evidence.runs, { batches, failures: [], scenarios: [{ seeds: 12 }] });
-  t.match(evidence.zoo, [{ bug: 'answers-early', invariant: 'ledger.acknowledged' }]);
+  t.match(evidence.kills, [{ bug: 'answers-early', invariant: 'ledger.acknowledged' }]);
   t.ok(evidence.coverage.report.code.length > 0);
   const page = readFileSync(out, 'utf8');
   t.match(page, '| Seeds run | 12, 0 failures |');

@@ -55,7 +55,7 @@ const EVIDENCE: Evidence = {
       idleFiles: [],
     },
   },
-  zoo: [
+  kills: [
     { scenario: 'kv', bug: 'b1', expected: [], invariant: 'kv.S14', seed: 3, seeds: 3 },
     { scenario: 'kv', bug: 'b2', expected: [], invariant: null, seed: null, seeds: 200 },
   ],
@@ -159,8 +159,8 @@ test('proof: results of earlier runs are merged without duplicates', (t) => {
     message: 'two files contain seed 20 of kv',
   });
   const kill = { scenario: 'kv', bug: 'b1', invariant: 'S1', seed: 1, seeds: 1 };
-  t.same(readDocuments([write('d', { kills: [kill], survivors: [] })]), { zoo: [kill] });
-  const wrong = [{}, [1], 'text', null, simOf(1, 2, { zoo: 'b1' })];
+  t.same(readDocuments([write('d', { kills: [kill], survivors: [] })]), { kills: [kill] });
+  const wrong = [{}, [1], 'text', null, simOf(1, 2, { bug: 'b1' })];
   for (const document of wrong) {
     t.throws(() => readDocuments([write('e', document)]), { code: 'INPUT' });
   }

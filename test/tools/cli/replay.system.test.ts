@@ -28,7 +28,7 @@ test('replay: a trace from sim replays identically', async (t) => {
 
 test('replay: a failing trace fails again, and an invalid file is refused', async (t) => {
   const file = join(t.testdir({ 'no.jsonl': '{}\n' }), 'bug.jsonl');
-  const run = ['sim', '--zoo', 'adds-twice', '--seed', '1', '--duration', '5'];
+  const run = ['sim', '--bug', 'adds-twice', '--seed', '1', '--duration', '5'];
   const [failed, missing, wrong, none] = await Promise.all([
     conclaveHere([...run, '--trace', file]),
     conclaveHere(['replay', join(file, 'nowhere')]),

@@ -5,7 +5,6 @@ import { test } from 'tap';
 import { readTrace } from '../../../src/runtime/trace/trace-file.js';
 import { SimCoverage } from '../../../src/tools/cli/sim-coverage.js';
 import { simulate } from '../../../src/tools/sim/index.js';
-import { findScenario } from '../../../src/tools/sim/scenarios/index.js';
 import { conclave } from './child.js';
 import { runHere } from './in-process.js';
 
@@ -43,11 +42,11 @@ test('sim: the hash and the failures do not depend on the number of jobs', async
   );
 });
 
-test('sim: --zoo all reports which invariant caught each bug, and after how many seeds', async (t) => {
-  const zoo = ['sim', '--scenario', 'exactly-once', '--zoo', 'all'];
+test('sim: --bug all reports which invariant caught each bug, and after how many seeds', async (t) => {
+  const allBugs = ['sim', '--scenario', 'exactly-once', '--bug', 'all'];
   const [json, blind] = await Promise.all([
-    conclave([...zoo, '--duration', '8', '--jobs', '2', '--json']),
-    conclave([...zoo, '--duration', '0', '--seeds', '1..1']),
+    conclave([...allBugs, '--duration', '8', '--jobs', '2', '--json']),
+    conclave([...allBugs, '--duration', '0', '--seeds', '1..1']),
   ]);
   t.equal(json.code, 0);
   const { kills, survivors } = JSON.parse(json.stdout);
@@ -112,23 +111,9 @@ test('sim: --coverage counts seeds, whatever the number of jobs, and changes no 
   );
 });
 
-test('sim: a retired scenario reports no pass, and names its replacement', async (t) => {
-  const notice = /nothing was tested, .* run 'conclave sim --scenario swarm/;
-  const { stdout } = await conclave(['sim', '--scenario', 'drills', '--seeds', '1..2']);
-  t.match(stdout, notice);
-  t.notMatch(stdout, /0 failures/);
-  t.match((await conclave(['sim', '--scenario', 'drills', '--bug', 'all'])).stderr, notice);
-});
-
-test('sim: fuzzers is an alias of the scenario drills', (t) => {
-  t.equal(findScenario('fuzzers'), findScenario('drills'));
-  t.equal(findScenario('fuzzers/group'), findScenario('drills/group'));
-  t.end();
-});
-
 test('sim: an interrupted run reports its progress', async (t) => {
   let isStopped = false;
-  const words = ['sim', '--seeds', '1..1000000', '--zoo', 'answers-early', '--duration', '8'];
+  const words = ['sim', '--seeds', '1..1000000', '--bug', 'answers-early', '--duration', '8'];
   const { code, stderr } = await conclave(words, {
     onStdout: (_, kill) => {
       if (!isStopped) kill('SIGINT');
@@ -145,9 +130,8 @@ test('sim: bad options are refused before anything runs', async (t) => {
   const cases: [string, RegExp][] = [
     ['--seed 1 --seeds 1..2', /cannot be combined/],
     ['--seeds 5..3', /--seeds must be A\.\.B .* such as 1\.\.1000, not '5\.\.3'/],
-    ['--scenario nope', /no scenario 'nope'; there are swarm, /],
-    ['--zoo nope', /unknown bug 'nope'; the available bugs are: /],
-    ['--bug a --zoo b', /--zoo is an alias of --bug/],
+    ['--scenario drills', /no scenario 'drills'; there are swarm, /],
+    ['--bug nope', /unknown bug 'nope'; the available bugs are: /],
     ['--seeds 1..2 --trace x', /--trace needs one seed/],
     ['--nodes 0', /--nodes must be a whole number from 1 to 64, not '0'/],
     ['--duration -1', /--duration must be a number of seconds from 0 to 86400, .* not '-1'/],
@@ -165,7 +149,7 @@ test('sim: bad options are refused before anything runs', async (t) => {
 });
 
 test('sim: it stops on a signal, with that exit code, and on a closed pipe', async (t) => {
-  const endless = ['sim', '--seeds', '1..100000000', '--zoo', 'adds-twice'];
+  const endless = ['sim', '--seeds', '1..100000000', '--bug', 'adds-twice'];
   const killer = (signal: NodeJS.Signals) => {
     let isSent = false;
     return (_: string, kill: (signal: NodeJS.Signals) => void) => {

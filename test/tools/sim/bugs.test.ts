@@ -38,7 +38,7 @@ test('injected bugs: production code imports none of them', (t) => {
   const bugs = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs));
   t.ok(bugs.length > 50);
   for (const file of reached) {
-    if (/zoo|\/sim\//.test(file.slice(DIST.length))) t.fail(file);
+    if (/\/sim\//.test(file.slice(DIST.length))) t.fail(file);
     const text = readFileSync(file, 'utf8');
     const found = bugs.filter((bug) => text.includes(`'${bug}'`));
     if (found.length > 0) t.fail(`${file} names ${found}`);
@@ -63,15 +63,11 @@ test('injected bugs: each one lists the invariants that must catch it', (t) => {
   t.end();
 });
 
-test('injected bugs: a retired bug or scenario is accepted with a warning', (t) => {
-  const warnings = t.capture(process, 'emitWarning');
+test('injected bugs: a run with an unlisted scenario or bug is refused, and cannot pass', (t) => {
   const options = { scenario: 'raft', seed: 1, nodes: 1, durationMicros: 0 };
-  const retired = simulate({ ...options, bug: 'B9-looks-from-the-start' });
-  t.equal(retired.traceHash, simulate(options).traceHash, 'nothing is injected');
-  t.same(simulate({ scenario: 'fuzzers/node', seed: 1 }).violations, []);
-  t.match(warnings.args(), [
-    [/'B9-looks-from-the-start' is retired/, { code: 'CONCLAVE_RETIRED' }],
-    [/'drills.node' is retired/, { code: 'CONCLAVE_RETIRED' }],
-  ]);
+  t.throws(() => simulate({ ...options, bug: 'B9-looks-from-the-start' }), /has no bug/);
+  for (const scenario of ['drills', 'drills/node', 'fuzzers', 'raft/node']) {
+    t.throws(() => simulate({ ...options, scenario }), { code: 'USAGE' }, scenario);
+  }
   t.end();
 });

@@ -14,7 +14,7 @@ const FOLDERS = [
   'src/tools/replicated-sim',
   'src/tools/cli',
 ];
-const IS_BUG_FILE = /[/-](zoo|bugs)(\/|\.ts$)/;
+const IS_BUG_FILE = /[/-]bugs(\/|\.ts$)/;
 
 /** `fail('S6', …)`, `violate('raft.L2', …)`, `invariant('ledger.once', …)`. */
 const CALLED = /\b(?:fail|violate|invariant)\(\s*['`]([^'`$]+)['`]/g;

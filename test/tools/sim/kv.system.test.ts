@@ -86,10 +86,10 @@ test('kv: the fault schedules expose lease, session and clock bugs to a client',
   t.end();
 });
 
-test('kv: kv-chaos is an alias, and the histories record the clients’ replies', (t) => {
+test('kv: a seed repeats its histories, which record the clients’ replies', (t) => {
   const options = { seed: 7, nodes: 3, durationMicros: 2_000_000 };
   const one = simulate({ scenario: 'kv', ...options });
-  const two = simulate({ scenario: 'kv-chaos', ...options });
+  const two = simulate({ scenario: 'kv', ...options });
   t.equal(one.traceHash, two.traceHash);
   t.same(one.histories, two.histories);
   const { kv = [], 'versioned-kv': versioned = [] } = one.histories ?? {};

@@ -47,7 +47,6 @@ test('mapreduce: a wrong output is reported by its first differing line', (t) =>
       job,
       news: { type: 'committed' },
       committed,
-      hasCounters: true,
       sometimes: () => {},
     });
   };

@@ -48,8 +48,8 @@ test('pipeline: every injected bug is caught within 200 seeds', (t) => {
 
 test('swarm: each scenario gets its share of the seeds', (t) => {
   const counts = new Map<string, number>(SCENARIOS.map(({ name }) => [name, 0]));
-  const sharing = ['remote', 'entries'];
-  const seeds = 60 * (SCENARIOS.length - sharing.length + 1);
+  const share = 60;
+  const seeds = share * SCENARIOS.length;
   for (let seed = 1; seed <= seeds; seed++) {
     const { scenario } = simulate({
       seed,
@@ -60,7 +60,6 @@ test('swarm: each scenario gets its share of the seeds', (t) => {
     counts.set(scenario, (counts.get(scenario) ?? 0) + 1);
   }
   for (const [name, count] of counts) {
-    const share = sharing.includes(name) ? 60 / sharing.length : 60;
     t.ok(Math.abs(count - share) < share / 2, `${name} ${count} times`);
   }
   t.end();

@@ -121,7 +121,6 @@ const options = {
   bug: text('--bug <bug>', {
     text: "inject a bug to see it caught; 'all' tries each bug and prints a table",
   }),
-  zoo: text('--zoo <bug>', { text: 'alias of --bug' }),
   coverage: toggle(
     '--coverage',
     'report the statechart transitions and the code that the seeds reached',

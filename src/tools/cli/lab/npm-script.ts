@@ -2,7 +2,7 @@
 import { usage } from '../../../runtime/support/errors.js';
 import { type CommandSpec, defineCommand } from '../command.js';
 import { lab } from '../commands/lab.js';
-import { text, toggle, type ValuesOf } from '../options.js';
+import { toggle, type ValuesOf } from '../options.js';
 import { runToExit } from '../run.js';
 import { runLab } from './runner.js';
 import type { RunnableTest } from './suite.js';
@@ -13,7 +13,6 @@ type Tests = readonly RunnableTest[];
 const options = {
   ...lab.options,
   threads: toggle('--threads', 'run one seed in real time on worker threads, where supported'),
-  zoo: text('--zoo <name>', { text: 'the earlier name of --bug' }),
 };
 
 const NOTE =
@@ -45,7 +44,6 @@ export function settingsOf(script: NpmScript, given: ValuesOf<typeof options>, t
   const threadTests = given.threads ? tests.filter((it) => it.runOnThreads) : undefined;
   const values = {
     ...given,
-    bug: given.bug ?? given.zoo,
     seeds:
       given.seeds ??
       given.seed?.toString() ??
@@ -65,7 +63,6 @@ function refuseNpmOptions(script: NpmScript): void {
     'seed',
     'threads',
     'bug',
-    'zoo',
     'no-oracle',
     'no-search',
     'steps',

@@ -18,7 +18,7 @@ interface SimDocument extends Pick<Batch, 'durationSeconds' | 'origin'> {
   readonly scenarios: readonly ScenarioRuns[];
   readonly failures: readonly Failed[];
   /** Set if the seeds ran with an injected bug. Such results are rejected. */
-  readonly zoo?: string;
+  readonly bug?: string;
   readonly coverage?: CoverageReport;
 }
 
@@ -40,7 +40,7 @@ export function readDocuments(files: readonly string[]): Partial<Parts> {
   return {
     ...(plain.length > 0 && { runs: runsOf(plain) }),
     ...(covered.length > 0 && { coverage: coverageOf(covered) }),
-    ...(kills.length > 0 && { zoo: kills }),
+    ...(kills.length > 0 && { kills }),
     ...(tested.length > 0 && { mutants: mutantsOf(tested) }),
   };
 }
@@ -55,8 +55,8 @@ function read(file: string): Document {
 function isMeant(document: unknown): document is Document {
   if (typeof document !== 'object' || document === null) return false;
   if (Array.isArray(document)) return document.every((it) => typeof it?.mutant?.file === 'string');
-  const { kills, scenarios, failures, zoo } = document as Record<string, unknown>;
-  return Array.isArray(kills) || (Array.isArray(scenarios) && Array.isArray(failures) && !zoo);
+  const { kills, scenarios, failures, bug } = document as Record<string, unknown>;
+  return Array.isArray(kills) || (Array.isArray(scenarios) && Array.isArray(failures) && !bug);
 }
 
 function batchesOf(documents: readonly SimDocument[]): readonly Batch[] {

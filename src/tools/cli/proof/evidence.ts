@@ -89,7 +89,7 @@ export interface Coverage {
 export interface Parts {
   readonly runs: Runs;
   readonly coverage: Coverage;
-  readonly zoo: readonly BugResult[];
+  readonly kills: readonly BugResult[];
   /** Null if no mutation results were supplied. */
   readonly mutants: Mutants | null;
 }

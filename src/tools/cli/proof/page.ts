@@ -41,7 +41,7 @@ function head({ origin }: Evidence): string {
 }
 
 function summary(evidence: Evidence): string {
-  const { zoo: kills, coverage: covered, mutants: wrong } = evidence;
+  const { kills, coverage: covered, mutants: wrong } = evidence;
   const { scenarios, failures: failed } = evidence.runs;
   const { litWays, ways, code: pieces } = covered.report;
   const total = sumOfRuns(scenarios);
@@ -116,7 +116,7 @@ function batchRow({ first, last, scenario, durationSeconds, origin, scenarios }:
   return [`${first}..${last}`, code(scenario), durationSeconds ?? '', ...ranOn, speed];
 }
 
-function injectedBugs({ zoo: kills }: Evidence): string {
+function injectedBugs({ kills }: Evidence): string {
   const texts = new Map(SCENARIOS.map(({ name, bugs }) => [name, bugs]));
   const count = SCENARIOS.flatMap(({ bugs }) => Object.keys(bugs)).length;
   const rows = kills.map((it: BugResult) => [

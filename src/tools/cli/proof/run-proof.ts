@@ -27,7 +27,7 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   const evidence: Evidence = {
     origin: originOf(),
     runs: found.runs ?? (await measureRuns(invocation, range)),
-    zoo: found.zoo ?? (await measureBugs(invocation)),
+    kills: found.kills ?? (await measureBugs(invocation)),
     coverage: found.coverage ?? (await measureCoverage(invocation, range)),
     mutants: found.mutants ?? null,
   };
@@ -37,8 +37,8 @@ export async function runProof(invocation: ProofInvocation): Promise<ExitCode> {
   output.report(evidence);
   if (out === undefined) output.print(page.trimEnd());
   const { failures } = evidence.runs;
-  const survivors = evidence.zoo.filter(({ seed }) => seed === null);
-  const bugs = `${survivors.length} of ${plural(evidence.zoo.length, 'injected bug')} not caught`;
+  const survivors = evidence.kills.filter(({ seed }) => seed === null);
+  const bugs = `${survivors.length} of ${plural(evidence.kills.length, 'injected bug')} not caught`;
   output.note(`${plural(failures.length, 'failure')}; ${bugs}`);
   return failures.length === 0 && survivors.length === 0 ? 0 : 1;
 }

@@ -1,4 +1,4 @@
-/** The scenario registry. `swarm` picks from `SCENARIOS` by seed, so only append to that list. */
+/** The scenario registry. `swarm` picks from `SCENARIOS` by seed. */
 
 import { ConclaveError } from '../../../runtime/support/errors.js';
 import type { Scenario } from '../scenario.js';
@@ -19,7 +19,6 @@ import { raftSilence } from './raft/silence.js';
 import { redisScenario } from './redis/redis.js';
 import { remoteFailover } from './remote/failover.js';
 import { remoteScenario } from './remote/remote.js';
-import { RETIRED_SCENARIOS } from './retired.js';
 import { serversScenario } from './servers.js';
 import { distantShards } from './shards/distant.js';
 import { shardsLab } from './shards/lab.js';
@@ -60,22 +59,15 @@ export const LABS: readonly Scenario[] = [
   writeOrder,
 ];
 
-/** Alternative scenario names. An alias also applies before a slash, as in `fuzzers/client`. */
-const ALIASES: ReadonlyMap<string, string> = new Map([
-  ['kv-chaos', 'kv'],
-  ['fuzzers', 'drills'],
-]);
-
 /**
- * Returns the scenario with this name or alias. Throws a `USAGE` error that lists the valid names.
+ * Returns the scenario with this name. Throws a `USAGE` error that lists the valid names.
  *
  * @example
  * const { description, bugs } = findScenario('raft');
  * console.log(description, Object.keys(bugs));
  */
 export function findScenario(name: string): Scenario {
-  const meant = name.replace(/^[^/]+/, (head) => ALIASES.get(head) ?? head);
-  const scenario = [...SCENARIOS, ...LABS, ...RETIRED_SCENARIOS].find((it) => it.name === meant);
+  const scenario = [...SCENARIOS, ...LABS].find((it) => it.name === name);
   if (scenario === undefined) {
     const known = ['swarm', ...[...SCENARIOS, ...LABS].map(({ name }) => name)].join(', ');
     throw new ConclaveError('USAGE', `there is no scenario '${name}'; there are ${known}`);

@@ -31,8 +31,6 @@ export interface SimTaskWorld {
   readonly meanMicros: number;
   /** Attempts take similar times, so that none gets a backup unless the user disturbs it. */
   readonly isSteady?: boolean;
-  /** Each attempt adds 1 to the counter of its phase. */
-  readonly hasCounters?: boolean;
   /** Whether a bad record causes an endless loop instead of an exception. */
   readonly badRecordHangs: boolean;
   /** Injected bug: readers do not verify that their input is complete. */
@@ -234,7 +232,7 @@ class Run {
       bytesOut: sum(results.map((file) => file.bytes)),
       spills: 0,
       cpuMicros: 1,
-      ...(this.#world.hasCounters && { named: [[this.#attempt.task.kind, 1] as const] }),
+      named: [[this.#attempt.task.kind, 1] as const],
     };
   }
 

@@ -8,8 +8,6 @@ export interface Ending {
   readonly news: ClientNews;
   /** The contents of the committed output files. */
   readonly committed: readonly string[];
-  /** See `SimTaskWorld.hasCounters`. */
-  readonly hasCounters?: boolean;
   readonly sometimes: (what: string) => void;
 }
 
@@ -34,9 +32,7 @@ export function checkJob(status: JobStatusResult, ending: Ending): string | unde
 }
 
 /** Every attempt adds 1 to the counter of its phase, but only a task's winner may count. */
-function checkCounters({ report }: JobStatusResult, ending: Ending): string | undefined {
-  const { job, hasCounters } = ending;
-  if (!hasCounters) return undefined;
+function checkCounters({ report }: JobStatusResult, { job }: Ending): string | undefined {
   const { map = 0, reduce = 0 } = Object.fromEntries(report?.named ?? []);
   if (map === job.plan.length && reduce === job.reduces) return undefined;
   const tasks = `${job.plan.length} maps and ${job.reduces} reduces`;

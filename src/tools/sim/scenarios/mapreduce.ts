@@ -163,8 +163,6 @@ class MapReduceRun {
       },
       meanMicros: random.uniform(SECOND / 10, 3 * SECOND),
       badRecordHangs: random.bernoulli(1, 3),
-      // Counters change the sizes of messages, and released links replay the other scenarios.
-      hasCounters: variant === 'replicated',
       readsUnchecked: world.hasBug('reads-unchecked'),
       reportsEarly: world.hasBug('reports-before-rename'),
       unreported: new Map(),
@@ -485,14 +483,7 @@ class MapReduceRun {
     this.#countRareStates(status);
     const committed = this.#committed ?? [];
     const sometimes = (what: string) => this.#world.sim.sometimes(what);
-    const { hasCounters = false } = this.#tasks;
-    return checkJob(status, {
-      job: this.#job,
-      news: this.#news,
-      committed,
-      hasCounters,
-      sometimes,
-    });
+    return checkJob(status, { job: this.#job, news: this.#news, committed, sometimes });
   }
 
   #countRareStates({ tally }: JobStatusResult): void {
