@@ -6,8 +6,6 @@ import { helpOf } from '../tools/cli/in-process.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 import { commandLinesOf, examplesOf } from './examples.js';
 
-/** The README of the released version: its programs and commands keep working. */
-const RELEASED = 'test/fixtures/readme-0.1.0.txt';
 const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 
 function run(args: readonly string[], cwd: string): string {
@@ -21,7 +19,7 @@ scaledTest('documents: each example runs and prints what it says', async (t) => 
   // which other tests copy.
   const folder = join(ROOT, 'dist/manual-examples');
   rmSync(folder, { recursive: true, force: true });
-  for (const document of [...DOCUMENTS, RELEASED].filter((it) => isSelected(it, DOCUMENTS))) {
+  for (const document of DOCUMENTS.filter((it) => isSelected(it, DOCUMENTS))) {
     const { files, outputs } = examplesOf(read(document));
     const home = join(folder, document);
     if (files.size > 0) mkdirSync(home, { recursive: true });
@@ -32,7 +30,7 @@ scaledTest('documents: each example runs and prints what it says', async (t) => 
 });
 
 test('documents: each command line names a command and options that exist', async (t) => {
-  for (const document of [...DOCUMENTS, RELEASED]) {
+  for (const document of DOCUMENTS) {
     for (const words of commandLinesOf(read(document))) {
       // `npm start` gives other options to the demo.
       const [first = '--help'] = words;

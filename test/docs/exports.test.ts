@@ -10,20 +10,17 @@ const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8');
 const code = DOCUMENTS.filter((it) => /^(README|docs\/(?!inside\/).+)\.md$/.test(it))
   .flatMap((it) => read(it).match(/^```[\s\S]*?^```$|`[^`\n]+`/gm) ?? [])
   .join('\n');
-const report = read('lint/conclave.api.md');
 
 const isDocumented = (name: string): boolean => new RegExp(`\\b${name}\\b`).test(code);
-const isDeprecated = (name: string): boolean =>
-  new RegExp(`^// @deprecated\\s+(class|const|function) ${name}\\b`, 'm').test(report);
 
-test('exports: every exported value is on a page or is deprecated', async (t) => {
+test('exports: every exported value is on a page', async (t) => {
   const { exports } = JSON.parse(read('package.json')) as {
     exports: Record<string, string | { default: string }>;
   };
   for (const [subpath, entry] of Object.entries(exports)) {
     if (typeof entry === 'string') continue;
     const names = Object.keys(await import(pathToFileURL(join(ROOT, entry.default)).href));
-    const missing = names.filter((name) => !isDocumented(name) && !isDeprecated(name));
+    const missing = names.filter((name) => !isDocumented(name));
     t.same(missing, [], subpath);
   }
 });
