@@ -146,7 +146,7 @@ export class Actor<M extends AnyStateMachine, P extends ActorPorts, In> {
       this.#observe(before, event, after, effects);
     });
     if (this.#driver === undefined) {
-      this.#stepper = definition.stepper?.(this.#ports) ?? createStepper(definition.machine);
+      this.#stepper = createStepper(definition.machine);
     }
   }
 

@@ -4,7 +4,6 @@
  */
 import type { AnyStateMachine, EmittedFrom, EventFromLogic, InputFrom, SnapshotFrom } from 'xstate';
 import type { SnapshotBytes } from '../machines/raft/messages.js';
-import type { Stepper } from '../machines/step.js';
 import type { ActorPorts, Boot, Input, Micros, Turn } from './ports.js';
 import { assertSupported } from './unsupported-features.js';
 
@@ -90,13 +89,6 @@ export interface ActorDefinition<M extends AnyStateMachine, P extends ActorPorts
    * @internal
    */
   driver?(ports: P, onStep: StepListener): Driver;
-  /**
-   * Creates each incarnation's stepper.
-   *
-   * @deprecated Run a machine that `defineActor` refuses with `conclave/system`.
-   * @internal
-   */
-  stepper?(ports: P): Stepper<M>;
 }
 
 /**

@@ -14,13 +14,7 @@ import type { Benchmark } from './framework/benchmark.js';
 import { Budget } from './framework/budget.js';
 import { comparisonText, keepResults, readResults } from './framework/compare.js';
 import type { BenchmarkDocument } from './framework/document.js';
-import {
-  checkNames,
-  type Flags,
-  hasFlag,
-  optionsFor,
-  withoutUnsuitableFlag,
-} from './framework/flags.js';
+import { checkNames, type Flags, hasFlag, optionsFor } from './framework/flags.js';
 import { headlinesOf } from './framework/headlines.js';
 import { htmlReport } from './framework/html-report.js';
 import { listText } from './framework/list.js';
@@ -218,10 +212,8 @@ function plan(
   checkNames({ chosen, all }, flags, options);
   const named = namedPeers(request.against, output);
   const given = Object.entries(flags).flatMap(([flag, text]) => (text === undefined ? [] : flag));
-  const takers = chosen.map((benchmark) => withoutUnsuitableFlag(benchmark, chosen, flags));
-  const jobs = chosen.map((benchmark, at): Job => {
-    const taker = takers[at] as Benchmark;
-    const values = optionsFor(taker, flags, options, takers);
+  const jobs = chosen.map((benchmark): Job => {
+    const values = optionsFor(benchmark, flags, options, chosen);
     // The other systems cannot lose messages, and a single Redis has no link to delay.
     const isAutomatic = (isOverview && !values['loss']) || benchmark.name === 'failover';
     const isComparable = (peer: string): boolean => peer !== 'redis' || !values['latency'];
@@ -237,11 +229,13 @@ function plan(
       signal: output.signal,
     };
     benchmark.validate?.(contextFor(benchmark, settings, 0));
-    const ignoredFlags = given.filter((flag) => !hasFlag(taker, flag)).map((flag) => `--${flag}`);
+    const ignoredFlags = given
+      .filter((flag) => !hasFlag(benchmark, flag))
+      .map((flag) => `--${flag}`);
     return { benchmark, settings, ignoredFlags };
   });
   for (const flag of given) {
-    const without = takers.filter((it) => !hasFlag(it, flag)).map(({ name }) => name);
+    const without = chosen.filter((it) => !hasFlag(it, flag)).map(({ name }) => name);
     if (without.length === 0) continue;
     output.warn?.(`--${flag} does not apply to ${without.join(', ')}`);
   }

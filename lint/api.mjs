@@ -3,8 +3,7 @@
  * the report in `lint/conclave.api.md`, so that a change to the public API shows in a diff.
  * With `--update`, it rewrites the report. It needs a current build.
  *
- * It also fails for a class in the report that is neither exported nor marked as internal. Internal
- * classes stay in the typings and the report, because released programs may depend on them.
+ * It also fails for a class in the report that is neither exported nor marked as internal.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { posix, resolve } from 'node:path';

@@ -1,7 +1,6 @@
 /** Turns flags such as `--loss 5%` into option values, and validates all options. */
 import { usage } from '../../src/runtime/support/errors.js';
 import type { Benchmark, BenchmarkOption, Flag } from './benchmark.js';
-import { validateServerOptions } from './options.js';
 
 /** The flags that the user gave, with their unparsed arguments. */
 export type Flags = Readonly<Partial<Record<Flag, string | undefined>>>;
@@ -124,29 +123,6 @@ export function optionsFor(
     values[option.name] = value;
   }
   return values;
-}
-
-/** Up to 0.6.0, these benchmarks ignored these flags, so a value for `election` must still work. */
-const LENIENT_FLAGS: Readonly<Record<string, Flag>> = {
-  throughput: 'timeout',
-  failover: 'latency',
-};
-
-/** Removes the options of such a flag, if `election` can use its value and servers cannot. */
-export function withoutUnsuitableFlag(
-  benchmark: Benchmark,
-  chosen: readonly Benchmark[],
-  flags: Flags,
-): Benchmark {
-  const flag = LENIENT_FLAGS[benchmark.name];
-  if (flag === undefined || !chosen.some(({ name }) => name === 'election')) return benchmark;
-  try {
-    const values = optionsFor(benchmark, flags, {});
-    validateServerOptions(benchmark.name, { option: (name) => values[name] ?? 0 });
-    return benchmark;
-  } catch {
-    return { ...benchmark, options: benchmark.options.filter((it) => flagOf(it) !== flag) };
-  }
 }
 
 function flagValue(

@@ -60,10 +60,7 @@ export const SERVER_OPTIONS: readonly BenchmarkOption[] = [
   { ...LATENCY_OPTION, range: [0, 100] },
 ];
 
-export function validateServerOptions(
-  benchmark: string,
-  { option }: Pick<RunContext, 'option'>,
-): void {
+export function validateServerOptions(benchmark: string, { option }: RunContext): void {
   const from = option('from');
   if (option('to') !== 2 * from || !Number.isInteger(from)) {
     throw usage(

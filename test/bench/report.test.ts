@@ -208,15 +208,6 @@ test('bench flags: each sets the matching option, in its unit', async (t) => {
   t.same(optionsOf('soak', { duration: '30' }), { seconds: 30 });
 });
 
-test('bench flags: servers ignore a value that only suits the election benchmark', async (t) => {
-  const all = BENCHMARKS.map((it) => ({ ...it, run: () => [] }));
-  let text = '';
-  const output = { write: (part: string) => (text += part), progress: () => {}, signal };
-  const request = { names: ['throughput', 'election'], flags: { timeout: '12-24' }, json: true };
-  await bench(request, output, all);
-  t.match(JSON.parse(text).benchmarks, [{ ignoredFlags: ['--timeout'] }, { name: 'election' }]);
-});
-
 test('bench: bad input is refused before anything runs', async (t) => {
   const directory = t.testdir({
     'text.json': 'hello',
@@ -224,6 +215,7 @@ test('bench: bad input is refused before anything runs', async (t) => {
     'other.json': '{"benchmarks":[{"name":"step","rows":[]}]}',
   });
   const cases: [Partial<BenchRequest>, RegExp][] = [
+    [{ names: ['throughput', 'election'], flags: { timeout: '12-24' } }, /from 50 to 60000 ms/],
     [{ flags: { nodes: '0' } }, /--nodes must be a whole number/],
     [{ flags: { nodes: '2' } }, /from 3 to 15/],
     [{ flags: { nodes: '99' } }, /--nodes must be .* to 15/],

@@ -144,7 +144,7 @@ import { ActorSystem, ConclaveError, type ErrorCode } from 'conclave';
 import { DEFAULT_OPTIONS, type RaftOptions } from 'conclave/raft';
 import type { RetryOptions } from 'conclave/durable';
 import type { Transaction } from 'conclave/kv';
-// Programs of 0.4.0 read these fields, whose options now accept more types.
+// A program can read these fields, although their options accept several types.
 export const keys = ({ checks = [] }: Transaction): string[] => checks.map((it) => it.key);
 export const delay = ({ backoff }: RetryOptions): number => backoff?.initialMs ?? 0;
 export const tuned = (mine: RaftOptions): typeof DEFAULT_OPTIONS => mine;

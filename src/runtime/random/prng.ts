@@ -110,11 +110,6 @@ export class Prng implements RandomPort {
     return this.below(denominator) < numerator;
   }
 
-  /** @deprecated Use `bernoulli`. */
-  chance(numerator: number, denominator?: number): boolean {
-    return this.bernoulli(numerator, denominator);
-  }
-
   /** Returns a uniform integer in min … max inclusive. The range may have at most 2^32 values. */
   uniform(min: number, max: number): number {
     return min + this.below(max - min + 1);

@@ -32,7 +32,6 @@ import {
   groupOf,
   hasJoined,
   isChanging,
-  type ReplicaMove,
   wantedVoters,
 } from '../../../machines/topology/layout.js';
 import {
@@ -371,17 +370,6 @@ export class ShardAdmin {
    */
   finishUpgrade(without: readonly string[] = [], options?: Abortable): Promise<void> {
     return this.#call('finishUpgrade', options, async () => this.#store.upgrade?.finish(without));
-  }
-
-  /** @deprecated The controller keeps the addresses of all groups up to date. */
-  readdress(): Promise<void> {
-    return this.#store.progress.complete(undefined, this.#timeoutMs);
-  }
-
-  /** @deprecated Use `removeReplica(gid, from)`; a started replica becomes a voter by itself. */
-  async swapReplica({ gid, from, to }: ReplicaMove): Promise<void> {
-    this.#replica(gid, to);
-    await this.#request({ type: 'removeReplica', gid, node: from });
   }
 
   /** Resolves with a group's voters once none of its membership changes is pending. */

@@ -86,10 +86,9 @@ export async function layoutChart(model: ChartModel): Promise<ChartLayout> {
     name,
     width: Math.ceil(all.width) + MARGIN,
     height: Math.ceil(all.height) + MARGIN,
-    states: boxes.map((it) => ({ ...it, ...at(it.state.path), wordsY: 0 })),
+    states: boxes.map((it) => ({ ...it, ...at(it.state.path) })),
     edges: [...starts, ...drawn],
     dots: [...initials].map((path) => startOf(at(path)).from),
-    anyStates: [],
   };
 }
 

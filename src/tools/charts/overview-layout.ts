@@ -13,7 +13,6 @@ import {
   headingOf,
   type Node,
   nodeOf,
-  type Phrase,
   type PlacedNode,
   phraseOf,
   rootOf,
@@ -36,8 +35,6 @@ export interface OverviewLayout extends Drawing, Size {
   readonly chips: readonly PlacedNode[];
   /** The rows of all event lists. */
   readonly events?: readonly (EventRow & Point)[];
-  /** @deprecated Always empty: the label of a shared arrow names its sources. */
-  readonly markers?: readonly (Phrase & Point)[];
 }
 
 export interface OverviewLayoutOptions {
@@ -137,7 +134,6 @@ function layoutWith(
     ...drawing,
     states: drawing.states.map((node) => withBadges(node, space)),
     events,
-    markers: [],
     chips: placedChips,
     origin: { x: Math.floor(all.x) - MARGIN, y: Math.floor(all.y) - MARGIN },
     width: Math.ceil(all.width) + 2 * MARGIN,

@@ -7,8 +7,6 @@ import type { Point, Size } from './geometry.js';
 export interface PlacedState extends Point, Size {
   readonly state: StateModel;
   readonly box: Box;
-  /** @deprecated Always 0: the text is at the top of the state. */
-  readonly wordsY: number;
 }
 
 export interface PlacedEdge {
@@ -36,6 +34,4 @@ export interface ChartLayout extends Size {
   readonly edges: readonly PlacedEdge[];
   /** The dots from which the arrows to initial states start. */
   readonly dots: readonly Point[];
-  /** @deprecated Always empty: a transition of a parent starts at its border. */
-  readonly anyStates: readonly (Point & Size & { readonly lines?: readonly string[] })[];
 }

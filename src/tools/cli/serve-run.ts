@@ -68,7 +68,7 @@ export async function runServer(invocation: ServeInvocation): Promise<ExitCode> 
   }
 }
 
-/** Only Redis has the visualizer by default: released `--durable` servers leave its port free. */
+/** Only Redis has the visualizer by default: other kinds of server leave its port free. */
 function wantsPage(kind: ServerKind, { http, httpPort, httpSocket, allowFaults }: Values): boolean {
   return kind === 'redis' ? http : allowFaults || (httpPort ?? httpSocket) !== undefined;
 }

@@ -148,7 +148,7 @@ test('a history keeps the newest steps that fit its limits', (t) =>
       const steps = Array.from({ length: random.below(4) }, () =>
         new Uint8Array(random.pick([0, 1, 20, 21])).fill(random.below(256)),
       );
-      const isUpdate = random.chance(1, 2);
+      const isUpdate = random.bernoulli(1, 2);
       const stepsMax = random.pick([0, 1, 3, 9, 9, 9]);
       const bytesMax = random.pick([40, 81, 300, 300]);
       shard.at(shard.now + 1000).commit({ history: { isUpdate, steps, stepsMax, bytesMax } });
@@ -224,15 +224,15 @@ test('lists, counts and deadlines match a model while the indexes are rebuilt', 
     const model = new Map<string, ModelRow>();
     for (let step = 0; step < 100; step++) {
       const key = random.pick(KEYS);
-      const isFinished = !model.get(key)?.isFinished && random.chance(1, 6);
+      const isFinished = !model.get(key)?.isFinished && random.bernoulli(1, 6);
       const timerAtMicros = shard.now + random.pick([10, 20, 30, 500, 600, 700, Infinity]);
       const row = { key, state: random.pick(['a', 'b']), isFinished, timerAtMicros };
       const record = random.pick(['', OPEN, OPEN, OPEN]);
       shard.commit({ ...row, record });
       if (record === '') model.delete(key);
       else model.set(key, row);
-      if (random.chance(1, 5)) shard.advance(shard.now + 10);
-      if (random.chance(1, 50)) shard.machine.restore(snapshotOf(shard.machine));
+      if (random.bernoulli(1, 5)) shard.advance(shard.now + 10);
+      if (random.bernoulli(1, 50)) shard.machine.restore(snapshotOf(shard.machine));
       for (const it of model.values()) {
         if (it.isFinished && it.timerAtMicros <= shard.now) model.delete(it.key);
       }
@@ -299,10 +299,10 @@ test('any sequence of operations restores alike, and leaves no memory behind', (
     const origin = () => ({ from: 2 + random.below(2), sentAt: shard.now - random.below(100) });
     runRandomActions(random, 100, [
       [5, commit],
-      [4, () => shard.receive('x', { key: key(), creates: random.chance(1, 2), ...origin() })],
+      [4, () => shard.receive('x', { key: key(), creates: random.bernoulli(1, 2), ...origin() })],
       [3, () => shard.sync({ host: host(), machines, claimsMax: random.below(3) })],
       [2, () => shard.at(shard.now + 50)],
-      [1, () => shard.watch(host(), { key: key(), isOn: random.chance(2, 3) })],
+      [1, () => shard.watch(host(), { key: key(), isOn: random.bernoulli(2, 3) })],
       [1, () => shard.handOver({ host: host(), key: key(), events: ['x'] })],
     ]);
     for (const key of KEYS) shard.commit({ key, record: '' });

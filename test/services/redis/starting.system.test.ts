@@ -33,7 +33,7 @@ test('serve: after a clean stop no replica has much log to replay', async (t) =>
   t.teardown(() => first.close());
   for (const key of keys) await ask(first.port, ['SET', key, value]);
   const nodes = first.groups[0]?.nodes ?? [];
-  const before = await Promise.all(nodes.map((node) => first.store.replicas.status(node)));
+  const before = await Promise.all(nodes.map((node) => first.store.status(node)));
   t.same(
     before.map(({ snapshotIndex }) => snapshotIndex),
     [0, 0, 0],
@@ -45,7 +45,7 @@ test('serve: after a clean stop no replica has much log to replay', async (t) =>
   const second = await startServer(options);
   t.teardown(() => second.close());
   for (const node of nodes) {
-    t.ok((await second.store.replicas.status(node)).snapshotIndex >= committed, node);
+    t.ok((await second.store.status(node)).snapshotIndex >= committed, node);
   }
   for (const key of keys) t.equal(await ask(second.port, ['STRLEN', key]), ':100000\r\n');
 });

@@ -1,16 +1,17 @@
 /** Servers return with their data directories at other addresses. */
+
 import { cpSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
 import { createMachine } from 'xstate';
 import {
-  type RedisServer,
   type RedisServerOptions,
   startDurable,
   startReplicated,
   startServer,
   startStore,
 } from '../../../src/entry/lazy.js';
+import { RedisServer } from '../../../src/services/redis/server/serve-redis.js';
 import type { MeasuredServer } from '../../../src/store/topology/server-report.js';
 import { readStoreLayout } from '../../../src/store/topology/sharded-layout.js';
 import { commandsUnder, runCommand } from '../../docs/procedures.js';
@@ -50,9 +51,10 @@ class Servers {
   async settled(places: readonly string[]): Promise<void> {
     const isExpected = (servers: readonly { place: string }[] = []): boolean =>
       `${servers.map(({ place }) => place).sort()}` === `${places.toSorted()}`;
-    for (const [disk, { store }] of this.running) {
+    for (const [disk, server] of this.running) {
+      const { peers } = RedisServer.storeOf(server).topology;
       await until(async () => {
-        const connected = store.fleet?.report().filter((it) => it.isConnected);
+        const connected = peers?.report().filter((it) => it.isConnected);
         return (
           isExpected(connected) && isExpected(readStoreLayout(join(this.folder, disk))?.servers)
         );

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { t as file, test } from 'tap';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { startServer } from '../../../src/services/redis/index.js';
+import { RedisServer } from '../../../src/services/redis/server/serve-redis.js';
 import { unpackReleased } from '../../runtime/storage/released-data.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 
@@ -59,13 +60,14 @@ test('migration: an interrupted join and add-replica are cleaned up, and files m
   t.teardown(() => server.close());
   const { admin } = server.store;
   t.same(await admin.settleMembers(1), ['g1n1']);
-  await server.store.stopped();
+  const { topology } = RedisServer.storeOf(server);
+  await topology.stopped();
   t.same(server.nodes, ['c1', 'g1n1']);
   t.same(readdirSync(join(dataDir, 'actors')).sort(), ['c1', 'g1n1', 'journal.0', 'redis-port']);
   const retired = () => readdirSync(join(dataDir, 'retired')).map((it) => it.split('.')[0]);
-  server.store.deleteRetired(60 * 60_000);
+  topology.deleteRetired(60 * 60_000);
   t.same(retired().sort(), ['g1n2', 'g2n1'], 'they are kept for an hour');
-  server.store.deleteRetired(0);
+  topology.deleteRetired(0);
   t.same(retired(), []);
   const wire = new WireClient(server.port);
   t.equal(await wire.ask('DBSIZE'), 64);

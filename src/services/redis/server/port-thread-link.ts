@@ -50,7 +50,7 @@ export class PortThreadLink {
     this.#options = options;
     this.#ports = options.ports;
     const { events, lifecycle } = options.replicas;
-    events.on('actor', (event) => this.handleEvent(event));
+    events.on('actor', (event) => this.#handleEvent(event));
     events.on('reachable', (node, isAlive) =>
       this.#post({ type: isAlive ? 'lives' : 'died', node }),
     );
@@ -101,7 +101,7 @@ export class PortThreadLink {
   }
 
   /** Handles an actor lifecycle event. */
-  handleEvent(event: SystemEvent): void {
+  #handleEvent(event: SystemEvent): void {
     if (event.type === 'log') return;
     const { type, actor } = event;
     if (actor !== PORT_THREAD_NAME) {

@@ -6,7 +6,6 @@
 import { createHash } from 'node:crypto';
 import type { GroupId } from '../../../../machines/shards/configuration.js';
 import type { GroupLayout } from '../../../../machines/topology/layout.js';
-import type { SystemEvent } from '../../../runtime/host/system-options.js';
 import { packageVersion } from '../../../runtime/platform/package-version.js';
 import { serverAddress } from '../../../runtime/router/server-address.js';
 import type { Abortable } from '../../../runtime/support/aborted.js';
@@ -41,7 +40,6 @@ import {
   type PortTimes,
 } from '../port/port-thread-protocol.js';
 import { announcedAs } from './announce-option.js';
-import { type DeprecatedStore, withDeprecatedMembers } from './deprecated-store.js';
 import { PORT_THREAD_NAME, PortThreadLink } from './port-thread-link.js';
 import { assertLayout } from './server-layout.js';
 import type { ServerStore } from './server-store.js';
@@ -205,7 +203,7 @@ export class RedisServer extends StoreHandle {
   /** The address that the server listens on. */
   readonly host: string;
   /** The sharded store behind the server. */
-  readonly store: ServerStore & DeprecatedStore;
+  readonly store: ServerStore;
   /** Resolves when the server has stopped, whether by `close()` or by `conclave admin stop`. */
   readonly stopped: Promise<void>;
   readonly #store: Store<ShardedTopology>;
@@ -218,9 +216,13 @@ export class RedisServer extends StoreHandle {
   constructor(store: Store<ShardedTopology>, options: CheckedOptions) {
     super(store);
     const { host, password, dataDir, tlsFiles } = options;
-    const { replicas } = store;
+    const { replicas, topology } = store;
     this.host = host;
-    this.store = withDeprecatedMembers(store);
+    this.store = {
+      admin: topology.admin(),
+      adminWith: (it) => topology.admin(it),
+      status: (node) => replicas.status(node),
+    };
     this.stopped = store.stopped.catch(() => {});
     this.#store = store;
     this.#options = options;
@@ -339,11 +341,6 @@ export class RedisServer extends StoreHandle {
   #checkExpiry(): void {
     const warning = expiryWarning(this.#options.tlsFiles?.expiries('redis') ?? [], unixMs());
     if (warning !== undefined) this.#store.replicas.warn(PORT_THREAD_NAME, warning);
-  }
-
-  /** @deprecated The server receives these events by itself. */
-  hear(event: SystemEvent): void {
-    this.#portThread.handleEvent(event);
   }
 
   get #clusterNodes(): PortThreadInput['clusterNodes'] {

@@ -5,7 +5,7 @@
 
 import { shardOf, slotOf } from '../../../../actors/shards/slots.js';
 import { ConclaveError } from '../../../runtime/support/errors.js';
-import type { RedisServer } from '../../../services/redis/server/serve-redis.js';
+import { RedisServer } from '../../../services/redis/server/serve-redis.js';
 import { encodePipeline, repliesIn } from '../../../services/redis/store/pipeline.js';
 import { decodeReply, isError, type Reply } from '../../../services/redis/store/reply.js';
 import { encodeCommand } from '../../../services/redis/store/request.js';
@@ -18,13 +18,13 @@ type Op = keyof typeof COMMANDS;
 export type DemoClerk = (op: Op, key: string, value?: string) => Promise<string | null>;
 
 /** Creates a clerk that adds its completed operations to `history`. */
-export function demoClerk(name: string, { store }: RedisServer, history: Operation[]): DemoClerk {
-  const client = store.client();
+export function demoClerk(name: string, server: RedisServer, history: Operation[]): DemoClerk {
+  const client = RedisServer.storeOf(server).topology.client();
   const nowNanos = (): number => Math.round(performance.now() * 1_000_000);
   return async (op, key, value) => {
     const words = value === undefined ? [COMMANDS[op], key] : [COMMANDS[op], key, value];
     const command = encodeCommand(words.map((word) => new TextEncoder().encode(word)));
-    const shard = shardOf(slotOf(new TextEncoder().encode(key)), store.shards);
+    const shard = shardOf(slotOf(new TextEncoder().encode(key)), server.shards);
     const kind = op === 'get' ? 'read' : 'once';
     const call = nowNanos();
     const reply = await client.shard(shard).result(kind, encodePipeline([command]), replyIn);

@@ -101,11 +101,11 @@ export async function startStage(
     startServer({ ...layout, threads: THREADS, dataDir: join(scratch, 'store'), port, signal }),
   );
   const durationMs = context.nowMs() - atMs;
-  const { controllers, nodes } = server.store;
-  const replicas = nodes.length - controllers.length;
+  const replicas = server.groups.flatMap(({ nodes }) => nodes).length;
+  const controllers = server.nodes.length - replicas;
   narrate(
     `${plural(replicas, 'replica')} in ${GROUPS} groups serve ${SHARDS} shards; ` +
-      `${controllers.length} controller replicas assign shards to groups`,
+      `${controllers} controller replicas assign shards to groups`,
   );
   narrate(`every shard accepts writes after ${formatDuration(durationMs)}`);
   const outcome = `${SHARDS} shards in ${GROUPS} groups of ${REPLICAS}`;
