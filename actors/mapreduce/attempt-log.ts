@@ -24,7 +24,7 @@ export interface ShownJob {
   readonly type: 'job';
   /** The most recent attempts, ordered by start time. */
   readonly attempts: readonly Attempt[];
-  /** The state of each task, by kind and index. Absent in traces of older releases. */
+  /** The state of each task, by kind and index. A stored trace may lack it. */
   readonly tasks?: Readonly<Record<Attempt['kind'], readonly TaskValue[]>>;
 }
 

@@ -84,10 +84,7 @@ export interface Split {
   /** The byte range. For the last split of a file, `end` is the file's size. */
   readonly start: number;
   readonly end: number;
-  /**
-   * Absent if the input is a copy in the job's own directory, or if an earlier version of Conclave
-   * planned the job.
-   */
+  /** Absent if the input is a copy in the job's own directory. */
   readonly fingerprint?: InputFingerprint;
 }
 

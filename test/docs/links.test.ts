@@ -72,9 +72,7 @@ test('README: every page is at most two clicks away', (t) => {
       .filter((it) => it.endsWith('.md'));
   const near = pagesLinkedFrom('README.md');
   const reached = new Set(['README.md', ...near, ...near.flatMap(pagesLinkedFrom)]);
-  // The other pages directly in docs/ only forward the links of released versions.
-  const pages = DOCUMENTS.filter((it) => posix.dirname(it) !== 'docs');
-  for (const page of pages) t.ok(reached.has(page), page);
+  for (const page of DOCUMENTS) t.ok(reached.has(page), page);
   t.end();
 });
 

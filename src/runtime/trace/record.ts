@@ -11,8 +11,7 @@ import type { Address, DropReason, LogLevel, Micros, Rpc } from '../../../actors
 
 /**
  * The version that each host writes. Version 2 adds `chart` to `state` events, and version 3 adds
- * `taken` to `transition` events. The simulator writes neither field, so earlier releases can still
- * open its traces.
+ * `taken` to `transition` events. The simulator writes neither field.
  */
 export const TRACE_VERSIONS = { sim: 1, threads: 3 } as const;
 

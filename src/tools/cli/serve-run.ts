@@ -195,8 +195,7 @@ function optionValue(where: string, spec: AnyOption, value: unknown, isNegated: 
 
 /** Expands a leading `~` as a shell would, and rejects control characters. */
 function pathValue(where: string, path: string): string {
-  // Earlier releases did not expand `~` and may have stored data under the literal path. If that
-  // path exists, keep using it.
+  // A folder that is literally named `~` may hold stored data, so an existing path comes first.
   if (existsSync(path)) return path;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match them.
   if (/[\0-\x1f\x7f]/.test(path)) {

@@ -125,7 +125,7 @@ function locate(stack: string): string | undefined {
   return frame && `${relative('.', frame.path)}:${frame.line}`;
 }
 
-/** A module that exports machines is a durable workflow, as in earlier releases. */
+/** A module that exports machines is a durable workflow, even if it also exports a `Scenario`. */
 function workflowOrScenario(module: UserModule): Scenario {
   const workflow = workflowOf(module);
   const scenario = scenarioOf(module);

@@ -54,7 +54,7 @@ const CODE_REASONS: readonly (readonly [reason: string, isOne: (piece: Piece) =>
   ],
   ['only the worker thread host calls them', ({ text }) => /^(get \w+|memoryUse)\(/.test(text)],
   [
-    'they apply the load reports of earlier releases, which unit and upgrade tests cover',
+    'they apply the `load` entries of stored logs, which unit tests cover',
     ({ file }) => /shards\/load(-reports)?\.ts$/.test(file),
   ],
   ['a differential test compares them with Redis itself', ({ file }) => REDIS_ARGUMENTS.test(file)],

@@ -151,9 +151,8 @@ export function commandOf(argv: readonly Uint8Array[]): CommandSpec | undefined 
 }
 
 /**
- * Server commands that were added after the first release that supported scripts. Scripts and
- * sessions still treat them as unknown commands. An old log entry may have stored the "unknown
- * command" error, and must replay with the same result.
+ * Server commands that scripts and sessions treat as unknown. A stored log entry may have got the
+ * "unknown command" error for one of them, and must replay with the same result.
  */
 const UNKNOWN_TO_REPLICAS = new Set([
   'bgsave',

@@ -55,7 +55,7 @@ export function operationRate(
   return count === 0 ? 0 : (count * 1_000_000) / micros;
 }
 
-/** A group without shards counts its commands. A recording of 0.7.0 has only its log's length. */
+/** A group without shards counts its commands. Without a count, the log's length is used. */
 function operationsBetween(...states: readonly [ActorState, ActorState]): number {
   const [before, after] = states.map(({ snapshot }) => {
     const shown: Partial<ShownGroup> & { commandCount?: number } = Object(snapshot).shown ?? {};

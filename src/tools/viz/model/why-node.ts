@@ -159,7 +159,7 @@ function followerText(moment: Moment, { context, builtIn, leaderId, term }: Raft
   if (!leader.progress.some(([name]) => name === id)) {
     return `${id} was removed from the group, but does not know this`;
   }
-  // A trace from an earlier release has no silence detector.
+  // A stored trace may have no silence detector.
   if (builtIn?.silence?.probed === leaderId) {
     return `${id} follows ${leaderId}, has probed it, and waits for the answer`;
   }
