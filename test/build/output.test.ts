@@ -27,7 +27,7 @@ test('no chunk exports a variable, whose changes other chunks would miss', async
 
 test("the bundle for a system's threads has no second copy of the classes that users import", async (t) => {
   const sources: string[] = JSON.parse(read(BUNDLES, 'system.mjs.map')).sources;
-  t.ok(sources.some((it) => it.endsWith('/system/stepper.ts')));
+  t.ok(sources.some((it) => it.endsWith('/stepping/stepper.ts')));
   t.same(
     sources.filter((it) =>
       /node_modules|msgpackr|\/(support\/errors|loader\/compiled)\.ts$/.test(it),
