@@ -79,7 +79,7 @@ export function dequeue(
     claims.push(view);
     bytes += bytesOfView(view) + bytesOfAll(events);
   }
-  // Replicas of all releases store this reply, so its ages must keep counting from the commit.
+  // Sessions store this reply, so a replay must give the same ages, which count from the commit.
   const heads = table.backlogHeads(machines).map(({ owner, committedMicros }) => {
     return { backlog: owner, ageMicros: Math.max(0, nowMicros - committedMicros) };
   });

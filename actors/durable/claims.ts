@@ -19,11 +19,11 @@ import {
   type LIST_OWNED,
   machineOf,
   ORPHANED,
-  type POLL,
   PULLS_JOBS,
   type ReplyOf,
   type RequestOf,
   type SYNC,
+  type TRACKED_POLL,
   type TRACKED_SYNC,
   UNSTARTED,
   type View,
@@ -111,7 +111,7 @@ function claim(
     if (row.hasJobs && row.owner === '') shard.leases.addNotice(lease, view, NONE);
     if (isTaken) {
       const events = shard.leases.takeEvents(row.key);
-      // A host of release 0.3.0 knows no backlogs.
+      // A host receives the name of a backlog only if its request has listed that backlog.
       const isUnknown = isBacklog(row.owner) && !request.machines.includes(row.owner);
       shard.leases.addNotice(lease, view, [isUnknown ? UNSTARTED : row.owner, ...events]);
       bytes += bytesOfAll(events);
@@ -170,7 +170,7 @@ function earliestOf(shard: ShardState, machines: readonly string[]): Row | undef
 
 export function dueIn(
   shard: ShardState,
-  { host, machines }: RequestOf<typeof POLL>,
+  { host, machines }: RequestOf<typeof TRACKED_POLL>,
   nowMicros: number,
 ): number {
   if (isCaller(host)) return Infinity;

@@ -40,7 +40,7 @@ import { type ShardState, TRACKED_SNAPSHOT } from './shard-state.js';
 const CONFLICTS_MAX = 2;
 const RESERVATION_MICROS = 500_000;
 
-/** A record in format 2, encoded with MessagePack. Release 0.3.0 rejects it with `INCOMPATIBLE`. */
+/** A record in format 2, encoded with MessagePack. No host can load it. */
 const UNREADABLE_RECORD = '\x91\x02';
 const REFUSED = { version: 0, nowMicros: 0, isOwner: false, dueInMicros: Infinity, views: NONE };
 
@@ -102,8 +102,10 @@ export function applyCommit(
 }
 
 /**
- * A host of release 0.3.0 knows no order of deploys. If it is outdated, it loses the instance's
- * jobs, and receives a record that it cannot load. Its next read gets the real, newer version.
+ * Applies a `TRACKED_COMMIT` that has no revision of the order of deploys, as in the format of
+ * cluster version 3. If its host is outdated, the host loses the instance's jobs, and receives a
+ * record that it cannot load. This changes the counter and the owner, so stored logs would replay
+ * differently without this function.
  */
 export function refuseUnnamedDeploy(
   shard: ShardState,
@@ -123,7 +125,7 @@ export function refuseUnnamedDeploy(
   return { ...REFUSED, status: 'conflict', views: [view] };
 }
 
-/** A `COMMIT` has no `change`. It must not start a history, which older replicas would lack. */
+/** A `COMMIT` has no `change`. It starts no history, which snapshot version 1 could not store. */
 function historyAfterCommit(
   shard: ShardState,
   row: Row | undefined,

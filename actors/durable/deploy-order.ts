@@ -40,7 +40,7 @@ const DEPLOY = struct({
   version: text,
   /** Only hosts can decode a shape. */
   shape: text,
-  /** Whether a different machine ran before. Hosts of release 0.3.0 may still have that machine. */
+  /** Whether a different machine ran before, even one that this order lacks. */
   isChange: flag,
   /** Whether any of its processes has had a `migrate` function. */
   hasMigrate: flag,
@@ -163,8 +163,9 @@ export class DeployOrder {
   }
 
   /**
-   * Handles a request of a host of release 0.3.0, which names no deploy. Returns false if that host
-   * must not step the machine's instances. It then counts as a process of the earliest deploy.
+   * Handles a log entry without a revision, as in the format of cluster version 3. Returns false if
+   * its host must not step the machine's instances. It then counts as a process of the earliest
+   * deploy.
    */
   admitsUnnamedDeploy(machine: string, nowMicros: number): boolean {
     const all = this.#deploys.get(machine) ?? [];

@@ -49,7 +49,6 @@ import {
   type Operation,
   OVERDUE,
   PEEK,
-  POLL,
   QUEUED_COMMIT,
   READ,
   READ_BACKLOGS,
@@ -175,8 +174,6 @@ export class DurableMachine implements StateMachine {
     switch (query[0]) {
       case READ.code:
         return this.#serve(READ, query, ({ key, host }) => shard.view(key, host, nowMicros));
-      case POLL.code:
-        return this.#serve(POLL, query, (request) => dueIn(shard, request, nowMicros));
       case TRACKED_POLL.code:
         return this.#serve(TRACKED_POLL, query, (request) => {
           return { dueInMicros: dueIn(shard, request, nowMicros), full: shard.full };

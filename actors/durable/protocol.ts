@@ -1,6 +1,7 @@
 /**
  * The commands and queries that hosts send to a shard of durable statecharts, and the replies.
  * Commands are stored in logs: never change the fields of an operation, but add a new operation.
+ * A shard keeps applying the commands that hosts no longer send, so that stored logs replay.
  *
  * Times are in microseconds on the shard's clock. Infinity means never. Fields whose names end in
  * `Ms` hold Unix times in milliseconds, which are comparable between shards.
@@ -56,8 +57,8 @@ export function shardOf(key: string, shards: number): number {
 }
 
 /**
- * From cluster version 3, a record may start with a header. The shard reads only these first
- * characters of it. No earlier record starts with them.
+ * A record may start with a header. The shard reads only these first characters of it. A record
+ * without a header never starts with them.
  */
 export const HEADER = '\xc1\xc1';
 export const HEADERS = {
@@ -126,8 +127,9 @@ export const ORPHANED = '#orphaned';
 export const BACKLOG = '/backlog ';
 
 /**
- * From cluster version 5, a host adds this to `machines`. It then dequeues from backlogs with
- * several names too, and the claim of a timer or message leaves the instance in its backlog.
+ * A host adds this to `machines`. It then dequeues from backlogs with several names too, and the
+ * claim of a timer or message leaves the instance in its backlog. Log entries from before cluster
+ * version 5 lack it.
  */
 export const PULLS_JOBS = '/pulls-jobs';
 const NAME_SEPARATOR = '\0';
@@ -201,7 +203,10 @@ const COMMIT_FIELDS = {
   events: list(blob),
 };
 
-/** Replaces or deletes a record, if the instance is still at the expected version. */
+/**
+ * Replaces or deletes a record, if the instance is still at the expected version. Hosts send it for
+ * `DEPLOYS_KEY`. In logs of cluster version 2, it also commits instances.
+ */
 export const COMMIT = {
   code: 1,
   isQuery: false,
@@ -317,8 +322,7 @@ function writeTrackedCommit(writer: ByteWriter, commit: ValueOf<typeof TRACKED_R
 
 /**
  * A `COMMIT` that is a conflict once the shard's time has reached `beforeMicros`, the deadline of a
- * timer that the host has not fired. It also maintains the instance's times and history. It needs
- * cluster version 3.
+ * timer that the host has not fired. It also maintains the instance's times and history.
  */
 export const TRACKED_COMMIT = {
   ...COMMIT,
@@ -337,7 +341,7 @@ const QUEUE_FIELDS = struct({
 });
 export type QueuePlace = ValueOf<typeof QUEUE_FIELDS>;
 
-/** A `TRACKED_COMMIT` that names the jobs that wait for a worker. It needs cluster version 5. */
+/** A `TRACKED_COMMIT` that names the jobs that wait for a worker. */
 export const QUEUED_COMMIT = {
   ...COMMIT,
   code: 34,
@@ -353,7 +357,7 @@ export const QUEUED_COMMIT = {
 
 /**
  * Reads an instance. If it is locked, the host gets the first turn after the lock, unless another
- * host has that turn. It needs cluster version 3.
+ * host has that turn.
  */
 export const RESERVE = {
   code: 11,
@@ -377,7 +381,10 @@ const SYNC_REPLY = {
   dueInMicros: amount,
 };
 
-/** Renews a host's lease, fetches its notices, and claims the work that is due. */
+/**
+ * Renews a host's lease, fetches its notices, and claims the work that is due. Only logs of cluster
+ * version 2 have it. Hosts send `TRACKED_SYNC`.
+ */
 export const SYNC = {
   code: 3,
   isQuery: false,
@@ -398,7 +405,7 @@ export const SYNC = {
 /**
  * A `SYNC` that marks each instance that it claims for a step, until the next commit. `abandoned`
  * lists the claims that still had such a mark. `full` lists the stalled instances whose inboxes are
- * full. It needs cluster version 3.
+ * full.
  */
 export const TRACKED_SYNC = {
   ...SYNC,
@@ -415,7 +422,7 @@ export const DELIVER = {
   reply: struct({ next: amount, missing: list(text) }),
 };
 
-/** A `DELIVER` before a timer, which ignores the limit on inboxes. It needs cluster version 3. */
+/** A `DELIVER` before a timer, which ignores the limit on inboxes. */
 export const FLUSH = { ...DELIVER, code: 22 };
 
 /** In the list `full`, this entry stands for all instances of the shard. */
@@ -425,7 +432,7 @@ export const VOTER_FULL = '!';
 
 /**
  * Reads the outbox's messages for one shard from the sequence number `next`, even if a host
- * has claimed them. `end` is the number after the last message. It needs cluster version 3.
+ * has claimed them. `end` is the number after the last message.
  */
 export const PEEK = {
   code: 20,
@@ -444,18 +451,11 @@ export const READ = {
   reply: VIEW,
 };
 
-/** Returns the time until a `SYNC` would find work. */
-export const POLL = {
-  code: 7,
+/** Returns the time until a sync would find work, and the list `full` of `TRACKED_SYNC`. */
+export const TRACKED_POLL = {
+  code: 13,
   isQuery: true,
   request: struct({ host: text, machines: list(text) }),
-  reply: amount,
-};
-
-/** A `POLL` that also returns the list `full` of `TRACKED_SYNC`. It needs cluster version 3. */
-export const TRACKED_POLL = {
-  ...POLL,
-  code: 13,
   reply: struct({ dueInMicros: amount, full: list(text) }),
 };
 
@@ -479,7 +479,7 @@ export const TIME_FIELDS = {
 const TIMES = struct(TIME_FIELDS);
 export type Times = ValueOf<typeof TIMES>;
 
-/** A `LIST` with a limit and with filters on times. It needs cluster version 3. */
+/** A `LIST` with a limit and with filters on times. */
 export const TRACKED_LIST = {
   code: 14,
   isQuery: true,
@@ -502,7 +502,7 @@ export const TRACKED_LIST = {
 export const STEP = struct({ number: amount, atMs: amount, body: view });
 export type StoredStep = ValueOf<typeof STEP>;
 
-/** Returns an instance's newest steps, or no item if it is missing. It needs cluster version 3. */
+/** Returns an instance's newest steps, or no item if it is missing. */
 export const HISTORY = {
   code: 15,
   isQuery: true,
@@ -520,11 +520,11 @@ export const COUNT = {
 
 /**
  * With this prefix before a machine's name or an instance's key, `COUNT` counts the instances by
- * the owner of their jobs instead. Releases up to 0.5.0 find no such machine, and return no items.
+ * the owner of their jobs instead.
  */
 export const BY_OWNER = '/by-owner ';
 
-/** Returns the number of placeholders of each machine that has any. It needs cluster version 3. */
+/** Returns the number of placeholders of each machine that has any. */
 export const COUNT_PLACEHOLDERS = {
   code: 21,
   isQuery: true,
@@ -534,7 +534,7 @@ export const COUNT_PLACEHOLDERS = {
 
 /**
  * For each machine that has instances or messages in the shard, returns how long its oldest due
- * work has waited for a worker, or 0. It needs cluster version 4.
+ * work has waited for a worker, or 0.
  */
 export const OVERDUE = {
   code: 30,
@@ -582,7 +582,7 @@ const DEPLOY_STANDING = struct({
 });
 export type DeployStanding = ValueOf<typeof DEPLOY_STANDING>;
 
-/** Adds a host's deploys to the order, and shows that they run. It needs cluster version 4. */
+/** Adds a host's deploys to the order, and shows that they run. */
 export const ANNOUNCE = {
   code: 23,
   isQuery: false,
@@ -591,18 +591,18 @@ export const ANNOUNCE = {
   reply: struct({ revision: amount, mustAnnounce: flag, standings: list(DEPLOY_STANDING) }),
 };
 
-/** Returns the reply of `ANNOUNCE` without changing the order. It needs cluster version 4. */
+/** Returns the reply of `ANNOUNCE` without changing the order. */
 export const READ_DEPLOYS = { ...ANNOUNCE, code: 24, isQuery: true };
 
 /**
  * Makes each live host announce itself at its next heartbeat, so that `LIST_DEPLOYS` shows it.
- * Returns the shard's time. It needs cluster version 5.
+ * Returns the shard's time.
  */
 export const ROLL_CALL = { code: 31, isQuery: false, request: struct({}), reply: amount };
 
 /**
  * Returns each machine's deploys, oldest first, with the hosts that have announced them since the
- * given time. It needs cluster version 5.
+ * given time.
  */
 export const LIST_DEPLOYS = {
   code: 32,
@@ -621,7 +621,7 @@ export const LIST_DEPLOYS = {
   ),
 };
 
-/** Rolls deploys back, unless a host announces them again. It needs cluster version 5. */
+/** Rolls deploys back, unless a host announces them again. */
 export const ROLL_BACK = {
   code: 33,
   isQuery: false,
@@ -631,7 +631,7 @@ export const ROLL_BACK = {
 
 /**
  * Leaves an instance's work to the hosts of the current deploy, until its next commit. It changes
- * no timer, and removes the mark of a claim. It needs cluster version 4.
+ * no timer, and removes the mark of a claim.
  */
 export const HAND_OVER = {
   code: 25,
@@ -650,7 +650,10 @@ export const HAND_OVER = {
   reply: struct({ status: oneOf('done', 'conflict'), view: VIEW }),
 };
 
-/** Moves a host's jobs to a backlog, unless the version has changed. It needs cluster version 4. */
+/**
+ * Moves a host's jobs to a backlog, unless the version has changed. Only logs of cluster version 4
+ * have it. Hosts send `REQUEUE`.
+ */
 export const ENQUEUE = {
   code: 26,
   isQuery: false,
@@ -658,12 +661,12 @@ export const ENQUEUE = {
   reply: VIEW,
 };
 
-/** An `ENQUEUE` whose jobs keep their place through later commits. It needs cluster version 5. */
+/** An `ENQUEUE` whose jobs keep their place through later commits. */
 export const REQUEUE = { ...ENQUEUE, code: 35 };
 
 /**
  * Returns the oldest instances of each backlog that the host limits, per machine, with the Unix
- * time at which each began to wait. It needs cluster version 5.
+ * time at which each began to wait.
  */
 export const READ_WAITING = {
   code: 36,
@@ -672,7 +675,7 @@ export const READ_WAITING = {
   reply: list(struct({ backlog: text, unixMicros: list(amount) })),
 };
 
-/** Returns the age of each backlog's oldest instance, per machine. It needs cluster version 4. */
+/** Returns the age of each backlog's oldest instance, per machine. */
 export const READ_BACKLOGS = {
   code: 27,
   isQuery: true,
@@ -682,7 +685,7 @@ export const READ_BACKLOGS = {
 
 /**
  * Gives a host the oldest jobs of a backlog. Each claim is also a notice, because either the reply
- * or the notice may be lost. It needs cluster version 4.
+ * or the notice may be lost.
  */
 export const DEQUEUE = {
   code: 28,
@@ -692,8 +695,7 @@ export const DEQUEUE = {
 };
 
 /**
- * Returns the next page of the sorted keys whose jobs a host owns. The last page is empty. It needs
- * cluster version 4.
+ * Returns the next page of the sorted keys whose jobs a host owns. The last page is empty.
  */
 export const LIST_OWNED = {
   code: 29,
@@ -706,8 +708,8 @@ export const LIST_OWNED = {
 export const HANDED_OVER = '/handed-over ';
 
 /**
- * From cluster version 4, a request may end with the revision of the order of deploys that its host
- * has read. If the shard has another revision, it does nothing and replies with this one byte.
+ * A request may end with the revision of the order of deploys that its host has read. If the shard
+ * has another revision, it does nothing and replies with this one byte.
  */
 export const STALE_REVISION = 0xff;
 

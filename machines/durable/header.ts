@@ -33,7 +33,7 @@ export type Hold =
       readonly forMicros: number;
       /** The number of pending steps that the host may take under this lock. */
       readonly steps: number;
-      /** The address of the host's process. Earlier releases store none. */
+      /** The address of the host's process. An older stored lock may have none. */
       readonly holder?: string | undefined;
       /** The lock has expired, but its holder may commit until other work needs the instance. */
       readonly isOverdue?: boolean;

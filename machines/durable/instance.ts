@@ -153,7 +153,7 @@ function suspend(context: InstanceContext, { error }: { readonly error: string }
   return [next, [{ type: 'reportSuspension', error }]];
 }
 
-/** Any host may end an overdue lock at once. Hosts of earlier releases see an expired lock. */
+/** Any host may end an overdue lock at once. */
 function markOverdue(context: InstanceContext): Result {
   const hold = context.header.hold as HoldOf<'locked'>;
   if (hold.isOverdue) return [context, []];

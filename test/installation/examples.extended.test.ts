@@ -44,6 +44,7 @@ test('an unknown name is refused with the list of examples', { timeout: 0 }, asy
 });
 
 test('order-service finishes a payment after a crash', { timeout: 0 }, async (t) => {
+  const states = '{"unpaid":0,"paying":0,"paid":0,"shipped":1,"cancelled":0}';
   t.equal(
     await example('order-service'),
     `PUT /orders/42?cents=1999 200 {"state":"unpaid","cents":1999}
@@ -53,7 +54,7 @@ kill -9, and restart
 GET /orders/42?until=paid 200 {"state":"paid","cents":1999}
 POST /orders/42/ship 200 {"state":"shipped","cents":1999}
 POST /orders/43/pay 404 {"error":"the instance order/43 does not exist; create it first"}
-GET /orders 200 {"total":1,"failed":0,"suspended":0,"retrying":0,"states":{"shipped":1}}
+GET /orders 200 {"total":1,"failed":0,"suspended":0,"retrying":0,"retryingPromise":0,"states":${states}}
 charges: [{"order":"42","cents":1999}]
 `,
   );

@@ -162,7 +162,8 @@ for (const [change, edits] of Object.entries(DEPLOYS)) {
 
     const total = counts.ordered;
     const stored = await (await fetch(`http://127.0.0.1:${webPorts[0]}/orders`)).json();
-    t.same(stored, { total, failed: 0, suspended: 0, retrying: 0, states: { shipped: total } });
+    const states = { unpaid: 0, paying: 0, paid: 0, shipped: total, cancelled: 0 };
+    t.same(stored, { total, failed: 0, suspended: 0, retrying: 0, retryingPromise: 0, states });
     t.equal(keysByOrder.size, total, 'every order was charged');
     const keys = [...keysByOrder.values()].flat();
     const chargedTwice = [...keysByOrder].filter(([, it]) => new Set(it).size > 1);

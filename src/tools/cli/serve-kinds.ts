@@ -137,7 +137,7 @@ async function startOnPeerPort(
   const store = access.local() as Store<ShardedTopology>;
   if (kind === 'durable') {
     const reader = shardReaderOf(access, METRICS_TIMEOUT_MS);
-    store.replicas.health.collectors.push(instanceMetrics(access, reader));
+    store.replicas.health.collectors.push(instanceMetrics(reader));
   }
   try {
     const admin = await openAdminPort(store, options.dataDir as string, port);

@@ -5,10 +5,10 @@ import {
   HANDED_OVER,
   idOf,
   machineOf,
-  POLL,
   READ,
   type RequestOf,
   shardOf,
+  TRACKED_POLL,
   WATCH,
 } from '../../../actors/durable/protocol.js';
 import type { Prng } from '../../runtime/random/prng.js';
@@ -370,12 +370,14 @@ export class DurableRun implements ScenarioRun, ClientWorld {
   #skipIdleTime(): void {
     const leaseMicros = 1000 * this.settings.leaseMs;
     const heartbeatMicros = leaseMicros / HEARTBEATS_PER_LEASE;
-    // `POLL` also reports the end of each lease. Only the leases of dead processes should count.
+    // A poll also reports the end of each lease. Only the leases of dead processes should count.
     this.#renewLeases(Infinity);
     const machines = [...this.settings.definitions.keys()].flatMap((it) => [it, HANDED_OVER + it]);
     const request = { host: '', machines };
-    const dueIn = Array.from({ length: SHARDS }, (_, at) => this.store.ask(at, POLL, request));
-    const idleMicros = Math.min(this.clock.idleMicros, ...dueIn);
+    const polls = Array.from({ length: SHARDS }, (_, at) =>
+      this.store.ask(at, TRACKED_POLL, request),
+    );
+    const idleMicros = Math.min(this.clock.idleMicros, ...polls.map((it) => it.dueInMicros));
     const skipMicros = Math.floor(idleMicros - 1.5 * heartbeatMicros);
     const isEnd = this.clock.skippedMicros + skipMicros > SKIPPED_MICROS_MAX;
     if (!isEnd && skipMicros > 0) this.clock.skip(skipMicros);

@@ -1,5 +1,4 @@
 /** One incarnation of a simulated process: the real host, with simulated ports and stubbed jobs. */
-import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { Prng } from '../../runtime/random/prng.js';
 import { hasCode, messageOf } from '../../runtime/support/errors.js';
 import type { EventLoop } from '../../runtime/support/event-loop.js';
@@ -68,7 +67,6 @@ export class SimProcess {
           });
         });
       },
-      clusterVersion: () => CLUSTER_VERSION,
       startJob: (job) => this.#startJob(job),
       onError: ({ code, message, cause }) => {
         // A message may be addressed to an instance that has expired.

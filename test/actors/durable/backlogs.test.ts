@@ -12,5 +12,9 @@ test('a query counts from the start of the wait, and a log entry from the commit
   shard.at(1050);
   t.same(shard.run(READ_BACKLOGS, { machines }), [{ backlog, ageMicros: 50 }]);
   const request = { host: 'b', leaseMicros: LEASE, machines, backlog, claimsMax: 0 };
-  t.same(shard.run(DEQUEUE, request).heads, [{ backlog, ageMicros: 20 }], 'as in release 0.5.0');
+  t.same(
+    shard.run(DEQUEUE, request).heads,
+    [{ backlog, ageMicros: 20 }],
+    'a replay must give this age',
+  );
 });

@@ -1,4 +1,4 @@
-/** The rules for the order of deploys: fencing, rollback, and hosts of release 0.3.0. */
+/** The rules for the order of deploys: fencing, rollback, and entries without a revision. */
 import { test } from 'tap';
 import {
   ANNOUNCE,

@@ -11,13 +11,13 @@ import {
   idOf,
   keyOf,
   machineOf,
-  POLL,
   READ,
   RESERVE,
   ROLL_CALL,
   SYNC,
   shardOf,
   TRACKED_COMMIT,
+  TRACKED_POLL,
   VOTER_FULL,
 } from '../../../actors/durable/protocol.js';
 import { FrozenTable } from '../../../actors/rsm/frozen-table.js';
@@ -168,7 +168,7 @@ test('an instance is due at the earliest timer of its last commit', async (t) =>
   t.equal(shard.commit({ timerAtMicros: 1020, timerInMicros: 30 }).dueInMicros, 20);
   t.equal(shard.commit({ timerAtMicros: 1040, timerInMicros: 30 }).dueInMicros, 30);
   t.equal(shard.at(1010).dueIn(), 20);
-  t.equal(shard.run(POLL, { host: 'a', machines: ['m'] }), 20);
+  t.equal(shard.run(TRACKED_POLL, { host: 'a', machines: ['m'] }).dueInMicros, 20);
   t.equal(shard.sync().dueInMicros, 20);
   t.strictSame(shard.at(1029).claim(), []);
   t.strictSame(shard.at(1030).sync().claims, [shard.view()]);

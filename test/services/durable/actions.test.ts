@@ -10,8 +10,7 @@ import {
   log,
   sendTo,
 } from 'xstate';
-import { CLUSTER_VERSION_2, CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
-import { HEADER, READ, TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
+import { READ, TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
 import { TestCluster } from './test-cluster.js';
 
 const LEASE_MS = 5_000;
@@ -103,36 +102,15 @@ test('competing processes run each action once, and subscribers see no lock', as
   t.same(seen, [0, 1, 2, 3, 4, 5, 6]);
 });
 
-for (const remedy of ['retry', 'skip', 'repeatActions'] as const) {
-  test(`version 3: a crash during an action keeps the event for ${remedy}`, async (t) => {
-    const { cluster, machine, ran, hooks } = counting();
-    cluster.clusterVersion = CLUSTER_VERSION_3;
-    const first = cluster.start(machine);
-    hooks.once = first.kill;
-    void (await first.create('1')).send(ADD, { idempotencyKey: 'k' });
-    const ref = cluster.start(machine, { repeatActions: remedy === 'repeatActions' }).get('1');
-    await cluster.advance(2 * LEASE_MS);
-    if (remedy !== 'repeatActions') {
-      await t.rejects(ref.send(ADD), { code: 'SUSPENDED', message: /may have run/ });
-      t.same([ran, (await ref.getSnapshot()).context.n], [[0], 0]);
-      await ref[remedy]();
-    }
-    t.equal((await ref.getSnapshot()).context.n, remedy === 'skip' ? 0 : 1);
-    t.equal((await ref.send(ADD, { idempotencyKey: 'k' })).context.n, 1);
-  });
-}
-
-test('version 3: a process that outlasts its lock still commits its step', async (t) => {
+test('with repeatActions, a crash during an action keeps the event and its key', async (t) => {
   const { cluster, machine, ran, hooks } = counting();
-  cluster.clusterVersion = CLUSTER_VERSION_3;
   const first = cluster.start(machine);
-  hooks.once = first.disconnect;
-  const sent = (await first.create('1')).send(ADD);
-  const ref = cluster.start(machine).get('1');
+  hooks.once = first.kill;
+  void (await first.create('1')).send(ADD, { idempotencyKey: 'k' });
+  const ref = cluster.start(machine, { repeatActions: true }).get('1');
   await cluster.advance(2 * LEASE_MS);
-  t.ok(await ref.suspension());
-  first.reconnect();
-  t.same([(await sent).context.n, await ref.suspension(), ran], [1, undefined, [0]]);
+  t.equal((await ref.getSnapshot()).context.n, 1);
+  t.same([(await ref.send(ADD, { idempotencyKey: 'k' })).context.n, ran], [1, [0, 0]]);
 });
 
 test('close() leaves no lock behind', async (t) => {
@@ -157,20 +135,6 @@ test('a creation whose action throws or is interrupted leaves no instance', asyn
   await cluster.advance(2 * LEASE_MS);
   t.match(cluster.errors, [{ code: 'STEP_FAILED', message: /its creation was interrupted/ }]);
   t.equal(stored(), '');
-});
-
-test('cluster version 2 stores no header, and runs actions after the commit', async (t) => {
-  const { cluster, machine, hooks } = counting();
-  cluster.clusterVersion = CLUSTER_VERSION_2;
-  const ref = await cluster.start(machine).create('1');
-  let record = HEADER;
-  hooks.once = () => {
-    record = cluster.store.ask(0, READ, { host: '', key: 'm/1' }).record;
-    fail();
-  };
-  t.equal((await ref.send(ADD)).context.n, 1);
-  t.notOk(record.startsWith(HEADER));
-  t.match(cluster.errors, [{ code: 'APP', message: /an action of m\/1 threw/ }]);
 });
 
 test("a callback's subscription to a sibling sees exactly the committed steps", async (t) => {

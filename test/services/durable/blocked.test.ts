@@ -10,7 +10,6 @@ import {
   fromPromise,
   sendTo,
 } from 'xstate';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { instanceRef } from '../../../src/entry/durable.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -87,29 +86,29 @@ test('an overdue timer keeps its place when a deploy changes its delay', async (
   t.equal((await ref.getSnapshot()).value, 'closed');
 });
 
-for (const call of ['create', 'send']) {
-  test(`version 3: a ${call} whose lock was lost does not run its actions again`, async (t) => {
-    const cluster = new TestCluster();
-    cluster.clusterVersion = CLUSTER_VERSION_3;
-    let runs = 0;
-    const actions = (): void => {
-      if (runs++ === 0) first.disconnect();
-    };
-    const machine = machineOf(call === 'create' ? { entry: actions } : { on: { go: { actions } } });
-    const first = cluster.start(machine);
-    const sent = first.create('1').then((it) => it.send({ type: 'go' }, { idempotencyKey: 'k' }));
-    const rejected = t.rejects(sent, { code: 'TIMEOUT' });
-    const other = cluster.start(machine).get('1');
-    await cluster.advance(2 * LEASE_MS);
-    const advice = call === 'send' ? /or skip\(\).*the event 'go'/ : /or delete\(\).*its creation/;
-    t.match(cluster.errors, [{ message: advice }]);
-    await t.rejects(other.send({ type: 'go' }), advice);
-    await (call === 'send' ? other.skip() : other.delete());
-    first.reconnect();
-    await rejected;
-    t.equal(runs, 1);
+test('a send whose lock was lost does not run its actions again after skip()', async (t) => {
+  const cluster = new TestCluster();
+  let runs = 0;
+  const actions = (): void => {
+    if (runs++ === 0) first.disconnect();
+  };
+  const machine = machineOf({ after: { 10: { actions: assign({}) } }, on: { go: { actions } } });
+  const first = cluster.start(machine);
+  const ref = await first.create('1');
+  // The lock also covers the timer, so its expiry suspends the instance and undoes nothing.
+  cluster.stall(20);
+  const rejected = t.rejects(ref.send({ type: 'go' }, { idempotencyKey: 'k' }), {
+    code: 'TIMEOUT',
   });
-}
+  const other = cluster.start(machine).get('1');
+  await cluster.advance(2 * LEASE_MS);
+  await other.skip();
+  await t.rejects(other.send({ type: 'go' }), /or skip\(\).*the event 'go'/);
+  await other.skip();
+  first.reconnect();
+  await rejected;
+  t.equal(runs, 1);
+});
 
 test('an event that a failed instance ignored can be sent again after retry()', async (t) => {
   const cluster = new TestCluster();
@@ -149,42 +148,6 @@ for (const kind of ['always', 'onDone']) {
     t.same(ran, ['good', 'bad']);
   });
 }
-
-/** An instance with three interrupted events. The first one crashes every process that takes it. */
-async function interrupted() {
-  const cluster = new TestCluster();
-  // In this version, an interrupted send suspends its instance like any other step.
-  cluster.clusterVersion = CLUSTER_VERSION_3;
-  const crash = (): void => {
-    process.kill();
-    process = cluster.start(machine);
-  };
-  const add = assign(({ context }) => ({ n: context['n'] + 1 }));
-  const machine = machineOf({
-    context: { n: 0 },
-    on: { crash: { actions: crash }, add: { actions: add } },
-  });
-  let process = cluster.start(machine);
-  const ref = await process.create('1');
-  for (const type of ['crash', 'add', 'add']) void ref.send({ type });
-  await cluster.advance(2 * LEASE_MS);
-  return { cluster, machine, get: () => process.get('1') };
-}
-
-test('two operators who skip the same step drop only that step', async (t) => {
-  const { cluster, machine, get } = await interrupted();
-  t.match(await get().suspension(), "the event 'crash'");
-  await Promise.all([get().skip(), cluster.start(machine).get('1').skip()]);
-  t.match(await get().suspension(), "the event 'add'");
-  t.equal((await get().retry()).context.n, 2);
-});
-
-test('after a retry has crashed, one skip() continues with the steps that did not run', async (t) => {
-  const { cluster, get } = await interrupted();
-  void get().retry();
-  await cluster.advance(2 * LEASE_MS);
-  t.equal((await get().skip()).context.n, 2);
-});
 
 test('skip() drops a result that two processes have reported', async (t) => {
   const [cluster, step] = [new TestCluster(), bug()];

@@ -76,13 +76,6 @@ test('a message creates its target although a concurrent create fails', async (t
   t.same([(await second.get('1').getSnapshot()).context.n, cluster.errors], [11, []]);
 });
 
-test('a creating message is refused while older servers would drop it', async (t) => {
-  const cluster = new TestCluster();
-  cluster.clusterVersion = 2;
-  const ref = await cluster.start(sender).create('2');
-  await t.rejects(ref.send(ADD), /until all servers are upgraded/);
-});
-
 test('create says whether it created the instance', async (t) => {
   const durable = await startDurable({ machines: { m: createMachine({}) }, replicas: 1 });
   t.teardown(() => durable.close());
@@ -106,9 +99,8 @@ test('the creator is known although the reply to its second commit is lost', asy
   t.same([results.map(Boolean), entry.calls.length], [[true, false], 1]);
 });
 
-test('a migration that sends a creating message waits for all servers to upgrade', async (t) => {
+test('a migration can send a creating message', async (t) => {
   const cluster = new TestCluster();
-  cluster.clusterVersion = 2;
   const old = cluster.start(createMachine({ initial: 'a', states: { a: {} } }));
   await old.create('1');
   await old.close();
@@ -119,8 +111,6 @@ test('a migration that sends a creating message waits for all servers to upgrade
     machines: { m, counter: counter() },
     migrate: { m: () => ({ value: 'a', context: {} }) },
   });
-  await t.rejects(get('1').getSnapshot(), /until all servers are upgraded/);
-  cluster.clusterVersion = 3;
   await get('1').getSnapshot();
   await cluster.advance();
   t.equal((await get('1', 'counter').getSnapshot()).context.n, 11);

@@ -12,7 +12,7 @@ const release = (version: string) => untyped.createMachine({ version });
 function operatorOf(cluster: TestCluster) {
   const { store } = cluster;
   const ask = async (...given: Parameters<typeof store.ask>) => store.ask(...given);
-  const reader = { shards: store.shards, hasHistories: true, ask } as ShardReader;
+  const reader = { shards: store.shards, ask } as ShardReader;
   const wait = async (ms: number): Promise<void> => {
     await cluster.advance(ms / 2);
     store.move(0);

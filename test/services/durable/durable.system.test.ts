@@ -34,7 +34,8 @@ test('durable: instances are created, stepped, listed, counted and deleted', asy
     failed: 0,
     suspended: 0,
     retrying: 0,
-    states: { paid: 1, unpaid: 1 },
+    retryingPromise: 0,
+    states: { unpaid: 1, paying: 0, paid: 1, cancelled: 0 },
   });
   t.same(await idsOf(durable.list('order')), ['42', '43']);
   t.same(await idsOf(durable.list('order', { state: 'unpaid' })), ['43']);

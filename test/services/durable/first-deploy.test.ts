@@ -1,4 +1,4 @@
-/** Earlier releases stored no fingerprints, so their index may describe another machine. */
+/** Cluster version 2 stores no fingerprints, so its index may describe another machine. */
 import { test } from 'tap';
 import { createMachine } from 'xstate';
 import { DEPLOYS_KEY, READ } from '../../../actors/durable/protocol.js';

@@ -1,13 +1,10 @@
-/** History and times in a real cluster, from its rolling upgrade to its restore. */
+/** History and times in a real cluster, through shard moves and a restore. */
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import { createMachine } from 'xstate';
 import { connectDurable, type Durable, startDurable } from '../../../src/entry/durable.js';
 import { restore } from '../../../src/entry/lazy.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
-import { until } from '../../until.js';
-import { previousRelease, skip } from '../../upgrade/previous-release.js';
 
 file.setTimeout(0);
 
@@ -26,43 +23,30 @@ async function contentsOf(durable: Store) {
   }
 }
 
-test('history starts after an upgrade, and survives moves and a restore', { skip }, async (t) => {
-  const old = await import(pathToFileURL(previousRelease('src/index.js', '0.2.0')).href);
+test('history survives moves and a restore', async (t) => {
   const [folder, ports] = [t.testdir(), await freePorts(3)];
   const servers = ports.map((port) => `127.0.0.1:${port}`);
   const optionsOf = (peerPort: number) => {
     const dataDir = join(folder, `${peerPort}`);
     return { machines, join: servers, peerPort, dataDir, groups: 1, shards: 4 };
   };
-  const stores: Store[] = await Promise.all(ports.map((it) => old.startDurable(optionsOf(it))));
+  const stores: Store[] = await Promise.all(ports.map((it) => startDurable(optionsOf(it))));
   t.teardown(() => Promise.all(stores.map((it) => it.close())));
-  await stores[0]?.create('m', 'old');
-  for (const [at, port] of ports.entries()) {
-    for (const it of stores) {
-      await it.get('m', 'old').send({ type: 'before' });
-      t.match(await it.list('m').next(), { value: { id: 'old' } });
-    }
-    await stores[at]?.close();
-    stores[at] = await startDurable({ ...optionsOf(port), history: true });
-  }
-  for (const { store } of stores) {
-    await until(async () => (await store.admin().status()).clusterVersion === 7);
-  }
 
   await using client = await connectDurable({ servers, machines, history: true, worker: false });
-  const ids = ['old', ...'abcd'];
+  const ids = [...'abcde'];
   for (const id of ids) await client.create('m', id);
   const server = stores[0] as Store;
   const sends = ids.map((id) => client.get('m', id).send({ type: 'after' }));
   await Promise.all(sends);
   const contents = await contentsOf(client);
   t.equal(contents.length, ids.length);
-  for (const { id, createdAt, updatedAt, steps } of contents) {
+  for (const { createdAt, updatedAt, steps } of contents) {
     t.same(
       steps.map(({ event }) => event.type),
-      id === 'old' ? ['after'] : ['xstate.init', 'after'],
+      ['xstate.init', 'after'],
     );
-    t.same([createdAt, updatedAt], [id === 'old' ? undefined : steps[0]?.time, steps.at(-1)?.time]);
+    t.same([createdAt, updatedAt], [steps[0]?.time, steps.at(-1)?.time]);
     t.ok(Math.abs(Date.now() - updatedAt.getTime()) < 86_400_000, 'the time is a Unix time');
   }
   await server.store.admin().join([{ gid: 2 }]);

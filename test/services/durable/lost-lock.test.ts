@@ -2,7 +2,6 @@
 
 import { test } from 'tap';
 import { assign, createMachine, sendTo } from 'xstate';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { TRACKED_COMMIT } from '../../../actors/durable/protocol.js';
 import { instanceRef } from '../../../src/entry/durable.js';
 import { errorCodes, fail, Jobs } from './fixtures.js';
@@ -50,51 +49,26 @@ test('a lock that is resent after another host took its event applies nothing', 
   t.equal((await ref.getSnapshot()).context.n, 1);
 });
 
-for (const remedy of ['retry', 'delete', 'repeatActions']) {
-  test(`version 3: an interrupted creation keeps its input and messages until ${remedy}`, async (t) => {
-    const cluster = new TestCluster();
-    cluster.clusterVersion = CLUSTER_VERSION_3;
-    let runs = 0;
-    const machine = createMachine({
-      types: { context: {} as { n: number } },
-      context: ({ input }) => ({ n: input as number }),
-      entry: ({ self }) => self.id === 'new' && ++runs === 1 && first.kill(),
-      on: {
-        post: { actions: sendTo(instanceRef('m', 'new'), { type: 'add' }) },
-        add: { actions: assign({ n: ({ context }) => context.n + 1 }) },
-      },
-    });
-    const first: TestProcess = cluster.start(machine);
-    const second = cluster.start(machine, { repeatActions: remedy === 'repeatActions' });
-    const [sender, ref] = [await second.create('sender'), second.get('new')];
-    void first.create('new', 7);
-    await cluster.advance();
-    await sender.send({ type: 'post' });
-    await cluster.advance(10_000);
-    if (remedy !== 'repeatActions') {
-      await t.rejects(second.create('new', 0), { code: 'SUSPENDED' });
-      await t.rejects(ref.skip(), /retry\(\) or delete\(\)/);
-      for (const isStale of [false, true]) t.match(await second.count(isStale), { suspended: 1 });
-      t.equal(runs, 1);
-      await (remedy === 'retry' ? ref.retry() : ref.delete());
-      await cluster.advance();
-    }
-    if (remedy === 'delete') t.match(cluster.errors.at(-1), { message: /message .* dropped/ });
-    else t.equal((await ref.getSnapshot()).context.n, 8);
-  });
-}
-
-test('version 3: retry() does not pass over an interrupted event that could not be stored', async (t) => {
+test('with repeatActions, an interrupted creation keeps its input and messages', async (t) => {
   const cluster = new TestCluster();
-  cluster.clusterVersion = CLUSTER_VERSION_3;
-  const machine = createMachine({ on: { go: { actions: () => first.kill() } } });
+  let runs = 0;
+  const machine = createMachine({
+    types: { context: {} as { n: number } },
+    context: ({ input }) => ({ n: input as number }),
+    entry: ({ self }) => self.id === 'new' && ++runs === 1 && first.kill(),
+    on: {
+      post: { actions: sendTo(instanceRef('m', 'new'), { type: 'add' }) },
+      add: { actions: assign({ n: ({ context }) => context.n + 1 }) },
+    },
+  });
   const first: TestProcess = cluster.start(machine);
-  void (await first.create('1')).send({ type: 'go', reply: () => {} });
-  const ref = cluster.start(machine).get('1');
+  const second = cluster.start(machine, { repeatActions: true });
+  const sender = await second.create('sender');
+  void first.create('new', 7);
+  await cluster.advance();
+  await sender.send({ type: 'post' });
   await cluster.advance(10_000);
-  await t.rejects(ref.retry(), { code: 'SUSPENDED', message: /again after skip/ });
-  await ref.skip();
-  t.equal(await ref.suspension(), undefined);
+  t.equal((await second.get('new').getSnapshot()).context.n, 8);
 });
 
 for (const lost of ['lock', 'unlock']) {

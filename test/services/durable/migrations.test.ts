@@ -152,12 +152,3 @@ test('a process stops its callback when it gives up an instance that it cannot l
   await cluster.advance(2 * LEASE_MS);
   t.equal(running, 1);
 });
-
-test('at cluster version 2, retry() commits a migration together with its steps', async (t) => {
-  const cluster = await stored(claim({}));
-  cluster.clusterVersion = 2;
-  const process = cluster.start(claim({ invoke: { src: createMachine({}) } }), KEEP);
-  const before = cluster.requests.once;
-  await process.get('1').retry();
-  t.equal(cluster.requests.once - before, 1, 'an older process cannot take a deferred step');
-});

@@ -14,7 +14,6 @@ import {
   spawnChild,
   stopChild,
 } from 'xstate';
-import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { TRACKED_SYNC } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
 import { order } from './machines.js';
@@ -27,48 +26,45 @@ const field =
   ({ event }: { event: AnyEventObject }) =>
     event[name];
 
-for (const version of [CLUSTER_VERSION_2, CLUSTER_VERSION]) {
-  test(`timers: no event overtakes an overdue timer, at cluster version ${version}`, async (t) => {
-    const reports: (() => void)[] = [];
-    const invoke = [
-      { src: fromPromise(() => new Promise<void>((done) => reports.push(done))), onDone: 'taken' },
-      { src: fromCallback(({ sendBack }) => void reports.push(() => sendBack({ type: 'take' }))) },
-    ];
-    const offer = createMachine({
-      initial: 'open',
-      states: {
-        open: { invoke, after: { 100: 'expired' }, on: { take: 'taken' } },
-        taken: {},
-        expired: {},
-      },
-    });
-    type Ref = Awaited<ReturnType<TestProcess['create']>>;
-    const ways: Record<string, (ref: Ref) => unknown> = {
-      send: (ref) => ref.send({ type: 'take' }),
-      'ignored event': async (ref) => t.equal((await ref.send({ type: '?' })).value, 'expired'),
-      getSnapshot: () => {},
-      waitFor: async (ref) => t.equal((await ref.waitFor(() => true)).value, 'expired'),
-      promise: () => reports[0]?.(),
-      callback: () => reports[1]?.(),
-    };
-    for (const [name, act] of Object.entries(ways)) {
-      const cluster = new TestCluster();
-      cluster.clusterVersion = version;
-      reports.length = 0;
-      // The deadline passes while the reply is in flight, so the host's clock cannot show it.
-      const process = cluster.start(offer);
-      await cluster.advance();
-      cluster.replyDelayMs = 100;
-      const created = process.create('1');
-      await Promise.resolve();
-      cluster.replyDelayMs = 0;
-      const ref = await created;
-      await act(ref);
-      await cluster.advance();
-      t.equal((await ref.getSnapshot()).value, 'expired', name);
-    }
+test('timers: no event overtakes an overdue timer', async (t) => {
+  const reports: (() => void)[] = [];
+  const invoke = [
+    { src: fromPromise(() => new Promise<void>((done) => reports.push(done))), onDone: 'taken' },
+    { src: fromCallback(({ sendBack }) => void reports.push(() => sendBack({ type: 'take' }))) },
+  ];
+  const offer = createMachine({
+    initial: 'open',
+    states: {
+      open: { invoke, after: { 100: 'expired' }, on: { take: 'taken' } },
+      taken: {},
+      expired: {},
+    },
   });
-}
+  type Ref = Awaited<ReturnType<TestProcess['create']>>;
+  const ways: Record<string, (ref: Ref) => unknown> = {
+    send: (ref) => ref.send({ type: 'take' }),
+    'ignored event': async (ref) => t.equal((await ref.send({ type: '?' })).value, 'expired'),
+    getSnapshot: () => {},
+    waitFor: async (ref) => t.equal((await ref.waitFor(() => true)).value, 'expired'),
+    promise: () => reports[0]?.(),
+    callback: () => reports[1]?.(),
+  };
+  for (const [name, act] of Object.entries(ways)) {
+    const cluster = new TestCluster();
+    reports.length = 0;
+    // The deadline passes while the reply is in flight, so the host's clock cannot show it.
+    const process = cluster.start(offer);
+    await cluster.advance();
+    cluster.replyDelayMs = 100;
+    const created = process.create('1');
+    await Promise.resolve();
+    cluster.replyDelayMs = 0;
+    const ref = await created;
+    await act(ref);
+    await cluster.advance();
+    t.equal((await ref.getSnapshot()).value, 'expired', name);
+  }
+});
 
 test('leases: a callback reports nothing after its lease, though no timer has fired', async (t) => {
   let [report, isRunning] = [(): void => {}, false];

@@ -3,11 +3,9 @@
 import { test } from 'tap';
 import * as xstate from 'xstate';
 import { clientAddress } from '../../../actors/client-address.js';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { ANNOUNCE, READ, shardOf } from '../../../actors/durable/protocol.js';
 import { instanceRef, type Migrate } from '../../../src/entry/durable.js';
 import { dryRun } from '../../../src/services/durable/api/queries.js';
-import { dialectOf } from '../../../src/services/durable/dialect.js';
 import { readerOf } from '../../../src/services/durable/host/calls.js';
 import { settingsOf } from '../../../src/services/durable/options.js';
 import { headerOf } from '../../../src/services/durable/record/header.js';
@@ -21,7 +19,6 @@ const LEASE_MS = 5_000;
 const ROLLBACK_MS = 8 * LEASE_MS;
 const CALLER = clientAddress('caller', 'test');
 const OUTDATED = { code: 'INCOMPATIBLE', message: /a later deploy has changed/ };
-const RELEASE_0_3 = { clusterVersion: () => CLUSTER_VERSION_3 };
 const DEPOSIT = { type: 'deposit', euros: 10 };
 const KEEP = { migrate: { m: ((it) => it) as Migrate } };
 
@@ -139,7 +136,7 @@ test('a message for a live deploy is not taken for one that a rollback has left'
   t.equal((await latest.get('1').getSnapshot()).context.refunds, 1);
 });
 
-/** Leaves the deploy that a process of release 0.4.0 would have announced. */
+/** Stores a deploy under its id of cluster version 4. */
 function announceAsEarlier({ store }: TestCluster, m: any, hasMigrate = false): void {
   const definition = settingsOf({ machines: { m } }).definitions.get('m');
   const { earlierId: id, encoded: shape } = shapeOf(definition as any);
@@ -474,7 +471,7 @@ test('after a rollback, a migrated instance needs a migration back', async (t) =
   await t.rejects(old.get('migrated').send(DEPOSIT), { message: /version 2 .*rolled back/ });
   const settings = settingsOf({ machines: { m: account('1') } });
   const reader = readerOf(old.backend, undefined);
-  const report = await dryRun(reader, settings, ['m'], dialectOf(old.backend.host.ports));
+  const report = await dryRun(reader, settings, ['m']);
   t.match(report, { total: 2, broken: 1 }, 'the check of the deploy agrees');
   const m: Migrate = ({ value, context }) => ({
     value,
@@ -513,44 +510,6 @@ test('a rollback from a very large machine does not misread a migrated context',
   await cluster.advance(ROLLBACK_MS);
   t.equal((await old.get('untouched').send(DEPOSIT)).context.balance, 20);
   await t.rejects(old.get('migrated').send(DEPOSIT), { message: /version 2 .*rolled back/ });
-});
-
-test('a process of release 0.3.0 works until its machine changes, and after a rollback', async (t) => {
-  const cluster = new TestCluster();
-  const ref = await (await deploy(cluster, plain, {}, 'test', RELEASE_0_3)).create('1');
-  const same = await deploy(cluster, plain);
-  await t.resolves(ref.send(DEPOSIT));
-  same.kill();
-  const caller = await deploy(cluster, refunding, {}, CALLER);
-  await refund(cluster, '1');
-  await cluster.advance(2 * ROLLBACK_MS);
-  await t.rejects(ref.send(DEPOSIT), { code: 'INCOMPATIBLE', message: /upgrade Conclave/ });
-  t.same((await caller.get('1').getSnapshot()).context, { balance: 10, refunds: 1 });
-  caller.kill();
-  for (let left = 7; left > 0; left--) {
-    await cluster.advance(LEASE_MS);
-    await ref.send({ type: 'unknown' }).catch(() => {});
-  }
-  t.equal((await ref.send(DEPOSIT)).context.balance, 20);
-});
-
-test('a deploy that also upgrades Conclave stops the processes of release 0.3.0', async (t) => {
-  const cluster = new TestCluster();
-  cluster.sweeps = true;
-  const ref = await (await deploy(cluster, account('1'), {}, 'test', RELEASE_0_3)).create('1');
-  await deploy(cluster, account('2', 100), CENTS);
-  await t.rejects(ref.send(DEPOSIT), { code: 'INCOMPATIBLE' });
-});
-
-test('at cluster version 3, a shard keeps the snapshot format of release 0.3.0', async (t) => {
-  const cluster = new TestCluster();
-  cluster.clusterVersion = CLUSTER_VERSION_3;
-  await (await deploy(cluster, account('1'))).create('1');
-  await deploy(cluster, account('2'));
-  t.equal(cluster.store.snapshotOf(0)[0], 2);
-  cluster.clusterVersion++;
-  await cluster.advance(2_000);
-  t.equal(cluster.store.snapshotOf(0)[0], 3);
 });
 
 test('after a refused announcement, old processes still take the unchanged steps', async (t) => {

@@ -1,7 +1,6 @@
 /** Simulates what an application observes outside the store: actions, emits and snapshots. */
 
 import { assign, emit, setup } from 'xstate';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { COMMIT, RequestOf } from '../../../actors/durable/protocol.js';
 import { durableScenario, type Workflow } from '../../../src/entry/durable.js';
 import { isMarkedKey, marked } from '../../../src/services/durable/instance/interrupted.js';
@@ -51,11 +50,6 @@ function workflowWith(action: (tag: string) => void): Workflow {
     },
     finalCheck: ([it]) => it?.snapshot.context.tags.match(TAGS).length === CLIENTS * ROUNDS,
   };
-}
-
-/** This version suspends an instance instead of undoing its interrupted sends. */
-function inVersion3(ports: HostPorts): HostPorts {
-  return { ...ports, clusterVersion: () => CLUSTER_VERSION_3 };
 }
 
 class EffectsRun extends DurableRun {
@@ -109,10 +103,7 @@ class EffectsRun extends DurableRun {
       this.#isOverdue = false;
     }
     this.#tags = stateOf(commit.record).match(TAGS)?.join('') ?? '';
-    // The operator's `retry()` of a suspended instance takes the interrupted steps again.
-    const retries = hold?.type === 'suspended' ? 1 : 0;
-    if (retries > 0 && this.wrapPorts !== inVersion3)
-      this.fail('operator', 'a send has suspended its instance');
+    if (hold?.type === 'suspended') this.fail('operator', 'a send has suspended its instance');
     for (const call of this.#locked) {
       const { event, idempotencyKey } = decode(call) as Untyped;
       // The client sends an undone event again with a new key.
@@ -121,16 +112,14 @@ class EffectsRun extends DurableRun {
     }
     this.#locked = pending.flatMap((it) => (it.type === 'call' ? it.encoded : []));
     for (const tag of JSON.stringify(pending).match(TAGS) ?? []) {
-      this.#runsLeft.set(tag, (this.#runsLeft.get(tag) ?? 1) + retries);
+      this.#runsLeft.set(tag, this.#runsLeft.get(tag) ?? 1);
     }
   }
 
   /** Random faults rarely hit a lock, so this one cuts its holder off for longer than a lease. */
   #stallSometimes(host: string): void {
     const process = this.processes.find((it) => it.host.name === host);
-    // In version 3, the operator's `retry()` and a stalled client may both repeat an action.
-    if (process === undefined || this.wrapPorts === inVersion3) return;
-    if (!this.random.bernoulli(1, 10)) return;
+    if (process === undefined || !this.random.bernoulli(1, 10)) return;
     process.isCutOff = true;
     this.clock.after(this.random.uniform(5_000_000, 8_000_000), () => {
       process.isCutOff = false;
@@ -155,7 +144,7 @@ scaledTest(
       seeds: 40,
       sample: [...seedsUpTo(8), 10, 17],
       run: (seed) => {
-        const start = (world: World) => new EffectsRun(world, seed % 2 ? inVersion3 : undefined);
+        const start = (world: World) => new EffectsRun(world);
         return simulate({ scenario: { ...scenario, start }, seed });
       },
       reached: [
@@ -163,7 +152,6 @@ scaledTest(
         'emit',
         'snapshot',
         'durable.undoneCalls',
-        'durable.operatorInterventions',
         'undo of an overdue lock',
         'commit under an overdue lock',
       ],

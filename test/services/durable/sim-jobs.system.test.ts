@@ -1,7 +1,6 @@
 /** Simulates the options `retries` and `concurrency`. One process receives all the work. */
 import { test } from 'tap';
 import { fromPromise, setup } from 'xstate';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { decode } from '../../../actors/codec/schema.js';
 import {
   type COMMIT,
@@ -251,7 +250,7 @@ const BUGS: readonly [what: string, caught: RegExp, bug: Bug][] = [
     /ran twice/,
     changingJobs((job, ports) => ports.startJob(job, () => {})),
   ],
-  ['a worker keeps its backlog', /no share/, () => ({ clusterVersion: () => CLUSTER_VERSION_3 })],
+  ['a worker keeps its backlog', /no share/, () => ({ isOnlyProcess: () => true })],
   [
     'a dequeued job never reaches its worker',
     /no process has taken over/,

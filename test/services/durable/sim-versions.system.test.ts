@@ -1,8 +1,10 @@
 /** Simulates two and three versions of a machine side by side, under faults. */
 import { type AnyStateMachine, assign, createMachine, fromPromise, sendTo } from 'xstate';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import { decode } from '../../../actors/codec/schema.js';
 import {
+  ANNOUNCE,
   type COMMIT,
+  encodeRequest,
   READ_DEPLOYS,
   type RequestOf,
   type View,
@@ -183,7 +185,7 @@ class VersionsRun extends DurableRun {
 
   /** Deploys are ordered by their first start, so the last one waits for the one before it. */
   #isAnnounced({ address, host }: SimProcess): boolean {
-    if (host.ports.clusterVersion() === CLUSTER_VERSION_3) return true;
+    if (this.#hasBug) return true;
     const settings = this.deployedSettings.get(address) as HostSettings;
     const deploys = new OwnDeploys(host.ports, settings).announcements('later');
     const request = { host: '', leaseMicros: 0, revision: 0, deploys };
@@ -223,13 +225,23 @@ function violationsOf(plan: Plan, seed: number, wrapPorts?: (ports: HostPorts) =
   return simulate({ scenario, seed, durationMicros: 120_000_000 }).violations;
 }
 
+/** An injected bug: the hosts name no deploys, so the shards keep no order. */
+function unordered(ports: HostPorts): HostPorts {
+  const request: HostPorts['request'] = (shard, kind, bytes, done) => {
+    const operation = [ANNOUNCE, READ_DEPLOYS].find(({ code }) => code === bytes[0]);
+    if (operation === undefined) return ports.request(shard, kind, bytes, done);
+    const empty = { ...decode(operation.request, bytes.subarray(1)), deploys: [] };
+    ports.request(shard, kind, encodeRequest(operation, empty), done);
+  };
+  return { ...ports, request };
+}
+
 for (const [name, plan] of Object.entries(PLANS)) {
   scaledTest(`sim: no step has the effect of an outdated machine, in ${name}`, async (t) => {
     for (const seed of SEEDS) t.same(violationsOf(plan, seed), [], `seed ${seed}`);
   });
 
   test(`sim: the checkers fail if the deploys have no order, in ${name}`, async (t) => {
-    const unordered = (ports: HostPorts) => ({ ...ports, clusterVersion: () => CLUSTER_VERSION_3 });
     const isCaught = (seed: number): boolean =>
       violationsOf(plan, seed, unordered).some(({ detail }) => plan.withoutOrder.test(detail));
     t.ok(Array.from({ length: 20 }, (_, at) => at + 1).some(isCaught));

@@ -8,7 +8,6 @@ import {
   fromPromise,
   sendTo,
 } from 'xstate';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { instanceRef } from '../../../src/entry/durable.js';
 import { TestCluster, type TestProcess } from './test-cluster.js';
 
@@ -64,6 +63,7 @@ test('a failing timer backs off, is suspended, and lets no event overtake it', a
     failed: 0,
     suspended: 0,
     retrying: 1,
+    retryingPromise: 0,
     states: { open: 1 },
   });
   await t.rejects(ref.send({ type: 'bid' }), { code: 'STEP_FAILED', message: /earlier step/ });
@@ -79,14 +79,6 @@ test('a failing timer backs off, is suspended, and lets no event overtake it', a
   t.match(await process.count(), { suspended: 1, retrying: 0 }, 'a failed retry() changes nothing');
   close.isFixed = true;
   t.equal((await ref.retry()).value, 'closed');
-});
-
-test('no event overtakes a failing timer at cluster version 2', async (t) => {
-  const cluster = new TestCluster();
-  cluster.clusterVersion = CLUSTER_VERSION_2;
-  const ref = await cluster.start(auction(assign(bug().run))).create('1');
-  await cluster.advance(100);
-  await t.rejects(ref.send({ type: 'bid' }), { code: 'STEP_FAILED' });
 });
 
 test('a timer whose plain action throws is not repeated, and skip() drops it', async (t) => {

@@ -2,7 +2,6 @@
 
 import { setImmediate } from 'node:timers/promises';
 import type { AnyStateMachine } from 'xstate';
-import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { keyOf } from '../../../actors/durable/protocol.js';
 import type { ConclaveError } from '../../../src/runtime/support/errors.js';
 import type { EventLoop } from '../../../src/runtime/support/event-loop.js';
@@ -54,18 +53,16 @@ export class TestCluster {
   isFull = false;
   /** This shard answers no request. */
   unavailableShard: number | undefined;
-  clusterVersion = CLUSTER_VERSION;
   /** The time that passes between the execution of a request and its reply. */
   replyDelayMs = 0;
   /** Other values for the size limits that shards and batches read, by name. */
   limits: Readonly<Record<string, number>> = {};
-  /** The code of new processes, which may be that of an earlier release. */
-  code = { Host, Sweeper, DurableRef, call, settingsOf };
+  /** The hosts' random numbers count up from this one. */
+  lastRandom = 0;
   readonly store: SimStore;
   readonly #hosts = new Map<string, Host>();
   readonly #timers = new Set<Timer>();
   #nowMs = 1;
-  #randoms = 0;
 
   constructor(shards = 1) {
     this.store = new SimStore({
@@ -89,12 +86,11 @@ export class TestCluster {
     address = 'test',
     ports: Partial<HostPorts> = {},
   ): TestProcess {
-    const { code } = this;
-    const settings = code.settingsOf({ machines: { m: machine }, ...options });
+    const settings = settingsOf({ machines: { m: machine }, ...options });
     const incarnation = { isOver: false };
     let held: (() => void)[] | undefined;
     let heldShard: number | undefined;
-    const host: Host = new code.Host(
+    const host: Host = new Host(
       {
         loop: this.#loop(incarnation),
         address,
@@ -117,7 +113,6 @@ export class TestCluster {
             if (!incarnation.isOver) done(isLost ? LOST : { ok: true, result, isRepeated: false });
           });
         },
-        clusterVersion: () => this.clusterVersion,
         assertCapacity: () => {
           if (this.isFull) throw new Error('the store is full');
         },
@@ -129,15 +124,15 @@ export class TestCluster {
     );
     this.#hosts.set(host.name, host);
     const backend = { host, timeoutMs: undefined, assertCapacity: () => {} };
-    if (this.sweeps) new code.Sweeper(backend, settings);
-    const get = (id: string, name = 'm') => new code.DurableRef(backend, keyOf(name, id));
+    if (this.sweeps) new Sweeper(backend, settings);
+    const get = (id: string, name = 'm') => new DurableRef(backend, keyOf(name, id));
     return {
       backend,
       get,
       count: (isIndexStale = false) =>
         countsOf({ backend, machine: 'm', options: {}, isIndexStale }),
       create: async (id, input, name = 'm') => {
-        await code.call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
+        await call(backend, keyOf(name, id), undefined, () => ({ type: 'create', input }));
         return get(id, name);
       },
       disconnect: (shard) => {
@@ -190,7 +185,7 @@ export class TestCluster {
     return {
       unixMs: () => this.#nowMs,
       elapsedMs: () => this.#nowMs,
-      random: () => ++this.#randoms,
+      random: () => ++this.lastRandom,
       after: (delayMs, run) => add({ owner, run, atMs: this.#nowMs + delayMs }),
       every: (periodMs, run) => add({ owner, run, periodMs, atMs: this.#nowMs + periodMs }),
       cancel: (timer) => void this.#timers.delete(timer as Timer),

@@ -90,6 +90,7 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     failed: 1,
     suspended: 0,
     retrying: 0,
+    retryingPromise: 0,
     states: { sending: 1 },
   });
   const idsOf = async (options: { state?: 'sending'; failed?: boolean; suspended?: boolean }) => {
@@ -126,7 +127,8 @@ test('failed instances appear in count, list and the visualizer', inChromium, as
     failed: 1,
     suspended: 1,
     retrying: 0,
-    states: {},
+    retryingPromise: 0,
+    states: { sending: 0 },
   });
   t.same(await idsOf({ suspended: true }), ['slow']);
   await durable.get('mail', 'slow').skip();

@@ -1,5 +1,5 @@
 /** Adds up the counters that the shards keep. These queries read no instance. */
-import type { AnyStateNode } from 'xstate';
+import type { AnyStateMachine, AnyStateNode } from 'xstate';
 import {
   BY_OWNER,
   COUNT,
@@ -41,12 +41,12 @@ export interface InstanceCounts<Path extends string = string> {
   readonly retrying: number;
   /**
    * The instances with a promise that has failed, and that the option `retries` runs again. They
-   * count in `states` too. `Object.keys` and JSON omit this field while it is 0.
+   * count in `states` too.
    */
   readonly retryingPromise: number;
   /**
    * By the path of each state, such as `shipping` and `shipping.packed`. A state without instances
-   * reads as 0, but `Object.keys` and JSON omit it.
+   * has the count 0.
    */
   readonly states: Readonly<Record<Path, number>> & Readonly<Record<string, number>>;
 }
@@ -65,7 +65,7 @@ export async function readAllCounts(
   return { counts: sumCounts(byState), setAside };
 }
 
-/** The instances of a machine whose promises wait in the store. It needs cluster version 4. */
+/** The instances of a machine whose promises wait in the store. */
 export async function readQueue(reader: ShardReader, machine: string): Promise<QueueLength> {
   const [byOwner, heads] = await Promise.all([
     askAllShards(reader, COUNT, { machine: BY_OWNER + machine }),
@@ -75,7 +75,7 @@ export async function readQueue(reader: ShardReader, machine: string): Promise<Q
   return { instances, seconds: Math.max(0, ...heads.map(({ ageMicros }) => ageMicros / 1e6)) };
 }
 
-/** The owner of an instance's jobs. Undefined without jobs, or if its server is too old to say. */
+/** The owner of an instance's jobs. Undefined if the instance has no jobs. */
 export async function readOwner(reader: ShardReader, key: string): Promise<string | undefined> {
   const [found] = await reader.ask(shardOf(key, reader.shards), COUNT, { machine: BY_OWNER + key });
   return found?.state;
@@ -100,9 +100,7 @@ export function sumCounts(byIndexedState: ReplyOf<typeof COUNT>): InstanceCounts
   }
   const retrying = states.get(RETRYING) ?? 0;
   for (const path of ['', RETRYING, SET_ASIDE]) states.delete(path);
-  const sums = { ...counts, retrying, retryingPromise, states: Object.fromEntries(states) };
-  // Programs print the counts and compare them as a whole, and earlier releases lack this field.
-  return Object.defineProperty(sums, 'retryingPromise', { enumerable: retryingPromise > 0 });
+  return { ...counts, retrying, retryingPromise, states: Object.fromEntries(states) };
 }
 
 /** The paths of the leaf states and of their ancestors. */
@@ -113,15 +111,14 @@ function pathsOf(state: string): ReadonlySet<string> {
   return new Set(paths);
 }
 
-/** The zeros are not enumerable, because programs print `states` and compare it as a whole. */
-export function addEmptyStates(states: InstanceCounts['states'], parent: AnyStateNode): void {
-  for (const node of Object.values(parent.states)) {
-    const path = node.path.join('.');
-    if (!Object.hasOwn(states, path)) {
-      Object.defineProperty(states, path, { value: 0, writable: true, configurable: true });
-    }
-    addEmptyStates(states, node);
-  }
+/** Adds a count of 0 for each state of the machine that has no instances. */
+export function withEmptyStates(counts: InstanceCounts, machine: AnyStateMachine): InstanceCounts {
+  const zeros = descendantsOf(machine.root).map(({ path }) => [path.join('.'), 0] as const);
+  return { ...counts, states: { ...Object.fromEntries(zeros), ...counts.states } };
+}
+
+function descendantsOf(parent: AnyStateNode): AnyStateNode[] {
+  return Object.values(parent.states).flatMap((node) => [node, ...descendantsOf(node)]);
 }
 
 /** For each machine in the store, how many seconds its oldest due work has waited for a worker. */

@@ -194,9 +194,7 @@ export class Batch {
     if (isRevived) this.lifecycle.send({ type: 'retried' });
     else this.firstNewNumber = tree?.nextNumber ?? 0;
     if (!isRevived && (tree?.isUpgraded || requests[0]?.type === 'upgrade')) this.#upgradeFailed();
-    // The hosts of an older release cannot take a deferred step.
-    const isOld = this.draft.mode === 'postpone';
-    const completes = (purpose === 'run' || isOld) && !isBlocked(this.lifecycle.stored);
+    const completes = purpose === 'run' && !isBlocked(this.lifecycle.stored);
     if (tree?.isUpgraded || isRevived) {
       const error = this.draft.migrate(completes ? 'complete' : 'defer');
       if (error || this.draft.needsLock) return error;
@@ -342,7 +340,7 @@ export class Batch {
     }
     const record = recordOf(this.header, state) || (steps.hasMarkedKeys ? keysOnlyRecord() : '');
     // Other hosts assume that a record without a header has a new snapshot for their subscribers.
-    this.record = hasSteps || draft.mode === 'postpone' ? record : withHeader(record);
+    this.record = hasSteps ? record : withHeader(record);
     return this;
   }
 

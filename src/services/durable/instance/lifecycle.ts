@@ -83,7 +83,7 @@ export class Lifecycle {
     this.blocker = backingOff(this.#policy.key, error);
     if (!this.counts(failure)) return;
     this.errors.push(failure.error);
-    if (this.#draft.mode === 'postpone') return;
+    if (this.#draft.mode === 'trial') return;
     this.send({ type: 'stepFailed', step, error, ranActions, isBackpressure });
   }
 

@@ -98,7 +98,7 @@ function compare(
         view,
         tree,
         requests,
-        'postpone',
+        'trial',
         Infinity,
       ).lifecycle;
       // An undo takes no step. Until it is committed, no event can be stored for the newer deploy.

@@ -160,7 +160,7 @@ export class Steps {
     const failure = waits ? undefined : this.#signal(signal);
     const error = failure?.error ?? this.lifecycle.blocker;
     const isKept = waits || (failure !== undefined && (isResult || failure.isBackpressure));
-    if (!isKept || this.draft.mode === 'postpone') return error;
+    if (!isKept || this.draft.mode === 'trial') return error;
     const pending = this.waiting();
     const bytesMax = isResult ? this.options.maxRecordBytes : freeBytesOf(pending);
     let step = encodeCall(this.codec, { type: 'signal', signal }, bytesMax);
@@ -285,7 +285,7 @@ export class Steps {
     }
     if (before !== undefined && draft.tree?.snapshot.status === 'error') {
       this.lifecycle.errors.push(unhandledFailure(this.options.key, draft.tree.snapshot));
-      if (draft.mode !== 'postpone') this.lifecycle.send({ type: 'errorUnhandled', before });
+      if (draft.mode !== 'trial') this.lifecycle.send({ type: 'errorUnhandled', before });
     }
     return failure;
   }

@@ -6,9 +6,8 @@
  * toward the probation instead.
  *
  * The record keeps the message of the last error. The commit adds an empty line to its indexed
- * state, under which the shard counts the instance. Earlier releases ignore an empty path, so this
- * needs no new format. Their own commits omit that line and the message, so the count can be too
- * low during an upgrade.
+ * state, under which the shard counts the instance. An older record may lack that line and the
+ * message. The count then omits the instance until its next commit.
  */
 
 import { inspect } from 'node:util';

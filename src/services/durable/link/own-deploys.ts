@@ -48,7 +48,7 @@ export function laterStampOf(standing: Standing | undefined, view: View): string
   const { record, committedMicros } = view;
   if (stateOf(record) === '' && headerOf(record).pending.length === 0) return undefined;
   const stamp = stampIn(record);
-  // Hosts of earlier releases leave no stamp, and neither does the lock of a creation.
+  // Records from before cluster version 5 have no stamp, and neither has the lock of a creation.
   const writer = standing.writers.findLast(({ id, addedMicros }) => {
     return stamp === undefined ? addedMicros <= committedMicros : stampOf(id) === stamp;
   });
@@ -78,7 +78,7 @@ export class OwnDeploys {
     return this.#changed.size < this.#changed.add(machine).size;
   }
 
-  /** The announcements of the same definitions by a host of release 0.4.0. */
+  /** The same definitions with the ids of cluster version 4, which a shard may have stored. */
   get earlierAnnouncements(): readonly DeployAnnouncement[] {
     return this.announcements('later').map((it) => {
       return { ...it, id: shapeOf(this.#definitionOf(it.machine)).earlierId };

@@ -1,6 +1,6 @@
 /**
  * The stored form of a record's header, and the questions that a host asks about a header.
- * Most records have no header. A header needs cluster version 3.
+ * Most records have no header.
  */
 
 import type { StateValue } from 'xstate';

@@ -1,7 +1,6 @@
 /**
  * Encodes a table whose rows often end with the same long string, and stores each such string once.
- * It uses the references that both encodings of `values.ts` have, so earlier releases read it.
- * They write each copy again and may then exceed their limit, so it needs cluster version 6.
+ * It uses the references that both encodings of `values.ts` have, so `decode` reads the result.
  */
 import { getOrAdd } from '../../../../actors/get-or-add.js';
 import { STRUCTURED } from '../../../runtime/structured/structured-format.js';
@@ -18,17 +17,9 @@ const SHARE_FROM_CHARS = 4_096;
 
 /**
  * Encodes `items`, of which `rows` is one. A string in the field `column` must end its row.
- *
- * The structured encoding refers only to objects, so it needs `String` objects. Release 0.6.0 keeps
- * those, but fails a step that copies one into a message. So they are used only if the result
- * would otherwise exceed `bytesMax`, in which case 0.6.0 could not store it at all.
+ * The structured encoding refers only to objects, so it stores those strings as `String` objects.
  */
-export function encodeSharing(
-  items: Row,
-  rows: readonly Row[],
-  column: number,
-  bytesMax = Infinity,
-): string {
+export function encodeSharing(items: Row, rows: readonly Row[], column: number): string {
   const hasString = (row: Row): boolean => typeof row[column] === 'string';
   let chars = 0;
   for (const row of rows) if (hasString(row)) chars += (row[column] as string).length;
@@ -37,10 +28,7 @@ export function encodeSharing(
     const changed = rows.map((it) => (hasString(it) ? it.with(column, replace(it[column])) : it));
     return encode(items.map((it) => (it === rows ? changed : it)));
   };
-  const bare = encodeWith(() => '');
-  if (bare.charCodeAt(0) === STRUCTURED) {
-    const copied = bare.length + chars <= bytesMax ? encode(items) : undefined;
-    if (copied !== undefined && copied.length <= bytesMax) return copied;
+  if (encodeWith(() => '').charCodeAt(0) === STRUCTURED) {
     const objects = new Map<unknown, object>();
     return encodeWith((text) => getOrAdd(objects, text, () => Object(text)));
   }

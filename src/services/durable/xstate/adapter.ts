@@ -22,7 +22,7 @@ export interface Snapshot extends XStateSnapshot {
   readonly conclave$retry?: {
     readonly attempt: number;
     readonly startNumber?: number;
-    /** The message of the previous attempt's error. Release 0.4.0 does not store it. */
+    /** The message of the previous attempt's error. Stored from cluster version 5. */
     readonly error?: string;
   };
 }

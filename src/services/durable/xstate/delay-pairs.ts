@@ -9,7 +9,7 @@ import { type Delay, hasSameArguments, shortestFirst } from './delays.js';
 export interface StoredDelay extends Pick<Delay, 'type' | 'key'> {
   /** Undefined if no active state is known to be its state. */
   readonly node: AnyStateNode | undefined;
-  /** Release 0.4.0 stores no `digest`, and releases up to 0.6.0 store no `detail`. */
+  /** Records have a `digest` from cluster version 5, and a `detail` from version 6. */
   readonly digest: number | undefined;
   readonly detail: number | undefined;
   /** A _retired_ timer has fired, and an earlier deploy has then removed it. */

@@ -67,7 +67,7 @@ export function hasSameArguments(
   old: { readonly key: string; readonly detail: number | undefined },
   delay: Delay,
 ): boolean {
-  // The records of earlier releases have no hash to compare.
+  // A record from before cluster version 6 has no hash to compare.
   const { detail = delay.detail } = old;
   const renumbered = delay.actions.replace(/\d+(\.\d+)?/g, (it) =>
     it === delay.key ? old.key : it,

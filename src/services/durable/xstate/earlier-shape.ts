@@ -1,7 +1,7 @@
 /**
- * Describes a definition as release 0.4.0 did, with a hash for each part of each state. Hosts of
- * that release may stay connected after an upgrade, and compare these hashes. A store may also know
- * the definition under the id that this description had. Its results must therefore never change.
+ * Describes a definition in the format of cluster version 4, with a hash for each part of each
+ * state. A shard may have stored a deploy under the id of this description. `shape.ts` also
+ * computes the current shape and its id from this description, so the results must never change.
  */
 import { createHash } from 'node:crypto';
 import type { AnyActorLogic, AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xstate';
@@ -45,7 +45,7 @@ const STABLE_NUMBER_MAX = 1e12;
 const DIGEST_CHARS = 8;
 const NO_STATES: readonly EarlierState[] = [];
 
-/** `logics` has no hashes of source text, so hosts of release 0.4.0 compare only the others. */
+/** `id` may depend on the source text of functions. `logics` has no hashes of source text. */
 export function earlierShapeOf(names: ReadonlyMap<AnyActorLogic, string>): {
   readonly id: string;
   readonly logics: readonly EarlierLogic[];

@@ -10,7 +10,7 @@ export interface Fingerprint {
   readonly states: string;
   /** A change may start or stop timers and actors. */
   readonly work: string;
-  /** Covers the hashes of the delays. Releases up to 0.6.0 store none. */
+  /** Covers the hashes of the delays. Stored from cluster version 6. */
   readonly delays?: string;
 }
 

@@ -25,9 +25,12 @@ export interface Handler {
   /** The path of its state. */
   readonly path: string;
   readonly kind: number;
-  /** A hash of its guard, or empty without one. Undefined if release 0.6.0 has sent the event. */
+  /** A hash of its guard, or empty without one. Undefined in an event of cluster version 5. */
   readonly guard: string | undefined;
-  /** The hash that release 0.6.0 compares. It may differ between builds, and misses some edits. */
+  /**
+   * The only hash of the guard in a stored event of cluster version 5. It may differ between
+   * builds, and misses some edits. Such events must find their handlers, so it must never change.
+   */
   readonly earlierGuard: string;
   /** Names a child machine, if the sender does not know which one receives the event. */
   readonly logic?: string | undefined;

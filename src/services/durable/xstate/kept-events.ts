@@ -31,7 +31,7 @@ import { pathOfState, type Shape, shapeOf, stampOf } from './shape.js';
 export interface StoredEvent {
   readonly target: Actor | undefined;
   readonly event: AnyEventObject;
-  /** Undefined if the sender lacks the recipient's machine, or ran an earlier release. */
+  /** Undefined if the sender lacks the recipient's machine, and in an older stored event. */
   readonly handlers?: string | undefined;
   /** When the sender created the event. Undefined for a call or the event of a callback. */
   readonly storedMicros?: number | undefined;

@@ -13,7 +13,7 @@ import { AFTER, delaysOf, shortestFirst, targetsOfDelay } from './delays.js';
 import { earlierShapeOf, hashOf, ON, type Part, sorted } from './earlier-shape.js';
 
 export interface StateShape {
-  /** A hash of the type, regions, invokes and targets of delays. Release 0.4.0 stores none. */
+  /** A hash of the type, regions, invokes and targets of delays. Stored from cluster version 5. */
   readonly outline: string | undefined;
   /** The names of the state's delays in one string. All numbers have the same name. */
   readonly delays: string;
@@ -35,13 +35,13 @@ export interface Shape {
 export interface OwnShape extends Shape {
   /** Identifies the deploy. */
   readonly id: string;
-  /** The id that release 0.4.0 gives to this build of the definition. */
+  /** The id of this build of the definition in the format of cluster version 4. */
   readonly earlierId: string;
   readonly encoded: string;
   readonly names: ReadonlyMap<AnyActorLogic, string>;
 }
 
-/** Hosts of release 0.4.0 read this form too, and need the jobs, the reducers and all parts. */
+/** The stored form. `decodeShape` reads only the outlines and the names of the parts. */
 type EncodedShape = readonly [hasCode: boolean, logics: readonly EncodedLogic[]];
 type EncodedLogic = readonly [name: string, version: string | null, readonly EncodedState[]];
 type EncodedState = readonly [path: string, parts: readonly Part[], outline?: string];

@@ -1,6 +1,7 @@
 /**
- * Reduces the source text of a function as release 0.4.0 did for the ids of its deploys. It only
- * serves to recognize such a deploy (`earlier-shape.ts`), so its results must never change.
+ * Reduces the source text of a function for the deploy ids of cluster version 4. Shards still store
+ * such ids, and a host must recognize its own (`earlier-shape.ts`), so the results must never
+ * change.
  */
 
 /** Minified spacing, and the names that compilers generate for imports, helpers and coverage. */

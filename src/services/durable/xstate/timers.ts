@@ -36,7 +36,7 @@ export function dueTimersOf(timers: readonly TimerSchedule[], nowMicros: number)
   return due.sort((a, b) => deadlineOf(a) - deadlineOf(b)).map(({ number }) => number);
 }
 
-/** Keeps a delayed event without a deadline. Hosts of earlier releases keep it in this form too. */
+/** Keeps a delayed event without a deadline. */
 export function setAside(timers: readonly Timer[], number: number): void {
   for (const timer of timers) if (timer.number === number) timer.startMicros = Infinity;
 }

@@ -97,7 +97,7 @@ export class Upgrade {
     if (snapshot !== undefined && problem === undefined && !isOutdated) {
       const isChanged = needsUpdate(snapshot, stored) || !hasSameHashes(snapshot, stored);
       if (isRunning(actor) && isChanged) this.#changed.set(actor, stored);
-      // Releases up to 0.6.0 store no details. The next deploy needs them to tell timers apart.
+      // Records have details from cluster version 6. The next deploy needs them to match timers.
       const lacksDetails = stored.delays.length > 0 && stored.delayDetails === undefined;
       if (isRunning(actor) && lacksDetails) this.#tree.hasEditedDelays = true;
       return snapshot;

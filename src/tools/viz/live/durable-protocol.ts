@@ -48,8 +48,7 @@ export interface StateCounts {
   /** The instances with the status `error`. They count in no state. */
   readonly failed: number;
   readonly suspended: number;
-  /** JSON omits it while it is 0. */
-  readonly retryingPromise?: number;
+  readonly retryingPromise: number;
   /** By the path of each active state. */
   readonly states: Readonly<Record<string, number>>;
 }
@@ -71,7 +70,7 @@ export function isActiveIn(leaves: readonly string[], path: string): boolean {
 
 /** The number of instances that a filter selects. A state's count omits the suspended instances. */
 export function countOf(counts: StateCounts, state: string): number {
-  const { total, failed, suspended, retryingPromise = 0, states } = counts;
+  const { total, failed, suspended, retryingPromise, states } = counts;
   if (state === '') return total;
   if (state === FAILED_FILTER) return failed;
   if (state === SUSPENDED_FILTER) return suspended;

@@ -21,7 +21,13 @@ import { DurableTimeline, timerText, timeTexts } from './durable-timeline.js';
 import { installTheme } from './theme.js';
 
 const POLL_MS = 500;
-const NO_COUNTS: StateCounts = { total: 0, failed: 0, suspended: 0, states: {} };
+const NO_COUNTS: StateCounts = {
+  total: 0,
+  failed: 0,
+  suspended: 0,
+  retryingPromise: 0,
+  states: {},
+};
 const LIST_TITLES = new Map([
   ['', 'Instances'],
   [FAILED_FILTER, 'Failed instances'],

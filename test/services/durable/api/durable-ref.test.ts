@@ -404,6 +404,7 @@ test('a failed instance is counted as failed, and cannot skip its failure', asyn
     failed: 1,
     suspended: 0,
     retrying: 0,
+    retryingPromise: 0,
     states: {},
   });
   await t.rejects(ref.skip(), { code: 'FINISHED', message: /call retry/ });
@@ -522,10 +523,6 @@ test('a list reads every page, and reports the times in old clusters too', async
     [it.createdAt, it.updatedAt].map(Number).join(),
   );
   t.same(times, ['1,2', '1,1', '1,1']);
-  const dayMs = 86_400_000;
-  cluster.stall(dayMs);
-  const [first] = await listAll({ ...reader, hasHistories: false });
-  t.equal(Math.round((Date.now() - Number(first?.updatedAt)) / dayMs), 1);
 });
 
 test('migrate may take half a lease, and at least a second', async (t) => {

@@ -1,5 +1,4 @@
 /** An operator's view of a test cluster: the commands of `conclave instances`, and the metrics. */
-import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
 import { payloadOf } from '../../../../actors/durable/messages.js';
 import type { View } from '../../../../actors/durable/protocol.js';
 import {
@@ -10,7 +9,6 @@ import {
 import { instanceMetrics } from '../../../../src/services/durable/api/durable-metrics.js';
 import { dryRun } from '../../../../src/services/durable/api/queries.js';
 import { listInstances } from '../../../../src/services/durable/api/stored-instances.js';
-import { dialectOf } from '../../../../src/services/durable/dialect.js';
 import { type MachineOptions, settingsOf } from '../../../../src/services/durable/options.js';
 import type { ShardReader } from '../../../../src/services/durable/ports.js';
 import { decode } from '../../../../src/services/durable/record/values.js';
@@ -26,8 +24,6 @@ export interface ListedInstance {
   readonly error: string | undefined;
 }
 
-const STORE = { clusterVersion: () => CLUSTER_VERSION };
-
 export class Operator {
   readonly reader: ShardReader;
   readonly #cluster: TestCluster;
@@ -37,7 +33,6 @@ export class Operator {
     this.#cluster = cluster;
     this.reader = {
       shards: store.shards,
-      hasHistories: true,
       ask: async (shard, operation, request) => store.ask(shard, operation, request),
     };
   }
@@ -49,7 +44,7 @@ export class Operator {
   }
 
   async check(options: MachineOptions): Promise<{ broken: number; text: string }> {
-    const report = await dryRun(this.reader, settingsOf(options), ['m'], dialectOf(STORE));
+    const report = await dryRun(this.reader, settingsOf(options), ['m']);
     const { json, text } = outputOf((output) => printDeployReport(output, report));
     return { broken: json.broken, text };
   }
@@ -60,7 +55,7 @@ export class Operator {
   }
 
   async metrics(): Promise<Readonly<Record<string, number>>> {
-    const collector = instanceMetrics(STORE, this.reader);
+    const collector = instanceMetrics(this.reader);
     const samples: Record<string, number> = {};
     await collector.refresh?.();
     collector.collect((name, value, labels) => {

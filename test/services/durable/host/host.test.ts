@@ -10,15 +10,7 @@ import {
   fromPromise,
   sendTo,
 } from 'xstate';
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
-import {
-  COMMIT,
-  POLL,
-  READ,
-  SYNC,
-  TRACKED_COMMIT,
-  WATCH,
-} from '../../../../actors/durable/protocol.js';
+import { READ, TRACKED_COMMIT } from '../../../../actors/durable/protocol.js';
 import { idempotencyKeyOf, instanceRef, startDurable } from '../../../../src/entry/durable.js';
 import { previewOf } from '../../../../src/services/durable/api/queries.js';
 import { COMMANDS } from '../../../../src/services/durable/definition.js';
@@ -107,25 +99,6 @@ test('send: the event is copied, and an aborted call that is still queued has no
   item.n = 2;
   await t.rejects(aborted, { code: 'INTERRUPTED', message: /no effect/ });
   t.same((await sent).context.items, [{ n: 1 }]);
-});
-
-test('actions: at cluster version 2, they run after the commit of their step', async (t) => {
-  const cluster = new TestCluster();
-  cluster.clusterVersion = CLUSTER_VERSION_2;
-  const ran: string[] = [];
-  const note = ({ event }: { event: { type: string } }) => void ran.push(event.type);
-  const machine = createMachine({
-    on: {
-      good: { actions: [note, boom, ({ self }) => self.send({ type: 'next' })] },
-      bad: { actions: [note, assign(boom)] },
-      next: { actions: note },
-    },
-  });
-  const ref = await cluster.start(machine).create('1');
-  await Promise.allSettled([ref.send({ type: 'good' }), ref.send({ type: 'bad' })]);
-  await cluster.advance();
-  t.same(ran, ['good', 'next']);
-  t.match(cluster.errors, [{ code: 'APP', message: /an action of m\/1 threw/ }]);
 });
 
 test('timers: each instance has its own, which fires on time in another process', async (t) => {
@@ -418,17 +391,6 @@ test('takeover: a failed migration is reported', async (t) => {
   const { cluster, next } = await beforeTakeover();
   await deploy(cluster, next, { migrate: { m: boom } });
   t.match(cluster.errors[0], { message: /boom/ });
-});
-
-test('takeover: at cluster version 2, it uses only the operations of that version', async (t) => {
-  const { cluster, log, next } = await beforeTakeover({ clusterVersion: CLUSTER_VERSION_2 });
-  const codes = new Set<number>();
-  const process = cluster.start(next, KEEP);
-  loseRequests(process, 'request', (code) => !codes.add(code));
-  await cluster.advance(HEARTBEAT_MS);
-  await Promise.all([process.get('1').delete(), cluster.advance(HEARTBEAT_MS)]);
-  for (const { code } of [POLL, SYNC, COMMIT, READ, WATCH]) codes.delete(code);
-  t.same([[...codes], log], [[], ['start', 'stop']]);
 });
 
 test('preview: a new always may fail, and does not overtake a failed step', async (t) => {

@@ -2,7 +2,6 @@
 
 import { test } from 'tap';
 import { clientAddress } from '../../../../actors/client-address.js';
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
 import {
   COMMIT,
   COUNT,
@@ -14,7 +13,6 @@ import {
 } from '../../../../actors/durable/protocol.js';
 import type { Migrate } from '../../../../src/entry/durable.js';
 import { dryRun } from '../../../../src/services/durable/api/queries.js';
-import { dialectOf } from '../../../../src/services/durable/dialect.js';
 import { readerOf } from '../../../../src/services/durable/host/calls.js';
 import { Sweeper } from '../../../../src/services/durable/host/sweeper.js';
 import { type MachineOptions, settingsOf } from '../../../../src/services/durable/options.js';
@@ -112,20 +110,14 @@ test('a sweep reads every page of every shard, and then stops', async (t) => {
   t.equal(pages, 0);
 });
 
-test('call-only processes and old clusters do not sweep', async (t) => {
-  const old = Object.assign(new TestCluster(), { clusterVersion: CLUSTER_VERSION_2 });
-  for (const [cluster, address] of [
-    [new TestCluster(), clientAddress('caller', 'test')],
-    [old, 'test'],
-  ] as const) {
-    await stored(only('a'), 1, {}, cluster);
-    const process = await start(cluster, only('b'), TO_B, address);
-    await cluster.advance(3 * LEASE_MS);
-    t.same(
-      [(await process.count()).states, (await process.count(true)).states],
-      [{ a: 1 }, { b: 1 }],
-    );
-  }
+test('call-only processes do not sweep', async (t) => {
+  const cluster = await stored(only('a'), 1);
+  const process = await start(cluster, only('b'), TO_B, clientAddress('caller', 'test'));
+  await cluster.advance(3 * LEASE_MS);
+  t.same(
+    [(await process.count()).states, (await process.count(true)).states],
+    [{ a: 1 }, { b: 1 }],
+  );
 });
 
 test('a deploy during a sweep starts the sweep again', async (t) => {
@@ -217,12 +209,7 @@ test('a dry run counts the instances of each outcome, with ten examples', async 
       machines: { [name]: untyped.createMachine(config) },
       ...options,
     });
-    const { examples, ...counts } = await dryRun(
-      readerOf(backend, {}),
-      settings,
-      ['m'],
-      dialectOf(backend.host.ports),
-    );
+    const { examples, ...counts } = await dryRun(readerOf(backend, {}), settings, ['m']);
     t.same([counts, examples.length], [{ total: 11, upgraded, broken }, Math.min(broken, 10)]);
   }
 });

@@ -1,7 +1,6 @@
 /** The contents of single commits after failures, expired locks, deploys and backpressure. */
 import { test } from 'tap';
 import { withEnvelope, withTime } from '../../../../actors/durable/messages.js';
-import { HEADER } from '../../../../actors/durable/protocol.js';
 import type { RecordHeader } from '../../../../machines/durable/header.js';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { Batch } from '../../../../src/services/durable/instance/batch.js';
@@ -44,7 +43,6 @@ class Stored {
   view: Untyped = { record: '', version: 0, nowMicros: 1_000_000, inbox: [], idempotencyKeys: [] };
   options: Untyped;
   batch!: Batch;
-  mode: 'detect' | 'postpone' = 'detect';
   settledMicros = Infinity;
   throwsAt = 'bad';
   actions = 0;
@@ -86,8 +84,8 @@ class Stored {
 
   /** Commits one batch. If that takes a lock, the next batch finds the lock expired. */
   commit(...requests: Request[]): this {
-    const { options, view, mode, settledMicros } = this;
-    return this.#store(Batch.run(options, view, undefined, requests, mode, settledMicros));
+    const { options, view, settledMicros } = this;
+    return this.#store(Batch.run(options, view, undefined, requests, 'detect', settledMicros));
   }
 
   run(...requests: Request[]): this {
@@ -223,15 +221,15 @@ test('retry() and skip() affect only the failure that their caller saw', async (
   const exhausted = failing('act bad').edit({ recovery }).run(RESTART);
   t.hasStrict(exhausted.outcome, { errors: '', jobs: 0 });
   t.hasStrict(exhausted.skip().outcome, { pending: 0, jobs: 2 });
-  t.equal(interrupted(send('act')).skip().outcome.pending, 0);
+  t.equal(interrupted(event('act')).skip().outcome.pending, 0);
 });
 
 test('interrupted steps continue one by one, and a lost result runs its job again', async (t) => {
-  const it = interrupted(send('act'), send('b')).run(RETRY).run(send('c'));
+  const it = interrupted(event('act'), event('b')).run(RETRY).run(send('c'));
   t.hasStrict(it.outcome, { notes: 'act', results: '' });
   t.equal(it.commit(send('act')).run(WAKE).skip().outcome.hold, 'suspended');
   t.hasStrict(interrupted(result('act', UNSTORABLE)).repair().outcome, { hold: 'none', jobs: 2 });
-  const migrated = interrupted(send('act')).deploy({ version: '2' }).run(WAKE);
+  const migrated = interrupted(event('act')).deploy({ version: '2' }).run(WAKE);
   t.equal(tokenOf(migrated.view.record), undefined, 'a late commit cannot undo a migration');
 });
 
@@ -319,13 +317,6 @@ test('limits refuse only the steps that exceed them, and no migration or skip()'
   const large = new Stored().mail('bad').run(WAKE);
   large.options.maxRecordBytes = 1;
   t.equal(large.skip().outcome.hold, 'none');
-});
-
-test('at cluster version 2, a failed instance drops its messages and has no header', async (t) => {
-  const it = new Stored();
-  it.mode = 'postpone';
-  it.run(REJECTION).mail('a').run(WAKE);
-  t.same([it.view.inbox, it.view.record.startsWith(HEADER), it.outcome.snapshots], [[], false, 0]);
 });
 
 test('a send that backpressure refuses leaves no trace in the history', async (t) => {

@@ -1,6 +1,5 @@
 /** The calls of one instance under backpressure, conflicts, locks and lost requests. */
 import { test } from 'tap';
-import { CLUSTER_VERSION_2, CLUSTER_VERSION_3 } from '../../../../actors/cluster-version.js';
 import {
   PEEK,
   READ,
@@ -82,7 +81,7 @@ async function start(options = {}, settings: Partial<TestCluster> = {}) {
   return { cluster, process, ref: await process.create('1'), jobs, action, another, stored };
 }
 
-/** Answers one operation as a replica of an older release does. */
+/** Answers one operation as a replica does that does not know it. */
 function refuse({ backend: { host } }: TestProcess, code: number, times = 1): void {
   const { request } = host.ports;
   let left = times;
@@ -189,21 +188,6 @@ test('a lock stores only the steps of its own batch', async (t) => {
     await cluster.advance();
     t.equal(headerOf(storedView(cluster).record).pending.length, steps, name);
   }
-});
-
-test('version 3: each interrupted step needs its own skip(), and later messages wait', async (t) => {
-  const { cluster, process, ref, action, another } = await start();
-  cluster.clusterVersion = CLUSTER_VERSION_3;
-  action.run = process.kill;
-  for (const type of ['act', 'second', 'third']) void ref.send({ type });
-  const next = await another();
-  await (await next.create('2')).send(post('1'));
-  await cluster.advance(2 * LEASE_MS);
-  for (const type of ['act', 'second', 'third']) {
-    t.match(await next.get('1').suspension(), `'${type}'`);
-    await next.get('1').skip();
-  }
-  t.same([await next.get('1').suspension(), await notesOf(next)], [undefined, ['go']]);
 });
 
 test('repeatActions gives up after maxAttempts crashes, and retry() adds one', async (t) => {
@@ -395,21 +379,6 @@ test('a closed host sends no requests, and reports no errors', async (t) => {
   t.same([cluster.requests, errorCodes(cluster)], [before, ['REFUSED']]);
 });
 
-test('at cluster version 2, failures store no header and calls apply once', async (t) => {
-  const { cluster, ref, jobs } = await start(
-    { history: true },
-    { clusterVersion: CLUSTER_VERSION_2 },
-  );
-  for (const event of [WORK, later(BAD, 100), GO]) await ref.send(event);
-  t.same((await ref.send(ACT)).context.notes, ['go', 'act']);
-  const { version } = storedView(cluster);
-  await cluster.advance(100);
-  jobs.sendBack(GO);
-  jobs.resolve('result');
-  await cluster.advance(LEASE_MS);
-  t.equal(storedView(cluster).version, version);
-});
-
 test('the cache reports the eviction of listeners, but not of finished ones', async (t) => {
   const { cluster, process, action } = await start(
     { cacheSize: 0 },
@@ -435,10 +404,17 @@ test('counts and metrics tell failed, suspended and retrying instances apart', a
     await process.get(`bad ${id}`).send(later(BAD, ms), { create: true });
   }
   await cluster.advance(LEASE_MS + 1);
-  const counts = { total: 6, failed: 1, suspended: 2, retrying: 3, states: { idle: 3 } };
+  const counts = {
+    total: 6,
+    failed: 1,
+    suspended: 2,
+    retrying: 3,
+    retryingPromise: 0,
+    states: { idle: 3 },
+  };
   for (const isIndexStale of [false, true]) t.strictSame(await process.count(isIndexStale), counts);
   const { host } = process.backend;
-  const metrics = instanceMetrics(host.ports, readerOf(process.backend, {}));
+  const metrics = instanceMetrics(readerOf(process.backend, {}));
   await metrics.refresh?.();
   const calls = outcomes(ref.getSnapshot(), ref.getSnapshot());
   const lines: string[] = [];

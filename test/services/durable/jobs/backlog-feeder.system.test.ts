@@ -1,7 +1,6 @@
 /** Workers share the promises that wait for `concurrency`. */
 import { test } from 'tap';
 import { clientAddress } from '../../../../actors/client-address.js';
-import { CLUSTER_VERSION_3, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import {
   BACKLOG,
   DEQUEUE,
@@ -27,7 +26,6 @@ import { TestCluster, type TestProcess } from '../test-cluster.js';
 const HOUR_MS = 3_600_000;
 const SHARDS = 3;
 const CALLER = clientAddress('caller', 'web');
-const RELEASE_0_4 = { clusterVersion: () => CLUSTER_VERSION_4 };
 
 /** The input of a video is the time that it takes to render. */
 function studio() {
@@ -238,18 +236,6 @@ test('the events that a waiting instance emits do not pile up for its promises',
   for (let left = 3; left > 0; left--) await t.resolves(worker.get('2').send({ type: 'ping' }));
 });
 
-test('workers share a backlog in a cluster of release 0.4.0, and with its callers', async (t) => {
-  for (const ports of [RELEASE_0_4, {}]) {
-    const { cluster, started, worker } = studio();
-    const first = worker({ render: 1 }, 'test', ports);
-    await worker({}, CALLER, RELEASE_0_4).upload(10, 3_000);
-    await cluster.advance(2 * HEARTBEAT_MS);
-    const second = worker({ render: 1 }, 'test', ports);
-    await cluster.advance(20_000);
-    t.same([started.length, first.ran.length > 3, second.ran.length > 3], [10, true, true]);
-  }
-});
-
 test('a backlog delays neither the timers nor the other jobs of its instances', async (t) => {
   const { cluster, mail, worker } = studio();
   const first = worker();
@@ -331,8 +317,8 @@ test('a lost request or reply neither loses nor repeats a job', async (t) => {
       const first = worker();
       let left = 2;
       loseRequests(first, lost, (it) => it === code && left-- > 0);
-      // A caller of release 0.4.0 queues nothing, so the worker must.
-      await worker({}, CALLER, RELEASE_0_4).upload(6, 3_000);
+      // This caller queues nothing, so the worker must.
+      await worker({}, CALLER, { isOnlyProcess: () => true }).upload(6, 3_000);
       await cluster.advance(20_000);
       t.same([started.sort().join(''), left <= 0], ['012345', true], `${code} ${lost}`);
     }
@@ -391,17 +377,10 @@ test('a job starts if its dequeue takes effect after the worker has given up', a
   t.same(started, ['0', '1']);
 });
 
-test('jobs stay with the only process, and in a cluster that has older servers', async (t) => {
-  for (const ports of [
-    { isOnlyProcess: () => true },
-    { clusterVersion: () => CLUSTER_VERSION_3 },
-  ]) {
-    const { cluster, worker } = studio();
-    const first = worker();
-    Object.assign(first.backend.host.ports, ports);
-    await first.upload(3, HOUR_MS);
-    const { version } = storedView(cluster, '2');
-    await cluster.advance(LEASE_MS);
-    t.equal(storedView(cluster, '2').version, version);
-  }
+test('jobs stay with the only process', async (t) => {
+  const { cluster, worker } = studio();
+  await worker({ render: 2 }, 'test', { isOnlyProcess: () => true }).upload(3, HOUR_MS);
+  const { version } = storedView(cluster, '2');
+  await cluster.advance(LEASE_MS);
+  t.equal(storedView(cluster, '2').version, version);
 });

@@ -1,7 +1,6 @@
 /** The start and end of jobs, and the events and snapshots that they receive. */
 import { test } from 'tap';
 import { clientAddress } from '../../../../actors/client-address.js';
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
 import { instanceRef } from '../../../../src/entry/durable.js';
 import { JobRunner } from '../../../../src/services/durable/jobs/job-runner.js';
 import {
@@ -256,7 +255,6 @@ async function logOf(script: string): Promise<string> {
     result: () => header.pending.push({ type: 'call', job: 1 }),
     crashed: () => Object.assign(header, { recovery }),
     cleared: () => Object.assign(header, { recovery: undefined }),
-    version2: () => Object.assign(cluster, { clusterVersion: CLUSTER_VERSION_2 }),
     tick: () => cluster.advance(HEARTBEAT_MS / 2),
     wait: () => cluster.advance(LEASE_MS),
     status: () => log.push(runner.isActive ? 'active' : 'idle'),
@@ -283,7 +281,6 @@ for (const [rule, scripts] of Object.entries({
     'promise create expire crashed claim wait': 'start',
     'create promise claim': 'start stop start',
     'finish claim status': 'active',
-    'version2 claim': 'start',
     'crashed finish claim wait': 'running',
     'crashed claim tick claim tick': 'running',
     'crashed claim lose wait': '',

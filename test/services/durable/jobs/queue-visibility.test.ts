@@ -33,7 +33,7 @@ test('the metrics have the number of waiting instances and the age of the oldest
     const cluster = new TestCluster(3);
     const worker = await deploy(cluster, video, LIMIT, 'w', { isOnlyProcess: () => isOnlyProcess });
     const { host } = worker.backend;
-    const metrics = instanceMetrics(host.ports, new Operator(cluster).reader, host);
+    const metrics = instanceMetrics(new Operator(cluster).reader, host);
     const ids = Array.from({ length: 50 }, (_, id) => `${id}`);
     for (const id of ids) await worker.create(id);
     await cluster.advance(20_000);

@@ -47,7 +47,7 @@ async function observe(process: TestProcess): Promise<unknown[]> {
     ...counts.map((it) => it.retryingPromise),
     (await listed(process)).length,
   ];
-  const metrics = instanceMetrics(process.backend.host.ports, readerOf(process.backend, {}));
+  const metrics = instanceMetrics(readerOf(process.backend, {}));
   await metrics.refresh?.();
   metrics.collect((name, value) => void (name.includes('retrying_promise') && seen.push(value)));
   return seen;
@@ -97,7 +97,7 @@ test('an instance stops counting when it leaves the state, fails or is suspended
   }
 });
 
-test('the index has no path that release 0.4.0 would count as a state', async (t) => {
+test('the index marks a retrying promise with an empty path', async (t) => {
   const { cluster, reject } = await start();
   await reject(new Error('down'));
   const paths = cluster.store.ask(0, COUNT, { machine: 'm' }).flatMap((it) => it.state.split('\n'));

@@ -1,7 +1,5 @@
 /** The requests that a host sends to its shards: polls, syncs, deliveries and flushes. */
 import { test } from 'tap';
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
-import { payloadOf } from '../../../../actors/durable/messages.js';
 import {
   ALL_INBOXES,
   DELIVER,
@@ -211,15 +209,4 @@ test('a host learns of full inboxes from polls and from syncs', async (t) => {
   cluster.limits = {};
   await cluster.advance(HEARTBEAT_MS);
   t.same(link.full, []);
-});
-
-test('at cluster version 2, a message has no envelope, which older hosts cannot read', async (t) => {
-  const { cluster, lost, post, outbox } = await start();
-  cluster.clusterVersion = CLUSTER_VERSION_2;
-  lost.add(DELIVER.code);
-  await post();
-  t.same(
-    outbox().map(({ body }) => payloadOf(body) === body),
-    [true],
-  );
 });

@@ -223,7 +223,7 @@ test('a snapshot ignores later steps, and a deleted history frees its memory', a
     expected = decodeReply(COMMIT, shard.apply(encodeRequest(operation, request), context)).version;
   };
   commit('old', COMMIT);
-  t.equal(concatenate([...shard.snapshot()])[0], 1, 'release 0.2.0 can still read the snapshot');
+  t.equal(concatenate([...shard.snapshot()])[0], 1, 'a `COMMIT` keeps snapshot version 1');
   commit('a');
   const snapshot = shard.snapshot();
   for (let left = 100; left > 0; left--) commit('b'.repeat(1_000));
@@ -276,28 +276,6 @@ test('list pages and filters by time across shards, before and after a sweep', a
   for (const range of [{ limit: -1 }, { cursor: 'x.0.1' }, { createdBefore: new Date('x') }]) {
     await t.rejects(listed(host, range), { code: 'USAGE' });
   }
-});
-
-test('an instance from cluster version 2 matches only the times that are certain', async (t) => {
-  const cluster = new TestCluster();
-  cluster.clusterVersion = 2;
-  const host = cluster.start(order, { history: true });
-  const ref = await host.create('1');
-  await cluster.advance(9);
-  await ref.send({ type: 'note' });
-  t.same((await listed(host, { limit: 1 })).ids, ['1']);
-  await t.rejects(ref.history(), { code: 'REFUSED' });
-  await t.rejects(listed(host, { createdBefore: 5 }), { code: 'REFUSED' });
-  cluster.clusterVersion = 3;
-  for (const ms of [10, 20]) {
-    t.strictSame(await ref.times(), { createdAt: undefined, updatedAt: new Date(ms) });
-    t.same((await listed(host, { createdBefore: 11 })).ids, ['1']);
-    t.same((await listed(host, { createdSince: 5 })).ids, []);
-    await cluster.advance(10);
-    await ref.send({ type: 'note' });
-    cluster.store.move(0);
-  }
-  t.same(await numbersOf(ref), [1, 2]);
 });
 
 test('the events that a finished instance ignores leave no trace', async (t) => {

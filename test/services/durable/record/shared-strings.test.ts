@@ -28,9 +28,7 @@ test('each row gets its own string back', async (t) => {
   ]);
   for (const other of [1, new Date(0)]) {
     const items = [other, rows, 'end'];
-    t.strictSame(decode(encodeSharing(items, rows, 1)), items);
-    const encoded = encodeSharing(items, rows, 1, 1);
-    t.equal(JSON.stringify(decode(encoded)), JSON.stringify(items));
+    t.equal(JSON.stringify(decode(encodeSharing(items, rows, 1))), JSON.stringify(items));
   }
 });
 
