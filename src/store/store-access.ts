@@ -9,7 +9,6 @@ import type { Store } from './store.js';
 
 /** Receives the hints that leaders send to the waiters of locks and to durable hosts. */
 export interface Notifications {
-  clusterVersion(): number;
   /**
    * Returns the listener's address. `name` names its endpoint, if it needs one. `rerouted` is
    * called after an election or a change of servers, when notifications may have been lost.
@@ -46,7 +45,6 @@ export interface StoreAccess
 
 export function notificationsOf(system: ActorSystem): Notifications {
   return {
-    clusterVersion: () => system.clusterVersion,
     listen: (name, listener, rerouted) => {
       const endpoint = system.endpoint(name);
       endpoint.onMessage = ({ payload }) => listener(stringOf(payload));

@@ -1,5 +1,4 @@
 /** Creates the clerks of one store, which share an endpoint, a lock hub and a watch hub. */
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import type { Notifications, StoreAccess } from '../../store/store-access.js';
 import { Clerk, type ClerkHost, type ClerkOptions } from './clerk.js';
@@ -46,21 +45,12 @@ export class ClerkFactory {
     store.addLeaseHolder?.(() => locks.hasLiveClaim);
     this.#store = store;
     const { assertCapacity, lastShortage } = store;
-    const clusterVersion = () => store.clusterVersion();
-    const limitsValues = () => store.isCluster && clusterVersion() > CLUSTER_VERSION_3;
+    const limitsValues = store.isCluster;
     const watch: OpenWatch = (options, onReady) => {
       this.#watches ??= new Hub(this.#sharedRouter(), store, runtime.loop);
       return new Watcher(this.#watches, options, onReady);
     };
-    this.#host = {
-      runtime,
-      assertCapacity,
-      lastShortage,
-      limitsValues,
-      locks,
-      clusterVersion,
-      watch,
-    };
+    this.#host = { runtime, assertCapacity, lastShortage, limitsValues, locks, watch };
   }
 
   clerk(options: StoreClerkOptions): Clerk {

@@ -4,7 +4,6 @@
  * A timeout does not mean that the write failed: its outcome may be unknown.
  */
 
-import { CLUSTER_VERSION_3, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import {
   decodeDeleted,
   decodeFetched,
@@ -77,7 +76,6 @@ const VERSION_TYPES = new Set(['number', 'bigint', 'string']);
 const ENTRY_OPTIONS = { bytes: 0, timeoutMs: 0, signal: 0 };
 const PUT_OPTIONS = { ttlMs: 0, keepTtl: 0, timeoutMs: 0, signal: 0 };
 const ATOMIC_OPTIONS = { returnRevision: 0, timeoutMs: 0, signal: 0 };
-const EXTENDED_ATOMIC = 'atomic with a lock, returnRevision or keepTtl';
 const WATCH_OPTIONS = {
   prefix: 0,
   cursor: 0,
@@ -86,8 +84,6 @@ const WATCH_OPTIONS = {
   contactTimeoutMs: 0,
   signal: 0,
 };
-/** The releases that have added operations, each with the last cluster version that lacks them. */
-const VERSION_BEFORE = { '0.4.0': CLUSTER_VERSION_3, '0.5.0': CLUSTER_VERSION_4 };
 const APPEND_REFUSED =
   `the append had no effect, because the value would exceed ${VALUE_BYTES_MAX} bytes and could ` +
   'not be read from every server; continue under another key';
@@ -129,10 +125,8 @@ export interface ClerkHost {
   /** See `StoreAccess.lastShortage`. */
   readonly lastShortage?: (() => Error | undefined) | undefined;
   /** Whether appends must keep values within `VALUE_BYTES_MAX`. */
-  readonly limitsValues?: () => boolean;
+  readonly limitsValues?: boolean;
   readonly locks: LockHub;
-  /** The version that every server supports; default: that of this release. */
-  readonly clusterVersion?: () => number;
   readonly watch?: OpenWatch;
 }
 
@@ -285,10 +279,7 @@ export class Clerk {
    * const leftMs = await clerk.getTtl('cache/x');
    */
   getTtl(key: string, options?: RequestOptions): Promise<number | null> {
-    const query = () => {
-      this.#assertUpgraded('getTtl', '0.5.0');
-      return encodeOperation({ type: 'ttl', key: checkedKey(key) });
-    };
+    const query = () => encodeOperation({ type: 'ttl', key: checkedKey(key) });
     return this.#ask('getTtl', key, options, 'read', query, decodeTtlMs);
   }
 
@@ -329,13 +320,11 @@ export class Clerk {
     options?: AtomicOptions,
   ): Promise<{ ok: boolean }> {
     return tryAsync(this.#Promise, () => {
-      this.#assertUpgraded('atomic');
       refuseConditions('the second argument of atomic', options);
       refuseMisplaced('atomic', options);
       warnOfUnknownOptions('atomic', options, ATOMIC_OPTIONS);
       const { returnRevision, timeoutMs } = options ?? {};
       const operation = atomicOperation(transaction, { returnRevision });
-      if (operation.type === 'transaction') this.#assertUpgraded(EXTENDED_ATOMIC, '0.5.0');
       const shard = shardOfAtomic(operation, this.#router.shards);
       const client = this.#router.shard(shard);
       if (operation.puts.length > 0) this.#host.assertCapacity?.(() => shard);
@@ -359,7 +348,6 @@ export class Clerk {
     options: KeyListOptions<Bytes> = {},
   ): AsyncIterableIterator<Entry<ReadValue<Bytes>>> & AsyncDisposable {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
-      this.#assertUpgraded('list');
       refuseMisplaced('list', options);
       checkOptions('list', options, { prefix: 0, after: 0, limit: 0, ...ENTRY_OPTIONS });
       const { prefix = '', limit, bytes, timeoutMs = this.#options.timeoutMs } = options;
@@ -385,7 +373,6 @@ export class Clerk {
     return new SourceIterator(this.#router.shard(0), signalOf(options), (onReady) => {
       checkOptions('watch', options, WATCH_OPTIONS);
       const { prefix = '', cursor, bytes, transactions, contactTimeoutMs } = options;
-      if (transactions) this.#assertUpgraded('watch with transactions', '0.5.0');
       const contact = { contactTimeoutMs, [ON_SILENCE]: (options as MonitorOptions)[ON_SILENCE] };
       const range = { prefix: checkedKey(prefix), cursor };
       return this.#watch({ ...range, bytes, transactions, ...contact }, onReady);
@@ -410,10 +397,7 @@ export class Clerk {
     options: Partial<ClaimOptions> = {},
   ): Promise<KeptKey | undefined> {
     return tryAsync(this.#Promise, () => {
-      this.#assertUpgraded('keepAlive');
       refuseConditions('keepAlive', options, { except: 'ifMissing' });
-      if (options?.ifMissing) this.#assertUpgraded('ifMissing', '0.5.0');
-      if (options?.restore) this.#assertUpgraded('restore', '0.5.0');
       const context = this.#lockContext(this.#writable(key));
       const accepted = (result: Uint8Array) => this.#accepted(result);
       return runAsync(this.#Promise, keepKey({ key, value, options }, context, accepted));
@@ -464,15 +448,7 @@ export class Clerk {
     };
   }
 
-  /** A replica of an earlier release would reject the command that the others execute. */
-  #assertUpgraded(feature: string, release: keyof typeof VERSION_BEFORE = '0.4.0'): void {
-    if ((this.#host.clusterVersion?.() ?? Infinity) > VERSION_BEFORE[release]) return;
-    const message = `${feature} needs release ${release} or later on every server`;
-    throw new ConclaveError('REFUSED', `${message}: upgrade them first`);
-  }
-
   readonly #watch: OpenWatch = (options, onReady) => {
-    this.#assertUpgraded('watch');
     if (this.#host.watch === undefined) throw usage('only the clerk of a store can watch');
     return this.#host.watch(options, onReady);
   };
@@ -483,7 +459,6 @@ export class Clerk {
     options: EntryOptions<Bytes> | undefined,
   ): Promise<(Entry<ReadValue<Bytes>> | null)[]> {
     return tryAsync(this.#Promise, () => {
-      this.#assertUpgraded(method);
       warnOfUnknownOptions(method, options, ENTRY_OPTIONS);
       const timeoutMs = options?.timeoutMs ?? this.#options.timeoutMs;
       return readEntries(
@@ -501,8 +476,6 @@ export class Clerk {
     const ttlMs = options?.ttlMs ?? undefined;
     const keepTtl = options?.keepTtl;
     if (ttlMs === undefined && !keepTtl) return encodePut(this.#writable(key), bytesOf(value));
-    if (keepTtl) this.#assertUpgraded('keepTtl', '0.5.0');
-    else this.#assertUpgraded('ttlMs');
     const expiry = expiryOf(ttlMs, keepTtl);
     const put = { key: checkedKey(this.#writable(key)), value: bytesOf(value), ...expiry };
     if (!keepTtl) return encodeOperation({ type: 'put', ...put });
@@ -519,7 +492,7 @@ export class Clerk {
   #appendCommand(key: string, value: Value, { isFetching }: { isFetching: boolean }): Uint8Array {
     const name = this.#writable(key);
     const bytes = bytesOf(value);
-    if (this.#host.limitsValues?.() !== true) return encodeAppend(name, bytes, isFetching);
+    if (!this.#host.limitsValues) return encodeAppend(name, bytes, isFetching);
     return encodeLimitedAppend(name, bytes, { isFetching, bytesMax: VALUE_BYTES_MAX });
   }
 

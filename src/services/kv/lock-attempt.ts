@@ -33,8 +33,6 @@ import type { LockClaim, LockSession } from './lock-session.js';
 const PLACE_MS_MIN = 1_500;
 const PLACE_MS_MAX = 6_000;
 const HEARTBEATS_PER_PLACE = 3;
-/** How often a waiter tries again while it cannot queue; see `LockHub.canQueue`. */
-const POLL_MICROS = 50_000;
 /** An attempt waits at least this long for each reply, even if the caller's timeout is shorter. */
 export const ANSWER_MS_MIN = 1_000;
 
@@ -150,11 +148,11 @@ export class LockAttempt<Held> implements LockClaim {
 
   *#ask(): AsyncBody<WaitOutcome> {
     const { name, owner, ttlMicros, client, session, isWaiting } = this.#options;
-    if (!isWaiting || !session.hub.canQueue) {
+    if (!isWaiting) {
       const command = encodeAcquire(name, owner, ttlMicros);
       const acquired = client.result('once', command, this.#unlessRefused(decodeAcquired));
       const { isHeld, holder } = yield* awaited(acquired);
-      return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: POLL_MICROS };
+      return isHeld ? { isHeld, holder } : { isHeld, expiresInMicros: 0 };
     }
     this.#hasQueued = true;
     const place = { ticket: this.#ticket, address: session.hub.address };

@@ -2,7 +2,6 @@
  * The locks that clerks hold or wait for. When a clerk or its store closes, the held locks are
  * released and the waiters leave their queues, so that other clients need not wait for an expiry.
  */
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Timer } from '../../runtime/support/event-loop.js';
 import { type AsyncBody, awaited, runAsync } from '../../runtime/support/promises.js';
 import type { Notifications, StoreAccess } from '../../store/store-access.js';
@@ -57,11 +56,6 @@ export class LockHub {
   get hasLiveClaim(): boolean {
     for (const session of this.sessions) if (session.hasLiveClaim) return true;
     return false;
-  }
-
-  /** Whether all replicas know the commands of a lock's queue. Those of release 0.1.1 do not. */
-  get canQueue(): boolean {
-    return this.#notifications?.clusterVersion() !== CLUSTER_VERSION_1;
   }
 
   /** Where the leader sends notifications. The endpoint is opened for the first waiter. */

@@ -74,7 +74,7 @@ const PUT_ADVICE =
 const PUT_FIELDS = { key: 0, value: 0, ttlMs: 0, keepTtl: 0 };
 const ENTRY_FIELDS = { ...PUT_FIELDS, revision: 0 };
 
-/** Returns the older command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
+/** Returns the smaller command `atomic` if that is enough. Throws `USAGE` or `LIMIT`. */
 export function atomicOperation(
   transaction: Transaction<KeyCheck | LockCheck>,
   { returnRevision }: AtomicOptions,

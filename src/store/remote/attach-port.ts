@@ -86,7 +86,7 @@ export async function openAttachPort(
   return () => isShared;
 }
 
-/** Whether clients of the last owner may still be running. Release 0.3.0 does not record that. */
+/** Whether clients of the last owner may still be running. They may if the file omits that. */
 function wasShared(dataDir: string): boolean {
   try {
     const { isShared, directory } = JSON.parse(readFileSync(join(dataDir, FILE), 'utf8'));

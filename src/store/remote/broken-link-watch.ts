@@ -8,7 +8,7 @@
  * has not answered this server by the next tick. A failed leader answers no server.
  *
  * Detection takes up to 1.05 s, or 1.4 s if only the connections from the leader's server fail. It
- * needs one peer that reaches both servers and runs a release after 0.5.0.
+ * needs one peer that reaches both servers.
  */
 import { CLIENTS } from '../../../actors/client-address.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
@@ -21,8 +21,8 @@ import { SUSPICION_MS, serverOf } from './quorum-watch.js';
 import type { RelayEndpoint, RelayStore } from './relay-store.js';
 
 /**
- * The relays exchange notifications with these receivers. No client has such an address, so release
- * 0.5.0 ignores them. The ticket is the time of the request on the asking server, and replicas.
+ * The relays exchange notifications with these receivers. No client has such an address. The
+ * ticket is the time of the request on the asking server, and replicas.
  */
 export const PROBE_REQUEST = 'probe-leader';
 export const LEADER_CONFIRMED = 'leader-confirmed';

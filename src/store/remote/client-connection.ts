@@ -44,8 +44,6 @@ export interface ConnectionOwner extends Pick<RemotePorts, 'hashSecret'> {
 export class ClientConnection implements ConnectionHandler {
   /** Set while the client is accepted. */
   address: Address | undefined;
-  /** Whether the client itself uses another server for the groups that this one cannot serve. */
-  routesByGroup = false;
   /** Whether the client keeps this connection only for a failure of its own server. */
   isSpare = false;
   readonly #connection: Connection;
@@ -142,7 +140,6 @@ export class ClientConnection implements ConnectionHandler {
     const greeting = this.#owner.greet(address, hello);
     if (greeting.type === 'welcome') {
       this.address = address;
-      this.routesByGroup = hello.routesByGroup;
       this.isSpare = hello.isSpare;
       this.#reader.limitBytes = REQUEST_BYTES_MAX;
       this.#send({ ...greeting, status: welcomeStatus(greeting.status) });

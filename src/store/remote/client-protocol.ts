@@ -5,7 +5,6 @@
 import { ByteWriter, briefBytes } from '../../../actors/codec/bytes.js';
 import { MalformedMessage } from '../../../actors/codec/fields.js';
 import {
-  appended,
   count,
   decode,
   flag,
@@ -50,18 +49,15 @@ const HELLO = struct({
   secret: text,
   /** Only an attach port asks for it. */
   token: text,
-  /** Whether the client reads `unservedNodes`. A client of release 0.3.0 does not. */
-  routesByGroup: appended(flag, false),
-  /**
-   * Whether the client uses another server, and needs no notifications here. Each ping updates it.
-   * A server of release 0.6.0 ignores it.
-   */
-  isSpare: appended(flag, false),
+  /** Always true: the client reads `unservedNodes`. Servers of cluster version 6 check it. */
+  routesByGroup: flag,
+  /** Whether the client uses another server, and needs no notifications here. Pings update it. */
+  isSpare: flag,
 });
 
 export const TO_SERVER = union('a client message', {
   hello: [0, HELLO],
-  ping: [1, struct({ isSpare: appended(flag, false) })],
+  ping: [1, struct({ isSpare: flag })],
   call: [
     2,
     struct({
@@ -85,40 +81,53 @@ const WELCOME = struct({
   sessionTtlMicros: count,
 });
 
-const STATUS = struct({
+/** The status of a server of any cluster version starts with these fields. */
+const STATUS_HEAD = {
   /** The replicas of the controller, or of an unsharded store. */
   nodes: list(text),
   clusterVersion: u32,
+};
+
+const STATUS = struct({
+  ...STATUS_HEAD,
   /** Has one item while writes that add data are refused. */
   shortages: list(struct({ code: oneOf('MEMORY_FULL', 'DISK_FULL'), message: text })),
-  /** The addresses of the cluster's servers. Release 0.3.0 sends no field from here on. */
-  members: appended(list(text), []),
+  /** The addresses of the cluster's servers. */
+  members: list(text),
   /** The replicas of the groups whose leader or majority this server cannot reach. */
-  unservedNodes: appended(list(text), []),
+  unservedNodes: list(text),
   /** The cluster from whose backup or recovered data this cluster was created, or ''. */
-  restoredFrom: appended(text, ''),
-  /** This server's own entry in `members`, or ''. Release 0.4.0 sends no field from here on. */
-  member: appended(text, ''),
+  restoredFrom: text,
+  /** This server's own entry in `members`, or ''. */
+  member: text,
   /** The number of elections that this server has learned of. A new leader has no subscriptions. */
-  elections: appended(count, 0),
+  elections: count,
   /** The server sends its next status to this client within this time. */
-  heartbeatMs: appended(count, HEARTBEAT_MS),
+  heartbeatMs: count,
   /** See `CapacityMonitor.fullShards`. Empty while `shortages` has an item. */
-  fullShards: appended(list(struct({ message: text, shards: list(u32) })), []),
-  /** Whether another server may serve some of `unservedNodes`. Release 0.5.0 does not send it. */
-  mayPeerServeMore: appended(flag, false),
+  fullShards: list(struct({ message: text, shards: list(u32) })),
+  /** Whether another server may serve some of `unservedNodes`. */
+  mayPeerServeMore: flag,
   /** Whether another server has confirmed that it reaches a leader among `unservedNodes`. */
-  hasPeerConfirmedLeader: appended(flag, false),
+  hasPeerConfirmedLeader: flag,
 });
 
+/** `isFinal` says that another attempt would be refused too. */
+const REFUSAL = struct({ reason: text, isFinal: flag });
+
 export const TO_CLIENT = union('a server message', {
-  /** `isFinal` says that another attempt would be refused too. */
-  refused: [0, struct({ reason: text, isFinal: flag })],
+  refused: [0, REFUSAL],
   welcome: [1, struct({ welcome: WELCOME, status: STATUS })],
   status: [2, struct({ status: STATUS })],
   /** An empty payload means that the replica did not reply. */
   reply: [3, struct({ id: count, payload: view })],
   notification: [4, struct({ ticket: text })],
+});
+
+/** The start of a server's first message, which a client can decode at any cluster version. */
+export const GREETING_HEAD = union('a server greeting', {
+  refused: [0, REFUSAL],
+  welcome: [1, struct({ welcome: WELCOME, status: struct(STATUS_HEAD) })],
 });
 
 export type ToServer = ValueOf<typeof TO_SERVER>;
@@ -127,7 +136,7 @@ export type RelayedCall = Extract<ToServer, { type: 'call' }>;
 export type Welcome = ValueOf<typeof WELCOME>;
 export type ServerStatus = ValueOf<typeof STATUS>;
 
-/** A call to no replica. A server of any release answers it at once, with an empty reply. */
+/** A call to no replica. A server answers it at once, with an empty reply. */
 export const PROBE: RelayedCall = {
   type: 'call',
   id: 0,
@@ -139,7 +148,7 @@ export const PROBE: RelayedCall = {
 
 /**
  * Shortens the lists that grow with the cluster, so that the status fits in a `welcome`. A client
- * of any release rejects a first frame above 4 KiB. The next heartbeat carries the whole lists.
+ * rejects a first frame above 4 KiB. The next heartbeat carries the whole lists.
  */
 export function welcomeStatus(status: ServerStatus): ServerStatus {
   const members = leadingNames(status.members, WELCOME_MEMBERS_BYTES_MAX());

@@ -4,7 +4,6 @@
  * can continue at any other server.
  */
 import { ALL_WORKERS, CLIENTS, DEPARTED, isCaller } from '../../../actors/client-address.js';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { limit } from '../../../machines/limits.js';
@@ -34,7 +33,7 @@ const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /**
  * The receiver of a notification whose ticket is the address of a client that another server has
- * accepted. No client has this address, so an earlier release ignores the notification.
+ * accepted. No client has this address.
  */
 const ACCEPTED = 'accepted';
 
@@ -46,7 +45,7 @@ type UrgentStatus = Pick<
   'shortages' | 'elections' | 'unservedNodes' | 'mayPeerServeMore'
 >;
 
-type ClientAbilities = Pick<ClientConnection, 'routesByGroup' | 'isSpare'>;
+type NewClient = Pick<ClientConnection, 'isSpare'>;
 
 export class ClientRelay {
   /** Receives the notifications for `ALL_WORKERS`, in a process that is a worker itself. */
@@ -88,7 +87,7 @@ export class ClientRelay {
       collect: (add) => add('remote_clients', this.#clients.size),
     });
     events.on('cutOff', () => {
-      for (const client of this.#clients) if (this.#whyCutOff(client)) client.destroy();
+      if (this.#whyCutOff() !== undefined) this.#disconnectAll();
     });
     // The monitor emits these events just before it decides whether to refuse writes.
     const checkCapacity = (): void => ports.loop.gather(() => this.#reportChange());
@@ -124,9 +123,9 @@ export class ClientRelay {
     return client;
   }
 
-  #greet(address: Address, proof: string | undefined, client: ClientAbilities): ToClient {
+  #greet(address: Address, proof: string | undefined, client: NewClient): ToClient {
     if (proof === undefined) return { type: 'refused', reason: 'wrong token', isFinal: false };
-    const reason = this.#whyUnavailable() ?? this.#whyCutOff(client) ?? this.#findSlot(client);
+    const reason = this.#whyUnavailable() ?? this.#whyCutOff() ?? this.#findSlot(client);
     if (reason !== undefined) return { type: 'refused', reason, isFinal: false };
     const { cluster = '', ...description } = this.#store.topology.description;
     const { sessionTtlMicros } = this.#store.replicas.rsm;
@@ -142,7 +141,7 @@ export class ClientRelay {
   }
 
   /** Returns a reason if the server is full. A client without a server displaces a spare. */
-  #findSlot({ isSpare }: ClientAbilities): string | undefined {
+  #findSlot({ isSpare }: NewClient): string | undefined {
     const reason =
       this.#clients.size > CLIENTS_MAX()
         ? `it already has ${CLIENTS_MAX()} clients: close some, or add a server`
@@ -154,16 +153,14 @@ export class ClientRelay {
   }
 
   #whyUnavailable(): string | undefined {
-    const { system, lifecycle } = this.#store.replicas;
-    if (lifecycle.isStopping) return 'it is stopping';
-    if (system.clusterVersion > CLUSTER_VERSION_2) return lifecycle.conflict;
-    return 'its cluster has not finished upgrading: upgrade every server first';
+    const { lifecycle } = this.#store.replicas;
+    return lifecycle.isStopping ? 'it is stopping' : lifecycle.conflict;
   }
 
-  /** A client that routes by group stays for as long as this server can serve any group. */
-  #whyCutOff({ routesByGroup }: ClientAbilities): string | undefined {
+  /** Clients route by group, so they stay for as long as this server can serve any group. */
+  #whyCutOff(): string | undefined {
     const availability = this.#store.topology.peers?.availability;
-    return routesByGroup && availability?.servesAnyGroup ? undefined : availability?.whyCutOff;
+    return availability?.servesAnyGroup ? undefined : availability?.whyCutOff;
   }
 
   #status(): ServerStatus {
@@ -202,11 +199,9 @@ export class ClientRelay {
   #handleNotice(notice: Notice): void {
     if (notice.type === 'elected') this.#elections++;
     else if (notice.type === 'suspect') {
-      const { topology, replicas } = this.#store;
+      const { cluster } = this.#store.topology.description;
       this.#quorums.suspect(notice);
-      // The servers of an earlier cluster version have no relay to ask.
-      const hasRelays = replicas.system.clusterVersion > CLUSTER_VERSION_2;
-      if (hasRelays && topology.description.cluster !== undefined) this.#links.suspect(notice.node);
+      if (cluster !== undefined) this.#links.suspect(notice.node);
     }
     this.#reportChange();
   }

@@ -3,8 +3,6 @@
  * another server. `PartitionWatch` decides the same for all kinds of clients, but waits for several
  * elections, and a client's leases would end meanwhile. This watch may be wrong: a remote client
  * leaves only if another server reports fewer unserved groups.
- *
- * A server of release 0.4.0 reports only the result of `PartitionWatch`.
  */
 import type { Address } from '../../../actors/ports.js';
 import { TICK_MS } from '../../runtime/gateway/watch.js';

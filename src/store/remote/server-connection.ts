@@ -5,6 +5,7 @@
  * and every 250 ms while the client receives notifications. The client closes a connection that is
  * silent for 3 s.
  */
+import { RUNNING_VERSION_MIN } from '../../../actors/cluster-version.js';
 import { FrameReader, HELLO, parseObject } from '../../runtime/gateway/frames.js';
 import { placeText } from '../../runtime/gateway/place.js';
 import type { Connection, Place, Transport } from '../../runtime/gateway/transport.js';
@@ -13,6 +14,7 @@ import type { EventLoop, Timer } from '../../runtime/support/event-loop.js';
 import {
   CALLS_MAX,
   clientFrame,
+  GREETING_HEAD,
   HEARTBEAT_MS,
   messageIn,
   PROBE,
@@ -216,6 +218,11 @@ export class ServerConnection {
       this.close(String(refused), true);
       return;
     }
+    const outdated = this.listener === undefined ? whyOutdated(body) : undefined;
+    if (outdated !== undefined) {
+      this.close(outdated, true);
+      return;
+    }
     const it = messageIn(TO_CLIENT, body);
     if ('status' in it) this.#detector.statusReceived(it.status.heartbeatMs);
     if (it.type === 'reply' && it.id === PROBE.id) this.#detector.probeAnswered();
@@ -260,4 +267,16 @@ export class ServerConnection {
   #send(message: ToServer): void {
     this.#connection.write([clientFrame(TO_SERVER, message)]);
   }
+}
+
+/** Returns a reason if a server's first message shows a cluster version that is too old. */
+function whyOutdated(body: Uint8Array): string | undefined {
+  const greeting = messageIn(GREETING_HEAD, body);
+  if (greeting.type !== 'welcome') return undefined;
+  const { clusterVersion } = greeting.status;
+  if (clusterVersion >= RUNNING_VERSION_MIN) return undefined;
+  return (
+    `it runs at cluster version ${clusterVersion}, and this client needs version ` +
+    `${RUNNING_VERSION_MIN} or later: stop all servers, and start them with this release`
+  );
 }

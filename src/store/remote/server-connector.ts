@@ -278,8 +278,7 @@ export class ServerConnector {
       hello: this.#hello({ token: '', isSpare: true }),
       reached: () => {},
       welcomed: ({ cluster }, status): void => {
-        const isUseful = cluster === this.welcome.cluster && !this.pool.hasAnswering(status.member);
-        if (isUseful && status.member !== '') {
+        if (cluster === this.welcome.cluster && !this.pool.hasAnswering(status.member)) {
           this.#use({ place: connection.place, connection, status });
           this.#forgetFailure(connection.place);
           // The client's server may have failed during this handshake.
@@ -368,7 +367,6 @@ export class ServerConnector {
           this.#degraded();
         } else this.#forgetFailure(place);
       },
-      // A server of release 0.6.0 may send a notification only through the spare.
       notified: (ticket) => this.#owner.notified(ticket),
       expectsNotifications: () => server !== this.pool.spare && this.#owner.expectsNotifications(),
       ended: (cause) => {

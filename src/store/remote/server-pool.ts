@@ -44,10 +44,9 @@ export class ServerPool {
     return this.keepsSpare && this.canAddSpare;
   }
 
-  /** A server of release 0.4.0 does not name itself, so a spare could lead to the same server. */
   get canAddSpare(): boolean {
     if (this.#spare !== undefined || !this.isSufficient) return false;
-    return this.#servers.some(({ status }) => status.member !== '' && status.members.length > 1);
+    return this.#servers.some(({ status }) => status.members.length > 1);
   }
 
   get #all(): readonly PooledServer[] {

@@ -1,5 +1,6 @@
 import { copyFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
+import { test } from 'tap';
 import { connectDurable } from '../../../src/entry/lazy.js';
 import { Certificates } from '../../../src/runtime/gateway/certificates.js';
 import { makeClientCertificate } from '../../../src/runtime/gateway/make-certificates.js';
@@ -11,10 +12,7 @@ import {
   startRotation,
 } from '../../../src/runtime/gateway/rotate-authority.js';
 import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.js';
-import { firstOrRest, scaledTest, test } from '../../repeats.js';
-import { MAIN } from '../../tools/cli/child.js';
 import { conclaveHere } from '../../tools/cli/in-process.js';
-import { previousRelease, skip } from '../../upgrade/previous-release.js';
 import { Fleet } from '../bootstrap/fleet.js';
 import { machines } from './orders.js';
 import { makeCertificates } from './processes.js';
@@ -51,35 +49,25 @@ test('app certificates: a server accepts only a valid one, also after a rotation
   }
 });
 
-for (const release of firstOrRest(['current', '0.1.1', '0.2.0'] as const)) {
-  scaledTest(
-    `app certificates: release ${release} grants no server or admin rights`,
-    {
-      skip,
-    },
-    async (t) => {
-      const fleet = await Fleet.of(t, ['a']);
-      const { server, app } = await makeCertificates(fleet.dataOf('certs'));
-      const main = release === 'current' ? MAIN : previousRelease('src/cli/main.js', release);
-      const tls = release === '0.1.1' ? [] : ['--tls-client-ca', join(server, 'ca.crt')];
-      const port = await fleet.start('a', { main, words: ['--certs', server, ...tls] }).ready();
-      const transport = new SocketTransport(new Certificates(app, 'app'));
-      const question = askPlace(transport, parsePlace(fleet.list), { type: 'who' }, 60_000);
-      await t.rejects(question, { code: 'REFUSED', message: /certificate/ });
-      if (tls.length === 0) return;
-      const status = (stem: string) => {
-        const files = [
-          '--cacert',
-          join(app, 'ca.crt'),
-          '--cert',
-          `${stem}.crt`,
-          '--key',
-          `${stem}.key`,
-        ];
-        return conclaveHere(['admin', 'status', '--port', `${port}`, ...files]);
-      };
-      t.match((await status(join(server, 'server'))).stdout, 'configuration');
-      t.match(await status(join(app, 'app')), { stdout: /^$/, stderr: /certificate/ });
-    },
-  );
-}
+test('app certificates grant no server or admin rights', async (t) => {
+  const fleet = await Fleet.of(t, ['a']);
+  const { server, app } = await makeCertificates(fleet.dataOf('certs'));
+  const words = ['--certs', server, '--tls-client-ca', join(server, 'ca.crt')];
+  const port = await fleet.start('a', { words }).ready();
+  const transport = new SocketTransport(new Certificates(app, 'app'));
+  const question = askPlace(transport, parsePlace(fleet.list), { type: 'who' }, 60_000);
+  await t.rejects(question, { code: 'REFUSED', message: /certificate/ });
+  const status = (stem: string) => {
+    const files = [
+      '--cacert',
+      join(app, 'ca.crt'),
+      '--cert',
+      `${stem}.crt`,
+      '--key',
+      `${stem}.key`,
+    ];
+    return conclaveHere(['admin', 'status', '--port', `${port}`, ...files]);
+  };
+  t.match((await status(join(server, 'server'))).stdout, 'configuration');
+  t.match(await status(join(app, 'app')), { stdout: /^$/, stderr: /certificate/ });
+});

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'tap';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import type { Envelope } from '../../../actors/ports.js';
 import { encodeQueries, encodeRefused, encodeResults } from '../../../actors/rsm/wire.js';
@@ -88,7 +88,11 @@ function startRelay(topology = {}) {
     health: { collectors: [] },
     lifecycle: { onStateChange: (listener: () => void) => events.on('state', listener) },
     capacity: {},
-    system: { clusterVersion: 4, servers: { peerNames: ['b'] }, endpoint: () => endpoint },
+    system: {
+      clusterVersion: CLUSTER_VERSION,
+      servers: { peerNames: ['b'] },
+      endpoint: () => endpoint,
+    },
     addDeathListener: () => {},
     isDead: (node: string) => node === 'dead',
   };
@@ -184,9 +188,6 @@ test('relay: a server that cannot serve sends its clients to another one', async
     t.match(send(HELLO, CALL), refused);
     t.same(calls, []);
   }
-  const { send, replicas } = startRelay();
-  replicas.system.clusterVersion = CLUSTER_VERSION_2;
-  t.match(send(HELLO), refused);
 });
 
 test('relay: clients learn at once when a shortage starts and ends', async (t) => {

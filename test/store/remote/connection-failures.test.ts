@@ -27,6 +27,7 @@ test('remote store: a failed connection is final only if another attempt cannot 
     [{ a: welcome().fill(99, 4, 5) }, 'REFUSED', /peer port/],
     [{ a: rawFrame(HELLO, '{"refused":"too old"}') }, 'REFUSED', /too old/],
     [{ a: welcome({ content: 'durable' }) }, 'REFUSED', /connectDurable/],
+    [{ a: welcome({ clusterVersion: 5 }) }, 'REFUSED', /cluster version 5.*stop all servers/],
     [{ a: 'this server rejects its certificate' }, 'REFUSED', /this client/],
     [{ a: Buffer.concat([refusal(true), welcome()]) }, 'REFUSED', /a:1: no\)/],
     [{ a: welcome({ proof: 'x' }) }, 'UNREACHABLE', /does not own/],
@@ -39,6 +40,13 @@ test('remote store: a failed connection is final only if another attempt cannot 
     t.match(await servers.connect(), { code, message });
     t.equal(servers.handleCount(), 0);
   }
+});
+
+test('remote store: it accepts cluster version 6, and reconnects to no older one', async (t) => {
+  const servers = new ScriptedServers({ a: welcome({ clusterVersion: 6 }) });
+  t.equal(await servers.connect(), undefined);
+  servers.restart({ a: welcome({ clusterVersion: 5 }) });
+  t.same([servers.store.isConnected, servers.warnings], [false, ['REFUSED']]);
 });
 
 test('remote store: a timeout, a signal or a close ends the wait for a silent server', async (t) => {

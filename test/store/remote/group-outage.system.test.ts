@@ -7,7 +7,7 @@ import { shardOf as shardOfInstance } from '../../../actors/durable/protocol.js'
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { connectDurable, startDurable } from '../../../src/entry/lazy.js';
 import type * as Conclave from '../../../src/index.js';
-import { HAS_REPEATS, repeatTest, scaledTest } from '../../repeats.js';
+import { repeatTest, scaledTest } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { previousRelease, skip } from '../../upgrade/previous-release.js';
 import { ask, Fleet, freePorts } from '../bootstrap/fleet.js';
@@ -20,7 +20,7 @@ const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 const shardOfKey = (key: string): number => shardOf(slotOf(Buffer.from(key)), SHARDS);
 
 scaledTest('group outage: old and new clients keep using other groups', { skip }, async (t) => {
-  const url = pathToFileURL(previousRelease('src/index.js', HAS_REPEATS ? '0.3.0' : '0.8.0'));
+  const url = pathToFileURL(previousRelease('src/index.js', '0.9.0'));
   const released: typeof Conclave = await import(url.href);
   const { servers, stores } = await startServers(t, 3, { groups: 3, replicas: 1, shards: SHARDS });
   const [victim, survivor] = stores as [Conclave.KvStore, Conclave.KvStore];

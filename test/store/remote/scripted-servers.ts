@@ -1,5 +1,6 @@
 /** Servers without sockets or replicas. A test decides what each one sends to its client. */
 
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { FrameReader } from '../../../src/runtime/gateway/frames.js';
 import type { Connection, DialHandler, Transport } from '../../../src/runtime/gateway/transport.js';
 import {
@@ -19,7 +20,7 @@ import { ManualLoop } from '../clients/manual-loop.js';
 
 export const STATUS: ServerStatus = {
   nodes: ['n1'],
-  clusterVersion: 4,
+  clusterVersion: CLUSTER_VERSION,
   shortages: [],
   members: [],
   unservedNodes: [],
@@ -31,7 +32,7 @@ export const STATUS: ServerStatus = {
   mayPeerServeMore: false,
   hasPeerConfirmedLeader: false,
 };
-const WELCOME: Welcome = {
+export const WELCOME: Welcome = {
   address: 'me',
   proof: '',
   cluster: 'own',

@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import type { ConnectionHandler, Transport } from '../../../src/runtime/gateway/transport.js';
 import { ClientConnection } from '../../../src/store/remote/client-connection.js';
 import { CLIENT_PROTOCOL, type ServerStatus } from '../../../src/store/remote/client-protocol.js';
@@ -63,7 +64,7 @@ function statusOf(counts: { members: number; unserved: number }): ServerStatus {
     Array.from({ length }, (_, at) => nameOf(at));
   return {
     nodes: names(9, (at) => `c${at}@${server}`),
-    clusterVersion: 4,
+    clusterVersion: CLUSTER_VERSION,
     shortages: [{ code: 'DISK_FULL', message: 'm'.repeat(600) }],
     members: names(counts.members, (at) => `conclave-${at}.conclave.prod.svc.cluster.local:6370`),
     unservedNodes: names(counts.unserved, (at) => `g${at}-1@${server}`),

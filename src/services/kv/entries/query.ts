@@ -2,7 +2,6 @@
  * Sends a query that returns a page. The code in this folder uses callbacks and ports instead of
  * promises and timers, so that the simulator can run it. Its keys are byte strings.
  */
-import { CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import { decode } from '../../../../actors/codec/schema.js';
 import {
   CHANGES_DROPPED,
@@ -27,8 +26,6 @@ import type { KeyRouter } from '../key-router.js';
 export interface QueryPorts {
   readonly router: KeyRouter;
   readonly loop: EventLoop;
-  /** Default: the newest version. */
-  readonly clusterVersion?: (() => number) | undefined;
   /** The timeout of each query; default: none. */
   readonly timeoutMs?: number | undefined;
 }
@@ -85,10 +82,6 @@ export function queryPage(
   };
 }
 
-export function usesVersion5(ports: QueryPorts): boolean {
-  return (ports.clusterVersion?.() ?? Infinity) > CLUSTER_VERSION_4;
-}
-
 function startFor(query: EntryOperation, ports: QueryPorts): EntryOperation {
   const { type } = query;
   const { router, loop } = ports;
@@ -97,7 +90,6 @@ function startFor(query: EntryOperation, ports: QueryPorts): EntryOperation {
   // The shards share twice the limit of one shard, but each gets at least a 64th of that limit.
   const historyBytes = Math.ceil(HISTORY_BYTES_MAX() * Math.max(2 / router.shards, 1 / 64));
   const needsIndex = type === 'transactions';
-  if (!needsIndex && !usesVersion5(ports)) return { type: 'start', history, historyBytes };
   return { type: 'startWatch', history, historyBytes, prefixes: prefixesOf(query), needsIndex };
 }
 

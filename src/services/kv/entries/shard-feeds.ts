@@ -10,7 +10,7 @@ import { ConclaveError } from '../../../runtime/support/errors.js';
 import { NO_HISTORY, type Position, positionAt } from './cursor.js';
 import { FeedQueue } from './feed-queue.js';
 import { PrefixIndex } from './prefix-index.js';
-import { type PageCallback, type QueryPorts, queryPage, usesVersion5 } from './query.js';
+import { type PageCallback, type QueryPorts, queryPage } from './query.js';
 import { type TextPage, type TextRecord, withText } from './text-page.js';
 
 /** The most queries for changes in flight. Further feeds wait in a queue. */
@@ -144,7 +144,7 @@ export class ShardFeeds {
   // ---- missed pushes
 
   get #shouldProbe(): boolean {
-    return this.#following.prefixCount >= PROBED_PREFIXES_MIN() && usesVersion5(this.#ports);
+    return this.#following.prefixCount >= PROBED_PREFIXES_MIN();
   }
 
   /**

@@ -47,20 +47,14 @@ interface Subscription {
 export class WatchHub {
   readonly router: KeyRouter;
   readonly loop: EventLoop;
-  readonly clusterVersion: () => number;
   readonly #address: string;
   readonly #subscriptions = new Map<number, Subscription>();
   /** It runs only while there are subscriptions. */
   #timer: Timer | undefined;
 
-  constructor(
-    router: KeyRouter,
-    notifications: Pick<Notifications, 'listen' | 'clusterVersion'>,
-    loop: EventLoop,
-  ) {
+  constructor(router: KeyRouter, notifications: Notifications, loop: EventLoop) {
     this.router = router;
     this.loop = loop;
-    this.clusterVersion = () => notifications.clusterVersion();
     const notified = (text: string): void => {
       if (text.charCodeAt(0) !== PUSH_MARK) return;
       const bytes = briefBytes(text.length - 1);

@@ -2,11 +2,10 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { CLUSTER_VERSION, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
+import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
-import { decode } from '../../../../actors/codec/schema.js';
 import { encodeDelete } from '../../../../actors/kv/commands.js';
-import { ENTRY_OPERATION } from '../../../../actors/kv/entry-commands.js';
+import { encodeOperation } from '../../../../actors/kv/entry-commands.js';
 import { WatchPublisher } from '../../../../actors/kv/watch-publisher.js';
 import type { Done, RequestKind } from '../../../../actors/rsm/requests.js';
 import { THREAD_LOOP } from '../../../../src/runtime/support/event-loop.js';
@@ -23,7 +22,6 @@ class ScriptedStore extends BaseClient {
   readonly calls: (() => void)[] = [];
   readonly pushes: (() => void)[] = [];
   requestCount = 0;
-  clusterVersion = CLUSTER_VERSION;
   publisher = new WatchPublisher();
   #listener = (_text: string): void => {};
   readonly timers = new Set<unknown>();
@@ -36,7 +34,7 @@ class ScriptedStore extends BaseClient {
     };
     this.hub = new WatchHub(
       { shards: 1, shard: () => this, of: () => this, close() {} },
-      { listen, clusterVersion: () => this.clusterVersion },
+      { listen },
       {
         ...THREAD_LOOP,
         every: (_ms, run) => {
@@ -197,25 +195,12 @@ test('a watcher that has missed a push does not wait for all new watchers', asyn
   });
 });
 
-test('watchers use only the operations of 0.4.0 until the cluster is upgraded', async (t) => {
-  const store = new ScriptedStore();
-  store.clusterVersion = CLUSTER_VERSION_4;
-  const requests = t.capture(store, 'requestWithin', store.requestWithin);
-  const watcher = watchUsers(store, 20)[7] as Watcher;
-  store.put('users/7/name', 'v');
-  store.pushes.pop();
-  store.tick();
-  t.match(store.drain(watcher), [{ value: 'v' }]);
-  const types = requests().map(({ args }) => decode(ENTRY_OPERATION, args[1]).type);
-  t.same([...new Set(types)].sort(), ['changes', 'start', 'subscribe']);
-});
-
-test('a watcher that runs through an upgrade survives a replaced large value', async (t) => {
+test('a watcher of an upgraded change log survives a replaced large value', async (t) => {
   withLimitValues({ 'kv.historyBytes': 4000, 'kv.pushCreditBytes': 1000 }, () => {
     const store = new ScriptedStore();
-    store.clusterVersion = CLUSTER_VERSION_4;
+    // This command starts a change log in the format of cluster version 4.
+    store.shard.apply(encodeOperation({ type: 'start', history: 1, historyBytes: 8000 }));
     const watcher = watchUsers(store, 1)[0] as Watcher;
-    store.clusterVersion = CLUSTER_VERSION;
     for (const it of store.shard.machine.upgradeCommands(CLUSTER_VERSION)) store.shard.apply(it);
     for (let tick = 0; tick < 120; tick++) {
       store.tick();

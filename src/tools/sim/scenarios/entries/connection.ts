@@ -124,7 +124,7 @@ export class StoreConnection {
     return encodeOperation({ ...operation, keysMax });
   }
 
-  /** A clerk of `CLUSTER_VERSION_4` starts a log in its own format, which the leader upgrades. */
+  /** Starts a log in the format of cluster version 4, which the leader upgrades. */
   #asOldStart(operation: EntryOperation): Uint8Array | undefined {
     if (operation.type !== 'startWatch' || operation.needsIndex) return undefined;
     if (!this.#process.world.plan.hasOldWatchers) return undefined;

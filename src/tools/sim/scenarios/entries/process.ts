@@ -2,7 +2,6 @@
  * One incarnation of a client process. Its clerks are the production ones, down to the endpoint,
  * and get their promises, timers and clocks from a simulated thread.
  */
-import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
 import { bytesOf, stringOf } from '../../../../../actors/codec/byte-strings.js';
 import type { Prng } from '../../../../runtime/random/prng.js';
 import type { EventLoop, Timer } from '../../../../runtime/support/event-loop.js';
@@ -168,7 +167,6 @@ export class ClientProcess {
     return {
       shards: plan.store.shards,
       isCluster: plan.isCluster,
-      clusterVersion: () => CLUSTER_VERSION,
       assertCapacity: () => {},
       listen: (_, listener) => {
         this.#listeners.push(listener);
