@@ -17,6 +17,8 @@ export interface Failure {
   /** The code of a `ConclaveError` or of a system error, such as `ENOSPC`. */
   readonly code?: string;
   readonly cause?: Failure;
+  /** The error's own primitive fields, such as `status`. */
+  readonly fields?: Readonly<Record<string, unknown>>;
 }
 
 /** Converts any thrown value to plain data. Keeps up to `depth` nested causes. */
@@ -25,11 +27,13 @@ export function describeFailure(thrown: unknown, depth = 4): Failure {
   const { name, stack, cause } = thrown;
   const message = messageOf(thrown);
   const code = codeOf(thrown);
+  const fields = primitiveFieldsOf(thrown);
   return {
     name: String(name),
     message: String(message),
     ...(typeof stack === 'string' && { stack }),
     ...(code !== undefined && { code }),
+    ...(fields.length > 0 && { fields: Object.fromEntries(fields) }),
     ...(cause !== undefined && depth > 0 && { cause: describeFailure(cause, depth - 1) }),
   };
 }
@@ -41,9 +45,19 @@ export function failureError(failure: Failure): Error {
   const error = isErrorCode(code)
     ? new ConclaveError(code, message, options)
     : Object.assign(new Error(message, options), code !== undefined && { code });
-  error.name = name;
+  Object.assign(error, failure.fields, { name });
   if (stack !== undefined) error.stack = stack;
   return error;
+}
+
+/** It calls no getter, and omits a `bigint`, which a log in JSON could not hold. */
+function primitiveFieldsOf(error: Error): [string, unknown][] {
+  const described = ['name', 'message', 'stack', 'cause', codeOf(error) !== undefined && 'code'];
+  return Object.keys(error).flatMap((key) => {
+    const { value } = Object.getOwnPropertyDescriptor(error, key) ?? {};
+    const isPrimitive = value === null || ['string', 'number', 'boolean'].includes(typeof value);
+    return isPrimitive && !described.includes(key) ? [[key, value]] : [];
+  });
 }
 
 function isErrorCode(code: unknown): code is ErrorCode {

@@ -3,6 +3,9 @@
  * followed by that kind's payload. Objects are numbered in order of first appearance, so shared and
  * cyclic references are written once.
  *
+ * If the value has `Buffer`s, their numbers follow it. A decoder that ignores those numbers, or
+ * runs in a browser, returns a `Uint8Array` for each.
+ *
  * V8's serializer is not suitable: an older Node.js cannot read a newer one's output, and equal
  * values do not always produce equal bytes.
  */
@@ -73,5 +76,5 @@ export const ERRORS: ReadonlyMap<string, new () => Error> = new Map<string, new 
   ['Error', Error],
 ]);
 
-/** The fields of an error that are kept, in addition to its name. */
+/** The fields that every error keeps, in addition to its name. */
 export const ERROR_FIELDS = ['message', 'stack', 'code', 'cause', 'errors'] as const;

@@ -4,19 +4,34 @@ import { MalformedMessage } from '../../../actors/codec/fields.js';
 import { decodeCopying } from '../../../actors/codec/positional.js';
 import { ERROR_FIELDS, ERRORS, KIND, STRUCTURED, VIEWS } from './structured-format.js';
 
-/** The result shares no memory with `bytes`. Throws if the bytes are in neither format. */
-export function decodeStructured(bytes: Uint8Array): unknown {
+/**
+ * The result shares no memory with `bytes`. Throws if the bytes are in neither format. It adds each
+ * decoded error to `errors`.
+ */
+export function decodeStructured(bytes: Uint8Array, errors?: WeakSet<Error>): unknown {
   if (bytes[0] !== STRUCTURED) return decodeCopying(bytes);
-  return new StructuredReader(bytes.subarray(1)).value();
+  return new StructuredReader(bytes.subarray(1), errors).read();
 }
 
 class StructuredReader {
   readonly #bytes: ByteReader;
   /** The objects decoded so far, by number. */
   readonly #known: object[] = [];
+  readonly #errors: WeakSet<Error> | undefined;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, errors: WeakSet<Error> | undefined) {
     this.#bytes = new ByteReader(bytes);
+    this.#errors = errors;
+  }
+
+  read(): unknown {
+    const value = this.value();
+    while (!this.#bytes.isAtEnd) {
+      const bytes = this.#knownAt(this.#bytes.u32());
+      if (!(bytes instanceof Uint8Array)) throw new MalformedMessage('a Buffer has no bytes');
+      if (typeof Buffer === 'function') Object.setPrototypeOf(bytes, Buffer.prototype);
+    }
+    return value;
   }
 
   value(): unknown {
@@ -146,6 +161,7 @@ class StructuredReader {
   #error(): Error {
     const kind = ERRORS.get(this.#bytes.text()) ?? Error;
     const value = this.#begin(new kind());
+    this.#errors?.add(value);
     // Drop the decoder's own stack trace, which could differ between replicas.
     define(value, 'stack', undefined, false);
     const name = this.value();

@@ -23,18 +23,26 @@ export interface StructuredOptions {
   readonly isStrict: boolean;
   /** Keeps the null prototype of an object, and refuses an instance whose class would be lost. */
   readonly refusesClasses?: boolean;
+  /** A `Buffer` is decoded as a `Buffer`. By default, it becomes a `Uint8Array`. */
+  readonly keepsBuffers?: boolean;
   /**
-   * Keeps the plain data in all fields of an error, and leaves out whatever else the error holds.
-   * Once an error has taken this many bytes, its further objects and long texts are left out too.
+   * Turns on the rule for copied errors (`isKeptInCopy`), under which no error is refused. Once an
+   * error has taken this many bytes, its further objects and long texts are left out too.
    */
   readonly errorBytesMax?: number;
+  /** These errors are exempt from that rule, and keep the plain data in all their fields. */
+  readonly wholeErrors?: WeakSet<Error>;
   /** Refuses objects that are nested more deeply. By default, only the stack limits the depth. */
   readonly depthMax?: number;
 }
 
 /** Throws `NotCloneable`, or a `RangeError` if the value is nested too deeply. */
-export function writeStructured(value: unknown, options: StructuredOptions): Uint8Array {
-  return new StructuredWriter(options).finish(value);
+export function writeStructured(
+  value: unknown,
+  options: StructuredOptions,
+  onCopiedError?: () => void,
+): Uint8Array {
+  return new StructuredWriter(options, onCopiedError).finish(value);
 }
 
 /** Built-in classes whose instances are bound to one thread. */
@@ -85,9 +93,17 @@ class StructuredWriter {
   readonly #errorBytesMax: number | undefined;
   /** Inside an error, the output size at which that error has taken `errorBytesMax`. */
   #errorEnd: number | undefined;
+  /** Whether the innermost error is one of `wholeErrors`. */
+  #isErrorWhole = false;
+  /** The numbers of the objects that are `Buffer`s. */
+  readonly #buffers: number[] = [];
+  readonly #options: StructuredOptions;
+  readonly #onCopiedError: (() => void) | undefined;
 
-  constructor(options: StructuredOptions) {
+  constructor(options: StructuredOptions, onCopiedError: (() => void) | undefined) {
     const { isStrict, refusesClasses = false, depthMax = Infinity } = options;
+    this.#options = options;
+    this.#onCopiedError = onCopiedError;
     this.#errorBytesMax = options.errorBytesMax;
     this.#depthMax = depthMax;
     this.#refusesClasses = refusesClasses;
@@ -97,6 +113,7 @@ class StructuredWriter {
   finish(value: unknown): Uint8Array {
     this.#bytes.u8(STRUCTURED);
     this.#value(value);
+    for (const number of this.#buffers) this.#bytes.u32(number);
     return this.#bytes.finish();
   }
 
@@ -172,13 +189,7 @@ class StructuredWriter {
     else if (prototype === null) {
       this.#fields(value as Plain, this.#refusesClasses ? KIND.dictionary : KIND.object);
     } else if (this.#errorBytesMax !== undefined && isError(value)) {
-      const outerEnd = this.#errorEnd;
-      this.#errorEnd ??= this.#bytes.sizeBytes + this.#errorBytesMax;
-      this.#error(value, Object.keys(value));
-      this.#errorEnd = outerEnd;
-      // A later reference from outside the error needs the whole object.
-      if (outerEnd === undefined)
-        for (const it of this.#insideError.splice(0)) this.#known.delete(it);
+      this.#limitedError(value, this.#errorBytesMax);
     } else if (this.#refusesClasses && builtInClassOf(value) === undefined) {
       const name = Object.hasOwn(prototype, 'constructor') && prototype.constructor.name;
       throw new NotCloneable(`an instance of ${name || 'a class'}`, this.#place);
@@ -232,7 +243,10 @@ class StructuredWriter {
   }
 
   #keptKeys(value: object, keys: string[]): string[] {
-    return this.#errorEnd === undefined ? keys : keys.filter((key) => hasData(value, key));
+    if (this.#errorEnd === undefined) return keys;
+    return keys.filter(
+      (it) => hasData(value, it) && (this.#isErrorWhole || isKeptInCopy(value, it)),
+    );
   }
 
   #array(value: readonly unknown[]): void {
@@ -267,6 +281,20 @@ class StructuredWriter {
     for (const it of value) this.#value(it);
   }
 
+  #limitedError(value: Error, bytesMax: number): void {
+    const outerEnd = this.#errorEnd;
+    const isOuterWhole = this.#isErrorWhole;
+    this.#errorEnd ??= this.#bytes.sizeBytes + bytesMax;
+    this.#isErrorWhole = this.#options.wholeErrors?.has(value) === true;
+    if (!this.#isErrorWhole) this.#onCopiedError?.();
+    this.#error(value, Object.keys(value));
+    this.#errorEnd = outerEnd;
+    this.#isErrorWhole = isOuterWhole;
+    // A later reference from outside the error needs the whole object.
+    if (outerEnd === undefined)
+      for (const it of this.#insideError.splice(0)) this.#known.delete(it);
+  }
+
   #error(value: Error, ownFields: readonly string[] = []): void {
     const kinds = [...ERRORS].find(([, kind]) => value instanceof kind);
     const names = this.#keptKeys(value, [...new Set([...ERROR_FIELDS, ...ownFields])]);
@@ -289,6 +317,8 @@ class StructuredWriter {
     const { buffer, byteOffset, byteLength } = value;
     const bytes = new Uint8Array(buffer, byteOffset, byteLength);
     const name = value instanceof Uint8Array ? 'Uint8Array' : nameOfView(value);
+    const isBuffer = name === 'Uint8Array' && value.constructor?.name === 'Buffer';
+    if (isBuffer && this.#options.keepsBuffers) this.#buffers.push(this.#objectCount);
     if (name === 'Uint8Array') this.#begin(value, KIND.bytes).bytes(bytes);
     else this.#begin(value, KIND.view).text(name).bytes(bytes);
   }
@@ -323,6 +353,17 @@ function hasData(value: object, key: string): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * The rule for copied errors. Libraries attach their requests to errors, with the credentials. An
+ * error, and each object in its cause, therefore keeps only its primitive fields and its `cause`.
+ * The `errors` of an `AggregateError`, which are not enumerable, count as causes.
+ */
+function isKeptInCopy(owner: object, key: string): boolean {
+  const field = (owner as Plain)[key];
+  if (typeof field !== 'object' || field === null || key === 'cause') return true;
+  return key === 'errors' && !Object.prototype.propertyIsEnumerable.call(owner, key);
 }
 
 function isBox(value: object): boolean {

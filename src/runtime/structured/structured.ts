@@ -14,15 +14,16 @@ import {
 export { decodeStructured } from './structured-reader.js';
 export { NotCloneable } from './structured-writer.js';
 
-/** Throws `NotCloneable`. */
+/** Throws `NotCloneable`. Calls `onCopiedError` for each error under the rule for copied errors. */
 export function encodeStructured(
   value: unknown,
   options: StructuredOptions,
   encodePlain: (value: Encodable) => Uint8Array = encode,
+  onCopiedError?: () => void,
 ): Uint8Array {
   try {
-    if (isPlain(value, options.depthMax)) return encodePlain(value as Encodable);
-    return writeStructured(value, options);
+    if (isPlain(value, options)) return encodePlain(value as Encodable);
+    return writeStructured(value, options, onCopiedError);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new NotCloneable(`a value that is too deep or too large (${error.message})`);
@@ -61,7 +62,7 @@ class SeenObjects {
  * Whether the value survives a MessagePack round trip. A shared reference does not, because it
  * would be duplicated. The check is iterative, so it handles any depth that the encoder does.
  */
-function isPlain(root: unknown, depthMax = Infinity): boolean {
+function isPlain(root: unknown, { depthMax = Infinity, keepsBuffers }: StructuredOptions): boolean {
   if (typeof root !== 'object' || root === null) return isPlainLeaf(root);
   const seen = new SeenObjects();
   const queue: object[] = [root];
@@ -85,7 +86,8 @@ function isPlain(root: unknown, depthMax = Infinity): boolean {
       if (!hasPlainFields(value, isPlainPart)) return false;
     } else if (prototype === Array.prototype) {
       if (!hasPlainItems(value as readonly unknown[], isPlainPart)) return false;
-    } else if (prototype !== Uint8Array.prototype && !isBuffer(value)) return false;
+    } else if (prototype !== Uint8Array.prototype && (keepsBuffers || !isBuffer(value)))
+      return false;
   }
   return true;
 }

@@ -20,13 +20,7 @@ import type { Outbox } from './outbox.js';
 import { type IdleStage, STOPPED, type Stage } from './stages.js';
 import { eventOfTimer, restartInputs, settleInvoke } from './stepping/machine-inputs.js';
 import { type Effect, MachineStepper, type Step } from './stepping/stepper.js';
-import {
-  type ActorState,
-  decodeRecord,
-  encodeRecord,
-  type Invoke,
-  isSameBytes,
-} from './storage/records.js';
+import { type ActorState, decodeRecord, type Invoke, isSameBytes } from './storage/records.js';
 
 /** Once the records of a batch are this large, subscribers skip to its last one. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -286,7 +280,7 @@ export class MachineInstance {
     return step;
   }
 
-  /** Decoding would turn a `Buffer` into a `Uint8Array`, so unchanged data is kept as it is. */
+  /** Decoding would replace frozen constants by copies, so unchanged data is kept as it is. */
   #undoChangesInPlace(): void {
     if (this.#matchesRecord()) return;
     const stored = decodeRecord(this.record as Uint8Array, this.#driver.spec.machine);
@@ -302,9 +296,10 @@ export class MachineInstance {
   }
 
   #encode(): Uint8Array {
-    const { state } = this.#stepper as MachineStepper;
+    const stepper = this.#stepper as MachineStepper;
+    const { state } = stepper;
     if (this.finishedMs !== undefined) state.finishedMs = this.finishedMs;
-    return encodeRecord(state, this.#driver.headerBytes(this));
+    return stepper.encode(state, this.#driver.headerBytes(this));
   }
 
   /** Returns false if nothing has changed. It compares bytes, to see changes in place too. */

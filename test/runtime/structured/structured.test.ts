@@ -151,3 +151,24 @@ test('codec: plain data encodes to the same bytes as in every release', (t) => {
   t.same(decodeStructured(encode(old as never)), old);
   t.end();
 });
+
+test('codec: the mark of a Buffer follows the value, and needs no Buffer to decode', (t) => {
+  const value = new Map([['key', Buffer.of(1, 2)]]);
+  const unmarked = encodeStructured(value, { isStrict: true });
+  const marked = encodeStructured(value, { isStrict: true, keepsBuffers: true });
+  t.same(marked.subarray(0, unmarked.length), unmarked);
+  const classOf = (bytes: Uint8Array) =>
+    (decodeStructured(bytes) as typeof value).get('key')?.constructor;
+  t.same([classOf(unmarked), classOf(marked)], [Uint8Array, Buffer]);
+  const global = Object.getOwnPropertyDescriptor(globalThis, 'Buffer') as PropertyDescriptor;
+  Reflect.deleteProperty(globalThis, 'Buffer');
+  let inBrowser: unknown;
+  try {
+    inBrowser = classOf(marked);
+  } finally {
+    Object.defineProperty(globalThis, 'Buffer', global);
+  }
+  t.equal(inBrowser, Uint8Array);
+  t.throws(() => classOf(Uint8Array.of(...unmarked, 0, 0, 0, 0)), /a Buffer has no bytes/);
+  t.end();
+});

@@ -3,7 +3,7 @@ import { test } from 'tap';
 import * as xstate from 'xstate';
 import { Supervisor } from '../../../src/runtime/host/supervision.js';
 import { peer } from '../../../src/services/system/index.js';
-import { decodeMessage, encodeMessage } from '../../../src/services/system/messaging/messages.js';
+import { encodeMessage } from '../../../src/services/system/messaging/messages.js';
 import { decodeRecord } from '../../../src/services/system/storage/records.js';
 import { message, TestHost } from './test-host.js';
 
@@ -133,61 +133,6 @@ test('exceptions: a timer or an invoke crashes the actor, after its earlier step
     });
     t.equal(supervisor.hasGivenUp, isFinal);
   }
-});
-
-/** Returns the copies of an error that a restart and a message give. */
-function copiesOf(error: unknown): any[] {
-  const spec = { machine: x.createMachine({ context: () => ({ error }) }), persist: true };
-  const restored = new TestHost(spec, new TestHost(spec).records).snapshot.context;
-  const sent = decodeMessage(encodeMessage('event', { type: 'failed', error }))?.event;
-  return [restored.error, sent?.['error']];
-}
-
-test('exceptions: an error keeps its plain data, whatever else it holds', async (t) => {
-  class Socket {}
-  const response = {
-    status: 502,
-    socket: new Socket(),
-    data: [1, fail, new Map([['a', Symbol()]])],
-    get closed() {
-      return fail();
-    },
-  };
-  const cause = new DOMException('too slow', 'TimeoutError');
-  const fields = { response, retry: fail, promise: Promise.resolve() };
-  const error = Object.assign(new TypeError('failed', { cause }), fields);
-  Object.assign(response, { error });
-  for (const copy of copiesOf(error)) {
-    t.same([copy.name, copy.message, copy.stack], ['TypeError', 'failed', error.stack]);
-    t.same([copy.cause.name, copy.cause.message], ['TimeoutError', 'too slow']);
-    t.same(
-      [Object.keys(copy), Object.keys(copy.response)],
-      [['response'], ['status', 'data', 'error']],
-    );
-    t.same(copy.response.data, [1, undefined, new Map([['a', undefined]])]);
-    t.equal(copy.response.error, copy);
-  }
-});
-
-test('exceptions: an error that is too deep or too large is cut', async (t) => {
-  const deep = Array.from({ length: 5000 }).reduce((inner) => ({ inner }), {});
-  const large = [new Uint8Array(2 ** 24), 'x'.repeat(2 ** 24)];
-  for (const data of [deep, ...large]) {
-    const error = Object.assign(new Error('failed'), { response: { data, status: 502 } });
-    for (const copy of copiesOf(error)) t.equal(copy.response.status, 502);
-  }
-});
-
-test('exceptions: data that an error shares with the context loses nothing there', async (t) => {
-  const storeWith = (items: unknown[]) => () => {
-    const context = () => ({ error: Object.assign(new Error('failed'), { items }), items });
-    const spec = { machine: x.createMachine({ context }), persist: true };
-    return new TestHost(spec, new TestHost(spec).records).snapshot.context.items.length;
-  };
-  const texts = (length: number) => Array.from({ length }, () => ({ text: 'x'.repeat(2 ** 20) }));
-  t.equal(storeWith(texts(10))(), 10);
-  t.throws(storeWith(texts(17)), /exceeds 16 MiB/);
-  t.throws(storeWith([fail]), /a function cannot be encoded/);
 });
 
 test('exceptions: a new closure in the context keeps the data next to it', async (t) => {

@@ -89,6 +89,7 @@ export interface SystemMessage extends MessageOptions {
 export const LOSSLESS = {
   isStrict: true,
   refusesClasses: true,
+  keepsBuffers: true,
   depthMax: 1000,
   errorBytesMax: 16 * 1024 * 1024,
 } as const;

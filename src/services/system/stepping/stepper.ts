@@ -14,7 +14,14 @@ import type { SystemNames } from '../messaging/addresses.js';
 import { encodeMessage, plainEvent, RESTORED } from '../messaging/messages.js';
 import { nameOfPeer, type Peer, peer, withSender } from '../messaging/peers.js';
 import { receiverOf } from '../messaging/receivers.js';
-import { type ActorState, type Invoke, type Timer, versionOf } from '../storage/records.js';
+import {
+  type ActorState,
+  encodeRecord,
+  type Invoke,
+  readRecord,
+  type Timer,
+  versionOf,
+} from '../storage/records.js';
 import {
   invokesOf,
   namesInvoke,
@@ -209,6 +216,21 @@ export class MachineStepper {
       Object.assign(timer, timers[at]);
     for (const [at, invoke] of [...this.#invokes.keys()].entries())
       invoke.input = invokes[at]?.input;
+  }
+
+  /**
+   * Returns the record of a persistent actor's `state`. The copy of an error loses its class and
+   * some fields. After a new error, the machine therefore continues with the record's data, as it
+   * would after a restart.
+   */
+  encode(state: ActorState, headerBytes?: number): Uint8Array {
+    let hasNewError = false;
+    const record = encodeRecord(state, headerBytes, () => (hasNewError = true));
+    if (!hasNewError) return record;
+    const { context, output, timers, invokes } = readRecord(record);
+    const snapshot = Object.assign(this.snapshot, { context, output });
+    this.replaceData({ snapshot, timers, invokes });
+    return record;
   }
 
   /** A copy of `self` has only its address. This gives each copy in the value its methods back. */

@@ -24,9 +24,15 @@ import { declaredWork } from './declared-work.js';
 const RECORD_VERSION = 1;
 /** The same format with `CodeVersion.isBinding`, which 0.8.0 refuses. `MEMBER_RECORD` is 2. */
 const BINDING_RECORD_VERSION = 3;
+/**
+ * The errors that were read from records. They are written back whole, because a record from before
+ * cluster version 7 may have errors with nested data, on which the machine relies.
+ */
+const wholeErrors = new WeakSet<Error>();
+const STORING = { ...LOSSLESS, wholeErrors };
 /** If a record would be too large, each error in it keeps only about this much. */
-const SHORT_ERRORS = { ...LOSSLESS, errorBytesMax: 64 * 1024 };
-const READ_ONLY = { isStrict: false, errorBytesMax: LOSSLESS.errorBytesMax };
+const SHORT_ERRORS = { ...STORING, errorBytesMax: 64 * 1024 };
+const READ_ONLY = { ...STORING, isStrict: false, refusesClasses: false, depthMax: Infinity };
 
 /** A pending `after`, or a delayed `raise` or `sendTo`. */
 export interface Timer {
@@ -96,15 +102,21 @@ export function versionOf(
 
 /**
  * Throws `USAGE` if the state is too large, or has a value that a restart would lose. The log
- * stores the record after a header of `headerBytes`.
+ * stores the record after a header of `headerBytes`. `onCopiedError` is called if the state has an
+ * error that does not come from a record.
  */
-export function encodeRecord(state: ActorState, headerBytes = 0): Uint8Array {
+export function encodeRecord(
+  state: ActorState,
+  headerBytes = 0,
+  onCopiedError?: () => void,
+): Uint8Array {
   const format = state.version?.isBinding ? BINDING_RECORD_VERSION : RECORD_VERSION;
   const problem = 'cannot store the state of a persistent actor';
-  for (const options of [LOSSLESS, SHORT_ERRORS]) {
+  for (const options of [STORING, SHORT_ERRORS]) {
     let record: Uint8Array;
     try {
-      record = withVersion(format, encodeStructured(recordOf(state), options, encodeInPool));
+      const body = encodeStructured(recordOf(state), options, encodeInPool, onCopiedError);
+      record = withVersion(format, body);
     } catch (error) {
       const rule = 'its context, output, delayed events and invoke inputs must be plain data';
       throw usage(`${problem}: ${messageOf(error)}; ${rule}`);
@@ -140,7 +152,7 @@ export function readRecord(bytes: Uint8Array): ActorRecord {
   if (bytes[0] !== RECORD_VERSION && bytes[0] !== BINDING_RECORD_VERSION) {
     throw unloadable('DATA_VERSION', 'a later release or another kind of actor has written it');
   }
-  const record = decodeStructured(bytes.subarray(1)) as ActorRecord;
+  const record = decodeStructured(bytes.subarray(1), wholeErrors) as ActorRecord;
   if (bytes[0] === BINDING_RECORD_VERSION) record.isBinding = true;
   return record;
 }

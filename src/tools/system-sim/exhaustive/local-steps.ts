@@ -326,12 +326,12 @@ export class LocalSteps {
   }
 
   #localOf(actor: number, stepper: MachineStepper, randomSteps: number): Local {
+    // This copies new errors, and throws if the actor cannot store its state.
+    if (this.#specOf(actor).persist) stepper.encode(stepper.state);
     const state = stepper.checkpoint();
     const key = this.#keyOf(actor, state);
     const { idCount } = this.#attempt;
     return this.locals.of(`${randomSteps} ${idCount} ${key}`, (id) => {
-      // This throws if a persistent actor cannot store its state.
-      if (this.#specOf(actor).persist) encodeRecord(stepper.state);
       const { snapshot } = state;
       const viewKey = `${actor}${this.#attempt.keyOf(dataOf(snapshot), '')}`;
       const view = this.#views.of(viewKey, (viewId) => ({ id: viewId, snapshot }));
