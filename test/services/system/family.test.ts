@@ -455,6 +455,31 @@ test('family: the time of an expiry survives restarts, and begins with the optio
   t.throws(() => defineSystem({ families: { a: { machine, expireAfterMs: -1 } } }), /0 or more/);
 });
 
+test('family: a migration keeps the time of an expiry', async (t) => {
+  const more = { expireAfterMs: 1000 };
+  const { records } = familyOf([], more, { startMs: 5000 }).receive(call('a', { type: 'finish' }));
+  const next = x.createMachine({ ...machine.config, version: '2' });
+  const migrate = ({ value, context }: any) => ({ value, context });
+  const edited = { ...more, machine: next, migrate };
+  const migrated = familyOf(records, edited, { startMs: 5400 }).settle();
+  t.ok(migrated.records.length > records.length, 'the migration is stored');
+  for (const host of [familyOf(migrated.records, edited, { startMs: 5400 }), migrated]) {
+    runTimers(host);
+    t.same([host.now / 1000, list(host)], [600, []]);
+  }
+});
+
+test("family: no timer of a removed member affects the key's next member", async (t) => {
+  for (const type of ['wait', 'break', 'finish']) {
+    const host = familyOf([], { expireAfterMs: 1000 }).receive(call('a', { type })).settle();
+    host.now = 1000;
+    t.equal(host.turn().settle().timers.size, 1, type);
+    t.equal(host.receive(remove('a')).settle().timers.size, 0);
+    runTimers(host.receive(add('a', 'new')));
+    t.same([list(host), read(host, 'a').context.list], [['a active'], ['new']]);
+  }
+});
+
 test('family: between a capture and its release, steps go on but nothing leaves', async (t) => {
   let actor!: ActorQueries;
   const host = familyOf([], {}, { serve: (it: ActorQueries) => (actor = it) });
