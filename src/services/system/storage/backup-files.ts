@@ -6,13 +6,13 @@
  *   open, and neither does a backup in a release that would not check it.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { isSupportedVersion } from '../../../../actors/cluster-version.js';
-import { OF_DESKTOP, slashed } from '../../../runtime/platform/system.js';
+import { OF_DESKTOP, OF_VOLUME, slashed } from '../../../runtime/platform/system.js';
 import { ACTORS } from '../../../runtime/storage/directory/actor-path.js';
 import { VERSION_FILE, writeVersion } from '../../../runtime/storage/directory/data-directory.js';
 import {
@@ -52,35 +52,50 @@ const syncFolder = promisify((path: string, done: (error: Error | null) => void)
   syncDirectorySoon(path, done),
 );
 
-/** Throws unless the path is absent or an empty directory. */
+/** Throws unless the path is absent or an empty directory, such as the root of a new volume. */
 export function assertUnused(path: string): void {
-  const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined || (found.isDirectory() && readdirSync(path).length === 0)) return;
-  throw new Error('it exists, and a backup overwrites nothing; choose a new directory');
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  const isOfSystem = (name: string): boolean =>
+    OF_VOLUME.includes(name) || OF_DESKTOP.includes(name);
+  if (statSync(path).isDirectory() && readdirSync(path).every(isOfSystem)) return;
+  throw new Error('it exists, and a backup overwrites nothing; choose a new or empty directory');
 }
 
-/** Writes a backup into a temporary directory, which gets its name once it is complete. */
+/**
+ * Writes a backup, with the manifest last. An existing directory stays in place, because it may be
+ * a mount point, or have its own owner and mode. A new one gets its name once it is complete.
+ */
 export class BackupWriter {
   sizeBytes = 0;
   readonly #path: string;
-  readonly #temporary: string;
+  /** The directory that receives the files: `#path`, or a temporary one next to it. */
+  readonly #target: string;
   readonly #files: BackupManifest['files'] = {};
+  /** The paths that `discard` deletes. */
+  readonly #created: string[] = [];
 
   constructor(path: string) {
     const name = `.${basename(path)}-${randomBytes(6).toString('hex')}${TEMPORARY_SUFFIX}`;
     this.#path = path;
-    this.#temporary = join(dirname(path), name);
+    this.#target = existsSync(path) ? path : join(dirname(path), name);
   }
 
   async begin(): Promise<void> {
-    makeDirectories(dirname(this.#path), (made) => syncDirectory(dirname(made)));
-    await mkdir(this.#temporary, PRIVATE_DIRECTORY);
-    await mkdir(join(this.#temporary, ACTORS), PRIVATE_DIRECTORY);
+    if (this.#target !== this.#path) {
+      makeDirectories(dirname(this.#path), (made) => syncDirectory(dirname(made)));
+      await mkdir(this.#target, PRIVATE_DIRECTORY);
+      this.#created.push(this.#target);
+    }
+    // This fails if another process has begun a backup in the same directory.
+    await mkdir(join(this.#target, ACTORS), PRIVATE_DIRECTORY);
+    this.#created.push(join(this.#target, MANIFEST), join(this.#target, ACTORS));
+    // A start would take a directory without this entry for a new data directory.
+    await syncFolder(this.#target);
   }
 
   /** Writes one log, with a segment for each batch. `next` returns an empty batch at the end. */
   async writeLog(folder: string, next: () => Promise<RecordBatch>): Promise<void> {
-    const directory = join(this.#temporary, ACTORS, folder);
+    const directory = join(this.#target, ACTORS, folder);
     await mkdir(directory, PRIVATE_DIRECTORY);
     const logId = randomBytes(LOG_ID_BYTES);
     let firstSequence = 1;
@@ -107,21 +122,23 @@ export class BackupWriter {
     signal: AbortSignal,
   ): Promise<void> {
     const manifest: BackupManifest = { format: FORMAT, ...fields, files: this.#files };
-    await syncFolder(join(this.#temporary, ACTORS));
+    await syncFolder(join(this.#target, ACTORS));
     const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
-    await this.#write(join(this.#temporary, MANIFEST), Buffer.from(text));
-    await syncFolder(this.#temporary);
+    await this.#write(join(this.#target, MANIFEST), Buffer.from(text));
+    await syncFolder(this.#target);
     signal.throwIfAborted();
-    assertUnused(this.#path);
-    // Windows cannot rename onto an empty directory.
-    if (existsSync(this.#path)) rmdirSync(this.#path);
-    renameDirectory(this.#temporary, this.#path);
+    if (this.#target === this.#path) return;
+    // The rename would replace an empty directory.
+    if (existsSync(this.#path)) throw new Error('it was created during the backup; try again');
+    renameDirectory(this.#target, this.#path);
     await syncFolder(dirname(this.#path));
   }
 
   /** Deletes an unfinished backup. Never rejects, so that the caller sees the first error. */
   async discard(): Promise<void> {
-    await rm(this.#temporary, { recursive: true, force: true, maxRetries: 3 }).catch(() => {});
+    for (const path of this.#created) {
+      await rm(path, { recursive: true, force: true, maxRetries: 3 }).catch(() => {});
+    }
   }
 
   async #write(path: string, bytes: Uint8Array): Promise<void> {
