@@ -7,7 +7,7 @@ import { refuseMisspelt } from '../../runtime/support/misspelt.js';
 import { unixMs } from '../../runtime/support/timers.js';
 import type { DeployReport } from '../durable/api/queries.js';
 import { requirePersist } from './application/placement.js';
-import type { Misfit } from './deploys/migration.js';
+import { type Misfit, UNCLAIMED } from './deploys/migration.js';
 import { incompatibleError, missingFieldsWarning, StateLoader } from './deploys/state-loader.js';
 import { memberOf } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
@@ -17,10 +17,6 @@ import { liveRecordsIn, splitRecord } from './storage/stored-records.js';
 import { unusedLogs } from './storage/unused-state.js';
 
 const EXAMPLES_MAX = 10;
-const NOT_LOADED: Misfit = {
-  problem: 'the module has no such persistent actor or family, and would start without it',
-  remedy: "Keep the earlier name, with 'persist: true'",
-};
 
 /**
  * The argument of `checkDeploy`.
@@ -66,7 +62,7 @@ export async function check(options: CheckDeployOptions): Promise<SystemDeployRe
       const [name, record] = splitRecord(owner, bytes);
       const isSameKind = (name !== owner) === Object.hasOwn(families, owner);
       const loader = isSameKind ? loaders.get(owner) : undefined;
-      const loaded = loader?.load(name, record, bytes.length - record.length) ?? NOT_LOADED;
+      const loaded = loader?.load(name, record, bytes.length - record.length) ?? UNCLAIMED;
       report.total++;
       if (!('problem' in loaded)) report.upgraded += Number(loaded.record !== undefined);
       else if (++report.broken <= EXAMPLES_MAX) report.examples.push(errorOf(owner, name, loaded));

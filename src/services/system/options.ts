@@ -38,8 +38,8 @@ export interface SystemOptions
   /** Runs the named actors on those threads too. By default, each has a thread of its own. */
   readonly shareThreads?: boolean;
   /**
-   * Starts without the members whose stored states do not fit the code, and keeps those states.
-   * By default, such a member refuses the start.
+   * Starts without the members whose stored states do not fit the code, and without the state of
+   * actors and families that the module lacks. It keeps both. By default, they refuse the start.
    */
   readonly skipIncompatible?: boolean;
   /** Called with every new snapshot of every actor and member, from the first one on. */

@@ -31,7 +31,6 @@ import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 import { adoptBackup } from './storage/backup-files.js';
 import { checkStoredState } from './storage/lost-state.js';
-import { unusedState } from './storage/unused-state.js';
 import { sharedCounters } from './threads/feed.js';
 import { EXITED_LOAD } from './threads/mailbox-loads.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './threads/thread-host.js';
@@ -68,6 +67,8 @@ interface OpenSystem extends HostedSystem {
   readonly definition: SystemDefinition;
   readonly system: ActorSystem;
   readonly backups: Backups;
+  /** An absolute path. */
+  readonly dataDir: string | undefined;
 }
 
 export function start(options: SystemOptions): Promise<RunningSystem> {
@@ -109,7 +110,7 @@ async function open(options: SystemOptions): Promise<RunningSystem> {
     const opened = { definition, system, names, placements, monitor, backups, counters, dataDir };
     const running = runningSystem(opened);
     await options.beforeStart?.(system);
-    if (options.dataDir !== undefined) checkDataDir(opened, options.dataDir);
+    checkDataDir(opened, options);
     await spawnAll(opened, url, options);
     return running;
   } catch (error) {
@@ -137,15 +138,14 @@ function persistentOf(
   return new Map(persistent.map(([name, { reader }]) => [name, reader]));
 }
 
-/** Throws if stored state is incomplete, and warns of state that the module does not load. */
-function checkDataDir({ definition, system, placements }: OpenSystem, dataDir: string): void {
+/** Throws if stored state is incomplete or unclaimed, and warns of state that is skipped. */
+function checkDataDir(opened: OpenSystem, options: SystemOptions): void {
+  const { definition, system, placements, dataDir } = opened;
+  if (dataDir === undefined) return;
   const used = [...persistentOf(definition, placements).keys()];
-  checkStoredState(dataDir, used);
-  const names = unusedState(dataDir, used);
+  const names = checkStoredState(dataDir, used, options);
   if (names.length === 0) return;
-  const message =
-    `${dataDir} has the stored state of ${listOf(names)}, which the module does not load. The ` +
-    "state is unchanged. To use it, restore the earlier name, with 'persist: true'";
+  const message = `skipped the stored state of ${listOf(names)}, which the module does not load`;
   system.warn(UNUSED_STATE_EVENT, message, { names });
 }
 

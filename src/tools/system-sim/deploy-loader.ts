@@ -3,6 +3,7 @@ import type { Address } from '../../../actors/ports.js';
 import { nodesOf } from '../../runtime/xstate/internals.js';
 import { leavesOf } from '../../runtime/xstate/snapshots.js';
 import type { SystemActor, SystemDefinition } from '../../services/system/define.js';
+import { UNCLAIMED } from '../../services/system/deploys/migration.js';
 import {
   incompatibleError,
   missingFieldsWarning,
@@ -34,8 +35,8 @@ export class DeployLoader {
         specs.get(name)?.persist && isFamily(earlier, name) === isFamily(run.system, name);
       if (!isKept) {
         this.pending.delete(name);
-        const problem = `the new module does not load the stored state of '${name}'`;
-        run.coverage.note('deployWarning', `${problem}; keep its name, with 'persist: true'`);
+        const { message } = incompatibleError(`cannot load '${name}'`, UNCLAIMED);
+        run.violate('deploy', message);
         continue;
       }
       for (const { path, type } of nodesOf(machine).values()) {

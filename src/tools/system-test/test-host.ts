@@ -74,7 +74,7 @@ export class TestHost implements SystemHost {
     const monitor = healthMonitorOf({ counters: () => NO_TRAFFIC, totalsInto }, placements);
     const counters = sharedCounters(SYSTEM_COUNTERS.length);
     const names = threadNames(definition, '');
-    this.hosted = { system: this, names, placements, monitor, counters, dataDir: undefined };
+    this.hosted = { system: this, names, placements, monitor, counters };
   }
 
   /** Throws `ACTOR_FAILED` if the first step of an actor throws. */

@@ -232,26 +232,3 @@ test('application: a name with the own server gets the senders that another serv
     await until(() => seen.splice(0).length === 1);
   }
 });
-
-test('application: a warning names the stored actors and families that are not loaded', async (t) => {
-  const moduleOf = (suffix: string) => `
-    const machine = createMachine({});
-    export default defineSystem({
-      actors: { 'Bank${suffix}': { machine, persist: true }, volatile${suffix}: { machine, persist: false }, kept: { machine, persist: true } },
-      families: { order${suffix}: { machine, persist: true }, empty${suffix}: { machine, persist: true } },
-    });`;
-  const start = starterOf(t, {
-    old: moduleOf(''),
-    renamed: moduleOf('2'),
-    volatile: moduleOf('').replaceAll('true', 'false'),
-  });
-  const first = await start('old', { shareThreads: true });
-  await first.families.order.get('a').send(go, FOREVER);
-  await first.close();
-  t.same(first.logs(), []);
-  const second = await start('renamed', { shareThreads: true });
-  t.match(second.logs(), [/the stored state of 'Bank', 'order', which the module does not load/]);
-  await second.close();
-  const third = await start('volatile', { shareThreads: true });
-  t.match(third.logs(), [/the stored state of 'Bank', 'Bank2', 'kept', 'order', which/]);
-});

@@ -1,11 +1,12 @@
 // biome-ignore-all lint/suspicious/noExplicitAny: the modules have no types.
 import {
   cpSync,
-  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -17,6 +18,7 @@ import { type Test, test } from 'tap';
 import { sleepSync } from '../../../src/runtime/storage/files/held-files.js';
 import { checkBackup } from '../../../src/services/system/storage/backup-files.js';
 import { until } from '../../until.js';
+import { addNotes, bankModule, countsOf, FIRST, KEYS, segmentsOf } from './lost-files.js';
 import { FOREVER, starterOf } from './module-project.js';
 
 const ACCOUNTS = 24;
@@ -69,13 +71,24 @@ async function smallBank(t: Test, options = {}) {
   const system = await start('bank', options);
   const accounts = Array.from({ length: 10 }, (_, at) => system.families.account.get(`${at}`));
   await Promise.all([system.actors.vault, ...accounts].map((it) => it.send(deposit, FOREVER)));
-  const depositsIn = async (dataDir: string): Promise<number> => {
-    const restored = await start('bank', { dataDir, shareThreads: true });
+  const depositsIn = async (dataDir: string, more = {}): Promise<number> => {
+    const restored = await start('bank', { dataDir, shareThreads: true, ...more });
     const contexts = await contextsOf(restored);
     await restored.close();
     return [...contexts.values()].reduce((sum, it) => sum + it.deposits, 0);
   };
   return { start, system, depositsIn, folder: t.testdir() };
+}
+
+/** Calls the listener before each file of a backup is created. */
+function beforeEachFile(t: Test, listener: () => Promise<unknown>): void {
+  const { open } = files;
+  files.open = async (...args) => listener().then(() => open(...args));
+  syncBuiltinESMExports();
+  t.teardown(() => {
+    files.open = open;
+    syncBuiltinESMExports();
+  });
 }
 
 test('backup: under load and through compactions, no credit lacks its debit', async (t) => {
@@ -150,10 +163,10 @@ test('backup: it has the actors that are down, have failed, or are not in the mo
   await system.kill('account');
   await system.backup(paths[1], FOREVER);
   await system.close();
-  const renamed = await start('renamed');
+  const renamed = await start('renamed', { skipIncompatible: true });
   await renamed.backup(paths[2], FOREVER);
   await renamed.close();
-  for (const path of paths) t.equal(await depositsIn(path), 11, path);
+  for (const path of paths) t.equal(await depositsIn(path, { skipIncompatible: true }), 11, path);
 });
 
 test('backup: it does not omit unused state that is corrupt or incomplete', async (t) => {
@@ -174,7 +187,7 @@ test('backup: it does not omit unused state that is corrupt or incomplete', asyn
     const dataDir = join(folder, `${at}`);
     cpSync(join(folder, 'live'), dataDir, { recursive: true });
     for (const entry of entries) change(join(dataDir, 'actors', entry));
-    const renamed = await start('renamed', { dataDir });
+    const renamed = await start('renamed', { dataDir, skipIncompatible: true });
     const result = await renamed.backup(`${dataDir}-backup`, FOREVER).catch((it: Error) => it);
     t.equal(result.code, code, result.message);
     await renamed.close();
@@ -227,15 +240,8 @@ test('backup: a failure leaves no files, and releases the actors', async (t) => 
     t.same(readdirSync(folder), []);
     await system.families.account.get('1').send(deposit, FOREVER);
   };
-  /** Calls the listener before each file of a backup is created. */
   let onFile = async (): Promise<unknown> => undefined;
-  const { open } = files;
-  files.open = async (...args) => onFile().then(() => open(...args));
-  syncBuiltinESMExports();
-  t.teardown(() => {
-    files.open = open;
-    syncBuiltinESMExports();
-  });
+  beforeEachFile(t, () => onFile());
 
   onFile = () => Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' }));
   await t.rejects(system.backup(path, FOREVER), { code: 'OUTPUT', message: /the disk is full/ });
@@ -286,8 +292,47 @@ test('backup: a failure leaves no files, and releases the actors', async (t) => 
   t.equal((await contextsOf(again)).get('1').deposits, 4);
 });
 
+test('backup: an empty directory stays in place, and no part of a backup starts', async (t) => {
+  const { start, system, depositsIn, folder } = await smallBank(t);
+  const volume = join(folder, 'volume');
+  mkdirSync(join(volume, 'lost+found'), { recursive: true, mode: 0o750 });
+  symlinkSync(volume, join(folder, 'link'));
+  const before = statSync(volume);
+  const crashes: string[] = [];
+  let isFull = true;
+  beforeEachFile(t, async () => {
+    if (isFull) throw new Error('no space');
+    crashes.push(join(folder, `${crashes.length}`));
+    cpSync(volume, crashes.at(-1) as string, { recursive: true });
+  });
+  await t.rejects(system.backup(volume, FOREVER), { code: 'OUTPUT' });
+  t.same(readdirSync(volume), ['lost+found']);
+  isFull = false;
+  await system.backup(join(folder, 'link'), FOREVER);
+  t.has(statSync(volume), { ino: before.ino, mode: before.mode });
+  await t.rejects(system.backup(volume, FOREVER), { message: /overwrites nothing/ });
+  t.ok(crashes.length > 2);
+  for (const dataDir of crashes) {
+    await t.rejects(start('bank', { dataDir }), { code: 'DATA_VERSION' });
+  }
+  t.equal(await depositsIn(volume), 11);
+});
+
+test('backup: a partition that needs several segments is restored whole', async (t) => {
+  const start = starterOf(t, { notes: bankModule() });
+  const system = await start('notes', { fsync: false, shareThreads: true });
+  await addNotes(system, KEYS);
+  const dataDir = join(t.testdir(), 'backup');
+  await system.backup(dataDir, FOREVER);
+  await system.close();
+  t.ok(segmentsOf(dataDir, FIRST).length > 2);
+  const restored = await start('notes', { dataDir, shareThreads: true });
+  t.equal((await countsOf(restored)).members, KEYS.length);
+  await restored.close();
+});
+
 test('backup: a bad destination is refused', async (t) => {
-  const folder = t.testdir({ file: 'text', empty: {} });
+  const folder = t.testdir({ file: 'text' });
   const dataDir = join(folder, 'data');
   const system = await starterOf(t, MODULES)('renamed', { dataDir });
   for (const bad of [undefined, '', 7, dataDir, join(dataDir, 'actors/backup')]) {
@@ -296,7 +341,5 @@ test('backup: a bad destination is refused', async (t) => {
   for (const bad of ['file', 'file/below', '.']) {
     await t.rejects(system.backup(join(folder, bad)), { code: 'OUTPUT' });
   }
-  await system.backup(join(folder, 'empty'), FOREVER);
-  t.ok(existsSync(join(folder, 'empty/actors/safe')));
   await system.close();
 });

@@ -1,4 +1,4 @@
-/** A system refuses to start with a part of its stored state, but never with all of it. */
+/** A system refuses to start without a part of its stored state, but never with all of it. */
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -69,11 +69,12 @@ function truncation(actor: string, bytes = 5000): Fault {
 }
 
 function logsLoss(actors: readonly string[]): Fault {
+  const [first = ''] = actors;
   const apply = (dataDir: string): string => {
     for (const actor of actors) segmentsOf(dataDir, actor).map(remove);
-    return actorPath(dataDir, FIRST);
+    return actorPath(dataDir, first);
   };
-  return { actor: FIRST, code: 'DATA_MISSING', apply };
+  return { actor: first, code: 'DATA_MISSING', apply };
 }
 
 const FAULTS = {
@@ -87,9 +88,20 @@ const FAULTS = {
     code: 'DATA_MISSING',
     apply: (dataDir) => remove(actorPath(dataDir, FIRST)),
   },
+  'all folders of a family': {
+    actor: FIRST,
+    code: 'DATA_MISSING',
+    apply: (data) => partitionsOf('account').map((it) => remove(actorPath(data, it)))[0] as string,
+  },
   'the end of a partition': truncation(FIRST),
   'the newest file of a named actor': segmentLoss('teller', -1),
   'the end of a named actor': truncation('teller'),
+  'the folder of a named actor': {
+    actor: 'teller',
+    code: 'DATA_MISSING',
+    apply: (dataDir) => remove(actorPath(dataDir, 'teller')),
+  },
+  'all log files of a named actor': logsLoss(['teller']),
 } satisfies Record<string, Fault>;
 
 /** Returns a running system with `ALL` its state, and a way to start others. */
@@ -136,7 +148,7 @@ async function refusalOf(attempt: Promise<unknown>): Promise<Error> {
 }
 
 function followRemedy({ message }: Error): void {
-  for (const path of message.split('directory:\n')[1]?.split('\n') ?? []) rmSync(path.trim());
+  for (const path of message.split('directory:\n')[1]?.split('\n') ?? []) remove(path.trim());
 }
 
 for (const fsync of firstOrRest([true, false])) {
@@ -211,32 +223,67 @@ test('an oldest file that was emptied and then deleted still refuses the start',
   await t.rejects(start(), { cause: { code: 'DATA_MISSING' } });
 });
 
-test('a family starts afresh next to the unused state of an actor with its name', async (t) => {
-  const { bank, dataDir, start } = await filled(t);
-  await bank.close();
-  await (await start('tellers')).close();
-  for (const it of partitionsOf('teller')) remove(actorPath(dataDir, it));
-  await t.resolves(start('tellers'));
-});
-
-test("deleting an actor's files, or all folders of a family, starts it afresh", async (t) => {
+test('a start without any log is refused, also after a crash, until the state is retired', async (t) => {
   const { bank, dataDir, copy, start, countsAfterStart } = await filled(t);
-  const removeFamily = () => partitionsOf('account').map((it) => remove(actorPath(dataDir, it)));
   // A copy of the idle system is the directory after a crash, with a journal.
   replace(copy, dataDir);
-  removeFamily();
-  remove(actorPath(dataDir, 'teller'));
-  await Promise.all([bank.restart('account'), bank.restart('teller')]);
-  t.same(await countsOf(bank), { members: 0, notes: 0 }, 'at a restart');
   await bank.close();
+  remove(join(dataDir, 'actors'));
+  const refusal = { message: /cannot start 'teller', 'account'/, cause: { code: 'DATA_MISSING' } };
+  await t.rejects(start('bank', { skipIncompatible: true }), refusal);
 
   replace(dataDir, copy);
-  removeFamily();
-  segmentsOf(dataDir, 'teller').map(remove);
-  t.same(await countsAfterStart(), { members: 0, notes: 0 }, 'at a start');
+  for (const it of ['teller', ...partitionsOf('account')]) remove(actorPath(dataDir, it));
+  followRemedy(await refusalOf(start()));
+  t.same(await countsAfterStart(), { members: 0, notes: 0 });
   t.notOk(existsSync(join(dataDir, 'actors/journal.0')), 'the journal of the crash is gone');
   remove(actorPath(dataDir, FIRST));
   await t.rejects(start(), { cause: { code: 'DATA_MISSING' } }, 'the new logs are checked');
+});
+
+test('unclaimed state refuses the start, unless it is skipped or retired', async (t) => {
+  const { bank, dataDir, copy, start, countsAfterStart } = await filled(t);
+  await bank.close();
+  replace(copy, dataDir);
+  const shareThreads = true;
+  const cases = {
+    renamed: "'account'",
+    tellers: "'account', 'teller'",
+    volatile: "'account', 'teller'",
+  };
+  for (const [module, names] of Object.entries(cases)) {
+    replace(dataDir, copy);
+    // Release 0.8.0 has no identities.
+    if (module === 'tellers') remove(join(dataDir, 'log-ids'));
+    const before = contentsOf(dataDir);
+    const message = `cannot load the stored state of ${names}:`;
+    const refusal = { code: 'ACTOR_FAILED', message, cause: { code: 'INCOMPATIBLE' } };
+    await t.rejects(start(module), refusal, module);
+    t.same(contentsOf(dataDir), before, 'no file has changed');
+    const skipping = await start(module, { skipIncompatible: true, shareThreads });
+    t.match(skipping.logs(), [`skipped the stored state of ${names},`]);
+    await skipping.close();
+    t.same(await countsAfterStart({ skipIncompatible: true, shareThreads }), ALL, 'it is kept');
+    followRemedy(await refusalOf(start(module)));
+    await using retired = await start(module, { shareThreads });
+    t.same(retired.logs(), []);
+  }
+});
+
+test('a family without members, or whose folders are deleted, may leave the module', async (t) => {
+  const { bank, dataDir, copy, start } = await filled(t);
+  replace(copy, dataDir);
+  const { account } = bank.families;
+  await Promise.all([...KEYS, ...OTHER_KEYS].map((it) => account.remove(it, FOREVER)));
+  await bank.close();
+  await (await start('renamed')).close();
+
+  replace(dataDir, copy);
+  const [last = '', ...others] = partitionsOf('account').map((it) => actorPath(dataDir, it));
+  others.map(remove);
+  await t.rejects(start('renamed'), { cause: { code: 'INCOMPATIBLE' } });
+  remove(last);
+  await t.resolves(start('renamed'));
 });
 
 test('a directory with all its state starts', async (t) => {
@@ -252,7 +299,7 @@ test('a directory with all its state starts', async (t) => {
 
   const folder = actorPath(dataDir, FIRST);
   renameSync(folder, `${dataDir}-aside`);
-  for (const module of ['renamed', 'volatile']) await (await start(module)).close();
+  await (await start('renamed', { skipIncompatible: true })).close();
   await t.rejects(start(), { cause: { code: 'DATA_MISSING' } }, 'only a loaded family is checked');
   replace(folder, `${dataDir}-aside`);
   t.same(await countsAfterStart(), ALL);

@@ -114,19 +114,20 @@ repeatTest(
   },
 );
 
-test('sim --from: a named actor migrates once, whatever crashes, and actors may come and go', async (t) => {
+test('sim --from: a named actor migrates once, whatever crashes, and no stored actor may go', async (t) => {
   const wallet = (version: string, name: string, more = '', check = 'true') => `
     const machine = createMachine({ version: '${version}', context: { n: 1 }, on: { poke: {} } });
     export default defineSystem({
-      actors: { wallet: { machine, persist: true, ${more} }, ${name}: { machine, persist: true } },
+      actors: { wallet: { machine, persist: true, ${more} }, ${name}: { machine, persist: ${name !== 'volatile'} } },
       requests: { wallet: ['poke'], ${name}: ['poke'] },
       invariant: ({ wallet }) => ${check},
     });`;
   const migrate = 'migrate: ({ value, context }) => ({ value, context: { n: 100 * context.n } })';
   const second = wallet('2', 'added', migrate, 'wallet.context.n === 100');
+  t.match(await search(t, wallet('1', 'volatile'), second), { code: 0, warnings: [] });
   t.match(await search(t, wallet('1', 'removed'), second), {
-    code: 0,
-    warnings: [/does not load the stored state of 'removed'/],
+    code: 1,
+    failure: { invariant: 'deploy', detail: /'removed': the module has no such persistent actor/ },
   });
   t.match(await search(t, second, wallet('1', 'added')), { failure: { detail: /version '2'/ } });
 });

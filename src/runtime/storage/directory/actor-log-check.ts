@@ -38,12 +38,10 @@ export interface Loss {
   readonly obstacles: readonly string[];
 }
 
-/**
- * Whether the logs of one actor or family were all deleted, so that it starts afresh. Logs without
- * a current identity do not count.
- */
+/** Whether no file of these logs is left. Logs without a current identity do not count. */
 export function areDeleted(directories: readonly string[]): boolean {
-  return directories.map(recordedLogOf).every((log) => log === undefined || isDeleted(log));
+  const logs = directories.flatMap((it) => recordedLogOf(it) ?? []);
+  return logs.every(({ segments, start }) => segments.length === 0 && start === 0);
 }
 
 /** Returns undefined if the log has no valid identity, or an outdated one. */
@@ -65,11 +63,6 @@ function recordedLogOf(directory: string): RecordedLog | undefined {
     if (isOther) return undefined;
   }
   return { identity, segments, start: Math.max(0, ...marks) };
-}
-
-/** A partition that still has its start mark was not deleted on purpose. */
-function isDeleted({ segments, start }: RecordedLog): boolean {
-  return segments.length === 0 && start === 0;
 }
 
 /** Changes no file. Throws `DATA_CORRUPT` if the newest segment is corrupt. */
@@ -113,14 +106,21 @@ function endOf(directory: string, segment: number): number {
 
 /** `losses` must not be empty. */
 export function lossError(losses: readonly Loss[]): ConclaveError {
-  const lines = (items: readonly string[]): string => items.map((it) => `\n  ${it}`).join('');
   const message =
-    `the stored state is incomplete:${lines(losses.map((it) => it.problem))}\nNothing was ` +
-    'changed. Put the files back, or restore a copy of the data directory. Without the ' +
-    'lost data, some actors and members will be absent, or in an earlier state. To start anyway, ' +
-    'stop the system and move these files out of the data directory:' +
-    lines(losses.flatMap((it) => it.obstacles));
+    `the stored state is incomplete:${indented(losses.map((it) => it.problem))}\nNothing was ` +
+    'changed. Put the files back, or restore a copy of the data directory. Without the lost ' +
+    'data, some actors and members will be absent, or in an earlier state. To retire the lost ' +
+    `state and start anyway, ${removalOf(losses.flatMap((it) => it.obstacles))}`;
   return new ConclaveError((losses[0] as Loss).code, message);
+}
+
+/** The last words of an error whose remedy is to give up some stored state. */
+export function removalOf(paths: readonly string[]): string {
+  return `stop the system and move these files out of the data directory:${indented(paths)}`;
+}
+
+function indented(lines: readonly string[]): string {
+  return lines.map((it) => `\n  ${it}`).join('');
 }
 
 /** Whether any actor's log is incomplete. A journal may have the last batches of its lost files. */
@@ -146,11 +146,7 @@ export function verifiedIdentity(
   incarnation: number,
 ): LogIdentityRecorder {
   try {
-    const log = recordedLogOf(files.path);
-    // A named actor may start afresh alone, but a partition only together with its family.
-    if (log === undefined || (files.needed === 'last' && isDeleted(log))) {
-      forgetActorLog(files.path);
-    }
+    if (recordedLogOf(files.path) === undefined) forgetActorLog(files.path);
     const loss = incarnation > 1 && lossOf(files.path);
     if (loss) throw lossError([loss]);
     return files.startRecording(fsync);

@@ -6,7 +6,6 @@ import { warnOfUnknownOptions } from '../../../runtime/support/misspelt.js';
 import type { ActorSystem } from '../../../runtime/system/actor-system.js';
 import { APPLICATION, memberOf, partitionsOf, type SystemNames } from '../messaging/addresses.js';
 import type { CloseOptions, RunningSystem, ThreadsOnly } from '../options.js';
-import { forgetIfDeleted } from '../storage/lost-state.js';
 import { SYSTEM_COUNTERS } from '../threads/thread-host.js';
 import { HealthMonitor, type Traffic } from './health.js';
 import type { Placement } from './placement.js';
@@ -28,8 +27,6 @@ export interface HostedSystem {
   readonly backups?: { close(): Promise<void> };
   /** See `SYSTEM_COUNTERS`. */
   readonly counters: Int32Array;
-  /** An absolute path. */
-  readonly dataDir: string | undefined;
 }
 
 export interface Application {
@@ -38,7 +35,7 @@ export interface Application {
 }
 
 export function applicationOf(opened: HostedSystem): Application {
-  const { system, names, placements, monitor, dataDir } = opened;
+  const { system, names, placements, monitor } = opened;
   const references = new References(system.endpoint(APPLICATION), names, placements);
   const command = (method: 'kill' | 'restart'): RunningSystem['kill'] => {
     return async (name, options) => {
@@ -50,9 +47,6 @@ export function applicationOf(opened: HostedSystem): Application {
         throw new ConclaveError('NO_SUCH_ACTOR', message + retry);
       }
       const placed = names.families.has(name) ? partitionsOf(name) : [name];
-      if (method === 'restart' && dataDir !== undefined && names.families.has(name)) {
-        forgetIfDeleted(dataDir, placed);
-      }
       await Promise.all(placed.map((it) => system[method](it, options)));
       if (method === 'kill') monitor.restartsCancelled(placed);
     };

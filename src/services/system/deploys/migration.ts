@@ -48,6 +48,12 @@ export interface Misfit {
   readonly cause?: unknown;
 }
 
+/** The module does not load the stored state at all, as after a rename. */
+export const UNCLAIMED: Misfit = {
+  problem: 'the module has no such persistent actor or family',
+  remedy: "To use the state, keep its name and its kind (actor or family), with 'persist: true'",
+};
+
 export interface Migration {
   readonly machine: AnyStateMachine;
   readonly migrate: SystemMigrate;

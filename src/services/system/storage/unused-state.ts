@@ -12,10 +12,27 @@ import { LOG_IDS } from '../../../runtime/storage/disk/log-identity-file.js';
 import { ownerOf } from '../messaging/addresses.js';
 import { MEMBER_RECORD } from './member-log.js';
 import { isActorRecord } from './records.js';
+import { liveRecordsIn } from './stored-records.js';
 
-/** Returns the names of the actors and families. `used` has the router's persistent actors. */
-export function unusedState(dataDir: string, used: Iterable<Address>): string[] {
-  return [...new Set(unusedLogs(dataDir, used).values())].sort();
+/**
+ * Like `expectedUnusedLogs`, without the families that have no member. `used` has the router's
+ * persistent actors.
+ */
+export function unclaimedLogs(dataDir: string, used: readonly Address[]): Map<string, string> {
+  const logs = [...expectedUnusedLogs(dataDir, used)];
+  const owners = new Set<string>();
+  for (const [folder, owner] of logs) {
+    if (!owners.has(owner) && mayHaveState(join(dataDir, ACTORS, folder), owner)) owners.add(owner);
+  }
+  return new Map(logs.filter(([, owner]) => owners.has(owner)));
+}
+
+function mayHaveState(directory: string, owner: string): boolean {
+  try {
+    return liveRecordsIn(directory, owner).size > 0;
+  } catch {
+    return true;
+  }
 }
 
 /** Returns the actor or the family of each such log, by its folder in `actors/`. */
@@ -54,10 +71,20 @@ export function expectedUnusedLogs(dataDir: string, used: readonly Address[]): M
     getOrAdd(byOwner, owner, () => []).push(folder);
   }
   for (const [owner, folders] of byOwner) {
-    if (areDeleted(folders.map((it) => join(dataDir, ACTORS, it)))) continue;
+    // Deleting all files retires a state that the module does not load.
+    if (isRetired(folders.map((it) => join(dataDir, ACTORS, it)))) continue;
     for (const folder of folders) logs.set(folder, owner);
   }
   return logs;
+}
+
+function isRetired(directories: readonly string[]): boolean {
+  try {
+    return areDeleted(directories);
+  } catch {
+    // An unreadable log must not prevent a start that skips it.
+    return false;
+  }
 }
 
 function nameOf(folder: string): Address {
