@@ -43,11 +43,6 @@ export const CLUSTER_VERSION_4 = 4;
  */
 export const CLUSTER_VERSION_5 = 5;
 
-/** Whether servers and groups must poll: an earlier release announces no changes or elections. */
-export function mustPoll(clusterVersion: number): boolean {
-  return clusterVersion <= CLUSTER_VERSION_2;
-}
-
 /** The oldest version that this release supports. */
 const CLUSTER_VERSION_MIN = CLUSTER_VERSION_1;
 

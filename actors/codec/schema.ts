@@ -127,7 +127,7 @@ export function remaining<T>(item: Schema<T>): Schema<readonly T[]> {
   };
 }
 
-/** A last field that older releases do not write. Their messages decode to `fallback`. */
+/** A last field that was added later. A message or entry without it decodes to `fallback`. */
 export function appended<T>(field: Schema<T>, fallback: T): Schema<T> {
   return { write: field.write, read: (reader) => (reader.isAtEnd ? fallback : field.read(reader)) };
 }

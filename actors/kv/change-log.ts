@@ -56,7 +56,7 @@ export class ChangeLog {
   /** Summarizes the dropped changes, so that they expire only the cursors that needed them. */
   readonly dropped: PrefixCover;
   readonly bytesMax: number;
-  /** Undefined in a log of `CLUSTER_VERSION_4`, which copies the values of all keys. */
+  /** Undefined in a log of cluster version 4, which copies the values of all keys. */
   values: LoggedValues | undefined;
   readonly #blocks: Block[] = [];
   #sizeBytes = 0;
@@ -188,7 +188,7 @@ export class ChangeLog {
   }
 
   /**
-   * The rule of `CLUSTER_VERSION_4`. A large value is left out, so that it does not displace other
+   * The rule of cluster version 4. A large value is left out, so that it does not displace other
    * changes. Each append logs its key's whole value, so one batch could copy gigabytes. Once the
    * changes of one log time fill the log, all but cheap values are therefore left out too.
    */

@@ -155,10 +155,7 @@ function keyed(operation: number, key: string, restBytes: number): ByteWriter {
   return new ByteWriter(briefBytes(5 + key.length + restBytes)).u8(operation).text(key);
 }
 
-/**
- * The result of a command that was refused because a voter lacks a resource. To a client of release
- * 0.3.0, its status already means that a server is full, except in the result of a lock.
- */
+/** The result of a command that was refused because a voter lacks a resource. */
 export function encodeShortageResult(resource: ScarceResource): Bytes {
   return Uint8Array.of(NOT_A_COMMAND, SCARCE_RESOURCES.indexOf(resource));
 }

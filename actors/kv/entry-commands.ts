@@ -176,7 +176,7 @@ export function withoutValue({ key, revision }: KeyRecord): KeyRecord {
   return { type: 'barePut', key, revision, value: NO_VALUE };
 }
 
-/** It starts like the key of a lock but is none, so watchers of release 0.4.0 skip it in pushes. */
+/** It starts like the key of a lock but is none, so it collides with no other key. */
 export const TRANSACTION_KEY = '\xff';
 
 /**

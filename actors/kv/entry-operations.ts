@@ -138,7 +138,7 @@ export class EntryOperations {
     if (isNew) keys.log = new ChangeLog({ id: command.history, bytesMax });
     const { log, items, revision } = keys;
     if (log.id === 0) return;
-    // The watchers of `CLUSTER_VERSION_4` do not name their prefixes, so they need all values.
+    // An entry of cluster version 4 names no prefixes, so its watcher needs all values.
     if (command.type === 'start') {
       if (command.history !== 0) log.values?.watched.add('');
       return;

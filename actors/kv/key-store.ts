@@ -1,7 +1,7 @@
 /**
  * The keys of a shard, with their versions, revisions, deadlines and recent changes.
  *
- * Replicas upgrade at different log positions, and the snapshots of earlier releases have no
+ * Replicas upgrade at different log positions, and a snapshot below cluster version 4 has no
  * revisions. A shard therefore counts revisions only from its first command that needs them, which
  * is at the same position on every replica. The keys that exist by then share one revision.
  */

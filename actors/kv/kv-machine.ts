@@ -6,7 +6,6 @@
  */
 
 import { limit } from '../../machines/limits.js';
-import { CLUSTER_VERSION_4 } from '../cluster-version.js';
 import { stringOf } from '../codec/byte-strings.js';
 import { ByteReader, ByteWriter, briefBytes } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';
@@ -177,9 +176,9 @@ export class KvMachine implements StateMachine {
     return writeSnapshot(this.#keys, this.#locks, this.#snapshotSizes, history);
   }
 
-  upgradeCommands(clusterVersion: number): readonly Uint8Array[] {
+  upgradeCommands(): readonly Uint8Array[] {
     const { id, values } = this.#keys.log;
-    if (id === 0 || values !== undefined || clusterVersion <= CLUSTER_VERSION_4) return [];
+    if (id === 0 || values !== undefined) return [];
     const start = { history: 0, historyBytes: 0, prefixes: [], needsIndex: false };
     return [encodeOperation({ type: 'startWatch', ...start })];
   }

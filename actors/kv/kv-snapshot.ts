@@ -1,7 +1,7 @@
 /**
  * The snapshot of a key/value shard: a head with the locks, the change log's blocks and replaced
- * values, and the keys. Each optional part is written only if it is in use, so earlier releases can
- * read the snapshots of a cluster that has not finished its upgrade.
+ * values, and the keys. Each optional part is written only if it is in use, so a snapshot
+ * never needs a newer cluster version than its entries did.
  */
 import { type ByteReader, ByteWriter } from '../codec/bytes.js';
 import { MalformedMessage } from '../codec/fields.js';

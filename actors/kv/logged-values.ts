@@ -9,9 +9,7 @@
  *   `ReplacedValues`.
  *
  * The first watch of a prefix registers it with a command. A shard keeps up to 128 prefixes, and
- * merges similar ones. The leader converts a log of cluster version 4 with a command once the
- * cluster is upgraded. A running watcher then registers its prefix within a minute, when it renews
- * its subscription.
+ * merges similar ones. The leader converts a log of cluster version 4 with a command.
  */
 import { limit } from '../../machines/limits.js';
 import { ByteWriter } from '../codec/bytes.js';

@@ -3,8 +3,8 @@
  * groups at the same time, so the counts cover the same interval. Measurements stay out of the log.
  * Only a decision enters it, as a `set` change, which fails if another change came first.
  *
- * It measures only while no shard is moving and every group reports its counters, which a leader
- * of release 0.8.0 or earlier does not. A new leader of any group starts the measurement again.
+ * It measures only while no shard is moving and every group reports its counters. A new leader of
+ * any group starts the measurement again.
  */
 import type { GroupId, ShardConfiguration } from '../../machines/shards/configuration.js';
 import type { Input, Micros, RouterPort, TimersPort } from '../ports.js';

@@ -9,7 +9,6 @@
 import type { GroupId, Shard } from '../../machines/shards/configuration.js';
 import { type MoverEvent, moverMachine } from '../../machines/shards/mover.js';
 import { createStepper, type Stepped } from '../../machines/step.js';
-import { mustPoll } from '../cluster-version.js';
 import type { Address, Input, Micros, RouterPort, TimersPort } from '../ports.js';
 import type { LeaderWork } from '../rsm/leader-work.js';
 import type { RequestKind } from '../rsm/requests.js';
@@ -33,10 +32,7 @@ export interface MoverOptions extends LoadOptions {
   readonly controllers: readonly Address[];
   /** Identifies the group's generation to the controller; see `Follower`. */
   readonly generation?: string;
-  /**
-   * The interval at which pending work is checked. Until a rolling upgrade has finished, it is also
-   * the interval at which the controller is polled for a new configuration.
-   */
+  /** The interval at which pending work is checked. */
   readonly pollMicros: Micros;
   /** A move that makes no progress for this long is retried. */
   readonly retryMicros: Micros;
@@ -201,10 +197,7 @@ export class Mover implements LeaderWork {
       const now = this.#now;
       const found = result === undefined ? undefined : decodeFound(result);
       if (found?.ok !== true || found.newest <= current) {
-        const pollAt = mustPoll(this.#machine.clusterVersion)
-          ? now + this.#options.pollMicros
-          : null;
-        this.#send({ type: 'nothingFound', pollAt });
+        this.#send({ type: 'nothingFound' });
         return;
       }
       const next = found.configuration;

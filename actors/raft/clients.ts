@@ -108,12 +108,11 @@ export function encodeStatus(status: RaftStatus, persistBytes: number): Uint8Arr
   const rest = [status.firstIndex, status.snapshotIndex, fromConfiguration(status.configuration)];
   const head: Encodable[] = [id, currentTerm, isLeader, leader, commitIndex, lastIndex];
   const { lastTerm, isOutdated = false } = status;
-  const tail = lastTerm === undefined ? [] : [lastTerm, isOutdated];
-  return encode([...head, ...rest, persistBytes, ...tail]);
+  return encode([...head, ...rest, persistBytes, lastTerm, isOutdated]);
 }
 
 export function decodeStatus(bytes: Uint8Array): Status {
-  const [id, term, isLeader, leader, ...more] = array(unpack(bytes), 10);
+  const [id, term, isLeader, leader, ...more] = array(unpack(bytes), 12);
   const [commitIndex, lastIndex, firstIndex, snapshotIndex] = more.slice(0, 4).map(count) as [
     number,
     number,
@@ -131,7 +130,8 @@ export function decodeStatus(bytes: Uint8Array): Status {
     snapshotIndex,
     configuration: toConfiguration(more[4]),
     persistBytes: count(more[5]),
-    ...(more.length > 7 && { lastTerm: count(more[6]), isOutdated: flag(more[7]) }),
+    lastTerm: count(more[6]),
+    isOutdated: flag(more[7]),
   };
 }
 

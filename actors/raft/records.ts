@@ -109,7 +109,7 @@ export function markerRecord(marker: Marker, bytes: SnapshotBytes): Uint8Array {
   return headerOf([...head, sizeBytes, isReset, currentTerm, votedFor, ...file]);
 }
 
-/** The last fields of a marker. Releases up to 0.4.0 ignore the checksum. */
+/** The last fields of a marker. A marker below cluster version 5 may lack the checksum. */
 function fileFields({ file, headerCrc }: SnapshotFile): readonly (string | number)[] {
   return headerCrc === undefined ? [file] : [file, headerCrc];
 }

@@ -23,7 +23,7 @@ const PREFIX = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0x62, 0x61, 0x63, 0x6b);
 const OPERATIONS = ['keepAlive', 'pause', 'capture', 'chunk', 'release'] as const;
 const STAGES: readonly CopyStage[] = ['arriving', 'leaving', 'owned'];
 const STATUSES = ['ok', 'gone', 'busy', 'failed'] as const;
-/** Status bytes start here, so that they differ from an older release's reply to the query. */
+/** Status bytes start here, so that they differ from a state machine's reply to the query. */
 const FIRST_STATUS = 0x80;
 
 export interface BackupQuery {

@@ -99,7 +99,6 @@ export function runQueries(
   machine: QueryReader,
   queries: readonly Uint8Array[],
   context: ReadContext,
-  replyBytesFull = REPLY_BYTES_FULL(),
 ): Uint8Array[] | undefined {
   const results: Uint8Array[] = [];
   let sizeBytes = 0;
@@ -108,7 +107,7 @@ export function runQueries(
     if (result === undefined) return undefined;
     results.push(result);
     sizeBytes += result.length;
-    if (sizeBytes >= replyBytesFull) break;
+    if (sizeBytes >= REPLY_BYTES_FULL()) break;
   }
   return results;
 }

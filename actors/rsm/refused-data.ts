@@ -3,10 +3,8 @@
  * such command with a small one. The command still needs its place in the log, because its session
  * must record the refusal, or return the result of an earlier copy.
  *
- * Servers refuse most writes earlier (`full-peers.ts`). Locks, writes in flight and the writes of
- * clients of release 0.4.0 still reach the leader of a key/value or durable store. Lock requests of
- * up to 512 bytes stay unchanged. During a rolling upgrade, a server of release 0.4.0 can still
- * replicate refused writes in full.
+ * Servers refuse most writes earlier (`full-peers.ts`). Locks and writes in flight still reach the
+ * leader of a key/value or durable store. Lock requests of up to 512 bytes stay unchanged.
  */
 import { MalformedMessage } from '../codec/fields.js';
 import type { StateMachine } from './state-machine.js';

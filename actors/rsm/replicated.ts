@@ -46,8 +46,6 @@ export function snapshotHeadAt(unixMicros: number, lagMicros: number): Uint8Arra
 
 export class Replicated implements LogTime {
   readonly machine: StateMachine;
-  /** The size at which a reply takes no more results. It is not replicated state. */
-  replyBytesFull = REPLY_BYTES_FULL();
   readonly #sessions: Sessions;
   #timeMicros = 0;
   #offsetMicros = 0;
@@ -342,7 +340,7 @@ class BatchExecutor implements EntryVisitor {
     this.#replicated.counted();
     const result = this.#execute(sequence, command);
     // The client treats an omitted result like a lost reply, and resends the command.
-    if (!this.#isAsking || this.#resultBytes >= this.#replicated.replyBytesFull) return;
+    if (!this.#isAsking || this.#resultBytes >= REPLY_BYTES_FULL()) return;
     this.#results.push(result);
     this.#resultBytes += result?.length ?? 0;
   }

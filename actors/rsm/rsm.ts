@@ -11,7 +11,6 @@
 import { limit } from '../../machines/limits.js';
 import type { RaftEffect } from '../../machines/raft/effects.js';
 import type { RaftEvent } from '../../machines/raft/messages.js';
-import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { LogCache } from '../log-cache.js';
 import type {
@@ -37,7 +36,7 @@ import { PACKED_HEAD_BYTES, type Proposal, proposeEvents } from './proposals.js'
 import { Reads, type ReadWaiter } from './reads.js';
 import type { Replicated } from './replicated.js';
 import { limitReply } from './reply-limit.js';
-import { type Shortage, ShortageReports } from './shortage.js';
+import { ShortageReports } from './shortage.js';
 import { type ReplayBudget, SnapshotRule } from './snapshot-rule.js';
 import { StateUpgrades } from './state-upgrades.js';
 import { type ClockReading, TimeKeeper } from './time-keeper.js';
@@ -296,7 +295,7 @@ export class Rsm implements RaftService {
     }
     const proposals = this.#leads ? this.#stampable(taken.proposals, logger) : taken.proposals;
     if (proposals.length > 0) {
-      const shortage = this.#shortageAt(turn.now);
+      const shortage = this.#shortages.worstAt(turn.now);
       const machine = this.#time.canStamp ? this.replicated.machine : undefined;
       events.push(...proposeEvents(proposals, this.#time.now(), turn.now, shortage, machine));
     }
@@ -522,14 +521,6 @@ export class Rsm implements RaftService {
     logger.log('warn', `server '${server}' ${problem}, so this group refuses writes that add data`);
   }
 
-  /** Earlier releases cannot read a marked entry. */
-  #shortageAt(now: Micros): Shortage | undefined {
-    const shortage = this.#shortages.worstAt(now);
-    if (shortage === undefined) return undefined;
-    const version = this.#host.clusterVersion?.() ?? CLUSTER_VERSION;
-    return version > CLUSTER_VERSION_3 ? shortage : undefined;
-  }
-
   #dueMicros(): number | undefined {
     const { machine, offsetMicros } = this.replicated;
     return machine.dueMicros?.(offsetMicros);
@@ -608,7 +599,7 @@ export class Rsm implements RaftService {
     }
     const proposals = this.#held.length === 0 ? fresh : [...this.#takeHeld(), ...fresh];
     if (proposals.length === 0 && !this.#mustRecordClock()) return proposals;
-    const entry = time.prepare(logger, this.#host.clusterVersion?.());
+    const entry = time.prepare(logger);
     if (entry !== undefined) proposals.unshift({ ...TIME_CALLER, entry });
     return proposals;
   }

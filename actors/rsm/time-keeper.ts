@@ -11,11 +11,10 @@
  *
  * From then on the leader follows its monotonic clock, and keeps the recorded lag up to date.
  */
-import { CLUSTER_VERSION, CLUSTER_VERSION_1 } from '../cluster-version.js';
 import type { LoggerPort, Micros } from '../ports.js';
 import { AWAY_MICROS_MAX, NO_TIME_YET, SET_MICROS, type WallRelation } from './log-time.js';
 import type { Replicated } from './replicated.js';
-import { encodeClock, encodeWallRelation } from './wire.js';
+import { encodeWallRelation } from './wire.js';
 
 /** The wall clock as a replica sees it. */
 export interface ClockReading {
@@ -79,8 +78,6 @@ export class TimeKeeper {
   #relation: WallRelation = { offsetMicros: 0, lagMicros: 0 };
   /** The log may lack `#relation`, so the next write must carry it. */
   #isUnrecorded = false;
-  /** The latest record was a clock entry of cluster version 1, which has no lag. */
-  #usedClockEntry = false;
   /**
    * The index of this leader's latest time entry, while that entry is not yet applied. Infinity if
    * the entry is proposed but has no index yet.
@@ -179,12 +176,7 @@ export class TimeKeeper {
    * the wall clock has changed, returns an entry that records the change. The caller must propose
    * that entry first.
    */
-  prepare(logger: LoggerPort, clusterVersion = CLUSTER_VERSION): Uint8Array | undefined {
-    // A log that already records the lag proves that the cluster is upgraded.
-    const usesClockEntry =
-      clusterVersion === CLUSTER_VERSION_1 && this.#replicated.lagMicros === undefined;
-    if (this.#usedClockEntry && !usesClockEntry) this.#isUnrecorded = true;
-    this.#usedClockEntry = usesClockEntry;
+  prepare(logger: LoggerPort): Uint8Array | undefined {
     const lagMicros = this.#lagMicros;
     if (this.#phase === 'ready' && !this.#isAgreed && lagMicros >= SET_MICROS) {
       logger.log('warn', textOfUncounted(lagMicros));
@@ -207,9 +199,7 @@ export class TimeKeeper {
     };
     this.#isUnrecorded = false;
     this.proposed();
-    if (!usesClockEntry) return encodeWallRelation(this.#relation);
-    // With no allowance for downtime, the entry can only change the offset; see `afterReading`.
-    return encodeClock(Math.round(this.now()) + this.#relation.offsetMicros, 0);
+    return encodeWallRelation(this.#relation);
   }
 
   /** A time entry is about to be proposed. */

@@ -42,14 +42,14 @@ export type ControllerCommand =
   | { readonly type: 'change'; readonly change: Change }
   /** The group has finished all of its shard moves for this configuration. */
   | { readonly type: 'settled'; readonly gid: GroupId; readonly number: number }
-  /** The operation rates of the group's shards. Only releases up to 0.8.0 send this command. */
+  /** The operation rates of the group's shards. Only logs up to cluster version 6 have it. */
   | {
       readonly type: 'load';
       readonly gid: GroupId;
       readonly number: number;
       readonly rates: ShardRates;
     }
-  /** Replaces a layout of version 1. Only the logs of earlier releases have this command. */
+  /** Replaces a layout of version 1. Only logs of cluster version 1 have this command. */
   | { readonly type: 'place'; readonly placement: Placement }
   | { readonly type: 'topology'; readonly command: TopologyCommand };
 
@@ -220,7 +220,7 @@ export interface Found {
   readonly newest: number;
   /** All shard moves up to this configuration have finished. */
   readonly complete: number;
-  /** Only in the reply to `NEWEST`, while shards are moving. Releases up to 0.8.0 send none. */
+  /** Only in the reply to `NEWEST`, while shards are moving. */
   readonly sources?: MoveSources;
 }
 

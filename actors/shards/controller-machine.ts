@@ -219,8 +219,8 @@ export class ControllerMachine implements StateMachine {
   #layoutAfter(command: TopologyCommand): StoreLayout {
     const layout = this.#layout;
     if (command.type === 'adopt') {
-      // In earlier releases, a cluster stored its newest layout in `#placement`. A single server
-      // did not, so fall back to the layout in the command.
+      // At cluster version 1, a cluster has its newest layout in `#placement`. A single server
+      // does not, so fall back to the layout in the command.
       return layout ?? adopted(storedLayout(this.#placement) ?? command.layout, this.#live);
     }
     if (layout === undefined) throw new TopologyRefusal('REFUSED', 'it does not serve yet');
@@ -305,7 +305,7 @@ export class ControllerMachine implements StateMachine {
     return result.ok;
   }
 
-  /** Applies a load report of release 0.8.0 or earlier. Reports are ignored during moves. */
+  /** Applies a load report from an old log. Reports are ignored during moves. */
   #relieve({ gid, number, rates }: Extract<ControllerCommand, { type: 'load' }>): Uint8Array {
     const { newest } = this;
     if (number !== newest.number || number !== this.#complete) return encodeChanged(number, false);

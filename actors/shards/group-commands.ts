@@ -59,7 +59,6 @@ export type GroupCommand =
 export type GroupQuery =
   | { readonly type: 'ask'; readonly shard: Shard; readonly queries: Uint8Array }
   | ({ readonly type: 'pull'; readonly wanted: WantedChunk } & ShardInConfiguration)
-  /** Releases up to 0.8.0 ignore `withUsage`. */
   | { readonly type: 'status'; readonly withUsage: boolean };
 
 /** Identifies the next chunk of a copy. */

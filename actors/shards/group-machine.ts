@@ -20,7 +20,6 @@ import {
   type ShardEvent,
   type ShardValue,
 } from '../../machines/shards/shard.js';
-import { CLUSTER_VERSION, CLUSTER_VERSION_1, CLUSTER_VERSION_2 } from '../cluster-version.js';
 import { MalformedMessage } from '../codec/fields.js';
 import type { RestoreSink } from '../raft/backlog.js';
 import { entryWithoutRefusedData } from '../rsm/refused-data.js';
@@ -39,7 +38,6 @@ import {
   encodeRefused,
   encodeResults,
   markShortage,
-  REPLY_BYTES_FULL,
 } from '../rsm/wire.js';
 import {
   decodeGroupCommand,
@@ -72,8 +70,6 @@ export interface GroupOptions {
   readonly shards: number;
   readonly sessionTtlMicros: number;
   readonly create: CreateContent;
-  /** The cluster version; default: the newest. It affects only replies and proposals. */
-  readonly clusterVersion?: (() => number) | undefined;
 }
 
 const NOT_EXECUTED = encodeRefused('expired', null);
@@ -133,11 +129,7 @@ export class GroupMachine implements StateMachine {
 
   /** Whether the leader should propose the entry `separateClocks`. */
   get needsSeparateClocks(): boolean {
-    return !this.times.areSeparate && this.clusterVersion > CLUSTER_VERSION_2;
-  }
-
-  get clusterVersion(): number {
-    return this.#options.clusterVersion?.() ?? CLUSTER_VERSION;
+    return !this.times.areSeparate;
   }
 
   /** Operations executed by this replica since it started. Not replicated. */
@@ -311,7 +303,6 @@ export class GroupMachine implements StateMachine {
   #operate(shard: Shard, given: Uint8Array, outer: ApplyContext): Uint8Array {
     const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
-    content.replyBytesFull = this.#replyBytesFull;
     const context = timeIn(content, outer);
     const slot = this.slots[shard] as ShardSlot;
     // The shard's own entry carries the mark, because the next group may replay that entry.
@@ -340,17 +331,10 @@ export class GroupMachine implements StateMachine {
   #ask(shard: Shard, queries: Uint8Array, context: ReadContext): Uint8Array | undefined {
     const content = this.slots[shard]?.serving;
     if (content === undefined) return this.#misrouted(shard);
-    content.replyBytesFull = this.#replyBytesFull;
     const whole = this.times.wholeAt(unixMicrosAt(context));
     const results = resultsOf(content, decodeQueries(queries), context, whole);
     (this.slots[shard] as ShardSlot).operations += results?.length ?? 0;
     return results && encodeResults(results);
-  }
-
-  /** A client of release 0.1.1 fails a request whose result is omitted from a shard's reply. */
-  get #replyBytesFull(): number {
-    const isOld = this.#options.clusterVersion?.() === CLUSTER_VERSION_1;
-    return isOld ? Number.POSITIVE_INFINITY : REPLY_BYTES_FULL();
   }
 
   /** Rejects an operation. For a moving shard, the reply names the other group in the move. */

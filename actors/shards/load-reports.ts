@@ -1,5 +1,5 @@
 /**
- * Collects the load reports that releases up to 0.8.0 put into the controller's log. This state is
+ * Collects the load reports in a controller's log of cluster version 6 or below. This state is
  * replicated, so its rules must never change. `actors/mover/balancer.ts` has replaced them.
  *
  * Rebalancing waits for several reports from every group, so a short burst moves nothing. Reports

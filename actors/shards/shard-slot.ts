@@ -166,5 +166,5 @@ export function resultsOf(
   const timeMicros = Math.max(outer.timeMicros + ahead, content.timeMicros);
   const nowMicros = Math.max(outer.nowMicros + ahead, timeMicros);
   const context = { index: outer.index, timeMicros, nowMicros, offsetMicros, whole };
-  return runQueries(content.machine, queries, context, content.replyBytesFull);
+  return runQueries(content.machine, queries, context);
 }

@@ -60,8 +60,8 @@ export interface RaftStatus {
   /** The index of the latest durable snapshot. `firstIndex` may already reflect a newer one. */
   readonly snapshotIndex: Index;
   readonly configuration: Configuration;
-  /** The term of the last entry. Absent if the node runs release 0.2.0 or an earlier one. */
-  readonly lastTerm?: Term;
+  /** The term of the last entry. */
+  readonly lastTerm: Term;
   /** The node may have lost a vote or an entry, and has not caught up yet. */
   readonly isOutdated?: boolean;
 }

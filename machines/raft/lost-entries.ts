@@ -113,9 +113,7 @@ export function surveyOf(
   voters: readonly NodeId[],
   copied: readonly NodeId[] = [],
 ): Survey | { readonly missing: readonly NodeId[] } {
-  // Earlier releases do not report `lastTerm`. The current term is an upper bound for it.
-  const ends = statuses.map((it) => ({ ...it, lastTerm: it.lastTerm ?? it.currentTerm }));
-  const [best] = ends.sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
+  const [best] = statuses.toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   const configured = best === undefined ? [] : votersOf(best.configuration);
   const needed = (configured.length > 0 ? configured : voters).filter((it) => !copied.includes(it));
   const missing = needed.filter((node) => !statuses.some(({ id }) => id === node));

@@ -18,7 +18,7 @@ export type SnapshotBytes =
   | {
       readonly file: string;
       readonly sizeBytes: number;
-      /** Tells the file from another one with its name. Releases up to 0.4.0 did not record it. */
+      /** Tells the file from another one with its name. Absent below cluster version 5. */
       readonly headerCrc?: number;
     };
 

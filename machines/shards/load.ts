@@ -1,6 +1,6 @@
 /**
- * The balancing rule of releases up to 0.8.0, which the controller runs when it applies their
- * `load` entries. Its results must never change, or a stored log would replay to other owners. The
+ * The balancing rule that the controller runs when it applies a `load` entry, up to cluster
+ * version 6. Its results must never change, or a stored log would replay to other owners. The
  * present rule is in `balance.ts`.
  *
  * A group's load is its operations per second divided by its weight.

@@ -26,8 +26,8 @@ export type MoverEvent =
   /** A turn of the leader in which a shard is arriving or leaving. */
   | { readonly type: 'shardsMoving' }
   | { readonly type: 'configurationFound'; readonly now: Micros; readonly next: ShardConfiguration }
-  /** The controller has no newer configuration. `pollAt` is null if it will announce the next. */
-  | { readonly type: 'nothingFound'; readonly pollAt: Micros | null }
+  /** The controller has no newer configuration, and will announce the next. */
+  | { readonly type: 'nothingFound' }
   /** The controller has a configuration that this group has not settled. */
   | { readonly type: 'announced' };
 
@@ -56,7 +56,7 @@ export const moverMachine = setup({
   },
   actions: {
     queryAtOnce: on(['elected', 'announced'], (it) => [{ ...it, dueAt: 0 }, []]),
-    queryLater: on('nothingFound', (it, { pollAt }) => [{ ...it, dueAt: pollAt }, []]),
+    awaitAnnouncement: on('nothingFound', (it) => [{ ...it, dueAt: null }, []]),
     query: on('groupSettled', (it, { current }) => [
       { ...it, current },
       [{ type: 'query', current }],
@@ -121,7 +121,7 @@ export const moverMachine = setup({
             nothingFound: {
               description: 'no new configuration',
               target: 'waiting',
-              actions: 'queryLater',
+              actions: 'awaitAnnouncement',
             },
           },
         },

@@ -1,6 +1,6 @@
 /**
  * Converts a version 1 layout into a layout that the controller owns. This bootstraps a new store,
- * and migrates a store from an earlier release. Version 1 has no group or replica states, so they
+ * and migrates one of cluster version 1. Version 1 has no group or replica states, so they
  * are derived from the shard configurations.
  */
 import { groupIn, type ShardConfiguration } from '../shards/configuration.js';

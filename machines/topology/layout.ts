@@ -12,7 +12,7 @@ export const CONTROLLER_GROUP: GroupId = 0;
 
 /**
  * The version of a layout that the controller owns. A layout of version 1 is either new or was
- * written by an earlier release; a server hands it to the controller with the `adopt` command.
+ * written at cluster version 1; a server hands it to the controller with the `adopt` command.
  */
 export const LAYOUT_VERSION = 2;
 
@@ -63,7 +63,7 @@ export interface ReplicaMove {
   readonly to: string;
 }
 
-/** An earlier release deleted a group that still owned shards; see `repair.ts`. */
+/** At cluster version 1, a group was deleted while it still owned shards; see `repair.ts`. */
 export interface Damage {
   /** The deleted groups. */
   readonly groups: readonly GroupId[];

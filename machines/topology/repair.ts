@@ -1,5 +1,5 @@
 /**
- * Repairs a store in which release 0.1.1 deleted a group that still owned shards. The other
+ * Repairs a store of cluster version 1 in which a deleted group still owns shards. The other
  * groups may be waiting for that group in the middle of shard moves, so they cannot follow any
  * further configuration. The repair resets them in two phases:
  *

@@ -55,7 +55,7 @@ const vote = { term: 3, lastIndex: 7, lastTerm: 2, isTransfer: false } as const;
 const failed = { term: 3, round: 4, matchIndex: 9, rejectedIndex: 8, conflictIndex: 7 } as const;
 const status = {
   ...{ id: 'a', currentTerm: 3, isLeader: true, leader: 'a', commitIndex: 4, lastIndex: 5 },
-  ...{ firstIndex: 1, snapshotIndex: 0, configuration: MEMBERS },
+  ...{ firstIndex: 1, snapshotIndex: 0, lastTerm: 3, configuration: MEMBERS },
 };
 const plain = (bytes: Uint8Array, read: Sample['read']): Sample => ({ bytes, read, isPlain: true });
 const anything = plain(Uint8Array.of(1, 2, 3), () => undefined);

@@ -31,9 +31,8 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 
 /**
  * The only extended key usage of an application's certificate, which is for remote clients. It
- * lacks `clientAuth`, so TLS itself rejects it on every Redis port and on the peer ports of earlier
- * releases. Release 0.1.1 takes any `clientAuth` certificate for a server's. The arc 2.25 holds
- * UUIDs, which need no registration.
+ * lacks `clientAuth`, so TLS itself rejects it on every Redis port. The arc 2.25 holds UUIDs, which
+ * need no registration.
  */
 export const APPLICATION_USAGE = '2.25.271737381819094160654955135714780444781';
 

@@ -245,7 +245,7 @@ export class Gateway implements KnownPeers {
     return this.#self.protocol ?? CLUSTER_VERSION;
   }
 
-  /** A peer announces no version if it cannot store it, or if it runs release 0.7.0 or earlier. */
+  /** A peer announces no version if it cannot store it. */
   #finishSwitch(): void {
     const progress = this.#switch;
     if (progress === undefined) return;

@@ -3,12 +3,7 @@
  * hello first. A refusal is one line that says what to do. It appears in the dialling server's log
  * after the peer's name, so "it" in these messages is the server that refuses.
  */
-import {
-  CLUSTER_VERSION,
-  CLUSTER_VERSION_1,
-  CLUSTER_VERSION_3,
-  isSupportedVersion,
-} from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION, isSupportedVersion } from '../../../actors/cluster-version.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import {
   identityMismatch,
@@ -25,8 +20,10 @@ export interface Build {
   readonly clusterVersionMax: number;
 }
 
-/** Release 0.1.1 does not send its build. */
-const BUILD_1: Build = { release: '0.1.1', clusterVersionMax: CLUSTER_VERSION_1 };
+const DIVERGENCE_REMEDY =
+  "If a majority has the same value, stop the others, name them in 'conclave admin " +
+  "finish-upgrade', and replace them. Otherwise stop all servers and run 'conclave recover' on " +
+  'one, or restore a backup';
 
 /** The refusal between two servers of which only one has raised its cluster version so far. */
 export const SWITCHING = 'the servers are switching to a newer cluster version';
@@ -41,10 +38,7 @@ export interface Identity {
   readonly cluster: string;
   /** The settings that all servers must share. Empty or absent if there are none. */
   readonly settings?: string;
-  /**
-   * The options that affect the result of applying a log entry. They are compared from
-   * cluster version 4.
-   */
+  /** The options that affect the result of applying a log entry. */
   readonly stateSettings?: string | undefined;
   readonly server: string;
   /**
@@ -75,10 +69,6 @@ export type Answer = Identity | { readonly refused: string };
 
 export function helloOf(self: Identity, to: string, lane: Lane): Hello {
   return { protocol: CLUSTER_VERSION, ...self, to, lane };
-}
-
-export function buildOf({ build }: Identity): Build {
-  return build ?? BUILD_1;
 }
 
 export function encodeGreeting(greeting: Hello | Answer): Uint8Array {
@@ -118,9 +108,10 @@ export function decodeAnswer(body: Uint8Array): Answer {
  */
 export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): string | undefined {
   const { protocol, cluster, server, instance, to } = hello;
+  const release = self.build?.release;
   if (!isSupportedVersion(protocol)) {
     const versions = `cluster version ${CLUSTER_VERSION} at most, not ${protocol}`;
-    return `it runs release ${buildOf(self).release}, which supports ${versions}: upgrade it`;
+    return `it runs release ${release}, which supports ${versions}: upgrade it`;
   }
   if (instance === self.instance) {
     return 'that is the address of this server itself: correct it or remove it';
@@ -131,19 +122,16 @@ export function refusalOf(hello: Hello, self: Identity, peers: KnownPeers): stri
   }
   const { protocol: version = CLUSTER_VERSION } = self;
   const [theirs, own] = [hello.stateSettings, self.stateSettings];
-  const isCompared = Math.max(protocol, version) > CLUSTER_VERSION_3 && theirs !== undefined;
-  if (isCompared && theirs !== own) {
-    const remedy = "run 'conclave admin replace' for the server whose value is not the cluster's";
-    return `it runs with ${own} and this server with ${theirs}, which is unsafe: ${remedy}`;
+  if (theirs !== undefined && theirs !== own) {
+    const problem = `it runs with ${own} and this server with ${theirs}`;
+    return `${problem}, so their replicas can diverge. ${DIVERGENCE_REMEDY}`;
   }
   if (protocol < version) {
-    if (buildOf(hello).clusterVersionMax >= version) return SWITCHING;
-    const remedy = `upgrade this server to release ${buildOf(self).release}`;
+    if ((hello.build?.clusterVersionMax ?? protocol) >= version) return SWITCHING;
+    const remedy = `upgrade this server to release ${release}`;
     return `the cluster was upgraded to version ${version}: ${remedy}`;
   }
-  // Release 0.1.1 sends no settings. No leader uses a lease at its version, so that is safe.
-  const hasSettings = version > CLUSTER_VERSION_1 || hello.build !== undefined;
-  if (hasSettings && (hello.settings ?? '') !== (self.settings ?? '')) {
+  if ((hello.settings ?? '') !== (self.settings ?? '')) {
     const [its, ours] = [self, hello].map((it) => (it.settings ? `'${it.settings}'` : 'defaults'));
     return `it runs with ${its} and this server with ${ours}: give all servers the same options`;
   }

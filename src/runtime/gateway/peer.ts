@@ -1,10 +1,9 @@
 /** The connections to one other server: an outgoing and an incoming one for each lane. */
 
-import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import type { Address, Envelope } from '../../../actors/ports.js';
 import { LANES, type Lane } from '../router/lanes.js';
 import type { VersionStage } from './frames.js';
-import { type Build, buildOf } from './hello.js';
+import type { Build } from './hello.js';
 import type { IncomingConnection } from './incoming-connection.js';
 import type { ClockSample } from './majority-clock.js';
 import { type LaneStats, OutgoingLane, type OutgoingLaneOptions } from './outgoing-lane.js';
@@ -31,8 +30,6 @@ export interface PeerStats {
   readonly lanes: Readonly<Record<Lane, LaneStats>>;
   /** The software that the peer runs. Undefined while the peer has no connection to this server. */
   readonly build?: Build | undefined;
-  /** See `Identity.stateSettings`. */
-  readonly stateSettings?: string | undefined;
 }
 
 /** Long enough for the connections of a dead process to time out. */
@@ -106,10 +103,8 @@ export class Peer {
   stats(): PeerStats {
     const { control, log, bulk } = this.#lanes;
     const lanes = { control: control.stats(), log: log.stats(), bulk: bulk.stats() };
-    const hello = this.#incoming.get('control')?.hello;
-    const build = hello && buildOf(hello);
-    const stateSettings = hello?.stateSettings;
-    return { isConnected: this.#isConnected, reason: this.#reason, lanes, build, stateSettings };
+    const build = this.#incoming.get('control')?.hello?.build;
+    return { isConnected: this.#isConnected, reason: this.#reason, lanes, build };
   }
 
   get isConnected(): boolean {
@@ -183,9 +178,7 @@ export class Peer {
     const { bytes, silentTicks } = this.#inbound;
     const isSilent = this.controlBytes === bytes && this.#isConnected;
     this.#inbound = { bytes: this.controlBytes, silentTicks: isSilent ? silentTicks + 1 : 0 };
-    // An earlier release closes each connection on which it receives nothing.
-    const isCurrent = (this.options.self().protocol ?? CLUSTER_VERSION) > CLUSTER_VERSION_2;
-    const isCovered = isCurrent && this.#isConnected && control.silentTicks === 0;
+    const isCovered = this.#isConnected && control.silentTicks === 0;
     log.tick(isCovered);
     bulk.tick(isCovered);
     this.#backpressure.tick();

@@ -18,7 +18,8 @@ const ENDED = 'it closed the connection without answering; it may be starting or
 
 /**
  * Sends a question to an address and resolves with the answer. Rejects with `UNREACHABLE` if there
- * is no answer in time, and with `REFUSED` on a refusal. The error's message is the reason.
+ * is no answer in time, and with `REFUSED` on a refusal or a failed TLS handshake. The error's
+ * message is the reason.
  */
 export function askPlace(
   transport: Transport,
@@ -40,8 +41,15 @@ export function askPlace(
       fail('it does not answer');
       connection.destroy();
     }, timeoutMs);
+    let isInHandshake = false;
     const connection: Connection = transport.dial(place, {
-      opened: () => connection.write([questionFrame(question)]),
+      reached: () => {
+        isInHandshake = true;
+      },
+      opened: () => {
+        isInHandshake = false;
+        connection.write([questionFrame(question)]);
+      },
       received: (bytes) => {
         if (reader.tryRead(bytes)) return;
         fail('that is not the peer port of a Conclave server: check the address');
@@ -50,7 +58,9 @@ export function askPlace(
       drained: () => {},
       closed: (reason) => {
         clearTimeout(timer);
-        fail(reason ?? ENDED);
+        // A proxy whose server is down closes the connection without a reason.
+        if (isInHandshake && reason !== undefined) reject(new ConclaveError('REFUSED', reason));
+        else fail(reason ?? ENDED);
       },
     });
   });

@@ -6,7 +6,6 @@
 import { basename } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
 import { crc32 } from 'node:zlib';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import type { Envelope, Outgoing } from '../../../actors/ports.js';
 import { RENAMES_OPEN_FILES } from '../platform/system.js';
 import { payloadCopy } from '../router/payload.js';
@@ -341,19 +340,17 @@ export class Hosted {
       return openDiskLog({ ...options, identity, ...(segmentSizes && { segmentSizes }) });
     }
     if (!isVerified || incarnation > 1) verifyContents(storageDir);
-    const isUpgraded = (): boolean => this.#parts.directory.clusterVersion() > CLUSTER_VERSION_3;
     const flags = new Int32Array(boot.flags);
     this.#repair = new ReplicaRepair({
       directory: storageDir,
       fsync,
-      mayRecordIdentity: isUpgraded,
       onProgress: () => {
         Atomics.add(flags, REPAIR_PROGRESS, 1);
         longTask.progress();
       },
     });
     this.#identityFile = new DiskIdentityFile(storageDir);
-    const identity = new LogIdentityRecorder(this.#identityFile, crc32, isUpgraded);
+    const identity = new LogIdentityRecorder(this.#identityFile, crc32);
     return openDiskLog({ ...options, identity });
   }
 }

@@ -223,10 +223,9 @@ class ThreadMain {
 
   #journalFor({ setup, index }: ToTenant & { type: 'addTenant' }): ThreadJournal | undefined {
     if (setup.storageDir === undefined || !this.#boot.fsync) return undefined;
-    const clusterVersion = (): number => this.#parts.directory.clusterVersion();
     const actors = dirname(setup.storageDir);
     const guard = new RepairGuard(dirname(actors));
-    this.#journal ??= diskJournal(actors, index, clusterVersion, {
+    this.#journal ??= diskJournal(actors, index, {
       before: (journal) => {
         guard.waitForDeletions();
         this.#parts.onRepair(journal);

@@ -6,7 +6,6 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MessagePort } from 'node:worker_threads';
-import { mustPoll } from '../../../actors/cluster-version.js';
 import { bytesOf } from '../../../actors/codec/byte-strings.js';
 import { decodeStatus, encodeAdminRequest, type Status } from '../../../actors/raft/clients.js';
 import { decodeFound, encodeQuery, NEWEST } from '../../../actors/shards/controller-commands.js';
@@ -107,7 +106,6 @@ class PortThread implements PortServices {
   readonly scripts = new ScriptTexts();
   readonly slowLog = new SlowLog();
   readonly sentinel: Sentinel;
-  readonly clusterVersion: () => number;
   readonly #endpoint: Endpoint;
   readonly #dead = new Set<string>();
   readonly #shards: RsmEndpoint;
@@ -134,7 +132,6 @@ class PortThread implements PortServices {
     this.input = context.input as PortThreadInput;
     this.stats = new CommandStats(this.input.stats);
     this.#endpoint = endpoint;
-    this.clusterVersion = () => context.clusterVersion();
     const { controllers, sessionTtlMicros, times, clusterNodes, about, server } = this.input;
     const onRefused = (client: string, reason: string): void => {
       this.#post({ type: 'tlsRefused', client, reason });
@@ -177,7 +174,6 @@ class PortThread implements PortServices {
         ...{ endpoint, servers },
         status: (node) => this.status(node),
         configuration: () => this.#known,
-        mustPoll: () => mustPoll(this.clusterVersion()),
         address: () => (this.port === 0 || this.#isDraining ? undefined : address()),
       });
     }
@@ -357,7 +353,7 @@ class PortThread implements PortServices {
   async #follow(): Promise<boolean> {
     const hasAnswered = await this.#fetchConfiguration();
     this.#leaderPoller?.changed();
-    return !hasAnswered || mustPoll(this.clusterVersion());
+    return !hasAnswered;
   }
 
   /** Only a subscriber can receive `+switch-master`, so an idle server sends no probes. */

@@ -3,7 +3,6 @@
  * servers.
  */
 
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
 import { encodeStructured, NotCloneable } from '../../runtime/structured/structured.js';
 import {
   type Abortable,
@@ -204,8 +203,7 @@ export class ReplicatedMachine extends StoreHandle {
     const { force, ...limits } = typeof options === 'object' ? (options ?? {}) : {};
     if (force !== true) this.#capacity.assert();
     this.#hasSubmitted = true;
-    const isMarked = force === true && this.#replicas.system.clusterVersion > CLUSTER_VERSION_3;
-    const marked = isMarked ? Buffer.concat([FORCED, bytes]) : bytes;
+    const marked = force === true ? Buffer.concat([FORCED, bytes]) : bytes;
     const command = this.#codeTag === undefined ? marked : Buffer.concat([this.#codeTag, marked]);
     return (await this.#ask('submit', command, limits)) as Result;
   }

@@ -17,7 +17,7 @@ import { nextTurn } from '../../runtime/support/timers.js';
 
 /** "CONCBAK" and a non-ASCII byte, which a transfer in text mode would alter. */
 const MAGIC = Buffer.from('CONCBAK\x8a', 'latin1');
-/** A file with data of an older cluster version has version 1. Any other has the cluster version. */
+/** The file's version is the cluster version of its data, or 1 if that is below this one. */
 const FIRST_RECORDED_VERSION = 7;
 const FILE_HEAD_BYTES = MAGIC.length + 4;
 const RECORD_HEAD_BYTES = 5;
@@ -74,11 +74,6 @@ export interface VerifiedBackup {
   /** The offset of each shard's first data record. */
   readonly offsets: readonly number[];
 }
-
-/** The end of the error for a server of a release before 0.2.0. */
-export const NO_ONLINE_BACKUP =
-  'runs a release without online backups: stop one server, and run ' +
-  "'conclave recover --data DIR --output FILE' of this release on its directory";
 
 function infoOf(header: BackupHeader, sizeBytes: number, digest: Buffer): BackupInfo {
   const { content, shards, createdMs, cluster } = header;

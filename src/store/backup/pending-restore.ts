@@ -41,7 +41,7 @@ export interface PendingRestore extends Versioned {
   readonly cluster?: string | undefined;
   /** Versions and fencing tokens continue above this number. All servers must use the same one. */
   readonly versionFloor: number;
-  /** The cluster version of the first snapshots. Releases up to 0.2.0 did not record it. */
+  /** The cluster version of the first snapshots. Absent if it is 2. */
   readonly clusterVersion?: number;
 }
 

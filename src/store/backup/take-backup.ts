@@ -25,7 +25,6 @@ import {
   type BackupHeader,
   type BackupInfo,
   type BackupStream,
-  NO_ONLINE_BACKUP,
 } from './backup-file.js';
 import { withLog } from './backup-log.js';
 import { type Cut, type CutPorts, captureCut } from './consistent-cut.js';
@@ -207,10 +206,7 @@ class Attempt {
       const client = this.#groups.includes(group) ? group.client() : undefined;
       if (client === undefined) throw new AttemptFailed(`group ${group.gid} left`);
       const outcome = await client.ask('read', bytes, QUERY_MS, this.#signal);
-      if (!outcome.ok) return undefined;
-      const reply = decodeBackupReply(outcome.result);
-      if (reply !== undefined) return reply;
-      throw new ConclaveError('REFUSED', `the leader of group ${group.gid} ${NO_ONLINE_BACKUP}`);
+      return outcome.ok ? decodeBackupReply(outcome.result) : undefined;
     });
   }
 

@@ -50,6 +50,7 @@ import {
 } from './introduction.js';
 import { assertNamed, type JoinOptions } from './join-check.js';
 import { assertSameName } from './own-address.js';
+import { raiseOldMember } from './raise-old-member.js';
 import { rebuildMemberFiles } from './rebuild-member-files.js';
 import { restartMember } from './restart-member.js';
 import { answerRestoreQuestion, copyRestore, RESTORE_QUESTION } from './restore-transfer.js';
@@ -92,16 +93,16 @@ function isOnOneMachine({ certs, join = [], advertise }: JoinOptions): boolean {
 
 /**
  * Resolves once this server's membership in a cluster is on disk. Rejects with `USAGE`, `INPUT`,
- * `LISTEN` or the errors of `DataDirectory.open`.
+ * `LISTEN`, `REFUSED` or the errors of `DataDirectory.open`.
  */
 export async function bootstrap(given: BootstrapOptions): Promise<FoundCluster> {
   const places = placesOf(given);
+  await raiseOldMember(given, [...places.keys()], () => assertUsable(given));
   const data = await DataDirectory.open(given.dataDir);
   try {
     await rebuildMemberFiles(given, [...places.keys()]);
     assertUsable(given);
     const known = readClusterFile(given.dataDir);
-    if (known !== undefined) assertSameName(given.dataDir, known.name, given.name);
     if (known?.isMember !== true) return await new Bootstrap(given, places, known).run();
     assertHasIdentityFile(given.dataDir);
     const { advertise: text, peerPort = PEER_PORT } = given;
@@ -118,7 +119,7 @@ function transportOf({ certs }: JoinOptions): Transport {
 }
 
 /** Throws `USAGE` before the directory is changed, so that it still opens as it did before. */
-function assertUsable({ dataDir, workload, shards }: BootstrapOptions): void {
+function assertUsable({ dataDir, workload, shards, name }: BootstrapOptions): void {
   pendingRestoreFor(dataDir, { content: workload?.content, shards });
   if (hasLayout(dataDir, 'group')) {
     throw usage(
@@ -128,6 +129,8 @@ function assertUsable({ dataDir, workload, shards }: BootstrapOptions): void {
   }
   const { content } = workload ?? {};
   if (content !== undefined) assertContent(dataDir, readStoreLayout(dataDir)?.content, content);
+  const known = readClusterFile(dataDir);
+  if (known !== undefined) assertSameName(dataDir, known.name, name);
 }
 
 /** Requests the identity of the server at each address, in parallel. */

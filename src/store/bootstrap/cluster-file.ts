@@ -20,7 +20,7 @@ export interface Membership {
   readonly name: string;
   /** All servers of the cluster, this one included. */
   readonly members: readonly Member[];
-  /** Absent in the files of earlier releases. */
+  /** A file of cluster version 2 or below may lack it. */
   readonly whereabouts?: Whereabouts | undefined;
   /** The absolute path of the certificate folder at the last start, for `recover`. */
   readonly certs?: string | undefined;

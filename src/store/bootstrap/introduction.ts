@@ -4,7 +4,7 @@
  * recorded its consent. Partitions, differing lists and erased disks therefore cannot create two
  * clusters.
  */
-import { CLUSTER_VERSION, CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 
 /** Asks a server for its `Introduction`. */
 export const WHO = { type: 'who' };
@@ -25,7 +25,7 @@ export interface StoreSize {
   readonly shards: number;
 }
 
-/** What a server replicates. An earlier release may report none of these fields. */
+/** What a server replicates. A server of cluster version 1 reports none of these fields. */
 export interface Workload {
   /** See `Content.name`. */
   readonly content?: string | undefined;
@@ -48,7 +48,7 @@ export interface Introduction extends Workload {
   readonly restore?: RestoreIdentity | undefined;
   /** The server has finished its start. */
   readonly isServing?: boolean;
-  /** The cluster version that the server uses. Release 0.1.1 does not send it. */
+  /** The cluster version that the server uses. Read it with `versionOf`. */
   readonly clusterVersion?: number;
   /** Random at each start. A server uses it to recognize its own reply. */
   readonly instance: string;
@@ -251,12 +251,18 @@ export function whyIncompatible(
 export function withVersionChecked(self: Introduction, reply: PeerReply): PeerReply {
   if ('failure' in reply || (reply.cluster !== null && reply.cluster === self.consent))
     return reply;
-  const { clusterVersion = CLUSTER_VERSION_1, cluster } = reply;
+  const { cluster } = reply;
+  const clusterVersion = versionOf(reply);
   if (clusterVersion === CLUSTER_VERSION) return reply;
   const versions = `it uses cluster version ${clusterVersion}, and this server ${CLUSTER_VERSION}`;
   const isUpgrading = cluster !== null && clusterVersion < CLUSTER_VERSION;
   const remedy = isUpgrading ? "finish the cluster's upgrade first" : 'run the same release';
   return { failure: `${versions}: ${remedy}` };
+}
+
+/** An introduction of cluster version 1 may lack the field. */
+export function versionOf({ clusterVersion = 1 }: Introduction): number {
+  return clusterVersion;
 }
 
 function wait(reason: string): Decision {

@@ -12,7 +12,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import { RUNNING_VERSION_MIN } from '../../../actors/cluster-version.js';
 import { type StoreLayout, serverIn } from '../../../machines/topology/layout.js';
 import { Certificates } from '../../runtime/gateway/certificates.js';
 import { readServerFile } from '../../runtime/gateway/identity-file.js';
@@ -41,7 +41,7 @@ import { hasStoreRun } from '../topology/new-replicas.js';
 import { NEWEST_LAYOUT } from '../topology/newest-layout.js';
 import { readStoreLayout } from '../topology/sharded-layout.js';
 import { readClusterFile, writeClusterFile } from './cluster-file.js';
-import { type Introduction, introductionIn, type Member, WHO } from './introduction.js';
+import { type Introduction, introductionIn, type Member, versionOf, WHO } from './introduction.js';
 
 /** The time that the other servers get to start. */
 const WAIT_MS = 10_000;
@@ -175,21 +175,20 @@ async function confirm(
   const { cluster } = peer;
   if (sessionTtlMicros !== undefined) assertSameTtl(peer, sessionTtlMicros);
   const layout = (await ask({ type: NEWEST_LAYOUT, cluster }))['layout'] as StoreLayout | undefined;
-  if (layout === undefined) throw new Error('it is still starting, or runs an earlier release');
+  if (layout === undefined) throw new Error('it is still starting');
   const listed = serverIn(layout, name);
   if (listed?.disk !== disk) throw new Error('its cluster does not list this data directory');
   return { cluster, layout, place: listed.place };
 }
 
 /**
- * A running peer has the TTL of its own intact file. From cluster version 4 on, that is the TTL of
- * the whole cluster, because servers with different values do not connect.
+ * A running peer has the TTL of its own intact file. That is the TTL of the controller's majority,
+ * because servers with different values do not connect.
  */
 function assertSameTtl(peer: Introduction, sessionTtlMicros: number): void {
-  const { stateSettings, clusterVersion = 0 } = peer;
+  const { stateSettings } = peer;
   const own = stateSettingsOf({ sessionTtlMicros });
-  if (clusterVersion <= CLUSTER_VERSION_3)
-    throw new Error('its cluster has not finished upgrading');
+  if (versionOf(peer) < RUNNING_VERSION_MIN) throw new Error('it has not been upgraded');
   if (stateSettings !== own)
     throw new Error(`it runs with ${stateSettings}, and this server with ${own}`);
 }

@@ -61,7 +61,7 @@ export async function restartMember(
   const own = all.find((it) => it.name === name);
   if (own === undefined) throw usage(removalNotice(name));
   const members = all.filter((it) => it !== own);
-  const stored = known.whereabouts ?? whereaboutsOfEarlierRelease(own, members, flags);
+  const stored = known.whereabouts ?? whereaboutsFromLayout(own, members, flags);
   const certificates = certs === undefined ? undefined : new Certificates(certs);
   const question = { ...WHO, nonce: randomUUID() };
   let watch: PeerWatch | undefined;
@@ -102,8 +102,8 @@ export async function restartMember(
   }
 }
 
-/** Earlier releases dialled the addresses in the layout, and did not record their `--join` list. */
-function whereaboutsOfEarlierRelease(
+/** A server whose `cluster.json` has no whereabouts has dialled the addresses in the layout. */
+function whereaboutsFromLayout(
   { place }: StoreServer,
   members: readonly StoreServer[],
   { join }: AddressFlags,

@@ -343,7 +343,7 @@ export class PeerWatch {
   #follow(member: Member): void {
     if (this.#host.connections === undefined || this.#mayBeAtItsAddress(member)) return;
     const matches = this.#answersOfCluster().filter(([address, answer]) => {
-      // Release 0.1.1, and a server that is still starting, send no disk identity.
+      // A server that is still starting sends no disk identity.
       const isPlausible = address === member.place || this.#hasKnownDisk(answer);
       return answer['name'] === member.name && isPlausible;
     });

@@ -40,15 +40,16 @@ export interface IdentityReport {
   readonly support: Support;
   /** The number of the sender's layout, which counts the cluster's topology changes. */
   readonly layout: number;
-  /** The sender runs a release that never stops because of a conflict. */
+  /** The sender supports at most cluster version 2, and never stops because of a conflict. */
   readonly isEarlierRelease?: boolean;
 }
 
 type Message = Readonly<Record<string, unknown>>;
 
 /**
- * Validates a report. Earlier releases send only the first three fields. `expects` is then the
- * given fallback, and the sender counts as serving.
+ * Validates a report. One of cluster version 2 may have only the first three fields, and can come
+ * from a cluster that this one was restored from. `expects` is then the given fallback, and the
+ * sender counts as serving.
  */
 export function reportIn(message: Message, expects: string | null): IdentityReport {
   const text = (key: string): string | null => {

@@ -181,16 +181,6 @@ export function sharedSettings(options: RaftOptions): string {
   return leaseReads && checkQuorum ? `--lease-reads --election ${electionMinMicros / 1000}` : '';
 }
 
-/**
- * The options of a replica that starts at cluster version 1, where a server cannot check that its
- * peers honor leases. A drift of 100% makes every lease of this replica empty. As a follower, the
- * replica still honors the lease of a leader that runs release 0.1.1, so it does not act on
- * silence.
- */
-export function withoutLease(options: RaftOptions): RaftOptions {
-  return { ...options, clockDriftPpm: 1_000_000, silenceMicros: 0 };
-}
-
 /** Validates the storage and session options, and converts their units. Throws `USAGE`. */
 export function rsmOptions(
   given: Omit<ReplicaGroupOptions, 'replicas'> & CapacityOptions,

@@ -9,7 +9,6 @@
 import { EventEmitter } from 'node:events';
 import { resolve as resolvePath } from 'node:path';
 import type { MessagePort } from 'node:worker_threads';
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Envelope, Micros } from '../../../actors/ports.js';
 import {
   type AdminRequest,
@@ -73,7 +72,6 @@ import {
   rsmOptions,
   sharedSettings,
   type TimingOptions,
-  withoutLease,
 } from './options.js';
 import type { LocalGroup } from './rebuild-replicas.js';
 import { noticeOf, ReplicaHealth } from './replica-health.js';
@@ -319,8 +317,7 @@ export class Replicas<Layout extends ReplicaLayout = ReplicaLayout> {
     const configuration = founders.includes(name)
       ? simpleConfiguration({ voters: founders, learners: [] })
       : NO_MEMBERS;
-    const hasLeases = this.system.clusterVersion > CLUSTER_VERSION_1;
-    const options = hasLeases ? this.raft : withoutLease(this.raft);
+    const options = this.raft;
     const shared = { stats: this.health.add(name), ticks: this.#liveness?.add(name) };
     const service = { rsm: this.rsm, logMemoryBytes: this.#logMemoryBytes };
     return this.system.spawn({

@@ -69,7 +69,7 @@ export function readSessionTtl(dataDir: string): number | undefined {
     return found as StoredTtl;
   });
   if (stored !== undefined || !isNewerThan(dataDir, CLUSTER_VERSION_3)) return stored?.ttlMicros;
-  // Every release that records its logs writes this file before it starts a replica.
+  // From cluster version 4, a server writes this file before a replica records its log.
   if (recordedLogsIn(join(dataDir, ACTORS)).length > 0) throw metadataMissing(path);
   return undefined;
 }

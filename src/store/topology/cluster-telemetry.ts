@@ -1,5 +1,4 @@
 /** The events and metrics that only a sharded store has: its layout, moves and peers. */
-import { mustPoll } from '../../../actors/cluster-version.js';
 import { groupState, knownGroup, type StoreLayout } from '../../../machines/topology/layout.js';
 import type { Replicas } from '../replicas/replicas.js';
 import type { LogEvent } from '../telemetry/events.js';
@@ -61,7 +60,7 @@ export function moveMetrics(store: SurveyedStore & { readonly replicas: Replicas
   return {
     refresh: async () => {
       if (!replicas.lifecycle.hasServed) return;
-      if (!isOutdated && count === 0 && !mustPoll(replicas.system.clusterVersion)) return;
+      if (!isOutdated && count === 0) return;
       isOutdated = false;
       const { moves } = await surveyShards(store);
       if (moves === undefined) isOutdated = true;

@@ -1,23 +1,19 @@
 /**
- * Decides when a cluster that an earlier release created moves to this release's cluster version.
+ * Decides when a cluster with an older cluster version moves to this release's version.
  * Any server may decide that. The other servers follow when it announces the new version to them;
  * see `docs/inside/storage.md`.
  */
 
-import { CLUSTER_VERSION, CLUSTER_VERSION_3 } from '../../../actors/cluster-version.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { requireServer } from '../../../machines/topology/commands.js';
 import type { PeerStats } from '../../runtime/gateway/peer.js';
 import { ConclaveError, messageOf, usage } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import type { Replicas } from '../replicas/replicas.js';
-import { stateSettingsOf } from '../replicas/session-ttl.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { Reconciler } from './reconciler.js';
 
 const CHECK_MS = 500;
-const SETTINGS_REMEDY =
-  "If a majority has the same value, stop the others, run 'conclave admin finish-upgrade' with " +
-  'their names, and replace them. Otherwise restore a backup into a new cluster';
 
 /** A member that is not known to support the new version. */
 interface Blocker {
@@ -26,8 +22,6 @@ interface Blocker {
   readonly release: string | undefined;
   /** The newest version that the server supports, or 0 if the server is unreachable. */
   readonly versionMax: number;
-  /** Set if the server's state settings differ from this server's. */
-  readonly settings?: string;
 }
 
 interface UpgradedStore {
@@ -48,18 +42,12 @@ export class ClusterUpgrade {
     this.#member = member;
   }
 
-  /** The reason why features of the new version are refused, or undefined once they work. */
+  /** The reason why the version has not risen yet, or undefined once it has. */
   get whyUnfinished(): string | undefined {
     const { isUpgraded, clusterVersion } = this.#store.replicas.system;
     if (isUpgraded) return undefined;
     const state = `the cluster is still at version ${clusterVersion}`;
     if (this.#blockers.length === 0) return `${state}: the controller did not answer; try again`;
-    const differing = this.#blockers.find(({ settings }) => settings !== undefined);
-    if (differing !== undefined) {
-      const own = `${this.#member.name} with ${stateSettingsOf(this.#store.replicas.rsm)}`;
-      const problem = `${differing.server} runs with ${differing.settings}, and ${own}`;
-      return `${state}: ${problem}, so their replicas can diverge. ${SETTINGS_REMEDY}`;
-    }
     const names = this.#blockers.map(({ server, release }) => {
       return `${server} (${release === undefined ? 'unreachable' : `release ${release}`})`;
     });
@@ -76,10 +64,7 @@ export class ClusterUpgrade {
     while (!placement.isClosed && !replicas.system.isUpgraded) {
       const failure = await this.check().then(() => undefined, messageOf);
       if (failure !== undefined) this.#report(`cannot finish the upgrade: ${failure}`, 'warn');
-      else if (this.#blockers.length > 0) {
-        const mayDiverge = this.#blockers.some(({ settings }) => settings !== undefined);
-        this.#report(this.whyUnfinished, mayDiverge ? 'warn' : 'info');
-      }
+      else if (this.#blockers.length > 0) this.#report(this.whyUnfinished, 'info');
       await sleep(CHECK_MS, { ref: false });
     }
   }
@@ -98,7 +83,7 @@ export class ClusterUpgrade {
     const members = placement.current.servers ?? this.#member.members;
     this.#blockers = members
       .filter(({ name }) => name !== this.#member.name)
-      .flatMap(({ name }) => blockerOf(name, peers[name], stateSettingsOf(replicas.rsm)) ?? []);
+      .flatMap(({ name }) => blockerOf(name, peers[name]) ?? []);
     const isExcused = (it: Blocker) => it.release === undefined && without.includes(it.server);
     const limits = this.#blockers.filter((it) => !isExcused(it)).map((it) => it.versionMax);
     if (isFresh) await system.servers.raiseVersion(Math.min(CLUSTER_VERSION, ...limits));
@@ -128,18 +113,9 @@ export class ClusterUpgrade {
   }
 }
 
-function blockerOf(
-  server: string,
-  peer: PeerStats | undefined,
-  settings: string,
-): Blocker | undefined {
+function blockerOf(server: string, peer: PeerStats | undefined): Blocker | undefined {
   const build = peer?.isConnected === true ? peer.build : undefined;
   if (build === undefined) return { server, release: undefined, versionMax: 0 };
   const { release, clusterVersionMax: versionMax } = build;
-  const { stateSettings = settings } = peer ?? {};
-  if (versionMax > CLUSTER_VERSION_3 && stateSettings !== settings) {
-    // At the next version, the two servers would refuse each other.
-    return { server, release, versionMax: CLUSTER_VERSION_3, settings: stateSettings };
-  }
   return versionMax < CLUSTER_VERSION ? { server, release, versionMax } : undefined;
 }

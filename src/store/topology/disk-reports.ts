@@ -6,7 +6,7 @@ import { createDiskExchange } from './disk-exchange.js';
 import type { FullPeers } from './full-peers.js';
 import type { ShardedLayout } from './sharded-layout.js';
 
-/** Runs until the store stops. The result handles incoming reports. Older releases ignore them. */
+/** Runs until the store stops. The result handles incoming reports. */
 export function exchangeDiskReports(
   replicas: Replicas<ShardedLayout>,
   owners: () => readonly GroupId[],

@@ -3,7 +3,6 @@
  * starting store waits until its groups are healthy, and tells the operator what it is waiting for.
  */
 
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Status } from '../../../actors/raft/clients.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
 import { specOf } from '../../../machines/topology/advance.js';
@@ -79,10 +78,7 @@ export async function untilReady(store: StartingStore, quietMs: number): Promise
     for (; ; await sleep(POLL_MS)) {
       try {
         const { current } = store.placement;
-        // The controller adopts the layout only once the cluster has left version 1.
-        const { clusterVersion } = store.replicas.system;
-        const isAdopted =
-          current.version === LAYOUT_VERSION || clusterVersion === CLUSTER_VERSION_1;
+        const isAdopted = current.version === LAYOUT_VERSION;
         // A closed store goes on to the request, which rejects with `CLOSED`.
         if ((!isAdopted || isRepairing(current)) && !store.placement.isClosed) continue;
         const { newest, complete } = await store.progress.now(REQUEST_MS);

@@ -4,7 +4,7 @@ import { ConclaveError, usage } from '../../runtime/support/errors.js';
 import type { Lifecycle } from '../replicas/lifecycle.js';
 import type { Reconciler } from './reconciler.js';
 
-/** The type of the question. A server of release 0.4.0 answers it without a layout. */
+/** The type of the question. */
 export const NEWEST_LAYOUT = 'newestLayout';
 
 /** Needs a majority of the controller, because this server's own layout may be out of date. */

@@ -5,7 +5,6 @@
  * After a planned handover, the new leader serves its clients before it contacts the controller.
  */
 
-import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
 import {
   decodePlacement,
   encodePlacementQuery,
@@ -43,7 +42,7 @@ import { clusterMetrics } from './cluster-telemetry.js';
 import { ConfigurationCache } from './configuration-cache.js';
 import { ConnectionLog } from './connection-log.js';
 import { type AskedStore, healthOf, leaderlessGroups } from './group-health.js';
-import { LeaderBalancer } from './leader-balancer.js';
+import { LeaderBalancer, type TakeoverLimits } from './leader-balancer.js';
 import { catchUpAfterMove } from './moved-replicas.js';
 import { NEWEST_LAYOUT, newestLayout } from './newest-layout.js';
 import {
@@ -119,7 +118,7 @@ export class Peers {
   readonly #balancer = new LeaderBalancer({
     isDead: (node) => this.#store.replicas.isDead(node),
     unreachable: () => this.#unreachable,
-    askPeers: () => this.#askConnected(TAKEOVER_LIMITS),
+    askPeers: () => this.#askConnected<TakeoverLimits>(TAKEOVER_LIMITS),
     transfer: async (from, to) => {
       if (this.#lifecycle.isStopping) return;
       this.#takingOver = this.#store.replicas.stepDown(from, [to]).catch(() => {});
@@ -254,12 +253,10 @@ export class Peers {
 
   /** Gives the gateway the members, and the addresses at which it may contact them. */
   #updateGateway(): void {
-    const { servers: gateway, clusterVersion } = this.#store.replicas.system;
-    // A new member of release 0.1.1 does not announce its address.
-    const usesLayout = clusterVersion === CLUSTER_VERSION_1 && this.#lifecycle.hasServed;
+    const gateway = this.#store.replicas.system.servers;
     for (const server of this.#others) {
-      const { name, place } = server;
-      const known = this.#watch.addressOf(server) ?? (usesLayout ? place : undefined);
+      const { name } = server;
+      const known = this.#watch.addressOf(server);
       const address = this.#lifecycle.conflict === undefined ? known : undefined;
       if (this.#dialled.has(name) && this.#dialled.get(name) === address) continue;
       this.#dialled.set(name, address);
@@ -476,19 +473,16 @@ export class Peers {
     return leaderlessGroups({ groups: allGroups(this.#layout), replicas: this.#store.replicas });
   }
 
-  #askConnected(type: string): readonly ReturnType<typeof askPeer>[] {
+  #askConnected<Answer>(type: string): readonly Promise<Answer>[] {
     const { cluster, certificates } = this.#member;
     const addresses = [...this.#connected].flatMap((name) => this.#dialled.get(name) ?? []);
-    return addresses.map((address) => askPeer(certificates, address, { type, cluster }));
+    return addresses.map((it) => askPeer(certificates, it, { type, cluster }) as Promise<Answer>);
   }
 
   async #askForLeaderless(): Promise<readonly (readonly GroupId[])[]> {
-    return (await Promise.allSettled(this.#askConnected(LEADERLESS))).flatMap((it) => {
-      if (it.status === 'rejected') return [];
-      // Release 0.3.0 does not know the question. Such a server may serve every group.
-      const gids = it.value[LEADERLESS];
-      return [Array.isArray(gids) ? gids : []];
-    });
+    const asked = this.#askConnected<{ readonly [LEADERLESS]: readonly GroupId[] }>(LEADERLESS);
+    const answers = await Promise.allSettled(asked);
+    return answers.flatMap((it) => (it.status === 'rejected' ? [] : [it.value[LEADERLESS]]));
   }
 
   #availabilityChanged(availability: Availability): void {
@@ -616,14 +610,14 @@ export class Peers {
    */
   async #spreadLeaders(): Promise<boolean> {
     const { name: server } = this.#member;
-    const { groups, replicas } = this.#store;
+    const { groups } = this.#store;
     const layout = this.#layout;
     const staying = stayingServers(layout);
     const isStaying = staying.includes(server) && !this.#lifecycle.isStopping;
     if (groups.length < 2 || layout.moving !== undefined || !isStaying) return false;
     const now = await healthOf(this.#store);
     const view = { server, staying, now, serverOf: (node: string) => serverOf(layout, node) ?? '' };
-    return (await this.#balancer.check(view)) || mustPoll(replicas.system.clusterVersion);
+    return this.#balancer.check(view);
   }
 }
 

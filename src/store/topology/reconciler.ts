@@ -61,10 +61,6 @@ export interface ReconcilerHost {
   /** Asks the other servers for their layouts, and passes their answers to `learn`. */
   askPeers(): void;
   isReachable(server: string): boolean;
-  /** True while the controller's leader may run an earlier release, which announces nothing. */
-  mustPoll?(): boolean;
-  /** Returns a reason while some replicas of the controller may not know topology commands. */
-  whyNotUpgraded?(): string | undefined;
   /** Stores the layout durably. If it returns false, the reconciler keeps the previous layout. */
   save(layout: StoreLayout): boolean;
   /** Starts a replica, and calls `failed` if it cannot boot. */
@@ -219,11 +215,6 @@ export class Reconciler {
 
   /** Submits a command. `done` receives undefined if the outcome is unknown. */
   submit(command: TopologyCommand, done: (result: TopologyResult | undefined) => void): void {
-    const problem = this.#host.whyNotUpgraded?.();
-    if (problem !== undefined) {
-      done({ ok: false, code: 'REFUSED', detail: problem });
-      return;
-    }
     // Operator commands use a session. Without one, a duplicated message could apply a command
     // again after a later command has undone it. Other commands need no session, because they name
     // the state that they apply to.
@@ -279,7 +270,7 @@ export class Reconciler {
   /** Whether nothing is left to do until the next announcement or `wake`. */
   get #isIdle(): boolean {
     const layout = this.#layout;
-    if (this.#isStale || this.#inFlight.size > 0 || this.#host.mustPoll?.() === true) return false;
+    if (this.#isStale || this.#inFlight.size > 0) return false;
     // The controller announces nothing to a server that it has removed. To that server, the others
     // are unreachable.
     if (this.unreachable.length + this.#downSinceMs.size > 0) return false;

@@ -4,7 +4,6 @@
  * its change is complete. A refused command has changed nothing.
  */
 
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import type { Status } from '../../../actors/raft/clients.js';
 import {
   type ControllerError,
@@ -502,9 +501,7 @@ export class ShardAdmin {
 
   /** Resolves with false if an earlier command had already asked for the same change. */
   async #request(request: TopologyRequest, { signal, isFresh }: Call = {}): Promise<boolean> {
-    const { placement, lastFailure, stopped, replicas, upgrade } = this.#store;
-    // The last server may have been upgraded since the latest periodic check.
-    if (replicas.system.clusterVersion === CLUSTER_VERSION_1) await upgrade?.check();
+    const { placement, lastFailure, stopped } = this.#store;
     const [failureBefore, before] = [lastFailure(), placement.current];
     const timeoutMs = this.#timeoutMs;
     let pending: PendingRequest | undefined;

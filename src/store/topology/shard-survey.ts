@@ -34,7 +34,7 @@ export interface MoveReport {
   readonly downGroups: readonly GroupId[];
 }
 
-/** One shard. Its size and rate are absent if its group is down, or runs 0.8.0 or earlier. */
+/** One shard. Its size and rate are absent if its group is down. */
 export interface ShardReport {
   readonly shard: Shard;
   /** The group that serves the shard now, or that will serve it when it is up again. */

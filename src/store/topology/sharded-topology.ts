@@ -3,7 +3,6 @@
  * owns the layout, and this class runs the replicas that the layout puts on this server.
  */
 
-import { CLUSTER_VERSION_1, mustPoll } from '../../../actors/cluster-version.js';
 import { getOrAdd } from '../../../actors/get-or-add.js';
 import { DEFAULT_MOVER, type MoverOptions } from '../../../actors/mover/mover.js';
 import type { GroupId } from '../../../machines/shards/configuration.js';
@@ -511,11 +510,6 @@ export class ShardedTopology implements Topology {
       },
       askPeers: () => this.peers?.askPeers(),
       isReachable: (server) => this.peers?.isReachable(server) ?? true,
-      mustPoll: () => mustPoll(replicas.system.clusterVersion),
-      whyNotUpgraded: () => {
-        const isOld = this.replicas.system.clusterVersion === CLUSTER_VERSION_1;
-        return isOld ? this.upgrade?.whyUnfinished : undefined;
-      },
       save: (layout) => this.#save(layout),
       start: (group, node, failed) => this.#start(group, node, failed),
       removed: () => this.#resolveRemoved(),

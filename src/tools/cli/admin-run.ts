@@ -1,8 +1,6 @@
 /** Runs `conclave admin`: sends a command to a running server and prints the reply. */
-import { CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import { RECOVERY_HINT } from '../../../machines/topology/layout.js';
 import { isLoopback, plainHost } from '../../runtime/support/addresses.js';
-import { messageOf } from '../../runtime/support/errors.js';
 import { sleep } from '../../runtime/support/timers.js';
 import {
   askServer,
@@ -62,13 +60,7 @@ async function runChange(
   if (['drain', 'replace'].includes(verb.toLowerCase())) {
     void reportDrain(address, server, output, finished.signal);
   }
-  const text = await withServer(address, signal, (ask) => {
-    return ask([WITH_WARNINGS, ...operands]).catch((error: unknown) => {
-      // A server of an earlier release has no warnings.
-      if (messageOf(error).startsWith(`unknown verb '${WITH_WARNINGS}'`)) return ask(operands);
-      throw error;
-    });
-  })
+  const text = await withServer(address, signal, (ask) => ask([WITH_WARNINGS, ...operands]))
     .catch((error: unknown) => {
       if (signal.aborted) output.note(CONTINUES);
       throw error;
@@ -172,7 +164,7 @@ interface GroupStatus {
 
 /**
  * All groups, each with the shards that it serves now. A shard without details is listed under its
- * last known owner: the server runs 0.8.0, or both the shard's group and the controller are down.
+ * last known owner: both the shard's group and the controller are down.
  */
 function currentGroups({ groups, leavingGroups = [], shardDetails = [] }: Status): GroupStatus[] {
   const leaving = leavingGroups.filter((it) => !groups.some(({ group }) => group === it.group));
@@ -265,9 +257,8 @@ function showServers(output: Output, servers: readonly MeasuredServer[]): void {
     return [server, place, state, ...times, it.release ?? '', it.replicas.join(', ')];
   });
   output.print(renderTable(columns, rows, output.colours, output.terminalColumns));
-  // A server of a release before 0.2.0 reports no version.
   const version = servers.find(({ isConnected }) => isConnected)?.clusterVersion;
-  output.print(`cluster version ${version ?? CLUSTER_VERSION_1}`);
+  output.print(`cluster version ${version}`);
   for (const { server, reason, certificateEnd, isNeeded, drainWaitsFor } of servers) {
     if (drainWaitsFor) output.print(`draining ${server}: ${drainWaitsFor}`);
     if (isNeeded) output.print(`${server} must not stop: a group would lose its majority`);

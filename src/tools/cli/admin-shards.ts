@@ -44,7 +44,7 @@ export function showTopShards(output: Output, shards: readonly ShardReport[]): v
   const silent = new Set(shards.filter((it) => it.bytes === undefined).map((it) => it.group));
   if (silent.size === 0) return;
   const groups = `${silent.size === 1 ? 'group' : 'groups'} ${[...silent].join(', ')}`;
-  output.print(`\nno sizes or rates from ${groups}: the leader is down or runs an earlier release`);
+  output.print(`\nno sizes or rates from ${groups}: the leader is down`);
 }
 
 function showTop(

@@ -1,15 +1,11 @@
 /** Runs `conclave admin backup`: downloads a backup from a running server. */
 
 import { onAbort } from '../../runtime/support/aborted.js';
-import { ConclaveError, hasCode, messageOf } from '../../runtime/support/errors.js';
+import { ConclaveError, hasCode } from '../../runtime/support/errors.js';
 import { clearTimeout, setTimeout } from '../../runtime/support/timers.js';
 import { type ServerAddress, withServer } from '../../services/redis/admin/admin-client.js';
 import { CANCEL, NEXT, START } from '../../services/redis/admin/backup-download.js';
-import {
-  type BackupInfo,
-  type BackupStream,
-  NO_ONLINE_BACKUP,
-} from '../../store/backup/backup-file.js';
+import type { BackupInfo, BackupStream } from '../../store/backup/backup-file.js';
 import { saveBackup } from '../../store/backup/save-backup.js';
 import { backupDestination } from './backup-destination.js';
 import { describeBackup } from './backup-text.js';
@@ -66,9 +62,6 @@ async function* download(ask: Ask): BackupStream {
 }
 
 function explain(cause: unknown): never {
-  if (messageOf(cause).startsWith(`unknown verb '${START}'`)) {
-    throw new ConclaveError('REFUSED', `the server ${NO_ONLINE_BACKUP}`);
-  }
   if (cause instanceof ConclaveError && !hasCode(cause, 'CLOSED')) throw cause;
   const message = 'the server stopped before the backup was complete: repeat it at any server';
   throw new ConclaveError('CLOSED', message, { cause });

@@ -35,8 +35,8 @@ export interface JournalHooks {
 export interface SharedThreadOptions {
   /** The mean time from a copy to its checkpoint. */
   readonly checkpointMicros: Micros;
-  /** See `JournalHost.isAllowed`. */
-  readonly isAllowed: () => boolean;
+  /** If it returns false, the current batch bypasses the journal, as a large one does. */
+  readonly mayCopy?: () => boolean;
   readonly hooks?: JournalHooks | undefined;
   /** The journal's log checks its files, as it does on a real disk. */
   readonly checksFiles?: boolean;
@@ -86,8 +86,12 @@ export class SharedThread implements DiskThread {
     const thread = this.#journal;
     const journal = thread.join(name, true, () => this.#kernel.sometimes('journal: turned off'));
     this.#tenants.add(name);
+    const { mayCopy = () => true } = this.#options;
     return {
-      journal,
+      journal: {
+        ...journal,
+        commit: (batch, done) => (mayCopy() ? journal.commit(batch, done) : done(false)),
+      },
       background: this.#background,
       workUntil: (isDone) => this.#workUntil(isDone),
       leave: () => {
@@ -152,13 +156,11 @@ export class SharedThread implements DiskThread {
   #start(): ThreadJournal {
     if (this.#isProcessDown && this.#journalDisk !== undefined && this.#replay()) this.#remove();
     this.#isProcessDown = false;
-    const { isAllowed, checkpointMicros } = this.#options;
+    const { checkpointMicros } = this.#options;
     return new ThreadJournal({
       path: this.name,
-      isAllowed,
       exists: () => this.#journalDisk !== undefined,
       create: () => this.#create(),
-      needsRecord: () => true,
       replay: (actor) => this.#replay(actor),
       remove: () => this.#remove(),
       findCorruption: () => (this.#isCorrupt ? JOURNAL_CORRUPT : undefined),

@@ -285,7 +285,7 @@ test('locks: the queue survives a snapshot, and skips waiters that left or expir
   t.end();
 });
 
-test('locks: a snapshot without waiters has the form of earlier releases', (t) => {
+test('locks: a snapshot without waiters has the form of cluster version 1', (t) => {
   const table = new Table();
   table.do(encodeAcquire('l', 'me', 1000));
   waits(table, 'gone');

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { CLUSTER_VERSION, CLUSTER_VERSION_4 } from '../../../actors/cluster-version.js';
 import { bytesOf, stringOf } from '../../../actors/codec/byte-strings.js';
 import { encodeAppend, encodeDelete, NOT_STARTED, OK } from '../../../actors/kv/commands.js';
 import { withLimitValues } from '../../limit-values.js';
@@ -32,7 +31,7 @@ function resume(shard: ShardDriver, prefix: string, revision: number): string[] 
 }
 
 function upgrade(shard: ShardDriver): void {
-  for (const command of shard.machine.upgradeCommands(CLUSTER_VERSION)) shard.apply(command);
+  for (const command of shard.machine.upgradeCommands()) shard.apply(command);
 }
 
 const memoryOf = (shard: ShardDriver) => shard.machine.memoryUse().bufferBytes;
@@ -140,15 +139,14 @@ test('a deleted value is in no backup, and leaves even an idle shard after an ho
   }
 });
 
-test('a log of 0.4.0 keeps its format until the cluster is upgraded', async (t) => {
+test('a log of cluster version 4 keeps its format until a command converts it', async (t) => {
   const shard = new ShardDriver();
-  t.same(shard.machine.upgradeCommands(CLUSTER_VERSION), [], 'there is no log yet');
+  t.same(shard.machine.upgradeCommands(), [], 'there is no log yet');
   shard.apply({ type: 'start', history: 7, historyBytes: MIB });
-  t.same(shard.machine.upgradeCommands(CLUSTER_VERSION_4), []);
   t.equal(shard.snapshot()[0], 4);
   upgrade(shard);
   t.equal(shard.snapshot()[0], 6);
-  t.same(shard.machine.upgradeCommands(CLUSTER_VERSION), []);
+  t.same(shard.machine.upgradeCommands(), []);
 });
 
 test('a converted log keeps large replaced values only for watched prefixes', async (t) => {
@@ -211,7 +209,7 @@ function compareWithRelease(steps: readonly Step[], upgradeAt: number): void {
   }
 }
 
-test('each change has its own value, and a cursor that resumes in 0.4.0 still does', async (t) => {
+test('each change has its own value, and a cursor of cluster version 4 resumes', async (t) => {
   const limits = {
     'kv.copiedPutBytes': 30,
     'kv.copiedAppendBytes': 12,

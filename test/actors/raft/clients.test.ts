@@ -6,7 +6,7 @@ import { simpleConfiguration } from '../../../machines/raft/configuration.js';
 
 const MEMBERS = { voters: ['a', 'b'], learners: ['c'] };
 
-test('raft clients: a status survives a round trip, with and without its newer fields', async (t) => {
+test('raft clients: a status survives a round trip', async (t) => {
   const status = {
     id: 'a',
     currentTerm: 3,
@@ -16,9 +16,11 @@ test('raft clients: a status survives a round trip, with and without its newer f
     snapshotIndex: 5,
     commitIndex: 6,
     lastIndex: 7,
+    lastTerm: 2,
+    isOutdated: false,
     configuration: simpleConfiguration(MEMBERS),
   };
-  for (const it of [status, { ...status, leader: null, lastTerm: 2, isOutdated: true }]) {
+  for (const it of [status, { ...status, leader: null, isOutdated: true }]) {
     t.strictSame(clients.decodeStatus(clients.encodeStatus(it, 8)), { ...it, persistBytes: 8 });
   }
 });

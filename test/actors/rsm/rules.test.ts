@@ -56,7 +56,6 @@ const WRITE = message('rsmSubmit', ENTRY);
 /** The test plays Raft, and confirms each read immediately. */
 class Replica {
   now = 1;
-  version = 4;
   canSnapshot = true;
   readonly machine = Object.assign(new RecordingMachine(), { hasShrunk: (): boolean => false });
   readonly mailbox: Input[] = [];
@@ -80,7 +79,6 @@ class Replica {
       log: this.#log,
       complete: (port, event) => this.mailbox.push({ type: 'completed', port, event }),
       snapshot: (index) => this.canSnapshot && this.snapshots.push(index) > 0,
-      clusterVersion: () => this.version,
     };
     this.rsm = new Rsm(
       new Replicated(this.machine, new Sessions(SECOND)),
@@ -171,7 +169,7 @@ test('replica: raw and malformed requests are logged and never reach Raft', asyn
   );
 });
 
-test('replica: a shortage is logged once, and marks entries from cluster version 4', async (t) => {
+test('replica: a shortage is logged once, and marks entries', async (t) => {
   const replica = new Replica().lead();
   const report = (from: string, resource: ScarceResource) =>
     message('rsmShortage', encodeShortageReport({ resource, isSevere: false }), from);
@@ -185,11 +183,8 @@ test('replica: a shortage is logged once, and marks entries from cluster version
     replica.warnings.join('\n'),
     /^server 'b' is low on disk.*\nserver 'c' has reached its memory.*$/,
   );
-  for (const version of [3, 4]) {
-    replica.version = version;
-    replica.turn([WRITE]);
-    t.equal(replica.proposed.at(-1)?.[1] === ENTRY[0], version === 3);
-  }
+  replica.turn([WRITE]);
+  t.not(replica.proposed.at(-1)?.[1], ENTRY[0]);
 });
 
 test('replica: a caller whose entry was overwritten learns that it is lost', async (t) => {

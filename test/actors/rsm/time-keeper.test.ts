@@ -1,5 +1,4 @@
 import { test } from 'tap';
-import { CLUSTER_VERSION, CLUSTER_VERSION_1 } from '../../../actors/cluster-version.js';
 import { decodeAcquired, encodeAcquire } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
 import { AWAY_MICROS_MAX } from '../../../actors/rsm/log-time.js';
@@ -27,7 +26,6 @@ const NO_MAJORITY = Number.POSITIVE_INFINITY;
 class World {
   readonly log: Uint8Array[] = [];
   now = NOON;
-  clusterVersion = CLUSTER_VERSION;
 
   pass(micros: number): void {
     this.now += micros;
@@ -81,10 +79,7 @@ class Replica {
 
   write(entry: Uint8Array = encodeTime()): Uint8Array | undefined {
     this.#beginTurn();
-    const first = this.#keeper.prepare(
-      { log: (_, message) => this.warnings.push(message) },
-      this.#world.clusterVersion,
-    );
+    const first = this.#keeper.prepare({ log: (_, message) => this.warnings.push(message) });
     let answer: Uint8Array | undefined;
     for (const it of first === undefined ? [entry] : [first, entry]) {
       stamp(it, 0, this.#keeper.now());
@@ -286,21 +281,6 @@ test('time: a log of data format 1 replays to its old state, and a new leader co
   const leader = world.start().lead();
   leader.write();
   t.same(versionAndTimes(leader), [3, NOON + HOUR + DAY, -HOUR, 5 * MILLI]);
-  t.end();
-});
-
-test('time: at cluster version 1 a leader records a clock change in the old format', (t) => {
-  const world = new World();
-  world.clusterVersion = CLUSTER_VERSION_1;
-  const leader = world.start().lead();
-  t.ok(leader.lock(10 * SECOND));
-  leader.clock.aheadMicros = HOUR;
-  t.ok(isWithin(leader.lateness(NOON + 10 * SECOND, 100 * MILLI), 0, 100 * MILLI));
-  t.same([leader.state.offsetMicros, leader.state.lagMicros], [HOUR, undefined]);
-  world.clusterVersion = CLUSTER_VERSION;
-  leader.write();
-  t.not(leader.state.lagMicros, undefined, 'the first write after the upgrade records the lag');
-  t.equal(leader.state.offsetMicros, HOUR);
   t.end();
 });
 

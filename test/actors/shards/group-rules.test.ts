@@ -63,13 +63,12 @@ function configurationOf(number: number, digits: string) {
   return { number, owners, groups };
 }
 
-function groupAfter(gid: number, history: readonly string[], version = 4): GroupMachine {
+function groupAfter(gid: number, history: readonly string[]): GroupMachine {
   const machine = new GroupMachine({
     gid,
     shards: history[0]?.length ?? 1,
     sessionTtlMicros: SECOND,
     create: () => new SizedMachine(),
-    clusterVersion: () => version,
   });
   for (const [at, owners] of history.entries())
     machine.apply(encodeConfigure(configurationOf(at + 1, owners)), AT);
@@ -208,18 +207,11 @@ test('group: one snapshot is requested after the last shard has been deleted', a
   t.throws(() => groupAfter(1, ['1']).restore(bytes));
 });
 
-test('group: a full reply omits results, except at cluster version 1', async (t) => {
-  const counts = (version: number) =>
-    [write(groupAfter(1, ['1'], version), 0), ask(groupAfter(1, ['1'], version), 0, 2)].map(
-      (it) => 'results' in it && it.results.length === 2,
-    );
-  t.strictSame(
-    withLimitValues({ 'rsm.replyBytes': 0 }, () => [1, 2].map(counts)),
-    [
-      [true, true],
-      [false, false],
-    ],
-  );
+test('group: a full reply omits results', async (t) => {
+  const replies = withLimitValues({ 'rsm.replyBytes': 0 }, () => {
+    return [write(groupAfter(1, ['1']), 0), ask(groupAfter(1, ['1']), 0, 2)];
+  });
+  for (const reply of replies) t.ok('results' in reply && reply.results.length < 2);
 });
 
 test('group: its usage has the size of each shard, and the rate of the last 5 s', async (t) => {
@@ -280,21 +272,17 @@ function moverOf(group: GroupMachine, options: Partial<MoverOptions> = {}) {
 const found = (number: number, newest = number, complete = newest) =>
   encodeFound({ configuration: configurationOf(number, '2'), newest, complete });
 
-test('mover: an idle group keeps a timer only to poll', async (t) => {
-  for (const [version, loadMicros, delay, polls] of [
-    [4, 0, undefined, 0],
-    [2, 0, 100_000, 1],
-    [4, SECOND, undefined, 0],
-  ] as const) {
-    const group = groupAfter(1, ['1'], version);
-    if (group.needsSeparateClocks) step(group, encodeSeparateClocks());
+test('mover: an idle group keeps no timer, and does not poll', async (t) => {
+  for (const loadMicros of [0, SECOND]) {
+    const group = groupAfter(1, ['1']);
+    step(group, encodeSeparateClocks());
     const { drive, queriesTo } = moverOf(group, { loadMicros });
     t.strictSame([drive().delay, queriesTo('c')], [50_000, []], 'clients go first');
     drive(50_001);
     queriesTo('c', found(1));
-    t.strictSame([drive(100_000), queriesTo('c')], [{ entries: 0, delay }, []]);
+    t.strictSame([drive(100_000), queriesTo('c')], [{ entries: 0, delay: undefined }, []]);
     drive(100_001);
-    t.equal(queriesTo('c').length, polls);
+    t.strictSame(queriesTo('c'), []);
   }
 });
 
@@ -317,7 +305,9 @@ test('mover: an upgrade entry is retried, and each new term reports again', asyn
 });
 
 test('mover: a new group starts at the last complete configuration, and retries it', async (t) => {
-  const { drive, queriesTo } = moverOf(groupAfter(1, [], 2), { generation: 'first' });
+  const group = groupAfter(1, []);
+  step(group, encodeSeparateClocks());
+  const { drive, queriesTo } = moverOf(group, { generation: 'first' });
   for (const [asked, reply] of [
     [NEWEST, found(9, 9, 7)],
     [7, found(7, 9, 7)],

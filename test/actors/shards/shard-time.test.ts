@@ -1,5 +1,4 @@
 import { test } from 'tap';
-import { CLUSTER_VERSION_2 } from '../../../actors/cluster-version.js';
 import { concatenate } from '../../../actors/codec/bytes.js';
 import { encodeAcquire, encodeHolder } from '../../../actors/kv/commands.js';
 import { KvMachine } from '../../../actors/kv/kv-machine.js';
@@ -117,13 +116,10 @@ test('shards: in a log of cluster version 2, a group gives all shards one offset
   t.end();
 });
 
-test('shards: clocks are separated only at cluster version 3, and a snapshot keeps that', (t) => {
-  let version = CLUSTER_VERSION_2;
+test('shards: an entry separates the clocks, and a snapshot keeps that', (t) => {
   const options = { gid: 1, shards: 1, sessionTtlMicros: HOUR, create: () => new KvMachine() };
-  const create = () => new GroupMachine({ ...options, clusterVersion: () => version });
+  const create = () => new GroupMachine(options);
   const [machine, restored] = [create(), create()];
-  t.equal(machine.needsSeparateClocks, false);
-  version++;
   t.equal(machine.needsSeparateClocks, true);
   machine.apply(encodeSeparateClocks(), { index: 1, timeMicros: NOON, isNeverEarly: true });
   restored.restore(concatenate([...machine.snapshot()]));

@@ -198,8 +198,6 @@ test('survey: the result has the highest term and the best log of all voters', a
   const c = { ...a, id: 'c', currentTerm: 7, lastTerm: 1, lastIndex: 9 };
   const best = { term: 7, lastTerm: 2, lastIndex: 3 };
   t.strictSame([surveyOf([a, b, c], []), surveyOf([c, b, a], [])], [best, best]);
-  const { lastTerm: _, ...oldRelease } = c;
-  t.strictSame(surveyOf([a, b, oldRelease], []), { term: 7, lastTerm: 7, lastIndex: 9 });
   t.strictSame(surveyOf([a, b], ['x']), { missing: ['c'] });
   t.strictSame(surveyOf([a], [], ['c']), { missing: ['b'] });
   t.strictSame(surveyOf([], ['x']), { missing: ['x'] });

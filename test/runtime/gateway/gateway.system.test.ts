@@ -10,14 +10,14 @@ import { SocketTransport } from '../../../src/runtime/gateway/socket-transport.j
 import { until } from '../../until.js';
 
 const HOST = '127.0.0.1';
-const BUILD = { release: 'test', clusterVersionMax: 6 };
+const BUILD = { release: 'test', clusterVersionMax: 7 };
 
 async function gatewayOf(t: Test, server: string, identity: Partial<Identity>) {
   const events: GatewayEvent[] = [];
   /** The correlations of the received messages, in the order of their arrival. */
   const received: number[] = [];
   const gateway = new Gateway({
-    self: { cluster: 'shop', server, instance: server, protocol: 5, build: BUILD, ...identity },
+    self: { cluster: 'shop', server, instance: server, protocol: 6, build: BUILD, ...identity },
     transport: new SocketTransport(undefined),
     relay: {
       forward: (_, { correlation }) => void received.push(correlation),
@@ -79,14 +79,14 @@ test('gateway: a new cluster version closes no connection and loses no message',
   t.ok(await isEchoed());
 
   a.gateway.send(messageToB(1));
-  a.gateway.useVersion(6);
+  a.gateway.useVersion(7);
   a.gateway.send(messageToB(2));
   await until(() => b.reported('newerVersion').length > 0);
-  a.gateway.useVersion(6);
+  a.gateway.useVersion(7);
   t.same(a.reported('usingVersion'), [], 'the peer has not stored the version yet');
 
   a.gateway.send(messageToB(3));
-  b.gateway.useVersion(6);
+  b.gateway.useVersion(7);
   await until(() => [a, b].every((it) => it.reported('usingVersion').length > 0));
   await until(() => b.received.includes(3));
   t.same(b.received, [1, 2, 3]);
@@ -97,13 +97,13 @@ test('gateway: a new cluster version closes no connection and loses no message',
 test('gateway: a new version is not used while a peer could pass it to an outdated one', async (t) => {
   for (const isConnectedFirst of [true, false]) {
     const { a: leader, b: outdated } = await gatewaysOf(t);
-    const c = await gatewayOf(t, 'c', { protocol: isConnectedFirst ? 5 : 6 });
-    if (!isConnectedFirst) leader.gateway.useVersion(6);
+    const c = await gatewayOf(t, 'c', { protocol: isConnectedFirst ? 6 : 7 });
+    if (!isConnectedFirst) leader.gateway.useVersion(7);
     leader.gateway.add('c', { host: HOST, port: c.port });
     c.gateway.add('a', { host: HOST, port: leader.port });
     if (isConnectedFirst) {
       await until(() => leader.isConnected() && c.isConnected());
-      for (const { gateway } of [c, leader]) gateway.useVersion(6);
+      for (const { gateway } of [c, leader]) gateway.useVersion(7);
       await until(() => c.reported('usingVersion').length > 0);
     }
     await until(() => c.isConnected());
@@ -114,23 +114,15 @@ test('gateway: a new version is not used while a peer could pass it to an outdat
 
 test('gateway: a peer that does not store the new version gets none of its messages', async (t) => {
   const { a, b } = await gatewaysOf(t);
-  a.gateway.useVersion(6);
+  a.gateway.useVersion(7);
   await until(() => a.reported('usingVersion').length > 0);
   a.gateway.send(messageToB(1));
   const isRefused = () => /switching/.test(a.gateway.stats().servers['b']?.reason ?? '');
   await until(() => isRefused() || b.received.length > 0);
   t.same(b.received, []);
 
-  b.gateway.useVersion(6);
+  b.gateway.useVersion(7);
   await until(() => a.isConnected() && b.isConnected());
   a.gateway.send(messageToB(2));
   await until(() => b.received.includes(2));
-});
-
-test('gateway: a peer that the new version refuses is not asked to follow', async (t) => {
-  const identityWith = (stateSettings: string) => ({ protocol: 3, stateSettings });
-  const { a, b } = await gatewaysOf(t, identityWith('a short TTL'), identityWith('a long TTL'));
-  a.gateway.useVersion(4);
-  await until(() => /unsafe/.test(a.gateway.stats().servers['b']?.reason ?? ''));
-  t.same(b.reported('newerVersion'), []);
 });

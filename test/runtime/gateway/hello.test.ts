@@ -1,4 +1,5 @@
 import { test } from 'tap';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import {
   answerMismatch,
   decodeAnswer,
@@ -28,6 +29,7 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
     verdictFor({ settings: '--lease-reads' }),
     /defaults and this server with '--lease-reads'/,
   );
+  t.match(verdictFor({ stateSettings: 'a short TTL' }), /a short TTL, so .* diverge/);
   t.match(verdictFor({ to: 'c' }), /named 'b', not 'c'/);
   t.match(verdictFor({ server: 'd' }), /does not list 'd' as a member/);
   t.notMatch(verdictFor({ server: 'd' }), /empty/, 'the refusal is no reason to give up data');
@@ -42,18 +44,21 @@ test('gateway: cluster members are accepted, and others are refused with a reaso
   t.end();
 });
 
-test('gateway: a server accepts release 0.1.1 only until the cluster version is raised', (t) => {
+test('gateway: a peer with another cluster version follows, or must be upgraded', (t) => {
   const peers = { has: () => true, diskOf: () => undefined };
-  const build = { release: '0.7.0', clusterVersionMax: 7 };
-  const self = { ...b, build, settings: '--lease-reads' };
-  const old = { ...toB, protocol: 1 };
-  t.equal(refusalOf(old, { ...self, protocol: 1 }, peers), undefined);
-  t.match(refusalOf({ ...old, build }, { ...self, protocol: 1 }, peers), /same options/);
-  t.match(refusalOf(old, self, peers), /version 7: upgrade this server to release 0.7.0/);
-  t.match(refusalOf({ ...old, build }, self, peers), /switching/);
-  const later = { ...toB, build: { release: '0.8.0', clusterVersionMax: 8 } };
-  t.equal(refusalOf(later, b, peers), undefined, 'a later release that still uses version 7');
-  t.match(refusalOf({ ...later, protocol: 8 }, self, peers), /0.7.0, .* not 8: upgrade it/);
+  const buildOf = (clusterVersionMax: number) => ({ release: 'R', clusterVersionMax });
+  const self = { ...b, protocol: 6, build: buildOf(CLUSTER_VERSION) };
+  const verdict = (protocol: number, versionMax?: number) => {
+    const build = versionMax !== undefined && { build: buildOf(versionMax) };
+    return refusalOf({ ...toB, protocol, ...build }, self, peers);
+  };
+  t.match(verdict(1), /version 6: upgrade this server to release R/);
+  t.match(verdict(5, 5), /version 6: upgrade this server to release R/);
+  t.match(verdict(5, 6), /switching/);
+  t.equal(verdict(6, 6), undefined);
+  t.equal(verdict(6, 99), undefined, 'a later release that still uses version 6');
+  t.equal(verdict(CLUSTER_VERSION, CLUSTER_VERSION), undefined, 'this server must follow');
+  t.match(verdict(99, 99), /release R, .* not 99: upgrade it/);
   t.end();
 });
 

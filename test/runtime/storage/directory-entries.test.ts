@@ -33,8 +33,8 @@ test('log ids: a replica starts only with its own log and its newest segment', a
   const { root } = new FaultyFs(t.testdir({ actors: { a: {}, b: {} } }));
   const actors = join(root, 'actors');
   const [a, b] = [join(actors, 'a'), join(actors, 'b')];
-  const run = (directory: string, isAllowed: () => boolean): void => {
-    const identity = diskRecorder(directory, isAllowed);
+  const run = (directory: string): void => {
+    const identity = diskRecorder(directory);
     const segmentSizes = { firstBytes: 1024, maxBytes: 1024 };
     const log = openDiskLog({ directory, identity, segmentSizes });
     log.append(new Uint8Array(600), 1);
@@ -42,11 +42,11 @@ test('log ids: a replica starts only with its own log and its newest segment', a
   };
   t.match(whyLogMissing(a), /are missing/, 'a new log needs permission');
   allowNewLogs([a, b]);
-  run(a, () => true);
-  run(b, () => false);
+  run(a);
+  run(b);
   t.strictSame(
     [a, b].map((it) => readLogIdentity(it)?.syncedEnd),
-    [2, 0],
+    [2, 2],
   );
   t.strictSame([a, b].map(whyLogMissing), [undefined, undefined]);
   writeFileSync(join(root, 'log-ids', '.a.tmp'), 'x');

@@ -212,7 +212,7 @@ test('failed calls: a new replica runs only after its log id is recorded', (t) =
 function journaledLog(actors: string) {
   const directory = join(actors, 'a');
   mkdirSync(directory);
-  const thread = diskJournal(actors, 0, () => 5);
+  const thread = diskJournal(actors, 0);
   thread.join('b', true, () => {});
   const journal = thread.join('a', true, () => {});
   const leave = (done: () => void): void => thread.leave('a', () => thread.leave('b', done));

@@ -94,7 +94,7 @@ test('synced end: a log that ends at any earlier byte is corrupt, unless fsync w
   }
 });
 
-test('synced end: a record of 0.4.0 is read, and a full disk does not stop its replica', async (t) => {
+test('synced end: a text record is read, and a full disk does not stop its replica', async (t) => {
   const file = new SimulatedIdentityFile();
   const logId = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 255);
   const header = { logId, number: 3, firstSequence: 1, capacityBytes: 1024 };
@@ -112,11 +112,10 @@ test('synced end: a record of 0.4.0 is read, and a full disk does not stop its r
   t.throws(() => recorder.record({ ...header, number: 4 }, 0), /ENOSPC/, 'fsync cannot go off');
 });
 
-test('synced end: the record catches up after failed writes, and after an upgrade', async (t) => {
+test('synced end: the record catches up after failed writes', async (t) => {
   const file = new SimulatedIdentityFile();
   const header = { logId: new Uint8Array(8), number: 1, firstSequence: 1, capacityBytes: 1024 };
-  let isUpgraded = false;
-  const recorder = new LogIdentityRecorder(file, crc, () => isUpgraded);
+  const recorder = new LogIdentityRecorder(file, crc);
   const recordedEnd = () => decodeLogIdentity(file.read(), crc)?.syncedEnd;
   let end = 0;
   const writeBatches = (count: number): void => {
@@ -130,9 +129,6 @@ test('synced end: the record catches up after failed writes, and after an upgrad
     Object.assign(file, { replace, overwrite });
   };
   writeBatches(1);
-  isUpgraded = true;
-  recorder.sync();
-  t.equal(recordedEnd(), end, 'at the clean stop of a replica that was idle since the upgrade');
   writeWithoutDescriptors(10);
   writeBatches(10);
   t.equal(recordedEnd(), end, 'within the same segment');

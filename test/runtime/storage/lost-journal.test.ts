@@ -39,12 +39,11 @@ const segmentSizes = { firstBytes: 1024, maxBytes: 1024 };
 class Directory extends FaultyFs {
   readonly actors = join(this.root, 'actors');
   readonly journal = join(this.actors, 'journal.0');
-  version = 5;
-  readonly thread = diskJournal(this.actors, 0, () => this.version);
+  readonly thread = diskJournal(this.actors, 0);
 
   /** The replicas `a` and `b` share a journal. `c` runs on another thread. */
-  async start(version?: number): Promise<LogJournal> {
-    this.version = writeVersion(join(this.root, VERSION_FILE), version);
+  async start(): Promise<LogJournal> {
+    writeVersion(join(this.root, VERSION_FILE));
     writeFileSync(join(this.root, 'shards.json'), '{}');
     await this.write('c');
     this.thread.join('b', true, () => {});
@@ -53,8 +52,8 @@ class Directory extends FaultyFs {
   }
 
   /** Leaves the journal as a crash would, with a vote of `a`. */
-  async crash(version?: number): Promise<this> {
-    const journal = await this.start(version);
+  async crash(): Promise<this> {
+    const journal = await this.start();
     await this.write('a', journal);
     journal.keep();
     await this.stop();
@@ -150,10 +149,11 @@ test('lost journal: no new journal takes the place of a missing one, which can b
   t.same(disk.refused(), []);
 });
 
-for (const version of [4, 5]) {
-  test(`lost journal: without a valid record, all logs count (version ${version})`, async (t) => {
-    const disk = await new Directory(t.testdir()).crash(version);
-    if (version === 5) disk.inject(RECORD, 'changed in one bit');
+// A journal below cluster version 5 has no record.
+for (const fault of ['missing', 'changed in one bit'] as const) {
+  test(`lost journal: all logs count if its record is ${fault}`, async (t) => {
+    const disk = await new Directory(t.testdir()).crash();
+    disk.inject(RECORD, fault);
     disk.inject(SEGMENT, 'garbage');
     t.same(disk.refused(), ['a', 'b', 'c']);
     await disk.write('d');
@@ -210,22 +210,15 @@ test('lost journal: one server finishes a rebuild that stopped at any rename', a
   }
 });
 
-test('lost journal: the first copy after a rolling upgrade writes the record', async (t) => {
+test('lost journal: a copy writes neither the record nor a JSON file', async (t) => {
   const disk = new Directory(t.testdir());
-  const journal = await disk.start(4);
-  await disk.write('a', journal);
-  await disk.complete((done) => disk.thread.leave('b', done));
-  t.equal(readJournalRecord(disk.journal), undefined);
-  disk.version = writeVersion(join(disk.root, VERSION_FILE));
+  const journal = await disk.start();
   await disk.write('a', journal);
   const targets: unknown[] = [];
   disk.fault = (_, target) => void targets.push(target);
   await disk.write('a', journal);
-  t.notMatch(targets.join(), /\.members|\.json/, 'later copies use no other file');
-  journal.keep();
+  t.notMatch(targets.join(), /\.members|\.json/);
   await disk.stop();
-  disk.inject(SEGMENT, 'missing');
-  t.same(disk.refused(), ['a', 'b']);
 });
 
 test('lost journal: the loss of its oldest or newest segment is detected', async (t) => {

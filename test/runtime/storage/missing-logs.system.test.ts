@@ -39,7 +39,7 @@ const LOSSES: Readonly<Record<string, (folder: string, stale: string) => void>> 
     rmSync(folder, { recursive: true });
     cpSync(stale, folder, { recursive: true });
   },
-  'its directory and the log ids are deleted, as in data of release 0.3.0': (folder) => {
+  'its directory and the log ids are deleted, as at cluster version 3': (folder) => {
     rmSync(folder, { recursive: true });
     rmSync(join(folder, '../../log-ids'), { recursive: true, force: true });
     writeFileSync(join(folder, '../../conclave-data.json'), '{"version":3}');

@@ -121,7 +121,7 @@ test('replica check: a snapshot needs the segment in which its tail has stayed',
   t.match(checkReplica(a).error, { code: 'DATA_MISSING' });
 });
 
-test('replica check: only the logs of earlier releases may lack their record', async (t) => {
+test('replica check: only the logs below cluster version 5 may lack their record', async (t) => {
   const { root } = new FaultyFs(t.testdir());
   const replicas = createReplicas(root);
   const codes = () => replicas.map((it) => checkReplica(it).error?.code);

@@ -70,7 +70,7 @@ test('a failed repair leaves the complete new files, or a replica that fails its
     log.sync();
     log.close();
     truncateSync(join(directory, '00000001.log'));
-    const options = { directory, mayRecordIdentity: () => true, onProgress: () => {} };
+    const options = { directory, onProgress: () => {} };
     const repair = new ReplicaRepair({ ...options, fsync: 'always' });
     return {
       run: () => {

@@ -6,10 +6,8 @@ test("thread journal: a dead thread's journal is replayed for each log, and kept
   const calls: string[] = [];
   const journal = new ThreadJournal({
     path: 'journal.0',
-    isAllowed: () => true,
     exists: () => true,
     create: () => void calls.push('create'),
-    needsRecord: () => true,
     replay: (actor) => calls.push(`replay ${actor}`),
     remove: () => calls.push('remove'),
     findCorruption: () => undefined,

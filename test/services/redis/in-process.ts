@@ -2,7 +2,6 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import type { PendingLoad } from '../../../actors/client/client.js';
-import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
 import { ByteWriter } from '../../../actors/codec/bytes.js';
 import type { Done, RequestKind } from '../../../actors/rsm/requests.js';
 import { type Prng, stream } from '../../../src/runtime/random/prng.js';
@@ -156,7 +155,6 @@ export function makeServices(shards: PatientShards, openMax: number): PortServic
     sentinel: { otherAddresses: () => Promise.resolve([]) },
     monitors: new Monitors(),
     scripts: new ScriptTexts(),
-    clusterVersion: () => CLUSTER_VERSION,
     settings: new Settings(),
   };
   const services = { input, counters, store, growth, shards: SHARDS, clients, ...onlookers };

@@ -2,7 +2,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { t as file, type Test, test } from 'tap';
-import { startStore } from '../../../src/entry/lazy.js';
+import { CLUSTER_VERSION } from '../../../actors/cluster-version.js';
+import { recover, startStore } from '../../../src/entry/lazy.js';
 import { until } from '../../until.js';
 import { freePorts } from './fleet.js';
 
@@ -20,7 +21,7 @@ async function servers(t: Test) {
     stopping.abort();
     await Promise.all((await Promise.all(started)).map((it) => it?.close()));
   });
-  const start = (at: number, options: { readonly sessionTtlMs?: number } = {}) => {
+  const start = (at: number, options: { sessionTtlMs?: number; signal?: AbortSignal } = {}) => {
     const store = startStore({
       name: `s${at}`,
       join: ports.slice(0, 3).map((port) => `127.0.0.1:${port}`),
@@ -33,7 +34,19 @@ async function servers(t: Test) {
     started.push(store.catch(() => undefined));
     return store;
   };
-  return { folder, start, warnings };
+  /** Stops a new cluster, and makes its directories look like those of cluster version 2. */
+  const writeOldData = async (): Promise<void> => {
+    const stores = await Promise.all([start(0), start(1), start(2)]);
+    await stores[0].clerk().put('old', 'v');
+    await Promise.all(stores.map((it) => it.close()));
+    for (const at of [0, 1, 2]) {
+      const dataDir = join(folder, `s${at}`);
+      writeFileSync(join(dataDir, 'conclave-data.json'), '{"version":2}');
+      for (const name of ['sessions.json', 'log-ids'])
+        rmSync(join(dataDir, name), { recursive: true });
+    }
+  };
+  return { folder, start, warnings, writeOldData };
 }
 
 test('settings: a server with another session TTL neither creates nor joins a cluster', async (t) => {
@@ -45,43 +58,38 @@ test('settings: a server with another session TTL neither creates nor joins a cl
   await (await start(3)).clerk().put('k', 'the refusal has left the directory usable');
 });
 
-test('settings: a member with another session TTL is cut off, and the rest serve', async (t) => {
-  const { folder, start, warnings } = await servers(t);
-  const [first, , last] = await Promise.all([start(0), start(1), start(2)]);
-  await last.close();
-  // An earlier release has admitted such a member.
-  writeFileSync(join(folder, 's2/sessions.json'), '{"version":1,"ttlMicros":2000000}');
-  let hasJoined = false;
-  start(2, { sessionTtlMs: 2000 }).then(
-    () => (hasJoined = true),
-    () => {},
-  );
-  await until(async () => hasJoined || warnings.some((it) => /sessionTtlMs.*replace/.test(it)));
-  await first.clerk().put('k', 'v');
-  t.notOk(hasJoined);
+test('settings: on old data, a majority with one session TTL replaces the rest', async (t) => {
+  const { folder, start, warnings, writeOldData } = await servers(t);
+  await writeOldData();
+  const abort = new AbortController();
+  const odd = start(2, { sessionTtlMs: 2000, signal: abort.signal });
+  t.teardown(() => abort.abort());
+  const [store] = await Promise.all([start(0), start(1)]);
+  await until(() => warnings.some((it) => /sessionTtlMs: 2000.*finish-upgrade.*replace/.test(it)));
+  await store.clerk().put('k', 'v');
+  abort.abort();
+  await t.rejects(odd, { code: 'INTERRUPTED' }, 'the odd server has never served');
+  await store.admin().finishUpgrade(['s2']);
+  t.equal((await store.admin().status()).clusterVersion, CLUSTER_VERSION);
+  rmSync(join(folder, 's2'), { recursive: true });
+  const replaced = store.admin().replace('s2', 's2');
+  t.equal(await (await start(2)).clerk().get('old'), 'v');
+  await replaced;
 });
 
-test('settings: an upgrade does not finish while the session TTLs differ', async (t) => {
-  const { folder, start, warnings } = await servers(t);
-  const first = await Promise.all([start(0), start(1), start(2)]);
-  await Promise.all(first.map((it) => it.close()));
-  for (const at of [0, 1, 2]) {
-    const path = join(folder, `s${at}/conclave-data.json`);
-    writeFileSync(path, JSON.stringify({ format: 'conclave-data', version: 3 }));
-  }
-  rmSync(join(folder, 's2/sessions.json'));
-  const [store, , odd] = await Promise.all([start(0), start(1), start(2, { sessionTtlMs: 2000 })]);
-  await until(async () => warnings.some((it) => /s2 runs with sessionTtlMs: 2000/.test(it)));
-  t.equal((await store.admin().status()).clusterVersion, 3);
-  await odd.close();
-  await until(() =>
-    store
-      .admin()
-      .finishUpgrade(['s2'])
-      .then(
-        () => true,
-        () => false,
-      ),
-  );
-  await store.clerk().put('k', 'v');
+test('settings: on old data without such a majority, the advised recovery works', async (t) => {
+  const { folder, start, warnings, writeOldData } = await servers(t);
+  await writeOldData();
+  const abort = new AbortController();
+  t.teardown(() => abort.abort());
+  const waiting = [0, 1, 2].map((at) => {
+    return start(at, { sessionTtlMs: 60_000 * (1 + at), signal: abort.signal });
+  });
+  await until(() => warnings.some((it) => /sessionTtlMs.*conclave recover/.test(it)));
+  abort.abort();
+  for (const started of waiting) await t.rejects(started, { code: 'INTERRUPTED' });
+  const dataDir = join(folder, 's0');
+  await recover({ dataDir, confirm: () => true });
+  await using store = await startStore({ dataDir });
+  t.equal(await store.clerk().get('old'), 'v');
 });

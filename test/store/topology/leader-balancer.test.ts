@@ -4,7 +4,10 @@ import type { Status } from '../../../actors/raft/clients.js';
 import { serversForGroup } from '../../../machines/topology/placement.js';
 import { stream } from '../../../src/runtime/random/prng.js';
 import type { GroupHealth } from '../../../src/store/topology/group-health.js';
-import { LeaderBalancer } from '../../../src/store/topology/leader-balancer.js';
+import {
+  LeaderBalancer,
+  type TakeoverLimits,
+} from '../../../src/store/topology/leader-balancer.js';
 
 const ROUNDS_MAX = 40;
 /** A server is a letter. A replica is its server's letter and its group's number. */
@@ -13,7 +16,7 @@ const serverOf = (node: string): string => node.charAt(0);
 class Cluster {
   staying: readonly string[];
   reaches = (_from: string, _to: string): boolean => true;
-  answerOf = async (server: string): Promise<object> => this.balancer(server).limits;
+  answerOf = async (server: string): Promise<TakeoverLimits> => this.balancer(server).limits;
   readonly #servers: readonly string[];
   readonly #groups: { nodes: string[]; leader: string; term: number }[];
   readonly #balancers: readonly LeaderBalancer[];
@@ -141,12 +144,12 @@ test("balancer: an operator's leader stays until the group's next election", asy
   t.match(cluster.leaders, /^(abc|cba)$/);
 });
 
-test('balancer: a takeover waits for all peers, which may run an earlier release', async (t) => {
+test('balancer: a takeover waits for all peers', async (t) => {
   const cluster = new Cluster('abc', 'bbb');
   cluster.answerOf = () => Promise.reject(new Error('no answer'));
   t.notOk(await cluster.settle());
   t.equal(cluster.leaders, 'bbb');
-  cluster.answerOf = async () => ({});
+  cluster.answerOf = async (server) => cluster.balancer(server).limits;
   t.ok(await cluster.settle());
   t.same(cluster.counts, [1, 1, 1]);
 });

@@ -53,10 +53,10 @@ function recordedLogOf(directory: string): RecordedLog | undefined {
   segments.sort((a, b) => a - b);
   const marks = startMarksIn(names);
   if (segments[0] !== undefined) {
-    // Without a mark, an earlier release may have run, and its repair of a log without fsync may
-    // have deleted the newest segments.
+    // A log of cluster version 6 may have no mark. The repair of such a log without fsync may have
+    // deleted the newest segments.
     if (marks.length === 0 && identity.syncedEnd === 0) return undefined;
-    // The actor has started afresh in an earlier release, or its directory was replaced.
+    // The actor has started afresh at cluster version 6, or its directory was replaced.
     const header = decodeSegmentHeader(readSector(directory, segmentName(segments[0]), 0), crc32);
     const isOther =
       typeof header !== 'string' && Buffer.compare(header.logId, identity.logId) !== 0;
@@ -89,7 +89,7 @@ export function lossOf(directory: string): Loss | undefined {
       obstacles: [...obstacles, ...beforeGap.map(pathOf)],
     };
   }
-  // After a run without fsync, even by an earlier release, the segment may have holes.
+  // After a run without fsync, even one that kept the identity, the segment may have holes.
   if (identity.syncedEnd === 0 || isInDoubt(directory, 'always')) return undefined;
   if (endOf(directory, newest) >= identity.syncedEnd) return undefined;
   return { code: 'DATA_CORRUPT', problem: `${pathOf(newest)} was truncated`, obstacles };

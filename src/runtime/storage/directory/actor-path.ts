@@ -13,7 +13,7 @@ const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/;
 /** The path of an actor's directory, which exists once the actor has been started. */
 export function actorPath(dataDir: string, name: Address): string {
   const plain = join(dataDir, ACTORS, name);
-  // Version 0.1.0 did not escape device names.
+  // A directory of cluster version 1 may have an unescaped device name.
   if (DEVICE.test(name) && existsSync(plain)) return plain;
   return join(dataDir, ACTORS, directoryNameOf(name));
 }

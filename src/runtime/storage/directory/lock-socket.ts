@@ -91,7 +91,7 @@ export async function lockBySocket(
 /**
  * Whether an error means that sockets are unsupported here. File systems and sandboxes use many
  * codes for that, some unknown to Node. Every system error that is not transient is treated this
- * way, so that any directory that earlier releases could open still opens.
+ * way, so that the directory still opens, with a process id file as its lock.
  */
 export function isSocketUnsupported(error: unknown): boolean {
   const isOfSystem = typeof (error as { errno?: unknown } | null)?.errno === 'number';

@@ -39,8 +39,6 @@ export interface RepairOptions {
   /** The replica's own directory. */
   readonly directory: string;
   readonly fsync: FsyncPolicy;
-  /** See `isAllowed` of `LogIdentityRecorder`. */
-  readonly mayRecordIdentity: () => boolean;
   readonly onProgress: () => void;
 }
 
@@ -72,7 +70,7 @@ export class ReplicaRepair {
 
   /** Writes the new files. The old ones must still be open, because `save` may read them. */
   write(save: SaveState): void {
-    const { fsync, mayRecordIdentity, onProgress } = this.#options;
+    const { fsync, onProgress } = this.#options;
     const directory = this.#copy;
     this.#guard.assertPresent();
     const actors = dirname(this.#options.directory);
@@ -84,7 +82,7 @@ export class ReplicaRepair {
         const snapshots = openDiskSnapshots(directory, false, SNAPSHOT_SYNC_BYTES);
         const files = new NodeFiles(directory);
         opened.push(snapshots, files);
-        const identity = new LogIdentityRecorder(this.#identity, crc32, mayRecordIdentity);
+        const identity = new LogIdentityRecorder(this.#identity, crc32);
         const log = openDiskLog({ directory, files, identity });
         writeNewFiles(save, { log, snapshots }, onProgress);
         if (fsync === 'never') syncMarkOf(directory).write(true);

@@ -7,8 +7,8 @@
  * - The _start mark_ is an empty file next to the segments. Its name has the number of the oldest
  *   segment that the log needs, or 0 if the log needs only its last record.
  *
- * Releases up to 0.8.0 delete segments without updating either file. The mark is therefore named
- * like one of their temporary files, which they delete when they open the log.
+ * At cluster version 6, segments may have been deleted without an update of either file. The mark
+ * is named like a temporary file, so such a log has lost its mark too.
  */
 import { closeSync, existsSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -29,7 +29,7 @@ import {
 } from './log-identity-file.js';
 import { NodeFiles } from './node-files.js';
 
-/** With a dot in its name, the checks of replicas ignore the file, also in earlier releases. */
+/** With a dot in its name, the checks of replicas ignore the file. */
 export const ACTOR_SUFFIX = '.actor';
 const START_MARK = /^segment-(\d{8,15})\.tmp$/;
 

@@ -11,8 +11,7 @@
  *
  * The record is local and not replicated, because it must be durable before the replica's first
  * vote, when its group may be unable to commit anything. A rebuild, repair, restore or upgrade
- * writes `ANY_LOG`. After a rollback, release 0.4.0 accepts any log once, and then writes its own
- * form of the record.
+ * writes `ANY_LOG`.
  */
 
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
@@ -53,7 +52,7 @@ export function allowNewLogs(directories: readonly string[]): void {
   if (first === undefined) return;
   try {
     makeFolderFor(first);
-    // During an upgrade a replica may be writing its record, which appending leaves intact.
+    // Appending never truncates a record.
     for (const path of paths) writeFileSync(path, '', { flag: 'a', mode: PRIVATE_FILE });
     syncDirectory(dirname(first));
   } catch (cause) {
@@ -66,7 +65,7 @@ export function acceptAnyLog(directory: string): void {
   new DiskIdentityFile(directory).replace(encodeLogIdentity(ANY_LOG, crc32));
 }
 
-/** Gives each log of an earlier release a record, before the directory gets cluster version 5. */
+/** Gives each log a record, before a directory below cluster version 5 is raised. */
 export function adoptUnrecordedLogs(actors: string, listed: readonly string[]): void {
   // A listed directory that is missing may be put back. An unlisted node may be added again.
   const present = actorNamesIn(actors).map((name) => join(actors, name));
@@ -166,7 +165,6 @@ function needsRecord(directory: string): boolean {
 
 function mayCreateLog(directory: string): boolean {
   if (readIdentityFile(directory)?.length !== 0) return false;
-  // The version is read first, because an upgrade creates the mark before it raises the version.
   if (!needsRecord(directory)) return true;
   return unlessAbsent(() => statSync(newMarkPath(directory))) !== undefined;
 }

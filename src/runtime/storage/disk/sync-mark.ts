@@ -37,8 +37,8 @@ export function syncMarkOf(directory: string): SyncMark {
 }
 
 /**
- * Whether a power failure may have lost any part of the log in this directory. Older releases wrote
- * no mark, so for a log without one the current fsync policy decides.
+ * Whether a power failure may have lost any part of the log in this directory. An old log may have
+ * no mark, and then the current fsync policy decides.
  */
 export function isInDoubt(directory: string, fsync: FsyncPolicy): boolean {
   const isSynced = syncMarkOf(directory).read();

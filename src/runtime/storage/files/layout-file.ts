@@ -1,15 +1,13 @@
 /** Reads and atomically writes the small JSON files that describe a data directory's contents. */
 import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import { isOn, type StoreLayout } from '../../../../machines/topology/layout.js';
 import { howToOpen } from '../../support/content-kinds.js';
 import { ConclaveError, storageError } from '../../support/errors.js';
 import { writeFileAtomic } from './atomic-file.js';
 import { PRIVATE_FILE } from './file-modes.js';
 import { metadataCorrupt } from './metadata-errors.js';
-import { isNewerThan } from './version-file.js';
 
 /** The name of the layout file for each kind of system. */
 export const LAYOUT_FILES = { group: 'raft.json', shards: 'shards.json' } as const;
@@ -137,9 +135,7 @@ function checksumOf(layout: object): number {
 /** This process must hold the directory's lock. Throws `STORAGE`. */
 export function writeLayoutFile(path: string, layout: Versioned): void {
   try {
-    // An earlier release could change the other fields and keep the checksum.
-    const hasChecksum = isNewerThan(dirname(path), CLUSTER_VERSION_4);
-    const stored = hasChecksum ? { ...layout, fileCrc: checksumOf(layout) } : layout;
+    const stored = { ...layout, fileCrc: checksumOf(layout) };
     writeFileAtomic(path, [new TextEncoder().encode(`${JSON.stringify(stored)}\n`)], PRIVATE_FILE);
   } catch (cause) {
     throw storageError(`${path} cannot be written`, cause);

@@ -6,7 +6,6 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { CLUSTER_VERSION_2, CLUSTER_VERSION_4 } from '../../../../actors/cluster-version.js';
 import { ConclaveError, storageError } from '../../support/errors.js';
 import { clearTimeout, setImmediate, setTimeout, unixMs } from '../../support/timers.js';
 import { openDiskLog } from '../disk/disk-log.js';
@@ -106,18 +105,11 @@ interface RetireHooks {
   after(corruption: Error, notice: string): void;
 }
 
-/** The journal of one shared thread. Each commit calls `clusterVersion`, which must be cheap. */
-export function diskJournal(
-  actors: string,
-  thread: number,
-  clusterVersion: () => number,
-  onRetire?: RetireHooks,
-): ThreadJournal {
+/** The journal of one shared thread. */
+export function diskJournal(actors: string, thread: number, onRetire?: RetireHooks): ThreadJournal {
   const path = join(actors, `journal.${thread}`);
   return new ThreadJournal({
     path,
-    isAllowed: () => clusterVersion() > CLUSTER_VERSION_2,
-    needsRecord: () => clusterVersion() > CLUSTER_VERSION_4,
     exists: () => existsSync(path) || hasJournalRecord(path),
     create: () => createJournal(path),
     replay: (actor) => replayDiskJournal(path, { actor }),

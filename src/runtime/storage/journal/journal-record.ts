@@ -39,7 +39,7 @@ export interface JournalRecord {
   readonly members: readonly string[];
   /** Former members that were rebuilt under the same name. No copy applies to their new logs. */
   readonly rebuilt: readonly string[];
-  /** Each segment file was created with its full size. Earlier releases let the files grow. */
+  /** Each segment file was created with its full size. If false, the files grew with use. */
   readonly hasFixedSizes: boolean;
   /** The numbers of the first and last segment that must exist. The journal may have more. */
   readonly oldestSegment?: number;

@@ -25,10 +25,6 @@ export interface OpenJournal {
 export interface JournalHost {
   /** The path to use in messages. */
   readonly path: string;
-  /** Returns false while an earlier release may still open the data directory. */
-  isAllowed(): boolean;
-  /** Returns false while an earlier release could delete the journal and leave its record. */
-  needsRecord(): boolean;
   exists(): boolean;
   /** Returns undefined after a disk error. The logs then sync, and report errors, themselves. */
   create(): OpenJournal | undefined;
@@ -56,8 +52,8 @@ export class ThreadJournal {
   #open: OpenJournal | undefined;
   /** The logs that have joined the open journal. A log that has left may still have copies. */
   readonly #members = new Set<string>();
-  /** The members that the journal's record lists. Undefined until the first attempt to write it. */
-  #recorded: ReadonlySet<string> | undefined;
+  /** The members that the journal's record lists. Only they may have copies. */
+  #recorded: ReadonlySet<string> = new Set();
   #hasWarned = false;
   /** Set from the first copy until the start of the checkpoint that covers it. */
   #cancelTimer: (() => void) | undefined;
@@ -76,12 +72,12 @@ export class ThreadJournal {
     this.#logs.set(actor, isBusy);
     if (this.#open !== undefined) {
       for (const name of this.#logs.keys()) this.#members.add(name);
-      if (host.needsRecord() && !this.#recorded?.has(actor)) this.#recordMembers();
+      if (!this.#recorded.has(actor)) this.#recordMembers();
     }
     return {
       commit: (batch, done) => {
-        const isWanted = batch.bytes.length <= COPY_BYTES_MAX() && host.isAllowed();
-        if (this.#open === undefined || !isWanted || !this.#mayCopy(actor)) return done(false);
+        const isWanted = batch.bytes.length <= COPY_BYTES_MAX() && this.#recorded.has(actor);
+        if (this.#open === undefined || !isWanted) return done(false);
         const { journal } = this.#open;
         if (journal.hasStopped && journal.corruption === undefined && !this.#hasWarned) {
           this.#hasWarned = true;
@@ -141,19 +137,9 @@ export class ThreadJournal {
     else this.#open.journal.release(actor, released);
   }
 
-  #mayCopy(actor: string): boolean {
-    if (this.#recorded === undefined) {
-      if (!this.#host.needsRecord()) return true;
-      // The cluster was upgraded while the journal was open.
-      this.#recordMembers();
-    }
-    return this.#recorded?.has(actor) === true;
-  }
-
   /** After a failure, the unlisted logs sync for themselves until one of them joins again. */
   #recordMembers(): void {
     if (this.#open?.recordMembers([...this.#members])) this.#recorded = new Set(this.#members);
-    else this.#recorded ??= new Set();
   }
 
   #stop(done: () => void): void {
@@ -170,7 +156,7 @@ export class ThreadJournal {
     const corruption = this.#corruptionOf(open);
     this.#open = undefined;
     this.#members.clear();
-    this.#recorded = undefined;
+    this.#recorded = new Set();
     try {
       open.close();
       if (open.journal.mustKeep) return;

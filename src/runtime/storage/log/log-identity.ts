@@ -17,7 +17,7 @@ const SEGMENT_AT = 8;
 const END_AT = 12;
 const CRC_AT = 20;
 const COPY_BYTES = 24;
-/** The record of release 0.4.0: the log's id and its newest segment. */
+/** The record of cluster version 4: the log's id and its newest segment. */
 const TEXT_RECORD = /^([0-9a-f]{16}) (\d{10})\n$/;
 /** The longest backoff after failed writes of the record, counted in batches of the log. */
 const BACKOFF_BATCHES_MAX = 1024;
@@ -123,7 +123,6 @@ export class MemoryIdentityFile implements LogIdentityFile {
 export class LogIdentityRecorder {
   readonly #file: LogIdentityFile;
   readonly #crc: Crc32;
-  readonly #isAllowed: () => boolean;
   readonly #buffer = new IdentityBuffer();
   #stored: LogIdentity | undefined;
   /** Both copies are valid, so an interrupted write in place cannot destroy the record. */
@@ -134,14 +133,9 @@ export class LogIdentityRecorder {
   #backoffBatches = 0;
   #batchesToSkip = 0;
 
-  /**
-   * `isAllowed` returns false while a release without these records may still open the directory.
-   * That release could replace the log without updating the record.
-   */
-  constructor(file: LogIdentityFile, crc: Crc32, isAllowed = (): boolean => true) {
+  constructor(file: LogIdentityFile, crc: Crc32) {
     this.#file = file;
     this.#crc = crc;
-    this.#isAllowed = isAllowed;
     const bytes = file.read();
     this.#stored = decodeLogIdentity(bytes, crc);
     const expected = this.#stored && this.#buffer.encode(this.#stored, crc);
@@ -162,7 +156,7 @@ export class LogIdentityRecorder {
   record(header: SegmentHeader, syncedEnd: number): void {
     this.#latest = [header, syncedEnd];
     const { logId, number: segment } = header;
-    const next = this.#isAllowed() ? { logId, segment, syncedEnd } : ANY_LOG;
+    const next = { logId, segment, syncedEnd };
     const stored = this.#stored;
     const isSame = next.segment === stored?.segment && next.syncedEnd === stored.syncedEnd;
     if (isSame && this.#hasBothCopies) return;
@@ -195,7 +189,7 @@ export class LogIdentityRecorder {
     throw new ConclaveError('DATA_CORRUPT', problem);
   }
 
-  /** Call at a clean stop. Also writes a record that has failed, or was not allowed earlier. */
+  /** Call at a clean stop. Also writes a record whose write has failed. */
   sync(): void {
     this.#batchesToSkip = 0;
     if (this.#latest !== undefined) this.record(...this.#latest);

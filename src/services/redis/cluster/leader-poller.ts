@@ -37,8 +37,6 @@ export interface LeaderPollerOptions {
   readonly servers: () => readonly Address[];
   readonly status: (node: string) => Promise<Status | null>;
   readonly configuration: () => ShardConfiguration | undefined;
-  /** True while another server may run an earlier release, which reports no elections. */
-  readonly mustPoll: () => boolean;
   /** This server's advertised address. Undefined while it does not accept clients. */
   readonly address: () => PortAddress | undefined;
 }
@@ -70,11 +68,11 @@ export class LeaderPoller {
   }
 
   #pollAgain(): boolean {
-    const { configuration, servers, mustPoll } = this.#options;
+    const { configuration, servers } = this.#options;
     const gids = configuration()?.groups.map(({ gid }) => gid);
     // A server that does not answer must not delay the polls of the others.
     void this.gather();
-    if (gids === undefined || mustPoll() || !this.#ports.knowsAll(servers(), gids)) return true;
+    if (gids === undefined || !this.#ports.knowsAll(servers(), gids)) return true;
     return --this.#pollsLeft > 0;
   }
 

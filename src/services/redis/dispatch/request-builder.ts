@@ -6,7 +6,6 @@
  * use the connection state that was captured with the command, never the client's current state.
  */
 
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import type { EventLoop } from '../../../runtime/support/event-loop.js';
 import { isShort } from '../../../store/replicas/shortage.js';
@@ -87,10 +86,9 @@ export class RequestBuilder {
     const sizeBytes = plainBytes(argv);
     if (sizeBytes > WIDE_LIMITS.commandBytes) return commandTooLong(WIDE_LIMITS);
     const isWide = hasScript || WIDE.has(spec.name) || sizeBytes > LIMITS.commandBytes;
-    const isMetered = hasScript && this.#isMetered;
     // Random numbers travel in the request, so that all replicas compute the same result.
     const random = hasScript || spec.name === 'randomkey' ? this.#loop.random() : 0;
-    const command = { argv, random, database: client.database, isWide, isMetered };
+    const command = { argv, random, database: client.database, isWide, isMetered: hasScript };
     const mayRunUnderShortage = spec.group === 'scripting' && !isRead && !isLong(argv);
     const shortage = mayRunUnderShortage
       ? exhaustedResource(this.#services, client.lastUsedMs)
@@ -155,7 +153,7 @@ export class RequestBuilder {
       const reply = this.#sendOn(given);
       return Array.isArray(reply) ? all(reply) : reply;
     };
-    const metered = { multi, watch, isMetered: this.#isMetered };
+    const metered = { multi, watch, isMetered: true };
     const request = encodeTransaction(metered, this.#loop.random(), client.database, true);
     const options = { request, isRead: false, shard, finish, hasSideEffects, isTransaction: true };
     const hasScripts = multi.some((argv) => this.#mayReachAll(commandOf(argv)));
@@ -194,11 +192,6 @@ export class RequestBuilder {
     if (place !== SEVERAL) return new StoreRequest({ ...options, shard: place });
     const shard = this.#placement.shardOf(keys[0] as Uint8Array);
     return new StoreRequest({ ...options, shard, fallback: () => CROSS_SLOT, isWhole: true });
-  }
-
-  /** See `Request.isMetered`. */
-  get #isMetered(): boolean {
-    return this.#services.clusterVersion() > CLUSTER_VERSION_2;
   }
 
   /** A script can access undeclared keys, so outside cluster mode it may reach any shard. */

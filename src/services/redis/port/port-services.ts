@@ -70,8 +70,6 @@ export interface ClientServices {
   readonly announced: Announced;
   /** The first port that the server opened. */
   readonly port: number;
-  /** See `ThreadContext.clusterVersion`. */
-  clusterVersion(): number;
   /** Checks a password in constant time. */
   isPassword(word: Uint8Array): boolean;
   /** Checks `AUTH user proof` from the server's own OS user; see `admin/admin-token.ts`. */

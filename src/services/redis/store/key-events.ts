@@ -28,7 +28,7 @@ export const EVENT = {
   missed: 1 << 21,
   /**
    * Marks an event that carries the number of its batch (see `BatchNumber`) instead of a key
-   * change. Older servers ignore it.
+   * change.
    */
   numbered: 1 << 22,
 } as const;

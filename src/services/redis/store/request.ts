@@ -107,7 +107,7 @@ const COMMAND_UNDER_SHORTAGE = 10;
 const TRIAL = 11;
 const WIDE_TRANSACTION = 12;
 const UPLOADED = 13;
-/** Only a query. A leader of release 0.4.0 answers it with `NOT_A_REQUEST`. */
+/** Only a query. */
 const TRIAL_UNDER_SHORTAGE = 14;
 /** A flag in the kind; see `Request.isMetered`. */
 const METERED = 128;

@@ -81,8 +81,7 @@ export function contentReplica<S extends Publisher | undefined = undefined>(
         return { machine: createOne(0, 1, publisher), selfCheck, watcherCount, ...work };
       }
       const create = (shard: Shard): StateMachine => createOne(shard, shards, publisher);
-      const clusterVersion = thread?.clusterVersion;
-      const options = { gid, shards, sessionTtlMicros, create, clusterVersion };
+      const options = { gid, shards, sessionTtlMicros, create };
       const machine = new SecureGroup(options, () => thread?.secureLog(), publisher);
       if (thread !== undefined && probe !== undefined) {
         const moves = new ShardMoveWatch(thread.report);

@@ -1,5 +1,4 @@
 /** Connects a Raft node to the failure detection that replaces heartbeats while it sleeps. */
-import { CLUSTER_VERSION_2 } from '../../../../actors/cluster-version.js';
 import type { Address, Micros } from '../../../../actors/ports.js';
 import type { Wake } from '../../../../actors/raft/inbox.js';
 import { membersOf } from '../../../../machines/raft/configuration.js';
@@ -19,7 +18,7 @@ interface MonitoredInput {
 
 /** The facilities that wake-ups and keepalives need. The simulator provides them too. */
 export interface WakeContext extends Omit<PortContext, 'thread'> {
-  readonly thread?: Pick<ThreadContext, 'notices' | 'clusterVersion' | 'onTurn' | 'onBlocked'>;
+  readonly thread?: Pick<ThreadContext, 'notices' | 'onTurn' | 'onBlocked'>;
 }
 
 /**
@@ -39,9 +38,6 @@ export function connectWakeUps({ input, complete, onStop, thread }: WakeContext)
   thread.onTurn((state) => {
     const { context } = state as { context: RaftContext };
     listener = context.isAsleep || context.leader !== null ? context : undefined;
-    const maySleep = context.isAsleep || context.leader?.idle != null;
-    // An earlier release would ignore `sleep`. The event restarts the leader's idle time.
-    if (maySleep && thread.clusterVersion() <= CLUSTER_VERSION_2) wake(context.id, 0);
   });
   thread.notices.subscribe((notice) => {
     if (listener === undefined || notice.type === 'elected') return;

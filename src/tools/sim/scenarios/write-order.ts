@@ -53,7 +53,7 @@ type Fault = (typeof FAULTS)[number];
 
 const BUGS = {
   'writes-pipelined-after-failure': {
-    what: 'a client sends more writes while earlier ones are failing, as release 0.7.0 did',
+    what: 'a client sends more writes while earlier ones are failing',
     caughtBy: ['S129'],
   },
 };

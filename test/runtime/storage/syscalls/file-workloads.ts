@@ -79,7 +79,7 @@ function interruptDeletion(directory: string, segment: string): void {
 export async function unsyncedLog(dataDir: string): Promise<void> {
   const data = await DataDirectory.open(dataDir);
   const directory = data.actorDirectory('log-a');
-  const identity = diskRecorder(directory, () => true);
+  const identity = diskRecorder(directory);
   const open = () => openDiskLog({ directory, segmentSizes, fsync: 'never', identity });
   const log = open();
   log.sync();
@@ -125,7 +125,7 @@ export async function journal(dataDir: string): Promise<void> {
   const data = await DataDirectory.open(dataDir);
   // Only the journal of a store has a record.
   writeLayoutFile(join(dataDir, 'shards.json'), { version: 1 });
-  const thread = diskJournal(join(dataDir, ACTORS), 0, () => data.version);
+  const thread = diskJournal(join(dataDir, ACTORS), 0);
   const open = (name: string) => {
     const journal = thread.join(name, true, () => {});
     return openDiskLog({ directory: data.actorDirectory(name), journal });

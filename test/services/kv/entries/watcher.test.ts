@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'tap';
-import { CLUSTER_VERSION } from '../../../../actors/cluster-version.js';
 import { stringOf } from '../../../../actors/codec/byte-strings.js';
 import { encodeDelete } from '../../../../actors/kv/commands.js';
 import { encodeOperation } from '../../../../actors/kv/entry-commands.js';
@@ -201,7 +200,7 @@ test('a watcher of an upgraded change log survives a replaced large value', asyn
     // This command starts a change log in the format of cluster version 4.
     store.shard.apply(encodeOperation({ type: 'start', history: 1, historyBytes: 8000 }));
     const watcher = watchUsers(store, 1)[0] as Watcher;
-    for (const it of store.shard.machine.upgradeCommands(CLUSTER_VERSION)) store.shard.apply(it);
+    for (const it of store.shard.machine.upgradeCommands()) store.shard.apply(it);
     for (let tick = 0; tick < 120; tick++) {
       store.tick();
       store.deliverAll();

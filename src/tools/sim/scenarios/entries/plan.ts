@@ -57,7 +57,7 @@ export interface EntriesPlan {
   readonly requestTimeoutMs: number;
   /** The mean time between the restarts of a client. */
   readonly uptimeMicros: number;
-  /** Whether watchers start the change log as release 0.4.0 does. */
+  /** Whether watchers start the change log with the entry of cluster version 4. */
   readonly hasOldWatchers: boolean;
 }
 

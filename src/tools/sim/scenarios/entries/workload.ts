@@ -27,7 +27,7 @@ export const WORKLOAD: Readonly<Record<Activity, (client: ClientProcess) => Coro
   lock: (client) => (client.random.bernoulli(2, 3) ? lock(client) : lead(client)),
 };
 
-/** Mostly uses the methods of earlier releases, which also run before a shard counts revisions. */
+/** Mostly uses the methods that also run before a shard counts revisions. */
 function* write(client: ClientProcess): Coroutine {
   const { random } = client;
   const calls = new KeyCalls(client);

@@ -48,8 +48,8 @@ class BusyThread {
     this.#sim = sim;
     this.#random = sim.stream('busy-thread');
     // Some batches bypass the journal even in the seeds that keep its limits large.
-    const isAllowed = (): boolean => this.#random.bernoulli(15, 16);
-    const options = { checkpointMicros: 8000, isAllowed, hooks };
+    const mayCopy = (): boolean => this.#random.bernoulli(15, 16);
+    const options = { checkpointMicros: 8000, mayCopy, hooks };
     const thread = new SharedThread(NAME, sim.kernel, options);
     this.#thread = thread;
     this.#writers = Array.from({ length: this.#random.uniform(2, 4) }, (_, at) => {

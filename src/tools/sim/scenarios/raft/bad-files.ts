@@ -112,7 +112,7 @@ class BadFilesRun {
   /** A thread starts a journal when a second log opens. */
   #startThread(name: string): SharedThread {
     const { kernel } = this.#world.sim;
-    const options = { checkpointMicros: 200 * MILLI, isAllowed: () => true, checksFiles: true };
+    const options = { checkpointMicros: 200 * MILLI, checksFiles: true };
     const thread = new SharedThread(`thread of ${name}`, kernel, options);
     new SimDisk(`other log of ${name}`, kernel, { thread }).open({ synced() {}, failed() {} });
     this.#threads.set(name, thread);

@@ -5,7 +5,6 @@
  * L15: no node stays asleep while a member that it watches is dead, paused or cut off.
  */
 
-import { CLUSTER_VERSION } from '../../../../../actors/cluster-version.js';
 import type { Outgoing } from '../../../../../actors/ports.js';
 import { membersOf } from '../../../../../machines/raft/configuration.js';
 import type { RaftSnapshot } from '../../../../../machines/raft/invariants.js';
@@ -114,7 +113,6 @@ export class WakeSource {
       const listeners: ThreadListeners = { notices: new NoticeBoard(() => {}) };
       const thread = {
         notices: listeners.notices,
-        clusterVersion: () => CLUSTER_VERSION,
         onTurn: (turn: unknown) => Object.assign(listeners, { turn }),
         onBlocked: (blocked: unknown) => Object.assign(listeners, { blocked }),
       };

@@ -3,6 +3,7 @@
  * backup into new groups. The workload then checks the restored data (S96).
  */
 
+import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { concatenate } from '../../../../../actors/codec/bytes.js';
 import { decode } from '../../../../../actors/codec/schema.js';
 import {
@@ -154,7 +155,8 @@ export class Backups {
     watermarks: Watermarks,
     startedAt: number,
   ): readonly Uint8Array[] {
-    const { sim, shards, rsm, bug, version: clusterVersion } = this.#cluster;
+    const { sim, shards, rsm, bug, oldLogs } = this.#cluster;
+    const clusterVersion = oldLogs?.isWriting ? CLUSTER_VERSION_2 : CLUSTER_VERSION;
     const floor = EPOCH_MICROS + sim.now;
     const head = restoredHead(bug === 'restore-reuses-versions' ? 0 : floor);
     const shardOf = (shard: number) => [head, snapshots[shard] as Uint8Array];

@@ -1,4 +1,4 @@
-/** The injected bugs of the topology simulation. The first two were in release 0.1.1. */
+/** The injected bugs of the topology simulation. */
 
 export const TOPOLOGY_BUGS = {
   'join-undone-on-timeout': {
@@ -39,8 +39,8 @@ export const TOPOLOGY_BUGS = {
     needs: 'backups',
   },
   'upgrade-assumed-finished': {
-    what: 'an upgraded server waits for announcements that an older controller never sends',
-    caughtBy: ['L13'],
+    what: 'an upgraded server replays an old log by the rules of the newest cluster version',
+    caughtBy: ['S19'],
     needs: 'upgrade',
   },
   'disk-report-never-expires': {

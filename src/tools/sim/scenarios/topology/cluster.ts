@@ -15,6 +15,7 @@ import { CheckedGroup } from '../raft/checked-group.js';
 import { RestoreChecker } from '../restore/checker.js';
 import { shardsSubject } from '../restore/subjects.js';
 import type { TopologyBug } from './bugs.js';
+import type { OldLogs } from './old-logs.js';
 
 /** A replica, as the checkers know it. The record outlives the replica's files. */
 export interface ReplicaRecord {
@@ -56,8 +57,8 @@ export interface Cluster<Server = ServerRecord> {
   readonly rsm: RsmOptions;
   readonly mover: Omit<MoverOptions, 'controllers'>;
   readonly bug: TopologyBug | undefined;
-  /** The cluster version. It rises when all servers are upgraded. */
-  version: number;
+  /** Set if the cluster starts at cluster version 2. */
+  readonly oldLogs: OldLogs | undefined;
   readonly servers: Map<string, Server>;
   readonly replicas: Map<Address, ReplicaRecord>;
   /** The actors and the network names that faults may hit. They change as replicas come and go. */

@@ -1,5 +1,4 @@
 /** Locks with a long TTL. In a restored store, they must end neither early (S95) nor late (S46). */
-import { CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import {
   decodeHolder,
   decodeShortageResult,
@@ -55,14 +54,14 @@ export class RestoredTtls {
   }
 
   /** Checks the locks that were granted before the backup began at `startedAt`. */
-  check(restored: Replicated, { slots }: GroupMachine, startedAt: Micros): void {
-    const { sim, replicas, version } = this.#cluster;
+  check(restored: Replicated, { slots, times }: GroupMachine, startedAt: Micros): void {
+    const { sim, replicas } = this.#cluster;
     // The fault class `clock` causes more drift than the guarantee covers.
     if ([...replicas.keys()].some((name) => sim.actor(name).clock.now() !== sim.now)) return;
     // Up to cluster version 2, a group with all shards pauses those whose clocks are ahead
     // (`ShardTimes.align`). The remainder of such a pause takes up a part of the downtime.
     const pauses = slots.map(({ serving }) => {
-      if (serving === undefined || version > CLUSTER_VERSION_2) return 0;
+      if (serving === undefined || times.areSeparate) return 0;
       const aheadMicros = unixMicrosAt(serving) - unixMicrosAt(restored);
       return Math.min(PAUSE_MICROS_MAX, Math.max(0, aheadMicros));
     });

@@ -5,11 +5,6 @@
  */
 
 import { setup } from 'xstate';
-import {
-  CLUSTER_VERSION,
-  CLUSTER_VERSION_2,
-  mustPoll,
-} from '../../../../../actors/cluster-version.js';
 import { defineActor } from '../../../../../actors/define-actor.js';
 import { Mover } from '../../../../../actors/mover/mover.js';
 import type { Address } from '../../../../../actors/ports.js';
@@ -99,8 +94,6 @@ export class SimServer {
   readonly names: Address[];
   /** The copy on its disk. Undefined: its data directory is empty. */
   layout: StoreLayout | undefined;
-  /** If false, it stands for release 0.2.0, whose controller announces no changes. */
-  isUpgraded: boolean;
   readonly #cluster: Cluster<SimServer>;
   #process: Process | undefined;
   #disks = 1;
@@ -110,12 +103,11 @@ export class SimServer {
   constructor(name: string, cluster: Cluster<SimServer>) {
     this.name = name;
     this.#cluster = cluster;
-    this.isUpgraded = cluster.version === CLUSTER_VERSION;
     this.main = cluster.sim.spawn(`main@${name}`, { definition: mainThread });
     if (cluster.sharesThreads) {
       this.thread = new SharedThread(name, cluster.sim.kernel, {
         checkpointMicros: 2000 * MILLI,
-        isAllowed: () => cluster.version > CLUSTER_VERSION_2,
+        mayCopy: () => cluster.oldLogs?.isWriting !== true,
       });
     }
     this.actors = [this.main.name];
@@ -184,17 +176,11 @@ export class SimServer {
     loop.turn(() => reconciler.start());
   }
 
-  /** Kills the whole process, with its replicas, and starts it again. */
-  restartProcess(): void {
+  /** Kills the whole process, with its replicas. */
+  killProcess(): void {
     for (const name of this.actors) this.#cluster.sim.kill(name, 'process');
     this.thread?.crash('process');
-    this.boot();
   }
-
-  readonly #clusterVersion = (): number => {
-    const { bug, version } = this.#cluster;
-    return bug === 'upgrade-assumed-finished' && this.isUpgraded ? CLUSTER_VERSION : version;
-  };
 
   #nextNumbers(name: Address): RequestNumbers {
     const { offset, starts } = this.#numbering;
@@ -243,7 +229,6 @@ export class SimServer {
       loop,
       self: this.identity,
       controller: client.controller,
-      mustPoll: () => mustPoll(this.#clusterVersion()),
       groupClient: () => {
         throw new Error('the controller has started a repair, but no group was deleted');
       },
@@ -350,16 +335,16 @@ export class SimServer {
   }
 
   #ports(replica: ReplicaRecord): SimPorts {
-    const { shards, rsm, mover, bug } = this.#cluster;
+    const { shards, rsm, mover, bug, oldLogs } = this.#cluster;
     const { gid, generation } = replica;
     const { sessionTtlMicros } = rsm;
-    const clusterVersion = this.#clusterVersion;
     const create = (shard: number) => new CheckedShard(this.#cluster, shard);
+    const group = { gid, shards, sessionTtlMicros, create };
     return (context) => {
       const machine =
         gid === 0
           ? new ControllerMachine({ shards })
-          : new GroupMachine({ gid, shards, sessionTtlMicros, create, clusterVersion });
+          : (oldLogs?.group(group) ?? new GroupMachine(group));
       const controllers = this.layout?.controllers ?? [];
       const options = {
         ...mover,
@@ -369,18 +354,16 @@ export class SimServer {
       replica.mover = machine instanceof GroupMachine ? new Mover(machine, options) : undefined;
       const state = new Replicated(machine, new Sessions(sessionTtlMicros));
       replica.restores.watch(state);
+      oldLogs?.watch(replica.name, generation, state);
       const before = newestState([replica]);
       replica.states.splice(0, replica.states.length, state, ...(before ? [before] : []));
       const log = smallLog(context.archive);
       const complete = (port: string, event: unknown): void => context.complete(port, event);
       const work =
-        machine instanceof ControllerMachine && this.isUpgraded
-          ? new Announcer(machine, 'client')
-          : replica.mover;
+        machine instanceof ControllerMachine ? new Announcer(machine, 'client') : replica.mover;
       const service = new Rsm(state, rsm, {
         log,
         complete,
-        clusterVersion,
         snapshot: inMemorySnapshots(complete),
         ...(work && { work }),
       });

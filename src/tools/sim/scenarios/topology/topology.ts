@@ -1,11 +1,10 @@
 /**
  * A sharded store on four servers, with the real controller, reconcilers and admin requests. Two
  * operators change its topology during the faults. Servers are cut off and stall, one may lose its
- * disk or a log, and removed servers come back empty. Some seeds also upgrade the servers one at a
- * time.
+ * disk or a log, and removed servers come back empty. Some seeds also stop all servers for an
+ * upgrade; see `old-logs.ts`.
  */
 
-import { CLUSTER_VERSION, CLUSTER_VERSION_2 } from '../../../../../actors/cluster-version.js';
 import { DEFAULT_MOVER } from '../../../../../actors/mover/mover.js';
 import type { Address, Envelope } from '../../../../../actors/ports.js';
 import { DEFAULT_OPTIONS } from '../../../../../machines/raft/state.js';
@@ -30,6 +29,7 @@ import { Backups } from './backups.js';
 import { needs, type TopologyBug } from './bugs.js';
 import { hasLostMajority, unfinished } from './checks.js';
 import { type Cluster, controllerOf } from './cluster.js';
+import { OldLogs } from './old-logs.js';
 import { Operator } from './operator.js';
 import { RetiredGroupScript } from './retired-group.js';
 import { SimServer } from './server.js';
@@ -71,7 +71,7 @@ export const TOPOLOGY_RARE_STATES: readonly string[] = [
   'topology: a lock was restored',
   'topology: a process restarted',
   'topology: a retired group ran next to its successor',
-  'topology: the cluster version was raised',
+  'topology: an old log was replayed',
 ];
 
 export class TopologyRun {
@@ -101,9 +101,11 @@ export class TopologyRun {
     const hasBackups =
       bug === undefined ? world.sim.stream('plan.backups').bernoulli(1, 2) : needs(bug, 'backups');
     if (hasBackups) this.#backups = new Backups(cluster, this.#workload);
-    if (cluster.version < CLUSTER_VERSION) {
-      const paceSeconds = needs(bug, 'upgrade') ? 15 : cluster.random.pick([3, 15]);
-      this.#every(paceSeconds * SECOND, () => this.#upgrade());
+    const { oldLogs } = cluster;
+    if (oldLogs !== undefined) {
+      world.sim.after(cluster.random.uniform(1, world.durationMicros), () =>
+        this.#upgrade(oldLogs),
+      );
     }
     this.#planFaults(world);
     if (cluster.sharesThreads && !world.isCalm) this.#planThreadCrashes();
@@ -196,18 +198,18 @@ export class TopologyRun {
     });
   }
 
-  /** Upgrades one server, or raises the version after the last. An upgrade may stay unfinished. */
-  #upgrade(): void {
-    const { sim, random, version } = this.#cluster;
-    if (this.#isHealed || version === CLUSTER_VERSION) return;
-    const [server] = random.shuffle(this.#servers.filter(({ isUpgraded }) => !isUpgraded));
-    if (server === undefined) {
-      sim.sometimes('topology: the cluster version was raised');
-      this.#cluster.version = CLUSTER_VERSION;
-    } else if (sim.allowsOperation('upgrade', 'operator', `upgrades server ${server.name}`)) {
-      server.isUpgraded = true;
-      server.restartProcess();
+  /** Stops all servers. They start again in any order, and open their old logs. */
+  #upgrade(oldLogs: OldLogs): void {
+    const { sim, random, replicas } = this.#cluster;
+    if (this.#isHealed || !sim.allowsOperation('upgrade', 'operator', 'upgrades all servers'))
+      return;
+    for (const { name, generation, states } of replicas.values()) {
+      const [running] = states;
+      if (running !== undefined && sim.actor(name).isAlive) oldLogs.record(generation, running);
     }
+    for (const server of this.#servers) server.killProcess();
+    oldLogs.isWriting = false;
+    for (const server of this.#servers) sim.after(random.uniform(1, SECOND), () => server.boot());
   }
 
   #planFaults({ isCalm = false, durationMicros }: World): void {
@@ -269,7 +271,8 @@ export class TopologyRun {
       for (const name of server.names) {
         logs.set(name, { requests: [], earlier: logs.get(name)?.requests ?? [] });
       }
-      server.restartProcess();
+      server.killProcess();
+      server.boot();
     });
     sim.watchSends(({ from, to, rpc, kind, correlation }) => {
       const log = logs.get(from);
@@ -332,7 +335,7 @@ function clusterOf({ sim, isCalm }: World, bug: TopologyBug | undefined): Cluste
     sim,
     random,
     bug,
-    version: isOld ? CLUSTER_VERSION_2 : CLUSTER_VERSION,
+    oldLogs: isOld ? new OldLogs(sim, bug) : undefined,
     sharesThreads: bug === undefined && sim.stream('plan.threads').bernoulli(1, 2),
     hasShortages: isShort && !isCalm,
     settledAppends: new Map(),

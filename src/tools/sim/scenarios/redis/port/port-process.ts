@@ -2,7 +2,6 @@
  * Runs the Redis front end in the simulator, between client sockets and replicas. Only this file
  * knows the front end's internals; the other files check bytes.
  */
-import { CLUSTER_VERSION } from '../../../../../../actors/cluster-version.js';
 import type { Micros } from '../../../../../../actors/ports.js';
 import type { ClientSocket } from '../../../../../services/redis/clients/client-socket.js';
 import { ClientState } from '../../../../../services/redis/clients/client-state.js';
@@ -194,7 +193,6 @@ function servicesOf(
     scripts: new ScriptTexts(),
     shards,
     cluster: undefined,
-    clusterVersion: () => CLUSTER_VERSION,
     announced: { host: undefined, port: 0 },
     port: 6380,
     isPassword: () => false,
