@@ -57,7 +57,7 @@ export interface StoreServer {
 }
 
 /** A new replica, `to`, that replaces the voter `from` in one membership change. */
-export interface ReplicaMove {
+interface ReplicaMove {
   readonly gid: GroupId;
   readonly from: string;
   readonly to: string;

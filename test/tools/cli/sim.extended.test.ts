@@ -70,7 +70,7 @@ test('sim: a seed has the same hash as in the library, and a readable trace', as
     conclave(['sim', ...FAST]),
     conclave(['sim', '--list']),
   ]);
-  const run = simulate({ seed: 7, nodes: 5, durationMicros: 2_000_000 });
+  const run = simulate({ seed: 7, durationMicros: 2_000_000 });
   t.match(traced, { code: 0, stderr: '' });
   t.match(JSON.parse(traced.stdout), { seeds: 1, failures: [], traceHash: run.traceHash });
   const trace = readTrace(readFileSync(file, 'utf8').split('\n'));
