@@ -13,21 +13,26 @@ import { pathsBelow } from '../../paths-below.js';
 
 const FIXTURES = new URL('../../../../test/fixtures/', import.meta.url);
 
-/** These archives have other contents than `record-release.ts` writes. */
-const EARLIEST = ['0.1.0', '0.1.1', '0.2.0'];
-
-/** The releases that `record-release.ts` has recorded, oldest first. */
-export const RECORDED: readonly string[] = readdirSync(FIXTURES)
-  .flatMap((name) => /^released-(.+)\.json\.br$/.exec(name)?.[1] ?? [])
-  .filter((release) => !EARLIEST.includes(release))
-  .sort(new Intl.Collator('en', { numeric: true }).compare);
-
 /**
  * - `released-VERSION`: the stores of that release. Those of 0.1.1 include a cluster on the peer
  *   ports 20401 to 20403.
+ * - `clusters-VERSION`: its killed clusters, from `record-cluster.ts`.
  * - `damaged-0.1.1`: stores in which that release deleted a group, or was interrupted.
+ * - `rare-VERSION`: data that only that release wrote. The test that opens it says what it holds.
  */
-type Archive = `released-${string}` | 'damaged-0.1.1';
+type Archive = `${'released' | 'clusters' | 'rare'}-${string}` | 'damaged-0.1.1';
+
+/** The releases that have an archive of this kind, oldest first. */
+export function releasesWith(kind: 'released' | 'clusters'): readonly string[] {
+  return readdirSync(FIXTURES)
+    .flatMap((name) => new RegExp(`^${kind}-(.+)\\.json\\.br$`).exec(name)?.[1] ?? [])
+    .sort(new Intl.Collator('en', { numeric: true }).compare);
+}
+
+/** The releases that `record-release.ts` has recorded. Earlier ones have other contents. */
+export const RECORDED = releasesWith('released').filter(
+  (release) => !['0.1.0', '0.1.1', '0.2.0'].includes(release),
+);
 
 /** By path: a file's content without its trailing zeros, and its length. */
 type Files = Readonly<Record<string, readonly [content: string, sizeBytes: number]>>;

@@ -18,11 +18,12 @@ import { startServer } from '../../../src/services/redis/index.js';
 import { startSystem } from '../../../src/services/system/index.js';
 import { connectToServers } from '../../../src/store/remote/connect.js';
 import { pathsBelow } from '../../paths-below.js';
-import { isSelected, scaledTest, test } from '../../repeats.js';
+import { isSelected, repeatTest, scaledTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
 import { freePorts } from '../../store/bootstrap/fleet.js';
 import { until } from '../../until.js';
 import { checkRevisions } from '../../upgrade/revisions.js';
+import { lockRecordedPorts } from './released-clusters.js';
 import {
   LONG,
   order,
@@ -106,6 +107,7 @@ for (const release of selected(RECORDED)) {
 }
 
 test('0.1.1: a cluster of three servers opens, and its topology can change', async (t) => {
+  await using _ports = await lockRecordedPorts();
   const peerPorts = [20_401, 20_402, 20_403];
   const list = peerPorts.map((port) => `127.0.0.1:${port}`);
   const servers = await Promise.all(
@@ -393,6 +395,17 @@ for (const directory of selected(RECORDED)
     }
   });
 }
+
+repeatTest('0.8.0: members whose records have no version migrate once', async (t) => {
+  const folder = join(root, 'unversioned');
+  unpackReleased(folder, 'released-0.8.0');
+  const options = { module: MIGRATED_MODULE, dataDir: join(folder, 'family-data') };
+  await using system = await startSystem<typeof migrated>(options);
+  for (const key of KEYS) {
+    const member = await system.families.basket.get(key).getSnapshot();
+    t.same([member?.value, member?.context.items], ['filling', ['first', key, 'migrated']]);
+  }
+});
 
 // A rebuild from the other replicas would hide a misread log id or checksum from the tests above.
 scaledTest('no recorded replica was rebuilt as corrupt', async (t) => {
