@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests build earlier releases from the history.
+          # The upgrade tests build the previous release from the history.
           fetch-depth: 0
           persist-credentials: false
       # git and Wine refuse folders that belong to another user.

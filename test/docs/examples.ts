@@ -31,8 +31,8 @@ export function importExample(document: string, name: string) {
   return import(`data:text/javascript,${encodeURIComponent(source ?? '')}`);
 }
 
-/** The arguments of every `npm start -- …` in a document, without comments. */
+/** The arguments of every `npm start -- …`, and of every line that starts with `conclave`. */
 export function commandLinesOf(markdown: string): string[][] {
-  const lines = markdown.matchAll(/npm start -- ([^#`\n]+)/g);
+  const lines = markdown.matchAll(/(?:npm start --|^ *(?:npx )?conclave) ([^#`\n]+)/gm);
   return [...lines].map(([, words = '']) => words.trim().split(/\s+/));
 }

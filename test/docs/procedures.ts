@@ -6,11 +6,12 @@ import { promisify } from 'node:util';
 import { MAIN } from '../tools/cli/child.js';
 import { DOCUMENTS, ROOT } from './documents.js';
 
-/** The code blocks in one language in a `##` section, including its subsections and lists. */
+/** The code blocks in one language in a section, including its subsections and lists. */
 export function blocksUnder(heading: string, language: string): readonly string[] {
   const pages = DOCUMENTS.filter((it) => it.startsWith('docs/operating/'));
   const sections = pages.flatMap((it) => readFileSync(join(ROOT, it), 'utf8').split(/^## /m));
-  const section = sections.find((it) => it.startsWith(`${heading}\n`)) ?? '';
+  const subsections = sections.flatMap((it) => it.split(/^### /m));
+  const section = [...sections, ...subsections].find((it) => it.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^( *)```(.*)\n([\s\S]*?)^\1```$/gm)];
   return blocks.flatMap(([, indent = '', tag, body = '']) => {
     return tag === language ? [body.replace(new RegExp(`^${indent}`, 'gm'), '')] : [];

@@ -1,5 +1,5 @@
-/** Three servers under load, each of which runs this release or an earlier one. */
-import { existsSync, readFileSync } from 'node:fs';
+/** Three servers under load, each of which runs this release or the previous one. */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import type { MeasuredServer } from '../../src/store/topology/server-report.js';
@@ -9,7 +9,7 @@ import { ask, type Fleet } from '../store/bootstrap/fleet.js';
 import { conclave, MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
 import { Load } from './load.js';
-import { previousRelease, type Release } from './previous-release.js';
+import { previousRelease } from './previous-release.js';
 
 export const NAMES = ['a', 'b', 'c'];
 /** How either release reports a replica that has crashed. */
@@ -20,7 +20,6 @@ export const [SERVERS = [], STOP = [], STATUS = [], FINISH = []] = commandsUnder
 ).map((command) => command.split(' ').slice(1));
 
 interface Status {
-  readonly clusterVersion?: number;
   readonly groups: readonly {
     readonly group: number;
     readonly replicas: readonly { readonly node: string; readonly snapshotIndex: number | null }[];
@@ -31,17 +30,15 @@ export class Cluster {
   readonly fleet: Fleet;
   readonly load: Load;
   readonly #running = new Set<string>();
-  readonly #old: Release;
 
-  constructor(t: Test, fleet: Fleet, old: Release) {
-    this.#old = old;
+  constructor(t: Test, fleet: Fleet) {
     this.fleet = fleet;
     this.load = new Load(NAMES, (name) => (this.#running.has(name) ? fleet.get(name).port : 0));
     t.teardown(() => Promise.all([this.load.stop(), fleet.killAll()]));
   }
 
   async start(release: 'old' | 'new', ...names: string[]): Promise<void> {
-    const main = release === 'new' ? MAIN : previousRelease('src/cli/main.js', this.#old);
+    const main = release === 'new' ? MAIN : previousRelease('src/cli/main.js');
     for (const name of names) this.fleet.start(name, { main });
     for (const name of names) this.#running.add(name);
     await this.until(async () => names.every((name) => this.fleet.get(name).port > 0));
@@ -74,20 +71,17 @@ export class Cluster {
     return JSON.parse(await this.admin(name, 'status'));
   }
 
-  dataVersion(name: string, fileName = 'conclave-data.json'): number {
-    const path = join(this.fleet.dataOf(name), fileName);
-    return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).version : 1;
+  dataVersion(name: string): number {
+    const path = join(this.fleet.dataOf(name), 'conclave-data.json');
+    return JSON.parse(readFileSync(path, 'utf8')).version;
   }
 
-  /** Like `until`, but fails as soon as a server crashes or writes a new format too early. */
+  /** Like `until`, but fails as soon as a server crashes. */
   until(isSo: () => Promise<boolean>): Promise<void> {
     return until(async () => {
       for (const name of this.#running) {
         const { stderr, hasEnded } = this.fleet.get(name);
         if (hasEnded || CRASH.test(stderr)) throw new Error(`${name} has crashed: ${stderr}`);
-        if (this.dataVersion(name, 'shards.json') > this.dataVersion(name)) {
-          throw new Error(`${name} has written a new layout to an old data directory`);
-        }
       }
       return isSo();
     });

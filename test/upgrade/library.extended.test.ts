@@ -2,17 +2,18 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { t as file, type Test, test } from 'tap';
+import { CLUSTER_VERSION } from '../../actors/cluster-version.js';
 import type { KvStore, StoreOptions } from '../../src/index.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { conclave } from '../tools/cli/child.js';
 import { until } from '../until.js';
-import { previousRelease, skip } from './previous-release.js';
+import { importPrevious, PREVIOUS, previousRelease, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-/** Prints the log of a store. The old release leaks timers if its start is aborted in process. */
+/** Prints the log of a store. */
 const PROGRAM = `
   const { startStore } = await import(process.argv[1]);
   await startStore({ ...JSON.parse(process.argv[2]), onEvent: (it) => console.log(it.message) });
@@ -21,7 +22,7 @@ const PROGRAM = `
 type Release = 'old' | 'new';
 
 function moduleOf(release: Release): string {
-  if (release === 'old') return pathToFileURL(previousRelease('src/index.js')).href;
+  if (release === 'old') return pathToFileURL(previousRelease('src/entry/lazy.js')).href;
   return new URL('../../src/entry/lazy.js', import.meta.url).href;
 }
 
@@ -70,12 +71,12 @@ function untilDone(command: () => Promise<void>): Promise<void> {
   );
 }
 
-test('upgrade: stores of two releases share keys and locks', { skip }, async (t) => {
+test('upgrade: two releases share keys and locks, and skip a lost server', { skip }, async (t) => {
   const { start, refused, log } = await serversOf(t);
   let [a, b, c] = await Promise.all([start('old', 'a'), start('old', 'b'), start('old', 'c')]);
   await a.close();
   a = await start('new', 'a');
-  t.equal((await a.admin().status()).clusterVersion, 1);
+  t.equal((await a.admin().status()).clusterVersion, PREVIOUS.clusterVersion);
 
   await lead(a, 'b');
   const held = await b.clerk().lock('lock').acquire({ ttlMs: 600_000 });
@@ -84,55 +85,33 @@ test('upgrade: stores of two releases share keys and locks', { skip }, async (t)
   await held.release();
   t.ok((await waiting).token > held.token, 'a new waiter gets a lock from an old leader');
 
-  const notYet = { code: 'REFUSED', message: /on every server: upgrade them first/ };
-  await t.rejects(a.clerk().put('k', 'v', { ttlMs: 1 }), notYet);
-  await t.rejects(a.clerk().atomic({ deletes: ['k'] }), notYet);
-  await t.rejects(a.clerk().keepAlive('k', 'v'), notYet);
-  await t.rejects(a.clerk().getEntry('k'), notYet);
-  await t.rejects(a.clerk().list().next(), notYet);
-  await t.rejects(a.clerk().watch().next(), notYet);
-  const tagged = ['{t}old', 'x{t}new'] as const;
-  await b.clerk().put(tagged[0], 'from an old client');
-
-  const backup = join(t.testdirName, 'backup');
-  await t.rejects(a.backup(backup), { code: 'REFUSED', message: /recover --data DIR --output/ });
-
   await lead(a, 'a');
-  const value = 'x'.repeat(1024 * 1024);
-  await a.clerk().put('large', value);
-  const reads = await Promise.all(Array.from({ length: 12 }, () => b.clerk().get('large')));
-  t.ok(
-    reads.every((it) => it === value),
-    'an old client gets every result of a large reply',
-  );
+  await b.clerk().put('key', 'from an old server');
+  const entry = await b.clerk().getEntry('key');
+  const [from, dataDir] = [join(t.testdirName, 'backup'), join(t.testdirName, 'restored')];
+  await a.backup(from);
+  const old = await importPrevious();
+  await old.restore({ from, dataDir });
+  await using restored = await old.startStore({ dataDir, replicas: 1 });
+  t.equal(await restored.clerk().get('key'), entry?.value, 'the old release restores this backup');
 
-  await lead(a, 'a');
-  const reader = a.clerk();
-  await reader.get('large');
-  const leader = a.nodes.find((it) => /^g1.*@a$/.test(it)) ?? '';
-  for (const peer of ['@b', '@c']) a.network.cut(leader, peer);
-  const isolated = reader.get('large', { timeoutMs: 300 });
-  await t.rejects(isolated, { code: 'TIMEOUT' }, 'an isolated leader has no lease at version 1');
-  a.network.heal();
-
+  if (CLUSTER_VERSION === PREVIOUS.clusterVersion) return;
   await refused('new', 'd', /finish the cluster's upgrade first/);
   await c.close();
-  await t.rejects(a.admin().finishUpgrade(['c']), { code: 'REFUSED', message: /b \(release 0.1/ });
+  await t.rejects(a.admin().finishUpgrade(['c']), { code: 'REFUSED', message: /b \(release/ });
   await b.close();
   b = await start('new', 'b');
   await t.rejects(a.admin().finishUpgrade(), { code: 'REFUSED', message: /c \(unreachable\)/ });
   await t.rejects(a.admin().finishUpgrade(['x']), { code: 'USAGE' });
   await untilDone(() => a.admin().finishUpgrade(['c']));
   await b.clerk().put('after', 'upgrade');
-  t.equal((await b.admin().status()).clusterVersion, 6, 'the other server follows');
-  t.ok(log.some((it) => /^b: the cluster version is now 6/.test(it)));
-  await b.clerk().atomic({ puts: [{ key: tagged[1], value: 'v' }] });
-  const entries = await b.clerk().getEntries(tagged);
-  t.match(entries, [{ value: 'from an old client' }, { value: 'v' }]);
+  const announcement = `b: the cluster version is now ${CLUSTER_VERSION}`;
+  await until(() => log.some((line) => line.startsWith(announcement)));
+  t.equal((await b.admin().status()).clusterVersion, CLUSTER_VERSION, 'the other server follows');
 
-  await refused('old', 'c', /upgraded to version 6: upgrade this server to release/);
+  await refused('old', 'c', /upgraded to version \d+: upgrade this server to release/);
   c = await start('new', 'c');
   await lead(c, 'c');
   t.equal(await c.clerk().get('after'), 'upgrade', 'a skipped server returns once it is upgraded');
-  t.strictSame(await c.clerk().getEntries(tagged), entries, 'with the same revisions');
+  t.strictSame(await c.clerk().getEntry('key'), entry, 'with the same revisions');
 });

@@ -1,14 +1,13 @@
-/** How this release treats the MapReduce jobs of earlier releases. */
+/** How this release treats the MapReduce jobs of the previous release. */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as file, test } from 'tap';
 import type { planElsewhere } from '../../src/services/mapreduce/external/plan-elsewhere.js';
 import { runScheduledJob } from '../../src/services/mapreduce/external/scheduled-job.js';
 import { jobsIn } from '../../src/services/mapreduce/output-directory.js';
 import { conclave } from '../tools/cli/child.js';
 import { BOOKS, outputOf, workshop } from '../tools/cli/workshop.js';
-import { previousRelease, skip } from './previous-release.js';
+import { importPrevious, PREVIOUS, previousRelease, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
@@ -21,9 +20,9 @@ export async function reduce(word, counts) {
   return counts.length;
 }`;
 
-test('upgrade: a job that was killed under 0.4.0 is redone', { skip }, async (t) => {
+test('upgrade: a job that was killed before the upgrade is redone', { skip }, async (t) => {
   const cwd = workshop(t, { ...BOOKS, 'app.mjs': APP });
-  const entry = previousRelease('src/cli/main.js', '0.4.0');
+  const entry = previousRelease('src/cli/main.js');
   const job = ['mapreduce', './app.mjs', 'in', '--reduces', '1'];
   const killWhen = { exists: join(cwd, 'reducing'), signal: 'SIGKILL' } as const;
   t.match(await conclave(job, { cwd, entry, killWhen }), { signal: 'SIGKILL' });
@@ -33,10 +32,10 @@ test('upgrade: a job that was killed under 0.4.0 is redone', { skip }, async (t)
   t.same(outputOf(join(cwd, 'mr-out')), COUNTS);
 });
 
-test('upgrade: a task refuses a plan of 0.4.0, and both of its remedies work', {
+test('upgrade: a task refuses an old plan, and both of its remedies work', {
   skip,
 }, async (t) => {
-  const entry = previousRelease('src/cli/main.js', '0.4.0');
+  const entry = previousRelease('src/cli/main.js');
   const job = ['mapreduce', 'wc', 'in', '--reduces', '1'];
   const task = (kind: string, number: string) => ['mapreduce', '--task', kind, '--number', number];
   for (const remedy of ['finish', 'remove']) {
@@ -44,7 +43,9 @@ test('upgrade: a task refuses a plan of 0.4.0, and both of its remedies work', {
     for (const words of [[...job, '--on', 'elsewhere'], task('map', '0'), task('map', '1')]) {
       t.match(await conclave(words, { cwd, entry }), { code: 0 });
     }
-    const stderr = /planned by Conclave 0\.4\.0.*finish it with that version, or remove/;
+    const stderr = new RegExp(
+      `planned by Conclave ${PREVIOUS.version}.*finish it with that version, or remove`,
+    );
     t.match(await conclave(task('reduce', '0'), { cwd }), { code: 1, stderr });
     if (remedy === 'finish') await conclave(task('reduce', '0'), { cwd, entry });
     else {
@@ -55,18 +56,14 @@ test('upgrade: a task refuses a plan of 0.4.0, and both of its remedies work', {
   }
 });
 
-function import080<Module>(path: string): Promise<Module> {
-  return import(pathToFileURL(previousRelease(path, '0.8.0')).href);
-}
-
-test('upgrade: --resume refuses a failed job of 0.8.0, and keeps its maps', { skip }, async (t) => {
+test('upgrade: --resume refuses an old failed job, and keeps its maps', { skip }, async (t) => {
   const cwd = workshop(t, BOOKS);
   const options = { app: 'wc', inputs: [join(cwd, 'in')], out: join(cwd, 'mr-out') };
-  const old = await import080<{ planElsewhere: typeof planElsewhere }>(
+  const old = await importPrevious<{ planElsewhere: typeof planElsewhere }>(
     'src/services/mapreduce/external/plan-elsewhere.js',
   );
   const job = await old.planElsewhere(options, true);
-  const entry = previousRelease('src/cli/main.js', '0.8.0');
+  const entry = previousRelease('src/cli/main.js');
   await conclave(['mapreduce', '--task', 'map', '--number', '0'], { cwd, entry });
   job.arrays = {};
   job.fail();

@@ -1,10 +1,10 @@
 /**
  * `npm run release:record`: records the data of this version in `test/fixtures`.
- * `released-stores.system.test.ts` opens the data of every recorded release.
+ * The tests `test/runtime/storage/released-*` open the data of every recorded release.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -37,7 +37,7 @@ import { WireClient } from '../services/redis/wire-client.js';
 import { ServerProcess } from '../store/bootstrap/fleet.js';
 import { MAIN } from '../tools/cli/child.js';
 import { until } from '../until.js';
-import { COMMITS } from './previous-release.js';
+import { PREVIOUS } from './previous-release.js';
 import { recordSharedDurable } from './record-shared-durable.js';
 
 /** With this small log limit, a store has both a snapshot and a log tail. */
@@ -210,8 +210,17 @@ async function recordMigration(): Promise<void> {
   assert.equal((await member.getSnapshot())?.value, 'paid', 'it has expired: record again');
 }
 
+function recordClusters(cwd: string): void {
+  mkdirSync(cwd);
+  const program = fileURLToPath(new URL('record-cluster.js', import.meta.url));
+  for (const kind of ['redis', 'store', 'durable']) {
+    const { signal } = spawnSync(process.execPath, [program, kind], { cwd, stdio: 'inherit' });
+    assert.equal(signal, 'SIGKILL', `the ${kind} cluster was not recorded`);
+  }
+}
+
 const release = packageVersion();
-if (release in COMMITS || !/^\d+\.\d+\.\d+$/.test(release)) {
+if (release === PREVIOUS.version || !/^\d+\.\d+\.\d+$/.test(release)) {
   console.error(`${release} is not a new release: set the version in package.json first.`);
   process.exit(2);
 }
@@ -234,6 +243,8 @@ try {
   await recordFamily();
   await recordMigration();
   packReleased(root, `released-${release}`);
+  recordClusters(join(root, 'clusters'));
+  packReleased(join(root, 'clusters'), `clusters-${release}`);
   console.log(`Recorded the data of ${release} in test/fixtures.`);
 } finally {
   process.chdir(tmpdir());

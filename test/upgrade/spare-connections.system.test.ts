@@ -2,26 +2,16 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { t as file, type Test } from 'tap';
+import { t as file, test } from 'tap';
 import * as current from '../../src/entry/lazy.js';
-import { firstOrRest, scaledTest } from '../repeats.js';
 import { freePorts } from '../store/bootstrap/fleet.js';
 import { until } from '../until.js';
-import { previousRelease, type Release, skip } from './previous-release.js';
+import { importPrevious, skip } from './previous-release.js';
 
 file.setTimeout(0);
 
-for (const from of firstOrRest(['0.8.0', '0.7.0', '0.6.0'] as const)) {
-  const name = `upgrade: a client with a lease has a spare before each server of ${from} stops`;
-  scaledTest(name, { skip }, (t) => upgradeWithLeases(t, from));
-}
-
-async function upgradeWithLeases(t: Test, from: Release): Promise<void> {
-  // A client of 0.6.0 has no spare connection.
-  const connections = from === '0.6.0' ? 3 : 4;
-  const entry = pathToFileURL(previousRelease('src/entry/lazy.js', from));
-  const old: typeof current = await import(entry.href);
+test('upgrade: a client with a lease has a spare before each server stops', { skip }, async (t) => {
+  const old = await importPrevious();
   const folder = t.testdir();
   const ports = await freePorts(3);
   const servers = ports.map((port) => `127.0.0.1:${port}`);
@@ -48,7 +38,7 @@ async function upgradeWithLeases(t: Test, from: Release): Promise<void> {
   for (const watch of watches) await watch.next();
   const check = async (value: string): Promise<void> => {
     const isOpen = (socket: Socket): boolean => !socket.destroyed && socket.bytesRead > 0;
-    await until(() => sockets.filter(isOpen).length === connections);
+    await until(() => sockets.filter(isOpen).length === 2 * clerks.length);
     t.has(await newClient.clerk().atomic({ checks: kept, puts: [{ key: 'news', value }] }), {
       ok: true,
     });
@@ -60,4 +50,4 @@ async function upgradeWithLeases(t: Test, from: Release): Promise<void> {
     stores[at] = await start(current, port);
   }
   await check('upgraded');
-}
+});

@@ -1,15 +1,14 @@
 /** Three servers hold one group each. One of them stops, and takes the controller with it. */
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { t as file } from 'tap';
 import { createMachine } from 'xstate';
 import { shardOf as shardOfInstance } from '../../../actors/durable/protocol.js';
 import { shardOf, slotOf } from '../../../actors/shards/slots.js';
 import { connectDurable, startDurable } from '../../../src/entry/lazy.js';
 import type * as Conclave from '../../../src/index.js';
-import { repeatTest, scaledTest } from '../../repeats.js';
+import { repeatTest, test } from '../../repeats.js';
 import { WireClient } from '../../services/redis/wire-client.js';
-import { previousRelease, skip } from '../../upgrade/previous-release.js';
+import { importPrevious, skip } from '../../upgrade/previous-release.js';
 import { ask, Fleet, freePorts } from '../bootstrap/fleet.js';
 import { open, startServers } from './servers.js';
 
@@ -19,9 +18,8 @@ const SHARDS = 6;
 const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 const shardOfKey = (key: string): number => shardOf(slotOf(Buffer.from(key)), SHARDS);
 
-scaledTest('group outage: old and new clients keep using other groups', { skip }, async (t) => {
-  const url = pathToFileURL(previousRelease('src/index.js', '0.9.0'));
-  const released: typeof Conclave = await import(url.href);
+test('group outage: old and new clients keep using other groups', { skip }, async (t) => {
+  const released = await importPrevious();
   const { servers, stores } = await startServers(t, 3, { groups: 3, replicas: 1, shards: SHARDS });
   const [victim, survivor] = stores as [Conclave.KvStore, Conclave.KvStore];
   const { controller, groups } = await survivor.admin().status();
