@@ -235,10 +235,7 @@ test('instances: retry takes a filter or --all, and skip needs --force for a res
   await Promise.all(causes.map((input, id) => durable.create('m', `${id}`, { input })));
   await until(async () => !(await durable.count('m')).states['paying']);
   const { states } = await durable.count('m');
-  t.strictSame(
-    [states['paid.packing'], states['typo'], JSON.stringify(states)],
-    [0, undefined, '{}'],
-  );
+  t.strictSame(states, { paying: 0, paid: 0, 'paid.packing': 0 });
   broken.delete('promise');
   broken.delete('step');
   const run = commandFor(['--data', dataDir]);
