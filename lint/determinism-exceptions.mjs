@@ -60,6 +60,11 @@ export const EXCEPTIONS = [
     ],
   },
   {
+    reason: "The decoder restores a user's Buffer only where that class exists.",
+    names: ['Buffer'],
+    files: ['src/runtime/structured/structured-reader.ts'],
+  },
+  {
     reason: 'These files use Buffer for speed if it exists, with the same results.',
     names: ['Buffer'],
     files: [
