@@ -24,13 +24,13 @@ import {
 } from './application/application.js';
 import { type BackupSource, Backups } from './application/backup.js';
 import type { HealthMonitor } from './application/health.js';
+import { checkStoredState } from './application/lost-state.js';
 import { place, requirePersist } from './application/placement.js';
 import type { SystemDefinition } from './define.js';
 import { memberAddress, partitionsOf, threadNames } from './messaging/addresses.js';
 import { loadDefinition, moduleUrlOf } from './module-file.js';
 import type { RunningSystem, SystemOptions } from './options.js';
 import { adoptBackup } from './storage/backup-files.js';
-import { checkStoredState } from './storage/lost-state.js';
 import { sharedCounters } from './threads/feed.js';
 import { EXITED_LOAD } from './threads/mailbox-loads.js';
 import { SYSTEM_COUNTERS, type ThreadInput } from './threads/thread-host.js';

@@ -15,7 +15,7 @@ import { ConclaveError, storageError } from '../../../runtime/support/errors.js'
 import { listOf } from '../../../runtime/support/list-of.js';
 import { UNCLAIMED } from '../deploys/migration.js';
 import { ownerOf } from '../messaging/addresses.js';
-import { unclaimedLogs } from './unused-state.js';
+import { unclaimedLogs } from '../storage/unused-state.js';
 
 /**
  * Call before any actor starts, with an absolute path. `used` has the persistent actors and
