@@ -24,6 +24,7 @@ import type {
   Place,
 } from '../app.js';
 import { BadInputError, BadOutputError, TooLargeError } from '../attempt-errors.js';
+import { CountingArgument } from '../counting-argument.js';
 import { withFileStream } from '../input/file-stream.js';
 import { ChunkReader, countLineFeeds, readWhole } from '../input/split-reader.js';
 import {
@@ -40,7 +41,7 @@ import { MapOutput } from '../sort/map-output.js';
 import { COUNT_MAX } from '../sort/record-stream.js';
 import type { ProgressWriter } from './attempt-progress.js';
 import type { BackgroundWork } from './background-work.js';
-import { CountingArgument, NamedCounters, requireValidCount } from './named-counters.js';
+import { NamedCounters, requireValidCount } from './named-counters.js';
 import { RecordSkipper } from './record-skipper.js';
 
 const LINE_FEED = 10;

@@ -5,6 +5,7 @@
 import { NAMED_COUNTERS_MAX, type NamedCounts } from '../../../../machines/mapreduce/job-spec.js';
 import type { Counting } from '../app.js';
 import { BadOutputError, TooManyCountersError } from '../attempt-errors.js';
+import { CountingArgument } from '../counting-argument.js';
 import { describeType, quoted } from '../output-line.js';
 import type { BackgroundWork } from './background-work.js';
 
@@ -25,23 +26,6 @@ export function requireValidCount(name: unknown, amount: unknown): void {
   throw new BadOutputError(
     `count received, for the counter ${quoted(name)}, an amount that is ${given}; use an integer`,
   );
-}
-
-/** The argument `{ count }` of an app's function. */
-export class CountingArgument implements Counting {
-  readonly count: Counting['count'];
-
-  constructor(count: Counting['count']) {
-    this.count = count;
-  }
-
-  /** A function that expects a separator here would otherwise write `[object Object]`. */
-  [Symbol.toPrimitive](): never {
-    throw new BadOutputError(
-      'the argument after values or emit is { count }, but the app used it as a string or a ' +
-        'number; remove your own parameter from that position',
-    );
-  }
 }
 
 export class NamedCounters {

@@ -16,7 +16,7 @@
 import { join } from 'node:path';
 import type { AttemptId, JobSpec, ResultFile } from '../../../../machines/mapreduce/job-spec.js';
 import { type App, type ReduceFunction, valueKind } from '../app.js';
-import { CountingArgument } from '../attempt/named-counters.js';
+import { CountingArgument } from '../counting-argument.js';
 import {
   describeType,
   integerOrUndefined,
