@@ -21,7 +21,7 @@ interface Edit {
 
 const EDITS: readonly Edit[] = [];
 
-const MANUAL = /^(README|examples\/README|docs\/(start|guides|operating|reference)\/.+)\.md$/;
+const PAGE = /^(README|examples\/README|docs\/(start|guides|operating|reference)\/.+)\.md$/;
 
 const git = (...words: string[]) => execFileSync('git', words, { cwd: ROOT, encoding: 'utf8' });
 const original = (page: string): string => git('show', `${PREVIOUS.commit}:${page}`);
@@ -29,7 +29,7 @@ const original = (page: string): string => git('show', `${PREVIOUS.commit}:${pag
 /** The pages of the manual by path, with the edits. */
 function upgradedManual(): ReadonlyMap<string, string> {
   const paths = git('ls-tree', '-r', '--name-only', PREVIOUS.commit).split('\n');
-  const pages = new Map(paths.filter((it) => MANUAL.test(it)).map((it) => [it, original(it)]));
+  const pages = new Map(paths.filter((it) => PAGE.test(it)).map((it) => [it, original(it)]));
   for (const { page, from, to } of EDITS) {
     const text = pages.get(page);
     if (!text?.includes(from)) throw new Error(`${page} does not contain ${from}`);
