@@ -40,7 +40,7 @@ for (const bug of firstOrRest(['backup-without-pause', 'restore-reuses-versions'
 }
 
 test('servers: S46 allows the paused shard clocks of cluster version 2', async (t) => {
-  t.same(simulate({ scenario: 'servers', seed: 2941, durationMicros: 30_000_000 }).violations, []);
+  t.same(simulate({ scenario: 'servers', seed: 1878, durationMicros: 30_000_000 }).violations, []);
 });
 
 test('servers: refused backups do not block each other if a leader keeps only one capture', async (t) => {
