@@ -31,11 +31,11 @@ const FOCUSED_SEEDS: readonly (readonly [focus: Focus, seed: number, claim: stri
 
 async function check(t: Test, seed: number, focus: Focus = 'general'): Promise<void> {
   const generated = generateHistory(seed, focus);
-  const [found] = (await runHistory(generated)).violations;
+  const [found] = await runHistory(generated);
   const name = `seed ${seed} (${focus})`;
   if (found === undefined) return void t.pass(name);
   const violationOf = async (history: History) =>
-    (await runHistory(history)).violations.find(({ kind }) => kind === found.kind);
+    (await runHistory(history)).find(({ kind }) => kind === found.kind);
   const smallest = await shrink(generated, async (it) => !!(await violationOf(it)));
   const detail = `${(await violationOf(smallest))?.detail}\n${describeHistory(smallest)}`;
   t.fail(`${name} breaks guarantee ${found.guarantee}: ${found.kind}`, { detail });

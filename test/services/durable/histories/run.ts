@@ -51,23 +51,16 @@ const PING = { type: 'ping' };
 /** The service may have been written for any release. */
 const UNKNOWN_RELEASE = -1;
 
-export interface HistoryResult {
-  readonly violations: readonly Violation[];
-  /** The errors of the instances that reject events at the end. */
-  readonly refusals: readonly string[];
-}
-
-export async function runHistory(history: History): Promise<HistoryResult> {
+export async function runHistory(history: History): Promise<readonly Violation[]> {
   const run = new HistoryRun(history);
   await run.create();
   for (const step of history.steps) await run.take(step);
   await run.finish();
-  return run;
+  return run.violations;
 }
 
 class HistoryRun {
   readonly violations: Violation[] = [];
-  readonly refusals: string[] = [];
   readonly #history: History;
   readonly #cluster = new TestCluster(SHARDS);
   readonly #operator = new Operator(this.#cluster);
@@ -188,7 +181,6 @@ class HistoryRun {
       const error = await this.#errorOf(handle.get(id).send(PING));
       if (error === undefined) continue;
       stuck.push(id);
-      this.refusals.push(error);
       if (error.includes('timer') && changesOnlyNumbers(this.#history)) {
         this.#fail(4, 'a change of numbers was refused', error);
       }
